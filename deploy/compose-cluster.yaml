@@ -1,10 +1,10 @@
-# Three nodes that form a cluster: any one of them may stop.
+# A three-node cluster, which tolerates the failure of any one node.
 #
 #   docker compose -f deploy/compose-cluster.yaml up --detach
 #   curl -s --retry 20 --retry-all-errors --fail localhost:4001/readyz
 #   curl 'localhost:4001/nodes?pretty&ver=2'
 #
-# On one machine this protects from nothing but a node that ends: to survive the loss of a machine, give each node one.
+# On a single host, this protects only against a node crash. To survive a host failure, run each node on its own host.
 x-node: &node
   image: quorlite:0.1.0
   command: ["-bootstrap-expect=3", "-join=n1:4002,n2:4002,n3:4002"]

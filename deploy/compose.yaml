@@ -1,13 +1,13 @@
-# One node.
+# A single node.
 #
 #   docker compose -f deploy/compose.yaml up --detach
 #   curl -s --retry 20 --retry-all-errors --fail localhost:4001/readyz
 #
-# Its data is in the volume `data`: `docker compose down` keeps it, `down --volumes` deletes it.
+# The database is stored in the `data` volume. `docker compose down` keeps the volume, and `down --volumes` deletes it.
 services:
   quorlite:
     image: quorlite:0.1.0
-    # The name under which the node is remembered: it must stay.
+    # The node's ID and addresses are derived from the hostname, so it must not change.
     hostname: quorlite
     ports: ["127.0.0.1:4001:4001"]
     volumes: ["data:/rqlite/file"]

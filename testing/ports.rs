@@ -1,19 +1,19 @@
-//! Finds ports for the servers that tests start. Part of the tests of several crates.
+//! Finds free ports for servers started by tests. The tests of several crates include this file.
 
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicU16, Ordering};
 
-/// Below those that the kernel takes for outgoing connections: one of these could get the port before the server does. Scripts take
-/// theirs above.
+/// The range lies below the kernel's ephemeral ports, because an outgoing connection could otherwise take a port before
+/// the server binds it. Scripts use the ports above this range.
 const FIRST: u16 = 10_000;
 
 /// Number of ports to choose from.
 const PORTS: u16 = 8192;
 
-/// A port of the loopback on which nothing listens, and that no call before in this process has answered.
+/// Returns an unused loopback port that this process has not returned before.
 pub fn free_port() -> u16 {
     static CALLS: AtomicU16 = AtomicU16::new(0);
-    // Tests of other processes begin elsewhere.
+    // Start at an offset derived from the process ID, to avoid collisions with concurrent test processes.
     let [low, high, ..] = std::process::id().wrapping_mul(101).to_le_bytes();
     loop {
         let number = u16::from_le_bytes([low, high]).wrapping_add(CALLS.fetch_add(1, Ordering::Relaxed));

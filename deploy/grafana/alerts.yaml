@@ -1,5 +1,5 @@
-# Alerts for Prometheus: name this file under rule_files. Each text says what to do; `runbook` is the page of the documentation
-# with the commands. They expect the job to be called quorlite, as docs/operations/monitoring.md has it.
+# Prometheus alerting rules. List this file under rule_files. Each alert's `runbook` is the documentation page that explains
+# how to resolve it. The scrape job must be named quorlite; see docs/operations/monitoring.md.
 groups:
   - name: quorlite
     rules:
@@ -8,29 +8,29 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: Nobody can write to {{ $labels.job }}
-          description: Most of its voters do not run, or do not reach each other. Start them again. Reads of level none still work.
+          summary: "{{ $labels.job }} has no leader and cannot accept writes"
+          description: A quorum of voters is down or partitioned. Restart the nodes or repair the network. Reads at level none still work.
           runbook: docs/operations/troubleshooting.md#no-leader
 
-      - alert: QuorliteWritesHang
+      - alert: QuorliteWritesStalled
         expr: quorlite_raft_committed_index > quorlite_raft_applied_index and changes(quorlite_raft_applied_index[2m]) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: All writes wait behind one on {{ $labels.instance }}
+          summary: A stuck log entry is blocking all writes on {{ $labels.instance }}
           description: >-
-            Ask each node for /status?key=store.raft. If apply_waits_for names a full disk, make room there. Otherwise skip the write
-            that applying_index names.
+            Check /status?key=store.raft on each node. If apply_wait_reason reports a full disk, free up disk space. Otherwise, skip the
+            entry that applying_index reports.
           runbook: docs/operations/troubleshooting.md#writes-hang
 
-      - alert: QuorliteWriteCrashesNodes
-        expr: quorlite_held_entry_index > 0
+      - alert: QuorliteEntryBlocked
+        expr: quorlite_blocked_entry_index > 0
         labels: {severity: critical}
         annotations:
-          summary: Write {{ $value }} ends the process of {{ $labels.instance }}, which holds it
+          summary: "{{ $labels.instance }} is blocked at log entry {{ $value }}, which crashes the node or needs too much memory"
           description: >-
-            If another voter has applied it, the node mends itself. Otherwise upgrade, give it more memory, or skip the write. Its /readyz
-            has the commands.
+            If another voter has applied the entry, the node recovers automatically. Otherwise, upgrade the node, give it more memory, or
+            skip the entry. The node's /readyz response lists the commands.
           runbook: docs/operations/troubleshooting.md#a-write-crashes-nodes
 
       - alert: QuorliteNodeDown
@@ -38,8 +38,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: Start it again. It catches up by itself. Until then the cluster can lose fewer nodes.
+          summary: "{{ $labels.instance }} is unreachable"
+          description: Restart the node, and it will catch up automatically. Until then, the cluster's fault tolerance is reduced.
           runbook: docs/operations/troubleshooting.md#node-fails-to-start-or-exits
 
       - alert: QuorliteNodeNotReady
@@ -47,8 +47,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} runs, and serves nothing"
-          description: Ask it for /readyz, which says what it waits for.
+          summary: "{{ $labels.instance }} is running but not ready"
+          description: The node's /readyz response reports what it is waiting for.
           runbook: docs/operations/troubleshooting.md#node-is-not-ready
 
       - alert: QuorliteDiskNearlyFull
@@ -56,92 +56,92 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left"
-          description: Below quorlite_disk_watermark_bytes writes are refused. Make room, or make the disk larger.
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
+          description: Writes are rejected below quorlite_disk_watermark_bytes. Free up disk space or enlarge the volume.
           runbook: docs/operations/troubleshooting.md#disk-nearly-full
 
-      - alert: QuorliteDiskFillsUp
+      - alert: QuorliteDiskFillingUp
         expr: predict_linear(quorlite_disk_free_bytes[6h], 24 * 3600) < quorlite_disk_watermark_bytes
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} will be full within a day
-          description: See what grows, quorlite_database_bytes or quorlite_log_bytes or something else. Make the disk larger in time.
+          description: Check whether quorlite_database_bytes, quorlite_log_bytes or other files are growing. Enlarge the volume before it is full.
           runbook: docs/operations/troubleshooting.md#disk-nearly-full
 
-      - alert: QuorliteReplicasDiffer
+      - alert: QuorliteReplicaDivergence
         expr: quorlite_quarantined == 1 or increase(quorlite_divergence_alarms_total[1h]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} reports that nodes hold different data"
-          description: A node in quarantine fetches a sound copy by itself. Check its disk and memory. If none is in quarantine, find the wrong one.
+          summary: "{{ $labels.instance }} is quarantined or has detected replica divergence"
+          description: A quarantined node resyncs automatically. Check its disk and memory. If no node is quarantined, identify the diverged replica.
           runbook: docs/operations/troubleshooting.md#replica-divergence
 
-      - alert: QuorliteFollowerBehind
+      - alert: QuorliteHighReplicationLag
         expr: quorlite_raft_follower_lag_entries > 10000
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.follower }} is {{ $value | humanize }} entries behind the leader"
-          description: Its disk or network is too slow for the writes, or it does not run. If the leader fails meanwhile, there may be no majority.
+          description: The follower is down, or its disk or network cannot keep up. If the leader fails now, the cluster may lose its quorum.
           runbook: docs/operations/troubleshooting.md#replication-lag
 
-      - alert: QuorliteSlowDisk
+      - alert: QuorliteHighFsyncLatency
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(quorlite_write_stage_duration_seconds_bucket{stage="flush"}[5m]))) > 0.25
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The disk of {{ $labels.instance }} needs {{ $value | humanizeDuration }} to flush a write
-          description: Every write waits for this. Look what else uses the disk, or take a faster one.
+          summary: The p99 fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}
+          description: Every write waits for an fsync. Check for other processes that use the disk, or use a faster disk.
           runbook: docs/operations/troubleshooting.md#slow-writes
 
-      - alert: QuorliteLeaderChangesOften
+      - alert: QuorliteFrequentLeaderChanges
         expr: max by (job) (increase(quorlite_raft_leader_changes_total[1h])) > 5
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} has changed its leader {{ $value | humanize }} times in an hour"
-          description: Writes wait for about a second each time. Look for nodes that restart, or machines that stall; on a slow network raise -raft-heartbeat-timeout.
+          summary: "{{ $labels.job }} had {{ $value | humanize }} leader changes in the last hour"
+          description: Each election pauses writes for about a second. Check for restarting nodes or stalled machines. On a slow network, increase -raft-heartbeat-timeout.
           runbook: docs/operations/troubleshooting.md#frequent-leader-elections
 
       - alert: QuorliteQueuedWritesLost
         expr: increase(quorlite_http_events_total{event="queued_executions_failed"}[5m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has given up queued writes"
-          description: Its log says which batch failed, and why. Clients that must know whether a write is done do not use ?queue.
+          summary: "{{ $labels.instance }} has discarded queued writes"
+          description: The node's log reports which batch failed and why. Clients that need to know the outcome of a write should not use ?queue.
           runbook: docs/operations/troubleshooting.md#lost-queued-writes
 
-      - alert: QuorlitePanicked
+      - alert: QuorlitePanic
         expr: increase(quorlite_panics_total[15m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has met a fault of the program"
-          description: Its log says where ("panicked at"). What failed was started again, or answered with an error. Please report it with these lines.
+          summary: "{{ $labels.instance }} has panicked"
+          description: This is a bug. The failed task was restarted, or the request returned an error. Please report the "panicked at" lines from the node's log.
           runbook: docs/operations/troubleshooting.md#panics
 
-      - alert: QuorliteBackupFails
+      - alert: QuorliteBackupFailing
         expr: quorlite_auto_backup_failing == 1
         for: 30m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} cannot make its automatic backup"
-          description: Run `quorlited backup check` with the file of -auto-backup, on that machine. It says what is wrong.
+          summary: Automatic backups are failing on {{ $labels.instance }}
+          description: Run `quorlited backup check` with the -auto-backup configuration file on that machine to find the cause.
           runbook: docs/operations/backup-and-restore.md
 
-      - alert: QuorliteArchiveBehind
+      - alert: QuorliteLogArchiveLagging
         expr: quorlite_archive_age_seconds > 60
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Writes of the last {{ $value | humanizeDuration }} would be lost with the disks of {{ $labels.job }}
-          description: Ask {{ $labels.instance }} for /status?key=auto_backups. `last_error` under `archive` says what is wrong.
+          summary: The log archive of {{ $labels.job }} is {{ $value | humanizeDuration }} behind
+          description: Unarchived writes would be lost if all disks failed. Check archive.last_error in /status?key=auto_backups on {{ $labels.instance }}.
           runbook: docs/operations/point-in-time-recovery.md
 
-      - alert: QuorliteUsersFileRefused
-        expr: quorlite_users_file_refused == 1
+      - alert: QuorliteUsersFileInvalid
+        expr: quorlite_users_file_invalid == 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not take its file of users"
-          description: The users are those of the last good file. Ask it for /status?key=http.auth_error, which says what is wrong.
+          summary: "{{ $labels.instance }} has an invalid users file"
+          description: The last valid version of the file is still in effect. Check /status?key=http.auth_error for the cause.
           runbook: docs/operations/access-control.md

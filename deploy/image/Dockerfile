@@ -1,5 +1,5 @@
-# Builds the image from source with Docker alone: docker build -f deploy/image/Dockerfile -t quorlite .
-# scripts/package makes a smaller one, without Docker.
+# Builds the image from source using only Docker: docker build -f deploy/image/Dockerfile -t quorlite .
+# scripts/package builds a smaller image without Docker.
 FROM rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Starts a node with the flags that environment variables name (docs/operations/docker.md), or any other command.
+# Starts a node with flags derived from environment variables (docs/operations/docker.md), or runs any other command.
 set -e
 
-refuse() {
+fail() {
   echo "docker-entrypoint.sh: $*" >&2
   exit 1
 }
@@ -13,7 +13,7 @@ case "$1" in
   *) exec "$@" ;;
 esac
 
-# Go first: of a flag that is given twice, the last one counts.
+# These flags come first so that the command line can override them: the last occurrence of a flag wins.
 name=$(hostname)
 full_name=$(hostname -f 2>/dev/null || echo "$name")
 flags="-node-id=${NODE_ID:-${name%%.*}}
@@ -27,23 +27,23 @@ if [ -n "$ENABLE_FK" ]; then
 fi
 
 if [ -n "$SQLITE_EXTENSIONS$CUSTOM_SQLITE_EXTENSIONS_PATH" ]; then
-  for word in "$@"; do
-    case "$word" in
+  for arg in "$@"; do
+    case "$arg" in
       -extensions-path* | --extensions-path*)
-        refuse "give extensions by -extensions-path, or by SQLITE_EXTENSIONS and CUSTOM_SQLITE_EXTENSIONS_PATH, not by both" ;;
+        fail "-extensions-path cannot be combined with SQLITE_EXTENSIONS or CUSTOM_SQLITE_EXTENSIONS_PATH" ;;
     esac
   done
 fi
-# The names that rqlite's image knows, and those that the server itself has.
+# Accept the extension names of rqlite's image as well as Quorlite's own names.
 built_in=
 for key in $(echo "$SQLITE_EXTENSIONS" | tr , ' '); do
   case "$key" in
     sqlite-vec) key=vec ;;
     misc)
       key=regexp,uuid
-      echo "docker-entrypoint.sh: SQLITE_EXTENSIONS: of misc there are regexp, uuid and percentile" >&2 ;;
+      echo "docker-entrypoint.sh: SQLITE_EXTENSIONS: misc includes only regexp, uuid and percentile" >&2 ;;
     vec | regexp | uuid | percentile) ;;
-    *) refuse "SQLITE_EXTENSIONS: there is no $key here, only sqlite-vec and misc; put its library into a volume, and the path into CUSTOM_SQLITE_EXTENSIONS_PATH" ;;
+    *) fail "SQLITE_EXTENSIONS: unknown extension $key; use sqlite-vec or misc, or mount the library and set CUSTOM_SQLITE_EXTENSIONS_PATH" ;;
   esac
   built_in=${built_in:+$built_in,}$key
 done
@@ -58,11 +58,11 @@ fi
 
 delay=${START_DELAY:-${KUBERNETES_SERVICE_HOST:+5}}
 if [ -n "$delay" ]; then
-  # A new pod's name is known to DNS some seconds late.
+  # A new pod's DNS record takes a few seconds to appear.
   sleep "$delay"
 fi
 
-# One flag a line: a value may hold blanks.
+# Split the flags only at newlines, because a value may contain spaces.
 set -f
 IFS='
 '

@@ -1,7 +1,7 @@
-# Three nodes that form a cluster by themselves: kubectl apply -f quorlite.yaml. See docs/operations/kubernetes.md.
-# scripts/kubernetes runs what stands here, pod by pod.
+# A three-node cluster that bootstraps automatically: kubectl apply -f quorlite.yaml. See docs/operations/kubernetes.md.
+# scripts/kubernetes tests this manifest by running each of its pods.
 
-# For clients: any node that is ready takes any request.
+# The service for clients. Any ready node can handle any request.
 apiVersion: v1
 kind: Service
 metadata: {name: quorlite}
@@ -10,7 +10,7 @@ spec:
   ports:
     - {name: http, port: 4001}
 ---
-# For the nodes, which find each other by this name before they are ready.
+# The headless service for peer discovery. It includes pods that are not ready yet.
 apiVersion: v1
 kind: Service
 metadata: {name: quorlite-headless}
@@ -22,7 +22,7 @@ spec:
     - {name: http, port: 4001}
     - {name: raft, port: 4002}
 ---
-# Machines that are emptied take one node at a time.
+# Allow only one pod at a time to be evicted, e.g. during `kubectl drain`.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: quorlite}
@@ -44,7 +44,7 @@ spec:
     metadata:
       labels: {app: quorlite}
     spec:
-      # A node needs -stop-delay, and up to 10 s for requests in progress.
+      # Shutdown takes -stop-delay, plus up to 10 s to finish in-flight requests.
       terminationGracePeriodSeconds: 60
       securityContext: {runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000}
       topologySpreadConstraints:
@@ -60,10 +60,10 @@ spec:
             - -disco-mode=dns
             - -disco-config={"name":"quorlite-headless"}
             - -bootstrap-expect=3
-            # Longer than Kubernetes takes to send requests elsewhere.
+            # Keep serving until Kubernetes has removed the pod from the service's endpoints.
             - -stop-delay=5s
           env:
-            # A node looks its peers up again until DNS knows them: it need not wait before it starts.
+            # Nodes retry DNS lookups until their peers appear, so no startup delay is needed.
             - {name: START_DELAY, value: "0"}
           ports:
             - {name: http, containerPort: 4001}
@@ -72,7 +72,7 @@ spec:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 1
             timeoutSeconds: 2
-          # Not whether there is a leader: without a majority, restarts make it worse.
+          # Liveness must not depend on a leader: restarting pods makes a quorum loss worse.
           livenessProbe:
             httpGet: {path: "/readyz?noleader", port: http}
             initialDelaySeconds: 30

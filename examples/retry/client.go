@@ -1,4 +1,5 @@
-// Writes that survive a failover: sent again, to another node and under the same key, until one has answered.
+// Retries writes across a failover. Each retry goes to the next node with the same idempotency key, so the write is
+// applied exactly once.
 //
 // usage: go run client.go ROWS URL…     inserts ROWS rows into the table visits, one at a time
 package main
@@ -17,7 +18,7 @@ import (
 	"time"
 )
 
-type reply struct {
+type executeResponse struct {
 	Results []struct{ Error string }
 	Error   string
 	Code    string
@@ -25,7 +26,7 @@ type reply struct {
 
 var client = http.Client{Timeout: 10 * time.Second}
 
-// execute runs the statements exactly once; an error is a statement's, or says that no node answered.
+// execute runs the statements exactly once. It returns an error if a statement fails or no node responds in time.
 func execute(nodes []string, statements ...any) error {
 	body, err := json.Marshal(statements)
 	if err != nil {
@@ -33,14 +34,14 @@ func execute(nodes []string, statements ...any) error {
 	}
 	key := rand.Text()
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); {
-		if answer, err := send(nodes[0], key, body); err == nil && answer.Code != "not_appended" && answer.Code != "outcome_unknown" {
-			for _, result := range answer.Results {
+		if reply, err := send(nodes[0], key, body); err == nil && reply.Code != "not_appended" && reply.Code != "outcome_unknown" {
+			for _, result := range reply.Results {
 				if result.Error != "" {
 					return errors.New(result.Error)
 				}
 			}
-			if answer.Error != "" {
-				return errors.New(answer.Error)
+			if reply.Error != "" {
+				return errors.New(reply.Error)
 			}
 			return nil
 		}
@@ -49,30 +50,30 @@ func execute(nodes []string, statements ...any) error {
 		nodes[len(nodes)-1] = first
 		time.Sleep(100 * time.Millisecond)
 	}
-	return errors.New("no node answered")
+	return errors.New("no node responded before the timeout")
 }
 
-// send answers an error when the node is gone, broke off, or has no leader: then the write is to be sent again.
-func send(node, key string, body []byte) (answer reply, err error) {
+// send returns an error if the write should be retried: the node is unreachable, disconnected, or has no leader.
+func send(node, key string, body []byte) (reply executeResponse, err error) {
 	request, err := http.NewRequest("POST", node+"/db/execute", bytes.NewReader(body))
 	if err != nil {
-		return answer, err
+		return reply, err
 	}
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("Idempotency-Key", key)
 	response, err := client.Do(request)
 	if err != nil {
-		return answer, err
+		return reply, err
 	}
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
 	if err != nil || response.StatusCode == http.StatusServiceUnavailable {
-		return answer, fmt.Errorf("%s: %v", response.Status, err)
+		return reply, fmt.Errorf("%s: %v", response.Status, err)
 	}
 	if response.StatusCode != http.StatusOK {
-		return reply{Error: string(text)}, nil
+		return executeResponse{Error: string(text)}, nil
 	}
-	return answer, json.Unmarshal(text, &answer)
+	return reply, json.Unmarshal(text, &reply)
 }
 
 func main() {

@@ -1,20 +1,21 @@
-// Writes that survive a failover: sent again, to another node and under the same key, until one has answered.
+// Retries writes across a failover. Each retry goes to the next node with the same idempotency key, so the write is
+// applied exactly once.
 //
 // usage: node client.mjs ROWS URL…     inserts ROWS rows into the table `visits`, one at a time
 import { randomUUID } from "node:crypto";
 
 /** Runs the statements exactly once and returns their results; throws if one fails. */
-async function execute(nodes, statements, patienceMs = 30_000) {
+async function execute(nodes, statements, timeoutMs = 30_000) {
   const headers = { "Content-Type": "application/json", "Idempotency-Key": randomUUID() };
   const request = { method: "POST", headers, body: JSON.stringify(statements) };
-  for (const deadline = Date.now() + patienceMs; Date.now() < deadline; ) {
+  for (const deadline = Date.now() + timeoutMs; Date.now() < deadline; ) {
     let reply = null;
     try {
-      const answer = await fetch(`${nodes[0]}/db/execute`, { ...request, signal: AbortSignal.timeout(10_000) });
-      const text = await answer.text();
-      reply = answer.status === 503 ? null : answer.ok ? JSON.parse(text) : { results: [], error: text };
+      const response = await fetch(`${nodes[0]}/db/execute`, { ...request, signal: AbortSignal.timeout(10_000) });
+      const text = await response.text();
+      reply = response.status === 503 ? null : response.ok ? JSON.parse(text) : { results: [], error: text };
     } catch {
-      // This node does not answer, or broke off.
+      // The node is unreachable, or the connection dropped. Try the next node.
     }
     if (reply && !["not_appended", "outcome_unknown"].includes(reply.code)) {
       const failed = [reply, ...reply.results].find((part) => part.error);
@@ -24,7 +25,7 @@ async function execute(nodes, statements, patienceMs = 30_000) {
     nodes.push(nodes.shift());
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
-  throw new Error("no node answered");
+  throw new Error("no node responded before the timeout");
 }
 
 const [rows, ...nodes] = process.argv.slice(2);

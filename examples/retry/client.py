@@ -1,4 +1,6 @@
-"""Writes that survive a failover: sent again, to another node and under the same key, until one has answered.
+"""Retries writes across a failover.
+
+Each retry goes to the next node with the same idempotency key, so the write is applied exactly once.
 
 usage: python3 client.py ROWS URL…     inserts ROWS rows into the table `visits`, one at a time
 """
@@ -11,16 +13,16 @@ import urllib.request
 import uuid
 
 
-def execute(nodes, *statements, patience_s=30):
-    """Runs the statements exactly once and returns their results; RuntimeError if one fails."""
+def execute(nodes, *statements, timeout_s=30):
+    """Runs the statements exactly once and returns their results. Raises RuntimeError if one fails."""
     body = json.dumps(statements).encode()
     headers = {"Content-Type": "application/json", "Idempotency-Key": str(uuid.uuid4())}
-    deadline = time.monotonic() + patience_s
+    deadline = time.monotonic() + timeout_s
     while time.monotonic() < deadline:
         try:
             request = urllib.request.Request(f"{nodes[0]}/db/execute", body, headers)
-            with urllib.request.urlopen(request, timeout=10) as answer:
-                reply = json.load(answer)
+            with urllib.request.urlopen(request, timeout=10) as response:
+                reply = json.load(response)
             if reply.get("code") not in ("not_appended", "outcome_unknown"):
                 errors = [part["error"] for part in [reply, *reply["results"]] if "error" in part]
                 if errors:
@@ -30,10 +32,10 @@ def execute(nodes, *statements, patience_s=30):
             if error.code != 503:
                 raise RuntimeError(f"{error.code}: {error.read().decode()}") from error
         except (OSError, http.client.HTTPException):
-            pass  # This node does not answer, or broke off.
+            pass  # The node is unreachable, or the connection dropped. Try the next node.
         nodes.append(nodes.pop(0))
         time.sleep(0.1)
-    raise TimeoutError("no node answered")
+    raise TimeoutError("no node responded before the timeout")
 
 
 if __name__ == "__main__":

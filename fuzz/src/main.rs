@@ -1,4 +1,5 @@
-//! Runs libFuzzer around one target of `testing/fuzz-targets`, which the environment names; scripts/fuzz starts it.
+//! Runs libFuzzer on the target in `testing/fuzz-targets` that the `TARGET` environment variable names. Use
+//! `scripts/fuzz` to start it.
 #![no_main]
 
 use std::cell::Cell;
@@ -20,32 +21,32 @@ static TARGET: LazyLock<Target> = LazyLock::new(|| {
     named.unwrap_or_else(|| panic!("TARGET must be one of {TARGETS:?}, not \"{name}\""))
 });
 
-/// Bytes in use, as the allocator counts them. Only one thread asks.
+/// Measures peak heap usage with the counting allocator. Used from a single thread.
 #[derive(Default)]
 struct Heap {
-    held: Cell<usize>,
+    baseline_bytes: Cell<usize>,
 }
 
 impl Meter for Heap {
     fn start(&self) {
         MEMORY.reset_peak_usage();
-        self.held.set(MEMORY.current_usage());
+        self.baseline_bytes.set(MEMORY.current_usage());
     }
 
     fn peak(&self) -> usize {
-        MEMORY.peak_usage().saturating_sub(self.held.get())
+        MEMORY.peak_usage().saturating_sub(self.baseline_bytes.get())
     }
 }
 
-/// With `SEEDS=FOLDER`, writes what runs begin with, and ends.
-fn begin() {
-    let Some(folder) = std::env::var_os("SEEDS") else {
+/// If `SEEDS=DIR` is set, writes the seed inputs and dictionaries to that directory and exits.
+fn write_seeds_if_requested() {
+    let Some(dir) = std::env::var_os("SEEDS") else {
         return;
     };
-    match seeds::write_all(Path::new(&folder)) {
+    match seeds::write_all(Path::new(&dir)) {
         Ok(()) => std::process::exit(0),
-        Err(error) => panic!("write the seeds below {}: {error}", Path::new(&folder).display()),
+        Err(error) => panic!("could not write the seeds to {}: {error}", Path::new(&dir).display()),
     }
 }
 
-fuzz_target!(init: begin(), |input: &[u8]| (TARGET.run)(input, &Heap::default()));
+fuzz_target!(init: write_seeds_if_requested(), |input: &[u8]| (TARGET.run)(input, &Heap::default()));

@@ -1,39 +1,35 @@
-//! Writes each target's seeds and dictionary below a folder, for libFuzzer to read.
+//! Exports each target's seed inputs and dictionary as files that libFuzzer can read.
 
 use std::path::Path;
 use std::{fs, io};
 
 use targets::{TARGETS, Target};
 
-/// Writes all of them.
-///
-/// # Errors
-///
-/// Whatever the file system says.
-pub fn write_all(folder: &Path) -> io::Result<()> {
-    TARGETS.iter().try_for_each(|target| write(target, folder))
+/// Creates one subdirectory of `dir` per target.
+pub fn write_all(dir: &Path) -> io::Result<()> {
+    TARGETS.iter().try_for_each(|target| write(target, dir))
 }
 
-fn write(target: &Target, folder: &Path) -> io::Result<()> {
-    let seeds = folder.join(target.name).join("seeds");
+fn write(target: &Target, dir: &Path) -> io::Result<()> {
+    let seeds = dir.join(target.name).join("seeds");
     fs::create_dir_all(&seeds)?;
     for (number, seed) in (target.seeds)().iter().enumerate() {
         fs::write(seeds.join(number.to_string()), seed)?;
     }
-    let words: String = target.words.iter().map(|word| entry(word)).collect();
-    fs::write(folder.join(target.name).join("words"), words)
+    let words: String = target.words.iter().map(|word| format_dictionary_entry(word)).collect();
+    fs::write(dir.join(target.name).join("words"), words)
 }
 
-/// A line of a dictionary: bytes that could confuse its reader are written as `\xHH`, and a word that is so written
-/// already stays.
-fn entry(word: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b" -_=+:.,/&%[]{}()".contains(&byte);
+/// Formats `word` as a line of a libFuzzer dictionary. Special bytes are escaped as `\xHH`. A word that starts with
+/// `\x` is assumed to be escaped already.
+fn format_dictionary_entry(word: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b" -_=+:.,/&%[]{}()".contains(&byte);
     let text: String = if word.starts_with("\\x") {
         word.to_owned()
     } else {
         word.bytes()
             .map(|byte| {
-                if plain(byte) {
+                if is_plain(byte) {
                     char::from(byte).to_string()
                 } else {
                     format!("\\x{byte:02x}")

@@ -1,6 +1,9 @@
-"""Consul's store of keys and values, as far as discovery asks it: scripts/lib/consul.py PORT.
+"""A fake Consul server with the part of the key-value API that discovery uses.
 
-GET answers a list with the pair, or 404. PUT answers whether it wrote; with cas=0 it writes only what is absent.
+usage: scripts/lib/consul.py PORT
+
+GET returns a list with the key-value pair, or 404. PUT returns whether it stored the value. With cas=0, PUT only
+creates new keys.
 """
 
 import base64
@@ -14,11 +17,11 @@ LOCK = threading.Lock()
 
 
 class Agent(http.server.BaseHTTPRequestHandler):
-    """Answers one connection."""
+    """Handles one connection."""
 
     protocol_version = "HTTP/1.1"
 
-    def answer(self, status, value):
+    def respond(self, status, value):
         body = json.dumps(value).encode()
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))
@@ -30,9 +33,9 @@ class Agent(http.server.BaseHTTPRequestHandler):
         with LOCK:
             value = KEYS.get(key)
         if value is None:
-            self.answer(404, "")
+            self.respond(404, "")
         else:
-            self.answer(200, [{"Key": key.removeprefix("/v1/kv/"), "Value": base64.b64encode(value).decode()}])
+            self.respond(200, [{"Key": key.removeprefix("/v1/kv/"), "Value": base64.b64encode(value).decode()}])
 
     def do_PUT(self):
         key, _, query = self.path.partition("?")
@@ -41,7 +44,7 @@ class Agent(http.server.BaseHTTPRequestHandler):
             is_written = "cas=0" not in query.split("&") or key not in KEYS
             if is_written:
                 KEYS[key] = value
-        self.answer(200, is_written)
+        self.respond(200, is_written)
 
     def log_message(self, *_words):
         pass

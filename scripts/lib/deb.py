@@ -1,4 +1,4 @@
-"""Makes a .deb of a folder that is laid out as it installs."""
+"""Builds a .deb package from a staging directory that mirrors the installed layout."""
 
 import re
 import shutil
@@ -9,19 +9,19 @@ SCRIPTS = ("postinst", "prerm", "postrm")
 
 
 def libc_min(*programs):
-    """The oldest version of the C library that has all that the programs call."""
+    """Returns the oldest glibc version that provides every symbol that the programs use."""
     versions = [tuple(map(int, version)) for program in programs
                 for version in re.findall(rb"\0GLIBC_(\d+)\.(\d+)", program.read_bytes())]
-    check(versions, f"{programs[0].name} asks for no version of the C library")
+    check(versions, f"{programs[0].name} references no glibc version")
     return ".".join(map(str, max(versions)))
 
 
 def build(release, root, out):
-    """Builds the package of what is in `root`, and returns its path."""
+    """Packages the files in `root` and returns the path of the .deb."""
     size = sum(path.stat().st_size for path in root.rglob("*") if path.is_file())
     control = root / "DEBIAN"
     control.mkdir()
-    # A release candidate comes before the release.
+    # In Debian versions, `~` makes a release candidate sort before the release.
     version = release.version.replace("-", "~")
     (control / "control").write_text(f"""\
 Package: quorlite
@@ -33,9 +33,9 @@ Depends: adduser, libc6 (>= {libc_min(*(root / 'usr/bin').iterdir())}), libgcc-s
 Recommends: ca-certificates
 Section: database
 Priority: optional
-Description: SQLite, replicated by Raft, behind an HTTP API
- quorlited keeps a SQLite database the same on several machines, and serves it
- over HTTP. Clients for rqlite work with it. quorlite is its shell.
+Description: distributed SQL database built on SQLite and Raft
+ quorlited replicates a SQLite database across several machines and serves it
+ over HTTP. It is compatible with rqlite clients. quorlite is its shell.
 """)
     files = [path for path in (root / "etc").rglob("*") if path.is_file()]
     (control / "conffiles").write_text("".join(f"/{path.relative_to(root)}\n" for path in files))

@@ -1,13 +1,14 @@
-"""Writes a container image into one file, without Docker and without pulling anything.
+"""Builds a container image archive without Docker and without pulling a base image.
 
 ```text
- quorlite-VERSION-image-ARCH.tar
-  ├─ manifest.json     names the others
-  ├─ HASH.json         how containers start
-  └─ HASH.tar.gz       two layers: what Debian gives; what is ours
+  quorlite-VERSION-image-ARCH.tar
+   ├─ manifest.json     lists the other files
+   ├─ HASH.json         the image configuration
+   └─ HASH.tar.gz       two layers: files from Debian, and Quorlite
 ```
 
-This is the form of `docker save`, which podman, containerd and skopeo read too. OCI's own form has no place for the health check.
+This is the `docker save` format, which podman, containerd and skopeo also read. The OCI format cannot store a health
+check.
 """
 
 import gzip
@@ -20,14 +21,14 @@ import time
 
 from cluster import ROOT, check, output
 
-# What the server needs, and a shell for the entry point and for whoever looks around.
+# The server's runtime dependencies, and a shell for the entry point and for debugging.
 PACKAGES = ("libc6", "libgcc-s1", "ca-certificates", "busybox")
 LIBRARIES = ("ld-linux-x86-64.so.2", "ld-linux-aarch64.so.1", "libc.so.6", "libm.so.6", "libgcc_s.so.1", "libresolv.so.2")
 COMMANDS = """awk base64 cat chmod chown clear cp cut date dd df diff dirname du echo env expr false find free grep gunzip gzip head
 hexdump hostname id ip kill less ln ls mkdir mktemp more mv nc netstat nslookup pgrep pidof ping printf ps pwd rm rmdir sed sh sleep
 sort stat sync tail tar tee test time timeout top touch tr true tty uname uniq vi watch wc wget which whoami xargs""".split()
 
-# Scripts for rqlite's image name its user, its folder and its programs.
+# The user ID, volume path and program names match rqlite's image, because existing scripts depend on them.
 USER = 1000
 VOLUME = "/rqlite/file"
 DATA = f"{VOLUME[1:]}/data"
@@ -41,7 +42,7 @@ ETC = {
 
 
 class Layer:
-    """A layer in the making: a tar whose bytes depend on the content alone."""
+    """Builds a reproducible tar archive for one layer."""
 
     def __init__(self, seconds):
         self.seconds = seconds
@@ -54,14 +55,14 @@ class Layer:
         entry.mtime, entry.uid, entry.gid = self.seconds, owner, owner
         self.tar.addfile(entry, io.BytesIO(content))
 
-    def add_folder(self, path, mode=0o755, owner=0):
+    def add_directory(self, path, mode=0o755, owner=0):
         self.add(path, mode=mode, kind=tarfile.DIRTYPE, owner=owner)
 
     def add_link(self, path, target):
         self.add(path, mode=0o777, kind=tarfile.SYMTYPE, target=target)
 
     def finish(self):
-        """Its bytes, packed, and the hash of what is in them."""
+        """Returns the compressed archive and the digest of the uncompressed archive."""
         self.tar.close()
         plain = self.bytes.getvalue()
         return gzip.compress(plain, mtime=0), digest(plain)
@@ -71,37 +72,37 @@ def digest(content):
     return hashlib.sha256(content).hexdigest()
 
 
-def unpack(release, folder):
-    """Fetches and unpacks Debian's packages, the latest there are; returns name and version of each."""
-    (folder / "lists/partial").mkdir(parents=True)
-    # Lists of its own: the machine's may be old, or for another processor.
-    settings = {"Dir::State::lists": folder / "lists", "APT::Architecture": release.arch, "APT::Architectures": release.arch,
+def unpack(release, directory):
+    """Downloads and extracts the latest Debian packages. Returns the name and version of each."""
+    (directory / "lists/partial").mkdir(parents=True)
+    # Use private package lists, because the host's lists may be stale or for another architecture.
+    settings = {"Dir::State::lists": directory / "lists", "APT::Architecture": release.arch, "APT::Architectures": release.arch,
                 "APT::Sandbox::User": "root", "Dir::Cache::pkgcache": "", "Dir::Cache::srcpkgcache": ""}
     apt = ["apt-get", *(f"--option={name}={value}" for name, value in settings.items())]
     output(*apt, "update")
-    output(*apt, "download", *PACKAGES, cwd=folder)
+    output(*apt, "download", *PACKAGES, cwd=directory)
     found = []
-    for package in sorted(folder.glob("*.deb")):
-        output("dpkg-deb", "--extract", package, folder / "root")
+    for package in sorted(directory.glob("*.deb")):
+        output("dpkg-deb", "--extract", package, directory / "root")
         found.append(output("dpkg-deb", "--show", "--showformat=${Package} ${Version}", package).split())
     return found
 
 
 def system_layer(release, root):
-    """Libraries, certificates, a shell, and the files of /etc."""
+    """Builds the layer with libraries, CA certificates, a shell and /etc."""
     layer = Layer(release.seconds)
-    for folder in ("bin", "etc", "etc/ssl", "etc/ssl/certs", "lib", "lib64", "proc", "sys", "dev", "root"):
-        layer.add_folder(folder)
-    layer.add_folder("tmp", mode=0o1777)
+    for directory in ("bin", "etc", "etc/ssl", "etc/ssl/certs", "lib", "lib64", "proc", "sys", "dev", "root"):
+        layer.add_directory(directory)
+    layer.add_directory("tmp", mode=0o1777)
     layer.add_link("usr", ".")
     layer.add_link("sbin", "bin")
     for path in sorted(root.rglob("*.so.*")):
         if path.name in LIBRARIES and not path.is_symlink():
-            # Where the programs look for the loader differs: lib64 for x86-64, lib for ARM.
-            folder = "lib64" if path.name == "ld-linux-x86-64.so.2" else "lib"
-            layer.add(f"{folder}/{path.name}", path.read_bytes(), 0o755)
+            # The dynamic loader is in lib64 on x86-64 and in lib on ARM.
+            directory = "lib64" if path.name == "ld-linux-x86-64.so.2" else "lib"
+            layer.add(f"{directory}/{path.name}", path.read_bytes(), 0o755)
     certificates = sorted((root / "usr/share/ca-certificates").rglob("*.crt"))
-    check(certificates, "Debian's ca-certificates holds none")
+    check(certificates, "Debian's ca-certificates package contains no certificates")
     layer.add("etc/ssl/certs/ca-certificates.crt", b"".join(path.read_bytes() for path in certificates))
     layer.add("bin/busybox", (root / "bin/busybox").read_bytes(), 0o755)
     for command in COMMANDS:
@@ -112,7 +113,7 @@ def system_layer(release, root):
 
 
 def server_layer(release):
-    """What is ours."""
+    """Builds the layer with Quorlite's programs and data directory."""
     layer = Layer(release.seconds)
     for program in ("quorlited", "quorlite"):
         layer.add(f"bin/{program}", (release.bin / program).read_bytes(), 0o755)
@@ -121,13 +122,13 @@ def server_layer(release):
     for script in ("docker-entrypoint.sh", "healthcheck"):
         layer.add(f"bin/{script}", (ROOT / "deploy/image" / script).read_bytes(), 0o755)
     path = pathlib.PurePath(DATA)
-    for folder in reversed([path, *path.parents[:-1]]):
-        layer.add_folder(str(folder), owner=USER)
+    for directory in reversed([path, *path.parents[:-1]]):
+        layer.add_directory(str(directory), owner=USER)
     return layer.finish()
 
 
 def configuration(release, hashes):
-    """How containers of the image start."""
+    """Returns the image configuration."""
     return {
         "created": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(release.seconds)),
         "architecture": release.arch,
@@ -144,7 +145,7 @@ def configuration(release, hashes):
             # In nanoseconds.
             "Healthcheck": {"Test": ["CMD", "healthcheck"], "Interval": 10**10, "Timeout": 10**10, "Retries": 3},
         },
-        # Where docker-compose 1 looks for volumes that a container made anew must keep.
+        # docker-compose 1 reads this field to find the volumes to keep when it recreates a container.
         "container_config": {"Volumes": {VOLUME: {}}},
         "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashed}" for hashed in hashes]},
         "history": [{"created_by": "Debian's packages"}, {"created_by": "scripts/package"}],
@@ -152,7 +153,7 @@ def configuration(release, hashes):
 
 
 def build(release, scratch, out):
-    """Writes the image; returns its path, and name and version of Debian's packages in it."""
+    """Writes the image. Returns its path, and the name and version of each Debian package in it."""
     packages = unpack(release, scratch)
     layers = [system_layer(release, scratch / "root"), server_layer(release)]
     config = json.dumps(configuration(release, [plain for _, plain in layers])).encode()

@@ -1,7 +1,7 @@
-"""A name server whose answers lag behind, as those of a cluster's DNS do.
+"""A DNS server that publishes changes after a delay, like the DNS service of a Kubernetes cluster.
 
-It knows A records of the names that it was told, and SRV records of the inter-node port of those who share a name; it answers on port 53 of an address of this machine: whoever asks it
-needs a resolv.conf of its own.
+It serves A records for the published names, and SRV records with the Raft port of every host that shares a name. It
+listens on port 53 of a local address, so clients need their own resolv.conf.
 """
 
 import socket
@@ -15,8 +15,8 @@ RAFT_PORT = 4002
 NO_ERROR, NO_SUCH_NAME = 0, 3
 
 
-def question(packet):
-    """Name, type, and where the question ends."""
+def parse_question(packet):
+    """Parses a DNS query. Returns the name, the record type and the offset where the question ends."""
     labels, at = [], 12
     while packet[at]:
         labels.append(packet[at + 1:at + 1 + packet[at]].decode().lower())
@@ -24,13 +24,13 @@ def question(packet):
     return ".".join(labels), struct.unpack_from(">H", packet, at + 1)[0], at + 5
 
 
-def labels(name):
-    """A name as records hold it."""
+def encode_name(name):
+    """Encodes a name in DNS wire format."""
     return b"".join(bytes([len(label)]) + label.encode() for label in name.split(".")) + b"\0"
 
 
 class NameServer(threading.Thread):
-    """Answers until it is stopped. What `point` and `drop` say is seen after `lag_s`."""
+    """Serves queries until stop(). Changes made with `publish_address` become visible after `lag_s`."""
 
     def __init__(self, lag_s, address):
         super().__init__(daemon=True)
@@ -38,18 +38,18 @@ class NameServer(threading.Thread):
         self.address = address
         self.lock = threading.Lock()
         self.changes = []
-        self.is_over = False
+        self.is_stopped = False
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.socket.bind((address, 53))
         self.start()
 
-    def point(self, name, owner, address):
-        """`owner` is at `address` from now on; it is one of those who share `name`. None: it is nowhere."""
+    def publish_address(self, name, owner, address):
+        """Sets the address of `owner`, one of the hosts that share `name`. An address of None removes the host."""
         with self.lock:
             self.changes.append((time.monotonic() + self.lag_s, name, owner, address))
 
     def owners(self, name):
-        """Who is seen now, and where."""
+        """Returns the currently visible address of each host that shares `name`."""
         seen = {}
         with self.lock:
             for since, shared, owner, address in self.changes:
@@ -58,30 +58,30 @@ class NameServer(threading.Thread):
         return {owner: address for owner, address in seen.items() if address}
 
     def records(self, name, kind):
-        """The data of the records of a name; None if there is no such name."""
+        """Returns the data of each record for `name`, or None if the name does not exist."""
         shared = name.removeprefix(RAFT)
         owners = self.owners(shared)
         if not owners:
             return None
         if name == shared:
             return [socket.inet_aton(address) for address in owners.values()] if kind == A else []
-        return [struct.pack(">HHH", 0, 0, RAFT_PORT) + labels(f"{owner}.{shared}") for owner in owners] if kind == SRV else []
+        return [struct.pack(">HHH", 0, 0, RAFT_PORT) + encode_name(f"{owner}.{shared}") for owner in owners] if kind == SRV else []
 
     def run(self):
-        while not self.is_over:
-            packet, asker = self.socket.recvfrom(512)
+        while not self.is_stopped:
+            packet, client = self.socket.recvfrom(512)
             if not packet:
                 continue
-            name, kind, end = question(packet)
+            name, kind, end = parse_question(packet)
             found = self.records(name, kind)
             code = NO_SUCH_NAME if found is None else NO_ERROR
             head = packet[:2] + struct.pack(">HHHHH", 0x8580 | code, 1, len(found or []), 0, 0)
-            answers = b"".join(struct.pack(">HHHIH", 0xC00C, kind, IN, 0, len(data)) + data for data in found or [])
-            self.socket.sendto(head + packet[12:end] + answers, asker)
+            records = b"".join(struct.pack(">HHHIH", 0xC00C, kind, IN, 0, len(data)) + data for data in found or [])
+            self.socket.sendto(head + packet[12:end] + records, client)
 
     def stop(self):
-        """Ends it."""
-        self.is_over = True
+        """Stops the server. An empty packet wakes up its thread."""
+        self.is_stopped = True
         self.socket.sendto(b"", (self.address, 53))
         self.join()
         self.socket.close()

@@ -1,23 +1,23 @@
-"""The most memory that nodes held while something went on."""
+"""Samples the peak memory usage of nodes."""
 
 import threading
 
 
-class Peak(threading.Thread):
-    """From start() to end(): resident memory by node name, in KiB."""
+class PeakMemory(threading.Thread):
+    """Records the peak resident memory of each node in KiB, from start() until end()."""
 
     def __init__(self, nodes):
         super().__init__(daemon=True)
         self.nodes = nodes
         self.kib = {node.name: 0 for node in nodes}
-        self.ending = threading.Event()
+        self.stopping = threading.Event()
 
     def run(self):
-        while not self.ending.wait(0.1):
+        while not self.stopping.wait(0.1):
             for node in self.nodes:
                 if node.is_running():
                     self.kib[node.name] = max(self.kib[node.name], node.resident_kib())
 
     def end(self):
-        self.ending.set()
+        self.stopping.set()
         self.join()

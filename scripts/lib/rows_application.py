@@ -1,9 +1,9 @@
-"""An application for `scripts/takeovers`: writes rows into an SQLite database, and notes each commit that succeeded.
+"""The application that `scripts/takeovers` runs: inserts rows into a SQLite database and logs each successful commit.
 
-usage: rows_application.py FOLDER NOTES JOURNAL_MODE SYNCHRONOUS WRITERS
+usage: rows_application.py DATA_DIR NOTES_DIR JOURNAL_MODE SYNCHRONOUS WRITERS
 
-It knows nothing of a cluster. NOTES is a folder outside: `commits` gets a line after each commit, `starts` one at each
-start, once every noted commit was found in the database.
+It is unaware of the cluster. NOTES_DIR must be outside DATA_DIR. The application appends a line to `commits` after
+each commit. On every start, it checks the logged commits against the database and appends the result to `starts`.
 """
 
 import os
@@ -13,12 +13,12 @@ import sqlite3
 import sys
 import time
 
-folder, notes, journal, synchronous, writers = sys.argv[1:]
+directory, notes, journal, synchronous, writers = sys.argv[1:]
 notes = pathlib.Path(notes)
 
 
 def connect():
-    db = sqlite3.connect(os.path.join(folder, "rows.db"), isolation_level=None, timeout=30)
+    db = sqlite3.connect(os.path.join(directory, "rows.db"), isolation_level=None, timeout=30)
     db.execute(f"PRAGMA journal_mode={journal}")
     db.execute(f"PRAGMA synchronous={synchronous}")
     return db
@@ -30,10 +30,10 @@ def note(name, line):
 
 
 def verify(db):
-    """Returns what is wrong with the database; nothing if all is well."""
-    sound = db.execute("PRAGMA integrity_check").fetchone()[0]
-    if sound != "ok":
-        return f"integrity_check: {sound}"
+    """Describes any corruption or missing commits. Returns an empty string if the database is intact."""
+    integrity = db.execute("PRAGMA integrity_check").fetchone()[0]
+    if integrity != "ok":
+        return f"integrity_check: {integrity}"
     rows = dict(db.execute("SELECT n, who FROM rows"))
     commits = (notes / "commits").read_text(encoding="ascii").split("\n")[:-1]
     missing = [line for line in commits if rows.get(int(line.split()[0])) != line.split()[1]]
@@ -48,7 +48,7 @@ def write():
         who = f"{os.getpid()}-{count}"
         db.execute("BEGIN IMMEDIATE")
         number = db.execute("SELECT coalesce(max(n), 0) + 1 FROM rows").fetchone()[0]
-        # Now and then a transaction that is larger than the cache, and one that is undone.
+        # Occasionally write a transaction that is larger than the cache, or roll one back.
         size = random.choice([10, 10, 100, 1000, 20000 if count % 50 == 0 else 10])
         db.execute("INSERT INTO rows VALUES(?, ?, randomblob(?))", (number, who, size))
         db.execute("UPDATE rows SET filling = randomblob(20) WHERE n = ?", (random.randint(1, number),))
@@ -63,14 +63,14 @@ def main():
     (notes / "commits").touch()
     db = connect()
     db.execute("CREATE TABLE IF NOT EXISTS rows(n INTEGER PRIMARY KEY, who TEXT, filling BLOB)")
-    wrong = verify(db)
+    problem = verify(db)
     db.close()
-    note("starts", f"{folder} {os.getpid()} {wrong or 'ok'}")
+    note("starts", f"{directory} {os.getpid()} {problem or 'ok'}")
     for _ in range(int(writers) - 1):
         if os.fork() == 0:
             write()
     if int(writers) > 1:
-        # One of several processes dies now and then, perhaps while it commits.
+        # Kill one of the writer processes at random times, possibly in the middle of a commit.
         victim = os.fork()
         while True:
             if victim == 0:

@@ -1,4 +1,4 @@
-"""Programs that proofs need beside this repository: found on the path, or installed into target/tools."""
+"""Finds the external tools that tests need on PATH, or installs them into target/tools."""
 
 import os
 import shutil
@@ -12,7 +12,7 @@ HELM = "helm.sh/helm/v3/cmd/helm@v3.22.1"
 
 
 def with_packages(*packages):
-    """Starts this program again with a Python that has these packages, and comes back there."""
+    """Re-executes this program in a virtual environment that has `packages`. Returns only in the new process."""
     python = TOOLS / "python" / "bin" / "python3"
     if sys.executable == str(python):
         return
@@ -23,7 +23,7 @@ def with_packages(*packages):
 
 
 def helm():
-    """Helm, built from its Go module unless there is one."""
+    """Returns the path of Helm, and builds it from its Go module if it is not installed."""
     found = shutil.which("helm") or TOOLS / "helm"
     if not os.path.exists(found):
         subprocess.run(["go", "install", HELM], check=True, env={**os.environ, "GOBIN": str(TOOLS)})
@@ -31,7 +31,7 @@ def helm():
 
 
 def promtool():
-    """Prometheus' checker, out of Debian's package: that would start a server if it were installed."""
+    """Returns the path of promtool. Extracts it from Debian's package, because installing that would start a server."""
     found = shutil.which("promtool") or TOOLS / "prometheus" / "usr" / "bin" / "promtool"
     if not os.path.exists(found):
         TOOLS.mkdir(parents=True, exist_ok=True)

@@ -1,18 +1,20 @@
-"""A disk that can lose its power, for processes that do not know of it.
+"""Simulates power loss on a directory, for unmodified programs.
 
-usage, for programs that are not in Python:
-    scripts/powerloss/disk.py build FOLDER                    compiles the library; prints its path
-    scripts/powerloss/disk.py cut ROOT SHADOW drop|mix SEED   cuts the power; prints bytes lost and bytes kept
+usage, for callers that are not written in Python:
 
-Owns: building the interposed library, the environment that loads it, and the power cut itself: what the directory holds
-afterwards. The processes must be dead by then (kill -9: the kernel keeps what they wrote, which is how the difference to
-what they flushed is known).
+    scripts/powerloss/disk.py build DIR                       compiles the library and prints its path
+    scripts/powerloss/disk.py cut ROOT SHADOW drop|mix SEED   cuts the power and prints bytes lost and bytes kept
 
-What a cut keeps of the bytes and names that were not flushed:
+An LD_PRELOAD library keeps a shadow copy of everything that a process has fsynced (see shadow.c). This module builds
+the library, sets up the environment that loads it, and simulates the power cut by rewriting the directory. Kill the
+processes with SIGKILL first. The kernel keeps their writes, so the difference from the shadow is exactly the
+unsynced data.
 
-    drop  nothing
-    mix   of each file a random part of its dirty 4 KiB pages, now and then a page torn at a 512-byte sector; the new
-          or the old size; all of the directory changes or none (a journal keeps them in order)
+The mode determines which unsynced data and directory changes survive:
+
+    drop  none
+    mix   a random subset of each file's dirty 4 KiB pages, some torn at a 512-byte sector boundary; either the old or
+          the new file size; and either all directory changes or none, because a journal keeps them in order
 """
 
 import os
@@ -29,13 +31,13 @@ SECTOR = 512
 KEPT_SHARES = (0.0, 0.1, 0.5, 0.9)
 TORN_SHARE = 0.05
 
-# What faults.c maps; zeros are no faults.
+# Size of the fault control file that faults.c maps. All zeros means no faults.
 FAULTS_BYTES = 64
 
 
-def build(folder):
-    """Compiles the library into `folder`; returns its path."""
-    library = pathlib.Path(folder) / "powerloss.so"
+def build(directory):
+    """Compiles the library into `directory` and returns its path."""
+    library = pathlib.Path(directory) / "powerloss.so"
     compiler = os.environ.get("CC", "cc")
     subprocess.run([compiler, "-std=gnu11", "-O2", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", "-o", library,
                     HERE / "interpose.c", HERE / "shadow.c", HERE / "faults.c", "-lpthread", "-ldl"], check=True)
@@ -43,42 +45,42 @@ def build(folder):
 
 
 class Disk:
-    """The directory `root` of one process, and its shadow beside it."""
+    """The data directory `root` of one process, and its shadow copy."""
 
-    def __init__(self, folder, library, lie=None, strict=False):
-        folder = pathlib.Path(folder)
-        self.root = folder / "disk"
-        self.shadow = folder / "shadow"
+    def __init__(self, directory, library, ignore_fsync=None, strict=False):
+        directory = pathlib.Path(directory)
+        self.root = directory / "disk"
+        self.shadow = directory / "shadow"
         self.root.mkdir(parents=True)
         self.shadow.mkdir()
-        faults = folder / "faults"
+        faults = directory / "faults"
         faults.write_bytes(bytes(FAULTS_BYTES))
         self.env = {"LD_PRELOAD": str(library), "POWERLOSS_ROOT": str(self.root), "POWERLOSS_SHADOW": str(self.shadow),
                     "POWERLOSS_FAULTS": str(faults)}
-        if lie:
-            self.env["POWERLOSS_LIE_PATTERN"] = lie
+        if ignore_fsync:
+            self.env["POWERLOSS_LIE_PATTERN"] = ignore_fsync
         if strict:
             self.env["POWERLOSS_STRICT"] = "1"
 
     @classmethod
     def at(cls, root, shadow):
-        """One that another program has made."""
-        made = cls.__new__(cls)
-        made.root, made.shadow = pathlib.Path(root), pathlib.Path(shadow)
-        return made
+        """Opens a disk that another program created."""
+        disk = cls.__new__(cls)
+        disk.root, disk.shadow = pathlib.Path(root), pathlib.Path(shadow)
+        return disk
 
     def cut(self, mode="drop", seed=0):
-        """Replaces the directory by what the disk would hold; returns how many bytes were lost, and how many kept."""
-        dice = random.Random(seed)
-        tally = {"lost": 0, "kept": 0}
+        """Replaces the directory with its contents after a power loss. Returns the numbers of bytes lost and kept."""
+        rng = random.Random(seed)
+        counts = {"lost": 0, "kept": 0}
         if not (self.shadow / "taken").exists():
-            # No process has come so far as to change anything.
-            return tally
+            # No process got far enough to change anything.
+            return counts
         after = pathlib.Path(tempfile.mkdtemp(dir=self.root.parent))
-        newest = {path.stat().st_ino: path for path in files_below(self.root)}
-        keeps_names = mode == "mix" and dice.random() < 0.5
+        newest = {path.stat().st_ino: path for path in list_files(self.root)}
+        keeps_names = mode == "mix" and rng.random() < 0.5
         names = self.root if keeps_names else self.shadow / "tree"
-        for path in directories_below(names):
+        for path in list_directories(names):
             (after / path.relative_to(names)).mkdir()
         for path, flushed, ino in self.present_names() if keeps_names else self.durable_names():
             old = flushed.read_bytes() if flushed else b""
@@ -87,76 +89,76 @@ class Disk:
             if live and old == new:
                 os.link(live, after / path)
                 continue
-            (after / path).write_bytes(survive(old, new, mode, dice, tally))
+            (after / path).write_bytes(surviving_bytes(old, new, mode, rng, counts))
         shutil.rmtree(self.root)
         shutil.rmtree(self.shadow)
         self.shadow.mkdir()
         after.rename(self.root)
-        return tally
+        return counts
 
     def inodes(self):
-        """(number of the real file, how often that number was used before, its flushed bytes), the latest last."""
+        """Returns (real inode number, sequence number, path of the synced bytes) for each file, newest last."""
         parts = [(*map(int, path.name.split(".")), path) for path in (self.shadow / "inodes").iterdir()]
         return sorted(parts)
 
     def durable_names(self):
-        """(path, flushed bytes, number of the real file) of each name that was flushed."""
+        """Returns (path, path of the synced bytes, real inode number) for each durable directory entry."""
         tree = self.shadow / "tree"
         real = {path.stat().st_ino: ino for ino, _, path in self.inodes()}
-        return [(path.relative_to(tree), path, real[path.stat().st_ino]) for path in files_below(tree)]
+        return [(path.relative_to(tree), path, real[path.stat().st_ino]) for path in list_files(tree)]
 
     def present_names(self):
-        """The same of each name that is there, flushed or not."""
+        """Like `durable_names`, but for every current directory entry, whether or not it is durable."""
         flushed = {ino: path for ino, _, path in self.inodes()}
-        found = [(path.relative_to(self.root), path.stat().st_ino) for path in files_below(self.root)]
+        found = [(path.relative_to(self.root), path.stat().st_ino) for path in list_files(self.root)]
         return [(path, flushed.get(ino), ino) for path, ino in found]
 
 
-def survive(old, new, mode, dice, tally):
-    """What is left of a file whose flushed bytes are `old` and whose newest are `new`."""
+def surviving_bytes(old, new, mode, rng, counts):
+    """Returns a file's contents after the power loss, given its synced contents `old` and its latest contents `new`."""
     if mode == "drop" or old == new:
-        tally["lost"] += differing(old, new)
+        counts["lost"] += differing_bytes(old, new)
         return old
-    share = dice.choice(KEPT_SHARES)
-    size = len(dice.choice((old, new)))
+    share = rng.choice(KEPT_SHARES)
+    size = len(rng.choice((old, new)))
     left = bytearray(old[:size].ljust(size, b"\0"))
     for at in range(0, size, PAGE):
         page = new[at:min(at + PAGE, size)]
         if left[at:at + len(page)] == page:
             continue
-        if dice.random() >= share:
-            tally["lost"] += len(page)
+        if rng.random() >= share:
+            counts["lost"] += len(page)
             continue
-        if dice.random() < TORN_SHARE:
-            page = page[:SECTOR * dice.randrange(1, PAGE // SECTOR)]
+        if rng.random() < TORN_SHARE:
+            page = page[:SECTOR * rng.randrange(1, PAGE // SECTOR)]
         left[at:at + len(page)] = page
-        tally["kept"] += len(page)
+        counts["kept"] += len(page)
     return bytes(left)
 
 
-def differing(old, new):
-    """Bytes in pages that differ."""
+def differing_bytes(old, new):
+    """Returns the number of bytes in pages that differ."""
     pages = range(0, max(len(old), len(new)), PAGE)
     return sum(len(new[at:at + PAGE]) for at in pages if old[at:at + PAGE] != new[at:at + PAGE])
 
 
-def files_below(folder):
-    """Regular files, SQLite's shared memory left out."""
-    found = (path for path in sorted(folder.rglob("*")) if path.is_file() and not path.is_symlink())
+def list_files(directory):
+    """Returns the regular files under `directory`, except for SQLite's shared memory files."""
+    found = (path for path in sorted(directory.rglob("*")) if path.is_file() and not path.is_symlink())
     return [path for path in found if not path.name.endswith("-shm")]
 
 
-def directories_below(folder):
-    return [path for path in sorted(folder.rglob("*")) if path.is_dir()]
+def list_directories(directory):
+    return [path for path in sorted(directory.rglob("*")) if path.is_dir()]
 
 
-def main(words):
-    match words:
-        case ["build", folder]:
-            print(build(folder))
+def main(args):
+    match args:
+        case ["build", directory]:
+            print(build(directory))
         case ["cut", root, shadow, ("drop" | "mix") as mode, seed]:
-            tally = Disk.at(root, shadow).cut(mode, int(seed))
-            print(tally["lost"], tally["kept"])
+            counts = Disk.at(root, shadow).cut(mode, int(seed))
+            print(counts["lost"], counts["kept"])
         case _:
             raise SystemExit(__doc__)
 

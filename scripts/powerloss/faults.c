@@ -1,13 +1,13 @@
-/* Faults on order. $POWERLOSS_FAULTS names a file, which another process writes while this one runs:
+/* Fault injection. $POWERLOSS_FAULTS names a control file, which another process writes while this one runs:
  *
- *    0  u32  microseconds that each flush takes longer
- *    4  u32  n > 0: the n-th flush of a file from now fails
- *    8  u32  n > 0: the n-th write from now fails
- *   12  u32  the errno of both
- *   16  i64  nanoseconds that the wall clock is wrong by
- *   24  u32  failures so far; written here
+ *    0  u32  extra latency of each fsync, in microseconds
+ *    4  u32  if n > 0, the n-th next fsync fails
+ *    8  u32  if n > 0, the n-th next write fails
+ *   12  u32  the errno for both failures
+ *   16  i64  wall clock offset, in nanoseconds
+ *   24  u32  number of failures injected so far, written by this library
  *
- * Integers are the machine's own. Without the file nothing goes wrong.
+ * Integers use native byte order. Without the file, no faults are injected.
  */
 #define _GNU_SOURCE
 #include "faults.h"
@@ -27,8 +27,8 @@
 
 struct page {
     _Atomic uint32_t flush_delay_us;
-    _Atomic uint32_t flush_fuse;
-    _Atomic uint32_t write_fuse;
+    _Atomic uint32_t flush_countdown;
+    _Atomic uint32_t write_countdown;
     _Atomic uint32_t error;
     _Atomic int64_t clock_offset_ns;
     _Atomic uint32_t failures;
@@ -36,10 +36,10 @@ struct page {
 
 static struct page *page;
 
-/* Counts a fuse down: its errno when it has burnt down just now. */
-static int burn(_Atomic uint32_t *fuse) {
-    uint32_t left = atomic_load(fuse);
-    while (left > 0 && !atomic_compare_exchange_weak(fuse, &left, left - 1))
+/* Decrements a countdown. Returns the errno to inject if it just reached zero, or else 0. */
+static int count_down(_Atomic uint32_t *countdown) {
+    uint32_t left = atomic_load(countdown);
+    while (left > 0 && !atomic_compare_exchange_weak(countdown, &left, left - 1))
         continue;
     if (left != 1)
         return 0;
@@ -48,7 +48,7 @@ static int burn(_Atomic uint32_t *fuse) {
 }
 
 int faults_on_write(void) {
-    return page ? burn(&page->write_fuse) : 0;
+    return page ? count_down(&page->write_countdown) : 0;
 }
 
 int faults_on_flush(void) {
@@ -57,10 +57,10 @@ int faults_on_flush(void) {
     uint32_t delay = atomic_load(&page->flush_delay_us);
     if (delay)
         usleep(delay);
-    return burn(&page->flush_fuse);
+    return count_down(&page->flush_countdown);
 }
 
-/* The wall clock; the others go on as they are. */
+/* Applies the offset to the wall clock. Other clocks are unaffected. */
 int clock_gettime(clockid_t clock, struct timespec *now) {
     static int (*real)(clockid_t, struct timespec *);
     if (!real)
@@ -92,7 +92,7 @@ time_t time(time_t *out) {
     return now.tv_sec;
 }
 
-__attribute__((constructor)) static void begin(void) {
+__attribute__((constructor)) static void initialize(void) {
     const char *path = getenv("POWERLOSS_FAULTS");
     if (!path)
         return;

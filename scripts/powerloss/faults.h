@@ -1,11 +1,13 @@
-/* Faults on order: what goes wrong next, told by another process in a page of shared memory. See faults.c. */
+/* Fault injection, controlled by another process through shared memory. See faults.c. */
 #ifndef FAULTS_H
 #define FAULTS_H
 
-/* A write to a file below the root begins: 0, or the errno with which it is to fail. */
+/* Called before a write to a tracked file. Returns 0, or the errno with which the write must fail. */
 int faults_on_write(void);
 
-/* A flush of a file below the root begins: takes its time; 0, or the errno with which it is to fail. */
+/* Called before an fsync of a tracked file. Sleeps for the injected delay, then returns 0 or the errno to fail
+ * with.
+ */
 int faults_on_flush(void);
 
 #endif

@@ -1,8 +1,8 @@
-/* Loaded into a process by LD_PRELOAD: tells the shadow what the process does to its files.
+/* LD_PRELOAD wrappers that report a process's file operations to the shadow.
  *
- * Each function does what the C library's does, by the same system call, and reports it. Sees only calls that go
- * through the C library: build the program so that they do (rustix: feature `use-libc`). A call that is missed shows
- * as lost data, never as data that is safer than it was.
+ * Each wrapper makes the same system call as the C library and then reports it. Direct system calls are invisible,
+ * so build the program to use the C library (for rustix, enable `use-libc`). A missed call shows up as lost data,
+ * never as false durability.
  */
 #define _GNU_SOURCE
 #include "faults.h"
@@ -20,38 +20,38 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-/* Writes at the descriptor's own position, one at a time: where they went is read from the position afterwards. */
+/* Serializes writes at the file position, because their offset is derived from the position after the write. */
 static pthread_mutex_t position = PTHREAD_MUTEX_INITIALIZER;
 
-static bool is_there(int dir, const char *path) {
+static bool exists(int dir, const char *path) {
     struct stat stat;
     int before = errno;
-    bool there = fstatat(dir, path, &stat, 0) == 0;
+    bool found = fstatat(dir, path, &stat, 0) == 0;
     errno = before;
-    return there;
+    return found;
 }
 
 static int open_any(int dir, const char *path, int flags, mode_t mode) {
-    bool existed = !(flags & O_CREAT) || is_there(dir, path);
+    bool existed = !(flags & O_CREAT) || exists(dir, path);
     int fd = (int)syscall(SYS_openat, dir, path, flags, mode);
     if (fd >= 0 && (flags & O_ACCMODE) != O_RDONLY) {
         if (flags & O_DSYNC && shadow_of(fd))
-            shadow_refuse("O_SYNC and O_DSYNC are not followed");
+            shadow_abort("O_SYNC and O_DSYNC are not supported");
         shadow_opened(fd, existed, existed && (flags & O_TRUNC));
     }
     return fd;
 }
 
-static mode_t mode_of(int flags, va_list words) {
-    return (flags & O_CREAT) || (flags & O_TMPFILE) == O_TMPFILE ? va_arg(words, mode_t) : 0;
+static mode_t mode_of(int flags, va_list args) {
+    return (flags & O_CREAT) || (flags & O_TMPFILE) == O_TMPFILE ? va_arg(args, mode_t) : 0;
 }
 
 #define OPEN(name)                                                  \
     int name(const char *path, int flags, ...) {                    \
-        va_list words;                                              \
-        va_start(words, flags);                                     \
-        mode_t mode = mode_of(flags, words);                        \
-        va_end(words);                                              \
+        va_list args;                                              \
+        va_start(args, flags);                                     \
+        mode_t mode = mode_of(flags, args);                        \
+        va_end(args);                                              \
         return open_any(AT_FDCWD, path, flags, mode);               \
     }
 OPEN(open)
@@ -59,10 +59,10 @@ OPEN(open64)
 
 #define OPENAT(name)                                                \
     int name(int dir, const char *path, int flags, ...) {           \
-        va_list words;                                              \
-        va_start(words, flags);                                     \
-        mode_t mode = mode_of(flags, words);                        \
-        va_end(words);                                              \
+        va_list args;                                              \
+        va_start(args, flags);                                     \
+        mode_t mode = mode_of(flags, args);                        \
+        va_end(args);                                              \
         return open_any(dir, path, flags, mode);                    \
     }
 OPENAT(openat)
@@ -76,19 +76,19 @@ int creat64(const char *path, mode_t mode) {
     return creat(path, mode);
 }
 
-/* Whether a write to fd is to fail; errno is set then. */
-static bool fails(int fd) {
+/* Returns whether this write must fail, and if so sets errno. */
+static bool inject_write_error(int fd) {
     int error = shadow_of(fd) ? faults_on_write() : 0;
     if (error)
         errno = error;
     return error != 0;
 }
 
-static ssize_t write_here(int fd, const struct iovec *parts, int count) {
+static ssize_t write_at_position(int fd, const struct iovec *parts, int count) {
     struct inode *inode = shadow_of(fd);
     if (!inode)
         return syscall(SYS_writev, fd, parts, count);
-    if (fails(fd))
+    if (inject_write_error(fd))
         return -1;
     pthread_mutex_lock(&position);
     ssize_t done = syscall(SYS_writev, fd, parts, count);
@@ -102,25 +102,25 @@ static ssize_t write_here(int fd, const struct iovec *parts, int count) {
 
 ssize_t write(int fd, const void *bytes, size_t length) {
     struct iovec part = {(void *)bytes, length};
-    return write_here(fd, &part, 1);
+    return write_at_position(fd, &part, 1);
 }
 
 ssize_t writev(int fd, const struct iovec *parts, int count) {
-    return write_here(fd, parts, count);
+    return write_at_position(fd, parts, count);
 }
 
-static ssize_t wrote(int fd, off_t at, ssize_t done) {
+static ssize_t record_write(int fd, off_t at, ssize_t done) {
     int error = errno;
     struct inode *inode = done > 0 ? shadow_of(fd) : NULL;
     if (inode && fcntl(fd, F_GETFL) & O_APPEND)
-        shadow_refuse("pwrite with O_APPEND is not followed");
+        shadow_abort("pwrite with O_APPEND is not supported");
     shadow_dirty(inode, at, done);
     errno = error;
     return done;
 }
 
 ssize_t pwrite(int fd, const void *bytes, size_t length, off_t at) {
-    return fails(fd) ? -1 : wrote(fd, at, syscall(SYS_pwrite64, fd, bytes, length, at));
+    return inject_write_error(fd) ? -1 : record_write(fd, at, syscall(SYS_pwrite64, fd, bytes, length, at));
 }
 
 ssize_t pwrite64(int fd, const void *bytes, size_t length, off64_t at) {
@@ -128,7 +128,7 @@ ssize_t pwrite64(int fd, const void *bytes, size_t length, off64_t at) {
 }
 
 ssize_t pwritev(int fd, const struct iovec *parts, int count, off_t at) {
-    return fails(fd) ? -1 : wrote(fd, at, syscall(SYS_pwritev, fd, parts, (long)count, (long)at, 0L));
+    return inject_write_error(fd) ? -1 : record_write(fd, at, syscall(SYS_pwritev, fd, parts, (long)count, (long)at, 0L));
 }
 
 ssize_t pwritev64(int fd, const struct iovec *parts, int count, off64_t at) {
@@ -137,16 +137,16 @@ ssize_t pwritev64(int fd, const struct iovec *parts, int count, off64_t at) {
 
 ssize_t pwritev2(int fd, const struct iovec *parts, int count, off_t at, int flags) {
     if (shadow_of(fd) && (flags || at == -1))
-        shadow_refuse("pwritev2 with flags is not followed");
-    return wrote(fd, at, syscall(SYS_pwritev2, fd, parts, (long)count, (long)at, 0L, flags));
+        shadow_abort("pwritev2 with flags is not supported");
+    return record_write(fd, at, syscall(SYS_pwritev2, fd, parts, (long)count, (long)at, 0L, flags));
 }
 
 ssize_t pwritev64v2(int fd, const struct iovec *parts, int count, off64_t at, int flags) {
     return pwritev2(fd, parts, count, at, flags);
 }
 
-/* Copies inside the kernel: where they went is not worth knowing. */
-static ssize_t filled(int fd, ssize_t done) {
+/* For copies inside the kernel, mark the whole file dirty instead of tracking the range. */
+static ssize_t record_copy(int fd, ssize_t done) {
     int error = errno;
     if (done > 0)
         shadow_dirty(shadow_of(fd), 0, LLONG_MAX);
@@ -155,11 +155,11 @@ static ssize_t filled(int fd, ssize_t done) {
 }
 
 ssize_t copy_file_range(int in, off64_t *in_at, int out, off64_t *out_at, size_t length, unsigned flags) {
-    return filled(out, syscall(SYS_copy_file_range, in, in_at, out, out_at, length, flags));
+    return record_copy(out, syscall(SYS_copy_file_range, in, in_at, out, out_at, length, flags));
 }
 
 ssize_t sendfile(int out, int in, off_t *at, size_t count) {
-    return filled(out, syscall(SYS_sendfile, out, in, at, count));
+    return record_copy(out, syscall(SYS_sendfile, out, in, at, count));
 }
 
 ssize_t sendfile64(int out, int in, off64_t *at, size_t count) {
@@ -167,7 +167,7 @@ ssize_t sendfile64(int out, int in, off64_t *at, size_t count) {
 }
 
 ssize_t splice(int in, off64_t *in_at, int out, off64_t *out_at, size_t length, unsigned flags) {
-    return filled(out, syscall(SYS_splice, in, in_at, out, out_at, length, flags));
+    return record_copy(out, syscall(SYS_splice, in, in_at, out, out_at, length, flags));
 }
 
 int ftruncate(int fd, off_t size) {
@@ -197,9 +197,9 @@ int truncate64(const char *path, off64_t size) {
 int fallocate(int fd, int mode, off_t at, off_t length) {
     int result = (int)syscall(SYS_fallocate, fd, mode, at, length);
     if (result == 0 && mode & (FALLOC_FL_COLLAPSE_RANGE | FALLOC_FL_INSERT_RANGE))
-        filled(fd, 1);
+        record_copy(fd, 1);
     else if (result == 0)
-        wrote(fd, at, length);
+        record_write(fd, at, length);
     return result;
 }
 
@@ -221,12 +221,12 @@ int posix_fallocate64(int fd, off64_t at, off64_t length) {
 static int flush(int fd, long number) {
     if (shadow_lies(fd))
         return 0;
-    int error = shadow_follows(fd) ? faults_on_flush() : 0;
+    int error = shadow_tracks(fd) ? faults_on_flush() : 0;
     if (error) {
         char link[64], path[PATH_MAX];
         snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
         ssize_t length = readlink(link, path, sizeof path);
-        dprintf(2, "powerloss: a flush of %.*s fails, as ordered\n", (int)(length > 0 ? length : 0), path);
+        dprintf(2, "powerloss: injected an fsync failure for %.*s\n", (int)(length > 0 ? length : 0), path);
         shadow_dropped(fd);
         errno = error;
         return -1;
@@ -245,7 +245,7 @@ int fdatasync(int fd) {
 
 int syncfs(int fd) {
     if (shadow_is_on())
-        shadow_refuse("syncfs is not followed");
+        shadow_abort("syncfs is not supported");
     return (int)syscall(SYS_syncfs, fd);
 }
 
@@ -308,10 +308,10 @@ int mkdir(const char *path, mode_t mode) {
     return mkdirat(AT_FDCWD, path, mode);
 }
 
-/* Stores into a shared mapping cannot be seen. SQLite's -shm is one, and is not tracked. */
+/* Stores to a shared mapping cannot be intercepted. SQLite's -shm file is such a mapping, but it is not tracked. */
 void *mmap(void *address, size_t length, int protection, int flags, int fd, off_t at) {
     if (fd >= 0 && flags & MAP_SHARED && protection & PROT_WRITE && shadow_of(fd))
-        shadow_refuse("a shared writable mapping is not followed");
+        shadow_abort("a shared writable mapping is not supported");
     return (void *)syscall(SYS_mmap, address, length, protection, flags, fd, at);
 }
 

@@ -1,20 +1,21 @@
-/* The shadow: what a disk would hold after a power cut.
+/* Maintains the shadow: a copy of the data that would survive a power loss.
  *
- *   $POWERLOSS_SHADOW/inodes/INO.SEQ   the bytes of one file as last flushed
- *   $POWERLOSS_SHADOW/tree/PATH        the names as last flushed, hard links to the above
+ *   $POWERLOSS_SHADOW/inodes/INO.SEQ   the contents of one file as of its last fsync
+ *   $POWERLOSS_SHADOW/tree/PATH        the durable directory entries, as hard links to those files
  *
  * Rules:
- *   - Bytes reach the shadow by fsync or fdatasync of their file, and by nothing else.
- *   - Names (created, renamed, removed) reach it by fsync of their directory. As on ext4, the first fsync of a file
- *     that has no durable name makes its present one durable; POWERLOSS_STRICT=1 switches that off.
- *   - A directory becomes durable with the first durable thing in it.
- *   - *-shm files are SQLite's shared memory: neither bytes nor names are kept.
+ *   - File contents reach the shadow only through fsync or fdatasync of the file.
+ *   - Directory entries (created, renamed or removed) reach it through fsync of their directory. As on ext4, the first
+ *     fsync of a file without a durable name also makes its current name durable. POWERLOSS_STRICT=1 disables that.
+ *   - A directory becomes durable together with its first durable entry.
+ *   - *-shm files are SQLite's shared memory. Neither their contents nor their names are kept.
  *
- * The real files always hold the newest bytes (the kernel survives the kill -9 that plays the power cut), so that
- * what was not flushed is the difference between the two: `restore` may keep any part of it.
+ * The real files always have the latest contents, because the page cache survives the SIGKILL that simulates the
+ * power loss. The unsynced data is therefore the difference between the two copies, and disk.py may keep any part
+ * of it.
  *
- * A process that is killed and started again without a power cut forgets which bytes are dirty: it then takes all
- * bytes of all files for dirty, until their next flush.
+ * A process that restarts without a power cut does not know which bytes are dirty, so it treats every file as
+ * entirely dirty until its next fsync.
  */
 #define _GNU_SOURCE
 #include "shadow.h"
@@ -44,48 +45,48 @@ struct inode {
     ino_t ino;
     unsigned seq;
     bool forgotten;
-    off_t kept;             /* bytes of the shadow that no truncation has touched since the last flush */
-    struct range *ranges;   /* dirty since the last flush */
+    off_t kept;             /* length of the shadow prefix not truncated since the last fsync */
+    struct range *ranges;   /* dirty since the last fsync */
     size_t ranges_len;
-    pthread_mutex_t flush;  /* one flush at a time: the second may not return before the first is done */
+    pthread_mutex_t flush;  /* serializes fsyncs, so that none returns before an earlier one is done */
     struct inode *next;
 };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards all below, and the fields of inodes */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards the variables below, and the fields of inodes */
 static pthread_mutex_t names = PTHREAD_MUTEX_INITIALIZER; /* guards the durable tree */
 static struct inode *table[BUCKETS];
 static char root[PATH_MAX], shadow[PATH_MAX];
-static dev_t device; /* of the root: elsewhere the same numbers are other files */
+static dev_t device; /* the root's device; inode numbers are only unique per device */
 static const char *lie_pattern;
 static bool is_strict;
 static unsigned seq_last;
 
-/* Our own calls go straight to the kernel, past interpose.c. */
+/* Use direct system calls to bypass the wrappers in interpose.c. */
 static int raw_open(const char *path, int flags, mode_t mode) {
     return (int)syscall(SYS_openat, AT_FDCWD, path, flags | O_CLOEXEC, mode);
 }
 
-void shadow_refuse(const char *what) {
+void shadow_abort(const char *what) {
     dprintf(2, "powerloss: %s\n", what);
     _exit(99);
 }
 
-static void demand(bool holds, const char *what, const char *path) {
-    if (holds)
+static void require(bool condition, const char *what, const char *path) {
+    if (condition)
         return;
     char text[PATH_MAX + 128];
     snprintf(text, sizeof text, "%s %s: %s", what, path, strerror(errno));
-    shadow_refuse(text);
+    shadow_abort(text);
 }
 
-/* A path into a buffer of PATH_MAX. */
-__attribute__((format(printf, 2, 3))) static void print(char *out, const char *format, ...) {
-    va_list words;
-    va_start(words, format);
-    int length = vsnprintf(out, PATH_MAX, format, words);
-    va_end(words);
+/* Formats a path into a buffer of PATH_MAX bytes. */
+__attribute__((format(printf, 2, 3))) static void format_path(char *out, const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    int length = vsnprintf(out, PATH_MAX, format, args);
+    va_end(args);
     if (length >= PATH_MAX)
-        shadow_refuse("a path is too long");
+        shadow_abort("a path is too long");
 }
 
 bool shadow_is_on(void) {
@@ -97,7 +98,7 @@ static bool is_ignored(const char *path) {
     return length >= 4 && strcmp(path + length - 4, "-shm") == 0;
 }
 
-/* The path of fd below the root, or NULL: another place, or a file without a name. The root itself is "". */
+/* Returns the path of fd relative to the root ("" for the root), or NULL if it is outside the root or unlinked. */
 static const char *path_below(int fd, char *buffer) {
     char link[64];
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
@@ -118,11 +119,11 @@ static const char *path_below(int fd, char *buffer) {
 }
 
 static void inode_path(char *out, ino_t ino, unsigned seq) {
-    print(out, "%s/inodes/%llu.%u", shadow, (unsigned long long)ino, seq);
+    format_path(out, "%s/inodes/%llu.%u", shadow, (unsigned long long)ino, seq);
 }
 
 static void tree_path(char *out, const char *path) {
-    print(out, path[0] ? "%s/tree/%s" : "%s/tree", shadow, path);
+    format_path(out, path[0] ? "%s/tree/%s" : "%s/tree", shadow, path);
 }
 
 static struct inode *find(ino_t ino) {
@@ -134,7 +135,7 @@ static struct inode *find(ino_t ino) {
 
 static struct inode *insert(ino_t ino, unsigned seq) {
     struct inode *inode = calloc(1, sizeof *inode);
-    demand(inode != NULL, "allocate", "inode");
+    require(inode != NULL, "allocate", "inode");
     inode->ino = ino;
     inode->seq = seq;
     inode->kept = LLONG_MAX;
@@ -146,13 +147,13 @@ static struct inode *insert(ino_t ino, unsigned seq) {
     return inode;
 }
 
-/* A file that the shadow has never seen: empty there. */
+/* Starts tracking a new file. Its shadow is empty. */
 static struct inode *adopt(ino_t ino) {
     char path[PATH_MAX];
     struct inode *inode = insert(ino, seq_last + 1);
     inode_path(path, ino, inode->seq);
     int fd = raw_open(path, O_CREAT | O_EXCL | O_WRONLY, 0644);
-    demand(fd >= 0, "create", path);
+    require(fd >= 0, "create", path);
     close(fd);
     return inode;
 }
@@ -160,7 +161,7 @@ static struct inode *adopt(ino_t ino) {
 static void add_range(struct inode *inode, off_t begin, off_t end) {
     if (!inode->ranges)
         inode->ranges = malloc(RANGES_MAX * sizeof *inode->ranges);
-    demand(inode->ranges != NULL, "allocate", "ranges");
+    require(inode->ranges != NULL, "allocate", "ranges");
     struct range *last = inode->ranges_len ? &inode->ranges[inode->ranges_len - 1] : NULL;
     if (last && begin <= last->end && end >= last->begin) {
         last->begin = begin < last->begin ? begin : last->begin;
@@ -173,9 +174,10 @@ static void add_range(struct inode *inode, off_t begin, off_t end) {
     }
 }
 
-/* Nothing is known of what the file and its shadow have in common: the next flush copies all of it, over what is there.
- * Not into an emptied shadow: a process that is killed meanwhile must not take back what was flushed long ago. */
-static void all_dirty(struct inode *inode) {
+/* Makes the next fsync copy the whole file over its shadow. The shadow is not truncated first, because a process
+ * that is killed during the copy must not lose data that was synced earlier.
+ */
+static void mark_all_dirty(struct inode *inode) {
     inode->kept = LLONG_MAX;
     inode->ranges_len = 0;
     add_range(inode, 0, LLONG_MAX);
@@ -189,9 +191,9 @@ struct inode *shadow_of(int fd) {
     pthread_mutex_lock(&lock);
     struct inode *inode = find(stat.st_ino);
     if (!inode && path_below(fd, buffer)) {
-        /* Made by a call that we do not see. */
+        /* The file was created by a call that is not intercepted. */
         inode = adopt(stat.st_ino);
-        all_dirty(inode);
+        mark_all_dirty(inode);
     }
     pthread_mutex_unlock(&lock);
     return inode;
@@ -202,22 +204,22 @@ void shadow_opened(int fd, bool existed, bool truncated) {
     char buffer[PATH_MAX];
     if (!shadow_is_on() || fstat(fd, &stat) != 0 || !S_ISREG(stat.st_mode) || stat.st_dev != device)
         return;
-    bool is_followed = path_below(fd, buffer) != NULL;
+    bool is_tracked = path_below(fd, buffer) != NULL;
     pthread_mutex_lock(&lock);
     struct inode *inode = find(stat.st_ino);
-    if (inode && (!existed || !is_followed)) {
-        /* The number of a file that is gone, used again. */
+    if (inode && (!existed || !is_tracked)) {
+        /* The inode number of a deleted file has been reused. */
         inode->forgotten = true;
         inode = NULL;
     }
-    if (!is_followed) {
+    if (!is_tracked) {
         pthread_mutex_unlock(&lock);
         return;
     }
     if (!inode) {
         inode = adopt(stat.st_ino);
         if (existed)
-            all_dirty(inode);
+            mark_all_dirty(inode);
     } else if (truncated) {
         inode->kept = 0;
     }
@@ -241,8 +243,9 @@ void shadow_truncated(struct inode *inode, off_t size) {
     pthread_mutex_unlock(&lock);
 }
 
-/* A descriptor from which the bytes of fd can be read. Not another one of the same file if it can be helped: closing
- * that would drop the process's POSIX locks, on which SQLite relies. */
+/* Returns a descriptor for reading the contents of fd. Avoids opening a second descriptor where possible, because
+ * closing it would release the process's POSIX locks, which SQLite relies on.
+ */
 static int readable(int fd) {
     int flags = fcntl(fd, F_GETFL);
     if ((flags & O_ACCMODE) != O_WRONLY && !(flags & O_DIRECT))
@@ -250,7 +253,7 @@ static int readable(int fd) {
     char link[64];
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     int other = raw_open(link, O_RDONLY, 0);
-    demand(other >= 0, "open for reading", link);
+    require(other >= 0, "open for reading", link);
     return other;
 }
 
@@ -261,7 +264,7 @@ static void copy_range(int from, int to, off_t begin, off_t end) {
         ssize_t got = syscall(SYS_pread64, from, buffer, want, begin);
         if (got <= 0)
             return;
-        demand(syscall(SYS_pwrite64, to, buffer, (size_t)got, begin) == got, "write", "shadow");
+        require(syscall(SYS_pwrite64, to, buffer, (size_t)got, begin) == got, "write", "shadow");
         begin += got;
     }
 }
@@ -280,10 +283,10 @@ static void flush_bytes(struct inode *inode, int fd) {
     struct stat stat, old;
     inode_path(path, inode->ino, inode->seq);
     int to = raw_open(path, O_WRONLY, 0);
-    demand(to >= 0 && fstat(fd, &stat) == 0 && fstat(to, &old) == 0, "open", path);
+    require(to >= 0 && fstat(fd, &stat) == 0 && fstat(to, &old) == 0, "open", path);
     if (kept < old.st_size)
-        demand(syscall(SYS_ftruncate, to, kept) == 0, "truncate", path);
-    demand(syscall(SYS_ftruncate, to, stat.st_size) == 0, "resize", path);
+        require(syscall(SYS_ftruncate, to, kept) == 0, "truncate", path);
+    require(syscall(SYS_ftruncate, to, stat.st_size) == 0, "resize", path);
     int from = length ? readable(fd) : fd;
     for (size_t i = 0; i < length; i++)
         copy_range(from, to, ranges[i].begin, ranges[i].end < stat.st_size ? ranges[i].end : stat.st_size);
@@ -309,14 +312,14 @@ static void link_name(struct inode *inode, const char *path) {
     struct stat now, before;
     inode_path(from, inode->ino, inode->seq);
     tree_path(to, path);
-    demand(stat(from, &now) == 0, "look at", from);
+    require(stat(from, &now) == 0, "stat", from);
     if (lstat(to, &before) == 0 && before.st_ino == now.st_ino)
         return;
     make_parents(path);
-    print(fresh, "%s/fresh", shadow);
+    format_path(fresh, "%s/fresh", shadow);
     syscall(SYS_unlinkat, AT_FDCWD, fresh, 0);
-    demand(syscall(SYS_linkat, AT_FDCWD, from, AT_FDCWD, fresh, 0) == 0, "link", fresh);
-    demand(syscall(SYS_renameat, AT_FDCWD, fresh, AT_FDCWD, to) == 0, "rename to", to);
+    require(syscall(SYS_linkat, AT_FDCWD, from, AT_FDCWD, fresh, 0) == 0, "link", fresh);
+    require(syscall(SYS_renameat, AT_FDCWD, fresh, AT_FDCWD, to) == 0, "rename to", to);
 }
 
 static void remove_tree(int parent, const char *name) {
@@ -333,9 +336,9 @@ static void remove_tree(int parent, const char *name) {
     syscall(SYS_unlinkat, parent, name, AT_REMOVEDIR);
 }
 
-/* Where the durable tree holds the directory that now is `path`, by the marker that its first flush left. */
+/* Formats the path of a directory's marker: a symlink, created by its first fsync, to its path in the durable tree. */
 static void directory_marker(char *out, ino_t ino) {
-    print(out, "%s/dirs/%llu", shadow, (unsigned long long)ino);
+    format_path(out, "%s/dirs/%llu", shadow, (unsigned long long)ino);
 }
 
 static void adopt_directory(const char *path, ino_t ino) {
@@ -345,7 +348,7 @@ static void adopt_directory(const char *path, ino_t ino) {
     tree_path(to, path);
     make_parents(path);
     if (length > 0 && (before[length] = 0, strcmp(before, path) != 0)) {
-        /* Renamed since: its durable content moves along. */
+        /* The directory was renamed, so move its durable contents too. */
         tree_path(from, before);
         syscall(SYS_renameat, AT_FDCWD, from, AT_FDCWD, to);
         syscall(SYS_unlinkat, AT_FDCWD, marker, 0);
@@ -353,17 +356,17 @@ static void adopt_directory(const char *path, ino_t ino) {
     }
     mkdir(to, 0755);
     if (length < 0)
-        demand(symlink(path, marker) == 0, "mark", marker);
+        require(symlink(path, marker) == 0, "mark", marker);
 }
 
-/* The durable names in directory `path` become the present ones. */
+/* Makes the current entries of directory `path` durable. */
 static void flush_names(const char *path, int dir) {
     char at[PATH_MAX], name[PATH_MAX];
     int fd = (int)syscall(SYS_openat, dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     DIR *live = fd < 0 ? NULL : fdopendir(fd);
-    demand(live != NULL, "list", path);
+    require(live != NULL, "list", path);
     struct stat self;
-    demand(fstat(dir, &self) == 0, "look at", path);
+    require(fstat(dir, &self) == 0, "stat", path);
     if (path[0])
         adopt_directory(path, self.st_ino);
     for (struct dirent *entry; (entry = readdir(live));) {
@@ -372,24 +375,24 @@ static void flush_names(const char *path, int dir) {
             continue;
         if (fstatat(dir, entry->d_name, &stat, AT_SYMLINK_NOFOLLOW) != 0)
             continue;
-        print(name, path[0] ? "%s/%s" : "%s%s", path, entry->d_name);
+        format_path(name, path[0] ? "%s/%s" : "%s%s", path, entry->d_name);
         if (S_ISDIR(stat.st_mode)) {
             adopt_directory(name, stat.st_ino);
         } else if (S_ISREG(stat.st_mode)) {
             pthread_mutex_lock(&lock);
             struct inode *inode = find(stat.st_ino);
             if (!inode)
-                all_dirty(inode = adopt(stat.st_ino));
+                mark_all_dirty(inode = adopt(stat.st_ino));
             pthread_mutex_unlock(&lock);
             link_name(inode, name);
         } else {
-            shadow_refuse("neither file nor directory below the root");
+            shadow_abort("neither file nor directory below the root");
         }
     }
     closedir(live);
     tree_path(at, path);
     DIR *durable = opendir(at);
-    demand(durable != NULL, "list", at);
+    require(durable != NULL, "list", at);
     for (struct dirent *entry; (entry = readdir(durable));) {
         struct stat stat;
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
@@ -421,7 +424,7 @@ void shadow_flushed(int fd) {
     pthread_mutex_unlock(&inode->flush);
     inode_path(at, inode->ino, inode->seq);
     const char *path = path_below(fd, buffer);
-    demand(lstat(at, &stat) == 0, "look at", at);
+    require(lstat(at, &stat) == 0, "stat", at);
     if (!is_strict && path && stat.st_nlink == 1) {
         pthread_mutex_lock(&names);
         link_name(inode, path);
@@ -429,7 +432,7 @@ void shadow_flushed(int fd) {
     }
 }
 
-bool shadow_follows(int fd) {
+bool shadow_tracks(int fd) {
     char buffer[PATH_MAX];
     return shadow_is_on() && path_below(fd, buffer) != NULL;
 }
@@ -476,32 +479,32 @@ void shadow_made_directory(int dir, const char *path) {
     char marker[PATH_MAX];
     if (!shadow_is_on() || fstatat(dir, path, &stat, AT_SYMLINK_NOFOLLOW) != 0)
         return;
-    /* The number may have been another directory's. */
+    /* The inode number may have belonged to a deleted directory. */
     directory_marker(marker, stat.st_ino);
     syscall(SYS_unlinkat, AT_FDCWD, marker, 0);
 }
 
-/* After a power cut all that is there is durable: takes the files below `path` as they are. */
-static void take_tree(const char *path) {
+/* Copies the files under `path` into the shadow. After a power cut, everything that exists is durable. */
+static void import_tree(const char *path) {
     char at[PATH_MAX], name[PATH_MAX];
-    print(at, path[0] ? "%s/%s" : "%s%s", root, path);
+    format_path(at, path[0] ? "%s/%s" : "%s%s", root, path);
     DIR *live = opendir(at);
-    demand(live != NULL, "list", at);
+    require(live != NULL, "list", at);
     for (struct dirent *entry; (entry = readdir(live));) {
         struct stat stat;
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 || is_ignored(entry->d_name))
             continue;
-        print(name, path[0] ? "%s/%s" : "%s%s", path, entry->d_name);
-        demand(fstatat(dirfd(live), entry->d_name, &stat, AT_SYMLINK_NOFOLLOW) == 0, "look at", name);
+        format_path(name, path[0] ? "%s/%s" : "%s%s", path, entry->d_name);
+        require(fstatat(dirfd(live), entry->d_name, &stat, AT_SYMLINK_NOFOLLOW) == 0, "stat", name);
         if (S_ISDIR(stat.st_mode)) {
             adopt_directory(name, stat.st_ino);
-            take_tree(name);
+            import_tree(name);
         } else if (S_ISREG(stat.st_mode)) {
-            print(at, "%s/%s", root, name);
+            format_path(at, "%s/%s", root, name);
             int fd = raw_open(at, O_RDONLY, 0);
-            demand(fd >= 0, "open", at);
+            require(fd >= 0, "open", at);
             struct inode *inode = adopt(stat.st_ino);
-            all_dirty(inode);
+            mark_all_dirty(inode);
             flush_bytes(inode, fd);
             link_name(inode, name);
             close(fd);
@@ -510,12 +513,12 @@ static void take_tree(const char *path) {
     closedir(live);
 }
 
-/* Another process kept this shadow and was killed: what it knew of dirty bytes is lost. */
-static void take_shadow(void) {
+/* Resumes the shadow of a killed process. Its dirty ranges are unknown, so all files are marked dirty. */
+static void resume_shadow(void) {
     char at[PATH_MAX];
-    print(at, "%s/inodes", shadow);
+    format_path(at, "%s/inodes", shadow);
     DIR *inodes = opendir(at);
-    demand(inodes != NULL, "list", at);
+    require(inodes != NULL, "list", at);
     for (struct dirent *entry; (entry = readdir(inodes));) {
         unsigned long long ino;
         unsigned seq;
@@ -526,7 +529,7 @@ static void take_shadow(void) {
             continue;
         if (other)
             other->forgotten = true;
-        all_dirty(insert(ino, seq));
+        mark_all_dirty(insert(ino, seq));
     }
     closedir(inodes);
 }
@@ -538,28 +541,28 @@ __attribute__((constructor)) static void begin(void) {
         return;
     lie_pattern = getenv("POWERLOSS_LIE_PATTERN");
     is_strict = getenv("POWERLOSS_STRICT") != NULL;
-    demand(realpath(root_given, real) != NULL, "find", root_given);
-    demand(realpath(shadow_given, shadow) != NULL, "find", shadow_given);
-    print(at, "%s/taken", shadow);
+    require(realpath(root_given, real) != NULL, "find", root_given);
+    require(realpath(shadow_given, shadow) != NULL, "find", shadow_given);
+    format_path(at, "%s/taken", shadow);
     bool is_first = access(at, F_OK) != 0;
     for (const char **part = (const char *[]){"inodes", "dirs", "tree", NULL}; *part; part++) {
-        print(at, "%s/%s", shadow, *part);
+        format_path(at, "%s/%s", shadow, *part);
         if (is_first)
-            /* Of a process that was killed while it took the files. */
+            /* Remove leftovers from a process that was killed during import_tree. */
             remove_tree(AT_FDCWD, at);
         mkdir(at, 0755);
     }
-    struct stat about;
-    demand(stat(real, &about) == 0, "look at", real);
-    device = about.st_dev;
+    struct stat root_stat;
+    require(stat(real, &root_stat) == 0, "stat", real);
+    device = root_stat.st_dev;
     strcpy(root, real);
     if (!is_first) {
-        take_shadow();
+        resume_shadow();
         return;
     }
-    take_tree("");
-    print(at, "%s/taken", shadow);
+    import_tree("");
+    format_path(at, "%s/taken", shadow);
     int taken = raw_open(at, O_CREAT | O_WRONLY, 0644);
-    demand(taken >= 0, "create", at);
+    require(taken >= 0, "create", at);
     close(taken);
 }

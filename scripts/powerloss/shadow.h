@@ -1,6 +1,6 @@
-/* What a disk would hold after a power cut: a shadow of each file as last flushed.
+/* The shadow: a copy of each file as of its last fsync, which is what would survive a power loss.
  *
- * shadow.c keeps it; interpose.c tells it what the program does. See shadow.c for the layout and the rules.
+ * shadow.c maintains it and documents the layout and rules. interpose.c reports the program's file operations.
  */
 #ifndef SHADOW_H
 #define SHADOW_H
@@ -9,45 +9,46 @@
 #include <sys/stat.h>
 #include <sys/types.h>
 
-/* A file below the root; NULL stands for every other descriptor. */
+/* A tracked file under the root. NULL represents any other descriptor. */
 struct inode;
 
-/* Whether a root is set: without one the library only forwards. */
+/* Returns whether a root is configured. Without one, the library only forwards calls. */
 bool shadow_is_on(void);
 
-/* The tracked file behind fd. */
+/* Returns the tracked file for fd, or NULL. */
 struct inode *shadow_of(int fd);
 
-/* A path was opened: `existed` as it was before, `truncated` when the open emptied it. */
+/* Records an open. `existed` is true if the file existed before, and `truncated` if the open emptied it. */
 void shadow_opened(int fd, bool existed, bool truncated);
 
-/* Bytes [at, at + length) may have changed. To be called after the change and before the caller learns of it. */
+/* Marks bytes [at, at + length) dirty. Call it after the write and before returning to the program. */
 void shadow_dirty(struct inode *inode, off_t at, off_t length);
 
-/* The size was set: what lay beyond it is gone, even if the file grows again. */
+/* Records a truncation. Data beyond `size` is gone, even if the file grows again. */
 void shadow_truncated(struct inode *inode, off_t size);
 
-/* fd is about to be flushed: its bytes, or its names if it is a directory, reach the shadow. Before
- * the real flush, so that what others write during it is not taken for flushed. */
+/* Copies the contents of fd to the shadow, or its entries if it is a directory. Call it before the real fsync, so
+ * that concurrent writes are not treated as durable.
+ */
 void shadow_flushed(int fd);
 
-/* Whether fd is a file or a directory below the root. */
-bool shadow_follows(int fd);
+/* Returns whether fd is a file or directory under the root. */
+bool shadow_tracks(int fd);
 
-/* A flush of fd failed: as Linux has it, what it should have made durable is not tried again by later ones. */
+/* Records a failed fsync. As on Linux, later fsyncs do not retry the data that it should have written. */
 void shadow_dropped(int fd);
 
-/* Whether flushes of fd are to be answered without being done (POWERLOSS_LIE_PATTERN). */
+/* Returns whether fsyncs of fd must report success without doing anything (POWERLOSS_LIE_PATTERN). */
 bool shadow_lies(int fd);
 
-/* The name at path (below dir) is about to go, or to be replaced; `gone` tells whether it then did. */
+/* Call these before and after removing or replacing `path` (relative to dir). `gone` is true if that succeeded. */
 struct inode *shadow_named(int dir, const char *path);
 void shadow_forgotten(struct inode *inode, bool gone);
 
-/* A directory was made. */
+/* Records the creation of a directory. */
 void shadow_made_directory(int dir, const char *path);
 
-/* Ends the process: the program did something that the shadow cannot follow. */
-void shadow_refuse(const char *what);
+/* Exits the process because the program did something that the shadow cannot track. */
+void shadow_abort(const char *what);
 
 #endif

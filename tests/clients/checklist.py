@@ -1,12 +1,14 @@
-"""The list that every client of libSQL's protocol goes through, whatever its language: schema, types, parameters, a unique
-violation, transactions, idleness, and a leader that is killed within a transaction.
+"""The checklist that every libSQL client must pass, in any language.
 
-A client's part is a program that runs these commands on one connection. Each is a line of JSON, and so is its answer:
+It covers schema changes, types, parameters, a unique constraint violation, transactions, idle connections, and a
+leader failure during a transaction.
 
-    {"run": SQL, "args": [VALUE, …]}                {"rows": [[VALUE, …], …]}, or {"error": TEXT}
+Each client provides a program that runs these commands on one connection. Commands and responses are lines of JSON:
+
+    {"run": SQL, "args": [VALUE, …]}                        {"rows": [[VALUE, …], …]}, or {"error": TEXT}
     {"begin": true} {"commit": true} {"rollback": true}     {}, or {"error": TEXT}
 
-VALUE is null, {"integer": "7"}, {"real": 1.5}, {"text": "x"} or {"blob": "00ff"}. The program ends with its input.
+VALUE is null, {"integer": "7"}, {"real": 1.5}, {"text": "x"} or {"blob": "00ff"}. The program exits at end of input.
 """
 
 import json
@@ -18,25 +20,25 @@ import time
 from cluster import check
 from connection import decode, encode
 
-# Longest time that a command may take: an election is within it.
-ANSWER_TIMEOUT_S = 60
+# Timeout for one command. It is long enough for an election.
+RESPONSE_TIMEOUT_S = 60
 
-# libSQL's own server forgets a connection that has been idle for so long.
+# libSQL's own server drops a connection that has been idle for this long.
 IDLE_S = 11
 
 TEXT = "it's \"quoted\" ünïcödé 😀 <b>&amp;</b>\n"
 
 
-class Refused(Exception):
-    """The error that a client's library has raised."""
+class ClientError(Exception):
+    """An error raised by the client library."""
 
 
 class Connection:
-    """One connection of a client, in a program of its own. Both end with the `with` block."""
+    """One client connection in a child process. The process is killed at the end of the `with` block."""
 
-    def __init__(self, words, env):
+    def __init__(self, args, env):
         self.errors = tempfile.TemporaryFile("w+")
-        self.program = subprocess.Popen([str(word) for word in words], env=env, text=True, stdin=subprocess.PIPE,
+        self.program = subprocess.Popen([str(word) for word in args], env=env, text=True, stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE, stderr=self.errors)
 
     def __enter__(self):
@@ -46,9 +48,9 @@ class Connection:
         self.program.kill()
         self.program.wait()
 
-    def ask(self, **command):
-        """Sends a command, and returns its answer."""
-        watchdog = threading.Timer(ANSWER_TIMEOUT_S, self.program.kill)
+    def send(self, **command):
+        """Sends a command and returns its response."""
+        watchdog = threading.Timer(RESPONSE_TIMEOUT_S, self.program.kill)
         watchdog.start()
         try:
             self.program.stdin.write(json.dumps(command) + "\n")
@@ -60,45 +62,45 @@ class Connection:
             watchdog.cancel()
         if not line:
             self.errors.seek(0)
-            check(False, f"no answer to {command}\n{self.errors.read()[-4000:].rstrip()}")
-        answer = json.loads(line)
-        if "error" in answer:
-            raise Refused(answer["error"])
-        return answer
+            check(False, f"no response to {command}\n{self.errors.read()[-4000:].rstrip()}")
+        response = json.loads(line)
+        if "error" in response:
+            raise ClientError(response["error"])
+        return response
 
     def run(self, sql, *args):
         """Runs a statement, and returns its rows."""
-        return [tuple(map(decode, row)) for row in self.ask(run=sql, args=list(map(encode, args)))["rows"]]
+        return [tuple(map(decode, row)) for row in self.send(run=sql, args=list(map(encode, args)))["rows"]]
 
-    def refuses(self, text, sql, *args):
+    def expect_error(self, text, sql, *args):
         """Runs a statement that must fail with `text`."""
         try:
             self.run(sql, *args)
-        except Refused as refused:
-            check(text in str(refused), f"{sql}: {refused}")
+        except ClientError as error:
+            check(text in str(error), f"{sql}: {error}")
         else:
             check(False, f"{sql} did not fail")
 
     def transaction(self, *statements):
         """Runs statements in a transaction, and commits it."""
-        self.ask(begin=True)
+        self.send(begin=True)
         for statement in statements:
             self.run(*statement)
-        self.ask(commit=True)
+        self.send(commit=True)
 
     def count(self, table, where="1"):
         return self.run(f"SELECT count(*) FROM {table} WHERE {where}")[0][0]
 
 
-def go_through(connection, table, has_transactions, is_long, kill_leader):
-    """Takes a connection through the list. `table` must not be there yet, and the connection's node must not lead."""
+def run_checklist(connection, table, has_transactions, is_long, kill_leader):
+    """Runs the checklist. `table` must not exist yet, and the connection must be to a follower."""
     insert = f"INSERT INTO {table}(t) VALUES(?)"
     connection.run(f"CREATE TABLE {table} (id INTEGER PRIMARY KEY, i INTEGER, r REAL, t TEXT UNIQUE, b BLOB, n TEXT)")
     row = (4294967297, -1.5, TEXT, b"\0\x89\xff\x01", None)
     connection.run(f"INSERT INTO {table}(i, r, t, b, n) VALUES(?, ?, ?, ?, ?)", *row)
     rows = connection.run(f"SELECT i, r, t, b, n FROM {table} WHERE t = ? AND i > ?", TEXT, 7)
-    check(rows == [row], f"{row} came back as {rows}")
-    connection.refuses(f"UNIQUE constraint failed: {table}.t", insert, TEXT)
+    check(rows == [row], f"{row} was read back as {rows}")
+    connection.expect_error(f"UNIQUE constraint failed: {table}.t", insert, TEXT)
     if is_long:
         time.sleep(IDLE_S)
     connection.run(insert, "after a pause")
@@ -108,33 +110,33 @@ def go_through(connection, table, has_transactions, is_long, kill_leader):
         check(connection.count(table) == 3, "rows are missing")
         return
 
-    connection.ask(begin=True)
+    connection.send(begin=True)
     connection.run(f"DELETE FROM {table}")
     check(connection.count(table) == 0, "a transaction does not see its own DELETE")
-    connection.ask(rollback=True)
+    connection.send(rollback=True)
     check(connection.count(table) == 2, "ROLLBACK did nothing")
 
-    connection.ask(begin=True)
+    connection.send(begin=True)
     connection.run(insert, "before a pause")
     if is_long:
         time.sleep(IDLE_S)
     connection.run(insert, "within a transaction")
-    connection.ask(commit=True)
+    connection.send(commit=True)
     check(connection.count(table) == 4, "COMMIT did nothing")
 
-    connection.ask(begin=True)
+    connection.send(begin=True)
     connection.run(insert, "lost")
     kill_leader()
     try:
         connection.run(insert, "lost too")
-        connection.ask(commit=True)
-    except Refused:
+        connection.send(commit=True)
+    except ClientError:
         try:
-            connection.ask(rollback=True)
-        except Refused:
-            pass  # Some libraries have undone it by themselves.
+            connection.send(rollback=True)
+        except ClientError:
+            pass  # Some libraries have already rolled back.
     else:
-        check(False, "a transaction has committed whose node died")
-    check(connection.count(table, "t LIKE 'lost%'") == 0, "a part of the lost transaction is there")
+        check(False, "a transaction committed although its node crashed")
+    check(connection.count(table, "t LIKE 'lost%'") == 0, "the lost transaction was partially applied")
     connection.transaction((insert, "found"), (insert, "found too"))
     check(connection.count(table) == 6, "the transaction after the lost one did nothing")

@@ -1,4 +1,4 @@
-// What a client's program in JavaScript needs to know of its nodes.
+// Gives JavaScript client programs the node addresses and a way to kill the leader.
 
 const assert = require('node:assert/strict')
 const readline = require('node:readline')
@@ -6,14 +6,14 @@ const readline = require('node:readline')
 const scheme = process.env.QUORLITE_SCHEME ?? 'http'
 const url = (address) => `${scheme}://${address}`
 
-// The URL of a lone node, and those of three, the leader's first.
+// The URL of the single node, and the URLs of the three-node cluster with the leader first.
 const one = url(process.env.QUORLITE_ONE)
 const three = process.env.QUORLITE_THREE.split(',').map(url)
 
-// The token of a program; undefined where nodes have no users.
+// The bearer token, or undefined if authentication is disabled.
 const token = process.env.QUORLITE_TOKEN
 
-// Has the leader killed with -9; done once the other two have a new one.
+// Makes the runner kill the leader with SIGKILL. Resolves when the other two nodes have elected a new one.
 function killLeader () {
   const lines = readline.createInterface({ input: process.stdin })
   return new Promise((resolve) => {
@@ -27,7 +27,7 @@ function killLeader () {
   })
 }
 
-// Runs `main`, and ends with 1 if it fails.
+// Runs `main`, and exits with code 1 if it fails.
 function run (main) {
   main().catch((error) => {
     console.error(error)

@@ -1,4 +1,4 @@
-"""How a Python client program of this folder talks to the runner: where the nodes are, and how to lose the leader."""
+"""Gives Python client programs the node addresses and a way to kill the leader."""
 
 import os
 
@@ -6,28 +6,28 @@ import os
 # http or https.
 SCHEME = os.environ.get("QUORLITE_SCHEME", "http")
 
-# Name and password; both are None where nodes have no users.
+# User name and password. Both are None if authentication is disabled.
 USER, PASSWORD = os.environ["QUORLITE_USER"].split(":") if "QUORLITE_USER" in os.environ else (None, None)
 
-# The token of a program; empty where nodes have no users.
+# The bearer token. Empty if authentication is disabled.
 TOKEN = os.environ.get("QUORLITE_TOKEN", "")
 
 
-def lone():
-    """`host:port` of the lone node's HTTP API."""
+def single_node():
+    """Returns `host:port` of the single node's HTTP API."""
     return os.environ["QUORLITE_ONE"]
 
 
 def three():
-    """`host:port` of the three nodes, the leader first."""
+    """Returns `host:port` of each node in the three-node cluster, with the leader first."""
     return os.environ["QUORLITE_THREE"].split(",")
 
 
 def kill_leader():
-    """Has the leader killed with -9; returns once the other two have a new one."""
+    """Makes the runner kill the leader with SIGKILL. Returns when the other two nodes have elected a new one."""
     print("kill leader", flush=True)
-    answer = input()
-    assert answer == "killed", answer
+    response = input()
+    assert response == "killed", response
 
 
 def split(address):

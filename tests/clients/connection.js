@@ -1,15 +1,17 @@
-// Runs the commands of checklist.py on a connection of a client in JavaScript: node connection.js FOLDER NAME URL.
+// Runs the commands of checklist.py on a JavaScript client's connection.
 //
-// connections.js in the folder has a function for each name. It takes a URL, and returns the connection:
+// usage: node connection.js DIR NAME URL
 //
-//   run(sql, args)      runs a statement, and returns its rows: arrays, or objects whose values are in order
-//   transaction(body)   calls body(run) in a transaction: commits it, or undoes it if body throws
+// DIR/connections.js exports a function for each NAME. It takes a URL and returns a connection with these methods:
+//
+//   run(sql, args)      runs a statement and returns its rows, as arrays or as objects with values in column order
+//   transaction(body)   calls body(run) in a transaction and commits, or rolls back if body throws
 
 const readline = require('node:readline')
 
-const [folder, name, url] = process.argv.slice(2)
+const [directory, name, url] = process.argv.slice(2)
 const lines = readline.createInterface({ input: process.stdin })[Symbol.asyncIterator]()
-const undone = new Error('on purpose')
+const rollbackRequested = new Error('on purpose')
 
 function encode (value) {
   if (value === null || value === undefined) return null
@@ -26,20 +28,20 @@ function decode (value) {
   return value.real ?? value.text
 }
 
-const answer = (value) => console.log(JSON.stringify(value))
+const respond = (value) => console.log(JSON.stringify(value))
 
-// Answers what `done` promises, or its error with those that caused it.
+// Responds with the result of `done`, or with its error and the chain of causes.
 async function attempt (done) {
   try {
-    answer(await done())
+    respond(await done())
   } catch (error) {
-    const texts = []
-    for (let cause = error; cause; cause = cause.cause) texts.push(String(cause.message ?? cause))
-    answer({ error: texts.join(': ') })
+    const messages = []
+    for (let cause = error; cause; cause = cause.cause) messages.push(String(cause.message ?? cause))
+    respond({ error: messages.join(': ') })
   }
 }
 
-// Runs commands up to the end of the transaction, or of the input. Returns the last one.
+// Runs commands until the transaction or the input ends. Returns the last command.
 async function commands (run, transaction) {
   for (;;) {
     const { value, done } = await lines.next()
@@ -52,10 +54,10 @@ async function commands (run, transaction) {
     } else if (command.begin) {
       await attempt(async () => {
         await transaction(async (run) => {
-          answer({})
-          if ((await commands(run)).rollback) throw undone
+          respond({})
+          if ((await commands(run)).rollback) throw rollbackRequested
         }).catch((error) => {
-          if (error !== undone) throw error
+          if (error !== rollbackRequested) throw error
         })
         return {}
       })
@@ -65,5 +67,5 @@ async function commands (run, transaction) {
   }
 }
 
-const { run, transaction } = require(`./${folder}/connections`)[name](url, process.env.QUORLITE_TOKEN)
+const { run, transaction } = require(`./${directory}/connections`)[name](url, process.env.QUORLITE_TOKEN)
 commands(run, transaction).then(() => process.exit())

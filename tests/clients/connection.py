@@ -1,6 +1,8 @@
-"""Runs the commands of checklist.py on a connection of a client in Python: connection.py FOLDER NAME URL.
+"""Runs the commands of checklist.py on a Python client's connection.
 
-connections.py in the folder has a class for each name, with `run(sql, args)`, `begin()`, `commit()` and `rollback()`.
+usage: connection.py DIR NAME URL
+
+DIR/connections.py defines a class for each NAME, with `run(sql, args)`, `begin()`, `commit()` and `rollback()`.
 """
 
 import importlib
@@ -24,8 +26,8 @@ def decode(value):
     return {"integer": int, "real": float, "text": str, "blob": bytes.fromhex}[name](text)
 
 
-def answer(connection, command):
-    """Runs a command, and returns its answer."""
+def run_command(connection, command):
+    """Runs a command and returns its response."""
     try:
         if "run" in command:
             rows = connection.run(command["run"], tuple(map(decode, command["args"])))
@@ -37,11 +39,11 @@ def answer(connection, command):
         return {"error": str(error) or repr(error)}
 
 
-def main(folder, name, url):
-    sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / folder))
+def main(directory, name, url):
+    sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / directory))
     connection = getattr(importlib.import_module("connections"), name)(url, os.environ.get("QUORLITE_TOKEN", ""))
     for line in sys.stdin:
-        print(json.dumps(answer(connection, json.loads(line))), flush=True)
+        print(json.dumps(run_command(connection, json.loads(line))), flush=True)
 
 
 if __name__ == "__main__":

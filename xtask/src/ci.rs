@@ -1,57 +1,57 @@
-//! Runs the checks that a change must pass, the cheapest first.
+//! Runs the checks that every change must pass, cheapest first.
 //!
-//! Owns which commands run and with which words. Knows nothing of what they find: each one's exit code is the answer.
+//! Each check is a separate command, and only its exit status is inspected.
 
 use crate::tidy;
 use anyhow::{Context as _, Result, ensure};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-const FORMAT: &[&str] = &["fmt", "--all"];
-const LINT: &[&str] = &["clippy", "--workspace", "--all-targets", "--locked"];
-const TEST: &[&str] = &["test", "--workspace", "--locked"];
-const DOCUMENT: &[&str] = &["doc", "--workspace", "--no-deps", "--locked"];
+const FORMAT_ARGS: &[&str] = &["fmt", "--all"];
+const LINT_ARGS: &[&str] = &["clippy", "--workspace", "--all-targets", "--locked"];
+const TEST_ARGS: &[&str] = &["test", "--workspace", "--locked"];
+const DOC_ARGS: &[&str] = &["doc", "--workspace", "--no-deps", "--locked"];
 
-/// Runs every check and stops at the first that fails. Rewrites nothing.
-pub fn check(root: &Path) -> Result<()> {
-    cargo(root, &[FORMAT, &["--check"]].concat(), &[])?;
-    announce("tidy");
+/// Runs every check and stops at the first failure. Does not modify any source files.
+pub fn run_checks(root: &Path) -> Result<()> {
+    run_cargo(root, &[FORMAT_ARGS, &["--check"]].concat(), &[])?;
+    print_step("tidy");
     tidy::run(root)?;
-    cargo(root, &[LINT, &["--", "-D", "warnings"]].concat(), &[])?;
-    cargo(root, TEST, &[])?;
-    cargo(root, DOCUMENT, &[("RUSTDOCFLAGS", "-D warnings")])?;
-    if is_installed(root, "deny") {
-        cargo(root, &["deny", "--locked", "check", "bans", "licenses", "sources"], &[])?;
+    run_cargo(root, &[LINT_ARGS, &["--", "-D", "warnings"]].concat(), &[])?;
+    run_cargo(root, TEST_ARGS, &[])?;
+    run_cargo(root, DOC_ARGS, &[("RUSTDOCFLAGS", "-D warnings")])?;
+    if is_cargo_subcommand_installed(root, "deny") {
+        run_cargo(root, &["deny", "--locked", "check", "bans", "licenses", "sources"], &[])?;
     } else {
-        announce("cargo deny is not installed: licences and sources were not checked");
+        print_step("cargo-deny is not installed; skipping the checks of dependency licenses, bans and sources");
     }
     Ok(())
 }
 
-/// Rewrites what rustfmt and clippy know how to mend.
-pub fn fix(root: &Path) -> Result<()> {
-    cargo(
+/// Applies the automatic fixes of Clippy and rustfmt.
+pub fn apply_fixes(root: &Path) -> Result<()> {
+    run_cargo(
         root,
-        &[LINT, &["--fix", "--allow-dirty", "--allow-staged"]].concat(),
+        &[LINT_ARGS, &["--fix", "--allow-dirty", "--allow-staged"]].concat(),
         &[],
     )?;
-    cargo(root, FORMAT, &[])
+    run_cargo(root, FORMAT_ARGS, &[])
 }
 
-fn cargo(root: &Path, words: &[&str], env: &[(&str, &str)]) -> Result<()> {
-    let line = format!("cargo {}", words.join(" "));
-    announce(&line);
+fn run_cargo(root: &Path, args: &[&str], env: &[(&str, &str)]) -> Result<()> {
+    let command_line = format!("cargo {}", args.join(" "));
+    print_step(&command_line);
     let status = Command::new("cargo")
-        .args(words)
+        .args(args)
         .envs(env.iter().copied())
         .current_dir(root)
         .status()
-        .with_context(|| format!("start {line}"))?;
-    ensure!(status.success(), "{line}: {status}");
+        .with_context(|| format!("could not start {command_line}"))?;
+    ensure!(status.success(), "{command_line} failed: {status}");
     Ok(())
 }
 
-fn is_installed(root: &Path, subcommand: &str) -> bool {
+fn is_cargo_subcommand_installed(root: &Path, subcommand: &str) -> bool {
     let mut probe = Command::new("cargo");
     probe
         .args([subcommand, "--version"])
@@ -61,10 +61,7 @@ fn is_installed(root: &Path, subcommand: &str) -> bool {
     probe.status().is_ok_and(|status| status.success())
 }
 
-#[expect(
-    clippy::print_stderr,
-    reason = "a reader of the build's output needs to know which step speaks"
-)]
-fn announce(step: &str) {
+#[expect(clippy::print_stderr, reason = "labels the output of each step in the build log")]
+fn print_step(step: &str) {
     eprintln!("== {step}");
 }

@@ -1,6 +1,11 @@
-//! Runs the checks of this repository: `cargo xtask ci`, `fix` and `tidy`; builds its documentation: `site`.
+//! Development tasks for this repository, run as `cargo xtask TASK`.
 //!
-//! Owns the order of the checks and their exit code. `ci` and `tidy` never rewrite a file; `fix` may.
+//! | Task | Purpose |
+//! | --- | --- |
+//! | `ci` | Runs rustfmt, tidy, Clippy, the tests, rustdoc and cargo-deny without modifying any source files. |
+//! | `fix` | Applies automatic fixes. |
+//! | `tidy` | Checks the repository rules. |
+//! | `site` | Builds the documentation site. |
 
 mod ci;
 mod site;
@@ -14,32 +19,34 @@ const USAGE: &str = "usage: cargo xtask ci | fix | tidy | site";
 
 fn main() -> ExitCode {
     let Err(error) = run() else { return ExitCode::SUCCESS };
-    complain(&error);
+    print_error(&error);
     ExitCode::FAILURE
 }
 
 fn run() -> Result<()> {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    let root = root()?;
-    match words.as_slice() {
-        ["ci"] => ci::check(&root),
-        ["fix"] => ci::fix(&root),
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let args: Vec<&str> = args.iter().map(String::as_str).collect();
+    let root = workspace_root()?;
+    match args.as_slice() {
+        ["ci"] => ci::run_checks(&root),
+        ["fix"] => ci::apply_fixes(&root),
         ["tidy"] => tidy::run(&root),
         ["site"] => site::build(&root),
         _ => bail!(USAGE),
     }
 }
 
-/// The workspace's root: the folder above this package.
-fn root() -> Result<PathBuf> {
-    let package =
-        std::env::var("CARGO_MANIFEST_DIR").context("read CARGO_MANIFEST_DIR: start this with `cargo xtask`")?;
-    let root = Path::new(&package).parent().context("find the folder above xtask")?;
+/// Returns the workspace root, which is the parent directory of this package.
+fn workspace_root() -> Result<PathBuf> {
+    let package = std::env::var("CARGO_MANIFEST_DIR")
+        .context("could not read CARGO_MANIFEST_DIR; run this program with `cargo xtask`")?;
+    let root = Path::new(&package)
+        .parent()
+        .context("could not find the workspace root")?;
     Ok(root.to_path_buf())
 }
 
-#[expect(clippy::print_stderr, reason = "the one place where a failed command says why")]
-fn complain(error: &anyhow::Error) {
+#[expect(clippy::print_stderr, reason = "reports why the task failed")]
+fn print_error(error: &anyhow::Error) {
     eprintln!("xtask: {error:#}");
 }

@@ -1,10 +1,11 @@
-//! Builds the documentation as a site: `cargo xtask site`.
+//! Builds the documentation site: `cargo xtask site`.
 //!
-//! The pages keep their places, so that their links hold: what git tracks of them is copied, and mdBook makes a book of it. Its
-//! contents are those of `docs/README.md`. Every link of the result is followed.
+//! The pages that git tracks are copied with their directory layout intact, so that relative links keep working. mdBook
+//! then renders the copies. The table of contents is generated from `docs/README.md`. Finally, every internal link is
+//! checked.
 //!
 //! ```text
-//!  *.md, docs, deploy, examples ──copy──► target/site/source ──mdBook──► target/site/book ──► links are checked
+//!  *.md, docs, deploy, examples ──copy──► target/site/source ──mdBook──► target/site/book ──► link check
 //! ```
 
 use anyhow::{Context as _, Result, ensure};
@@ -13,22 +14,23 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// The page that lists all pages, by chapter.
-const CONTENTS: &str = "docs/README.md";
+/// The index page, which lists all pages by chapter.
+const INDEX_PAGE: &str = "docs/README.md";
 
-/// The table of contents that mdBook reads.
-const CHAPTERS: &str = concat!("SUMMARY", ".md");
+/// File name of the table of contents that mdBook reads. The literal is split so that tidy does not report it as a
+/// reference to a missing page.
+const SUMMARY_FILE: &str = concat!("SUMMARY", ".md");
 
-const FOLDERS: &[&str] = &["docs/", "deploy/", "examples/"];
+const SOURCE_DIRS: &[&str] = &["docs/", "deploy/", "examples/"];
 
-const BOOK: &str = r#"[book]
+const BOOK_CONFIG: &str = r#"[book]
 title = "Quorlite"
 language = "en"
 src = "source"
 
 [build]
 build-dir = "book"
-# One of them gives README.md another name, and leaves the links to it.
+# The index preprocessor renames README.md without updating the links to it.
 use-default-preprocessors = false
 
 [output.html]
@@ -38,52 +40,54 @@ no-section-label = true
 enable = false
 "#;
 
-/// Builds it, and says where it is.
+/// Builds the site and prints the path of its home page.
 ///
 /// # Errors
 ///
-/// When mdBook cannot be had or fails, or when a link leads nowhere.
-#[expect(clippy::print_stdout, reason = "where the site is, is this command's output")]
+/// Fails if mdBook cannot be installed, if it reports an error, or if a link is broken.
+#[expect(clippy::print_stdout, reason = "the path of the site is this command's output")]
 pub fn build(root: &Path) -> Result<()> {
     let site = root.join("target/site");
     if site.exists() {
-        fs::remove_dir_all(&site).context("remove the site before")?;
+        fs::remove_dir_all(&site).context("could not remove the previous build of the site in target/site")?;
     }
     copy_pages(root, &site.join("source"))?;
-    let contents = fs::read_to_string(root.join(CONTENTS)).with_context(|| format!("read {CONTENTS}"))?;
-    fs::write(site.join("source").join(CHAPTERS), summary(&contents)).context("write the contents")?;
-    fs::write(site.join("book.toml"), BOOK).context("write book.toml")?;
-    let mut book = Command::new(mdbook(root)?);
-    run(book.arg("build").arg(&site))?;
-    let broken = broken_links(&site.join("book"))?;
-    ensure!(broken.is_empty(), "links that lead nowhere:\n{}", broken.join("\n"));
+    let index_page =
+        fs::read_to_string(root.join(INDEX_PAGE)).with_context(|| format!("could not read {INDEX_PAGE}"))?;
+    fs::write(site.join("source").join(SUMMARY_FILE), render_summary(&index_page))
+        .context("could not write the table of contents")?;
+    fs::write(site.join("book.toml"), BOOK_CONFIG).context("could not write book.toml")?;
+    let mut mdbook = Command::new(find_or_install_mdbook(root)?);
+    run_command(mdbook.arg("build").arg(&site))?;
+    let broken = find_broken_links(&site.join("book"))?;
+    ensure!(broken.is_empty(), "found broken links:\n{}", broken.join("\n"));
     println!("{}", site.join("book/index.html").display());
     Ok(())
 }
 
-/// Copies the pages, and the folders that they link to.
+/// Copies the top-level pages, the licenses and the tracked files in [`SOURCE_DIRS`].
 fn copy_pages(root: &Path, to: &Path) -> Result<()> {
     let listed = Command::new("git").args(["ls-files", "-z"]).current_dir(root).output();
-    let listed =
-        String::from_utf8(listed.context("start git ls-files")?.stdout).context("decode the names of files")?;
+    let listed = String::from_utf8(listed.context("could not start git ls-files")?.stdout)
+        .context("could not decode the output of git ls-files")?;
     let is_wanted = |name: &&str| {
         let is_at_root = !name.contains('/') && (name.ends_with(".md") || name.starts_with("LICENSE"));
-        is_at_root || FOLDERS.iter().any(|folder| name.starts_with(folder))
+        is_at_root || SOURCE_DIRS.iter().any(|dir| name.starts_with(dir))
     };
     for name in listed.split('\0').filter(is_wanted) {
         let (from, to) = (root.join(name), to.join(name));
-        if let (true, Some(folder)) = (from.is_file(), to.parent()) {
-            fs::create_dir_all(folder).with_context(|| format!("create the folder of {name}"))?;
-            fs::copy(from, to).with_context(|| format!("copy {name}"))?;
+        if let (true, Some(dir)) = (from.is_file(), to.parent()) {
+            fs::create_dir_all(dir).with_context(|| format!("could not create the directory for {name}"))?;
+            fs::copy(from, to).with_context(|| format!("could not copy {name}"))?;
         }
     }
     Ok(())
 }
 
-/// mdBook's list of chapters: that of the page, seen from the root.
-fn summary(contents: &str) -> String {
+/// Converts the index page to mdBook's table of contents, with links relative to the repository root.
+fn render_summary(index_page: &str) -> String {
     let mut summary = String::from("# Summary\n\n[Quorlite](README.md)\n[All pages](docs/README.md)\n");
-    for line in contents.lines() {
+    for line in index_page.lines() {
         if let Some(part) = line.strip_prefix("## ") {
             summary += &format!("\n# {part}\n\n");
         } else if let (true, Some((text, link))) = (line.starts_with("- "), line.split_once("](")) {
@@ -96,10 +100,10 @@ fn summary(contents: &str) -> String {
     summary
 }
 
-/// The program, installed into `target/tools` unless there is one.
-fn mdbook(root: &Path) -> Result<PathBuf> {
+/// Returns the path of the mdBook executable. If mdBook is not on `PATH`, installs it in `target/tools` first.
+fn find_or_install_mdbook(root: &Path) -> Result<PathBuf> {
     let tools = root.join("target/tools");
-    let own = tools.join("bin/mdbook");
+    let installed = tools.join("bin/mdbook");
     let mut probe = Command::new("mdbook");
     if probe
         .arg("--version")
@@ -110,8 +114,8 @@ fn mdbook(root: &Path) -> Result<PathBuf> {
     {
         return Ok(PathBuf::from("mdbook"));
     }
-    if !own.exists() {
-        let words = [
+    if !installed.exists() {
+        let args = [
             "install",
             "mdbook",
             "--locked",
@@ -120,36 +124,38 @@ fn mdbook(root: &Path) -> Result<PathBuf> {
             "search",
             "--root",
         ];
-        run(Command::new("cargo").args(words).arg(&tools))?;
+        run_command(Command::new("cargo").args(args).arg(&tools))?;
     }
-    Ok(own)
+    Ok(installed)
 }
 
-fn run(command: &mut Command) -> Result<()> {
-    let status = command.status().with_context(|| format!("start {command:?}"))?;
-    ensure!(status.success(), "{command:?}: {status}");
+fn run_command(command: &mut Command) -> Result<()> {
+    let status = command
+        .status()
+        .with_context(|| format!("could not start {command:?}"))?;
+    ensure!(status.success(), "{command:?} failed: {status}");
     Ok(())
 }
 
-/// Links within the site whose file or part is not there.
-fn broken_links(book: &Path) -> Result<Vec<String>> {
+/// Returns the internal links whose target file or fragment does not exist.
+fn find_broken_links(book: &Path) -> Result<Vec<String>> {
     let mut pages = BTreeMap::new();
     read_pages(book, &mut pages)?;
     let mut broken = Vec::new();
     for (path, text) in &pages {
-        for target in targets(text) {
-            let (file, part) = target.split_once('#').unwrap_or((target, ""));
+        for target in link_targets(text) {
+            let (file, fragment) = target.split_once('#').unwrap_or((target, ""));
             let file = if file.is_empty() {
                 path.clone()
             } else {
-                resolve(path, file)
+                resolve_link(path, file)
             };
-            let has_part = || {
+            let has_fragment = || {
                 pages
                     .get(&file)
-                    .is_none_or(|page| page.contains(&format!("id=\"{part}\"")))
+                    .is_none_or(|page| page.contains(&format!("id=\"{fragment}\"")))
             };
-            if !file.is_file() || (!part.is_empty() && !has_part()) {
+            if !file.is_file() || (!fragment.is_empty() && !has_fragment()) {
                 let page = path.strip_prefix(book).unwrap_or(path);
                 broken.push(format!("{}: {target}", page.display()));
             }
@@ -158,13 +164,13 @@ fn broken_links(book: &Path) -> Result<Vec<String>> {
     Ok(broken)
 }
 
-fn read_pages(folder: &Path, pages: &mut BTreeMap<PathBuf, String>) -> Result<()> {
-    for entry in fs::read_dir(folder).context("list the site")? {
-        let path = entry.context("list the site")?.path();
+fn read_pages(dir: &Path, pages: &mut BTreeMap<PathBuf, String>) -> Result<()> {
+    for entry in fs::read_dir(dir).context("could not list the site's files")? {
+        let path = entry.context("could not list the site's files")?.path();
         if path.is_dir() {
             read_pages(&path, pages)?;
         } else if path.extension().is_some_and(|end| end == "html") && !path.ends_with("404.html") {
-            let text = fs::read_to_string(&path).with_context(|| format!("read {}", path.display()))?;
+            let text = fs::read_to_string(&path).with_context(|| format!("could not read {}", path.display()))?;
             pages.insert(path, text);
         }
     }
@@ -172,13 +178,16 @@ fn read_pages(folder: &Path, pages: &mut BTreeMap<PathBuf, String>) -> Result<()
 }
 
 /// Returns the targets of a page's links and images, except those on other sites.
-fn targets(page: &str) -> impl Iterator<Item = &str> {
-    let marked = |mark: &'static str| page.split(mark).skip(1).filter_map(|rest| rest.split('"').next());
-    let is_ours = |target: &&str| !target.is_empty() && !target.contains(':');
-    marked(" href=\"").chain(marked(" src=\"")).filter(is_ours)
+fn link_targets(page: &str) -> impl Iterator<Item = &str> {
+    let values_after =
+        |attribute: &'static str| page.split(attribute).skip(1).filter_map(|rest| rest.split('"').next());
+    let is_internal = |target: &&str| !target.is_empty() && !target.contains(':');
+    values_after(" href=\"")
+        .chain(values_after(" src=\""))
+        .filter(is_internal)
 }
 
-fn resolve(page: &Path, link: &str) -> PathBuf {
+fn resolve_link(page: &Path, link: &str) -> PathBuf {
     let mut path = page.parent().unwrap_or(page).to_path_buf();
     for part in Path::new(link).components() {
         match part {

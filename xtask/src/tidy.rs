@@ -1,21 +1,20 @@
-//! Checks the house rules that the compiler cannot: layers, sizes, heads, words, names, citations.
+//! Enforces repository rules that the compiler cannot: crate layering, file headers, names, vocabulary and citations.
 //!
-//! Owns the list of rules and the printing of what they find. Never rewrites, never looks at a file that git ignores.
+//! Tidy never modifies a file, and it skips files that git ignores.
 //!
 //! ```text
 //!  checkout ──git ls-files──► Tree ──► layers, sources, words, … ──► findings ──► exit code
 //! ```
 //!
-//! A rule is a function from a [`Tree`] to findings, so that its tests are small trees in memory.
+//! Each rule is a function from a [`Tree`] to a list of findings, so it can be tested on a small in-memory tree.
 
 mod anchors;
 mod citations;
 mod code;
-mod comments;
 mod layers;
-mod sections;
 mod sources;
 mod tree;
+mod vocabulary;
 mod words;
 
 #[cfg(test)]
@@ -26,57 +25,59 @@ use std::fmt;
 use std::path::Path;
 use tree::{File, Tree};
 
-/// A breach of a rule at one place.
+/// A rule violation at a specific line.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Finding {
     path: String,
     line: usize,
-    text: String,
+    message: String,
 }
 
 impl Finding {
-    fn at(file: &File, line: usize, text: String) -> Finding {
+    fn at(file: &File, line: usize, message: String) -> Finding {
         Finding {
             path: file.path.clone(),
             line,
-            text,
+            message,
         }
     }
 }
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}: {}", self.path, self.line, self.text)
+        write!(f, "{}:{}: {}", self.path, self.line, self.message)
     }
 }
 
-/// Checks the files below `root` that git tracks or would track, and prints each finding.
+/// Checks all files under `root` that git does not ignore, and prints each finding.
 ///
 /// # Errors
 ///
-/// When there is a finding, or when the files cannot be listed or read.
+/// Fails if there are any findings, or if the files cannot be listed or read.
 #[expect(clippy::print_stdout, reason = "findings are this command's output")]
 pub fn run(root: &Path) -> Result<()> {
-    let tree = Tree::of_checkout(root)?;
-    let findings = check(&tree);
+    let tree = Tree::from_checkout(root)?;
+    let findings = run_all_rules(&tree);
     for finding in &findings {
         println!("{finding}");
     }
-    ensure!(findings.is_empty(), "tidy: {} findings", findings.len());
-    println!("tidy: {} files, nothing found", tree.files().len());
+    ensure!(findings.is_empty(), "tidy found {} rule violations", findings.len());
+    println!(
+        "tidy: checked {} files and found no rule violations",
+        tree.files().len()
+    );
     Ok(())
 }
 
-fn check(tree: &Tree) -> Vec<Finding> {
+fn run_all_rules(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(anchors::check(tree));
     findings.extend(citations::check(tree));
-    findings.extend(comments::check(tree));
     findings.extend(layers::check(tree));
-    findings.extend(layers::check_modules(tree));
-    findings.extend(sources::check_modules(tree));
-    findings.extend(sections::check(tree));
+    findings.extend(layers::check_store_modules(tree));
+    findings.extend(sources::check_module_declarations(tree));
     findings.extend(sources::check(tree));
+    findings.extend(vocabulary::check(tree));
     findings.extend(words::check(tree));
     findings.sort();
     findings.dedup();

@@ -1,13 +1,17 @@
-//! Admits callers by the current file of users; everybody when there is none.
+//! Authorizes callers against the current users file. Without a users file, everything is allowed.
+//!
+//! Password checks are serialized per client address, which slows down brute-force attacks:
 //!
 //! ```text
-//!  everybody may, a valid token, or a password that was accepted before ──► admitted at once
-//!  any other password ──► waits for the turn of its address ──┬─ right: accepted from now on
-//!                                                             ├─ wrong: denied, and keeps the turn for a second
-//!                                                             └─ no turn within a second: denied without a comparison
+//!  anonymous access, a valid token, or a previously accepted password ──► allowed immediately
+//!  any other password ──► waits for the address's lock ──┬─ correct: cached from now on
+//!                                                        ├─ wrong: denied, holding the lock for one second
+//!                                                        └─ no lock within one second: denied without checking
 //! ```
 //!
-//! An address that guesses passwords has one try a second, and does not delay users who have logged in before.
+//! For example, if a client sends 1,000 wrong passwords concurrently, at most one check per second acquires the lock
+//! and the rest time out. A previously accepted password bypasses the lock, so users who have logged in before are not
+//! delayed.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -27,67 +31,63 @@ use tokio::time::{Instant, timeout};
 use tracing::{error, info, warn};
 
 use crate::audit::AuditLog;
-use crate::users::{Error, Found, Grant, NoRandom, Users, node_credentials};
+use crate::users::{CredentialLookup, Error, Grant, RngUnavailable, Users, find_node_credentials};
 use crate::{Credentials, Permission, Permissions};
 
 #[cfg(test)]
 mod tests;
 
-/// Delay of the answer to wrong credentials. No other password from that address is tried meanwhile.
-pub const WRONG_TIME: Duration = Duration::from_secs(1);
+/// Delay before invalid credentials are rejected. No other password from the same address is checked during this time.
+pub const FAILED_LOGIN_DELAY: Duration = Duration::from_secs(1);
 
-/// Longest wait for the turn of an address.
-const TURN_TIME_MAX: Duration = Duration::from_secs(1);
+/// Maximum time that a password check waits for earlier checks from the same client address.
+const LOGIN_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Shortest time between two reads of the file. It is read only while there are requests.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// Minimum interval between reads of the users file. The file is read only when there are requests.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Slow hashes that are computed at the same time: each takes a processor and 19 MiB.
-const CHECKS_MAX: usize = 1;
+/// Maximum number of concurrent Argon2id computations. Each uses a CPU core and 19 MiB.
+const CONCURRENT_HASHES_MAX: usize = 1;
 
-/// Admits callers of this node.
-pub struct Access {
-    /// The file of users; without one there is no access control.
-    file: Option<Arc<File>>,
+/// Authenticates and authorizes this node's callers.
+pub struct AccessControl {
+    /// The users file, or `None` if access control is disabled.
+    file: Option<Arc<UsersFile>>,
     audit_log: Option<Arc<AuditLog>>,
 }
 
-impl Access {
-    /// Creates an access control that allows everything to everybody.
-    pub fn open() -> Self {
+impl AccessControl {
+    /// Creates an instance with access control disabled.
+    pub fn disabled() -> Self {
         Self {
             file: None,
             audit_log: None,
         }
     }
 
-    /// Creates the access control that the file at `path` defines. `node_user` is the user as whom this node acts, or
-    /// empty. Blocks on the disk.
-    ///
-    /// # Errors
-    ///
-    /// [`Error`]
-    pub fn of_file(path: &Path, node_user: &str) -> Result<Self, Error> {
+    /// Loads the users file at `path`. `node_user` is the user that this node authenticates as (`-join-as`), or empty.
+    /// Performs blocking I/O.
+    pub fn from_file(path: &Path, node_user: &str) -> Result<Self, Error> {
         let key = Key::generate(HMAC_SHA256, &SystemRandom::new());
-        let key = key.map_err(|_| unreadable(path, NoRandom.to_string()))?;
-        let text = std::fs::read(path).map_err(|error| unreadable(path, error.to_string()))?;
-        let reading = Reading::of(path, text, node_user, &key)?;
+        let key = key.map_err(|_| unreadable_error(path, RngUnavailable.to_string()))?;
+        let text = std::fs::read(path).map_err(|error| unreadable_error(path, error.to_string()))?;
+        let loaded = LoadedUsers::parse(path, text, node_user, &key)?;
         Ok(Self {
-            file: Some(Arc::new(File {
+            file: Some(Arc::new(UsersFile {
                 path: path.to_owned(),
                 node_user: node_user.to_owned(),
-                reading: RwLock::new(reading),
-                opened: Instant::now(),
-                looked_ms: AtomicU64::new(0),
+                loaded: RwLock::new(loaded),
+                opened_at: Instant::now(),
+                last_read_ms: AtomicU64::new(0),
                 key,
-                checks: Semaphore::new(CHECKS_MAX),
-                turns: Mutex::default(),
+                hash_permits: Semaphore::new(CONCURRENT_HASHES_MAX),
+                login_locks: Mutex::default(),
             })),
             audit_log: None,
         })
     }
 
-    /// Adds an audit log, to which failed log-ins are written.
+    /// Sets the audit log, which records failed logins.
     pub fn with_audit_log(self, audit_log: Option<AuditLog>) -> Self {
         let audit_log = audit_log.map(Arc::new);
         Self { audit_log, ..self }
@@ -98,371 +98,390 @@ impl Access {
         self.audit_log.as_deref()
     }
 
-    /// Checks whether there is a file of users.
-    pub fn is_controlled(&self) -> bool {
+    /// Returns whether access control is enabled.
+    pub fn is_enabled(&self) -> bool {
         self.file.is_some()
     }
 
-    /// Checks whether everybody may do what needs `permission`, without a password.
-    pub fn allows_everybody(&self, permission: Permission) -> bool {
+    /// Returns whether callers have `permission` without presenting credentials.
+    pub fn allows_anonymous(&self, permission: Permission) -> bool {
         let file = self.file.as_ref();
-        file.is_none_or(|file| file.users().everybody().allow(permission))
+        file.is_none_or(|file| file.current_users().public_permissions().allows(permission))
     }
 
-    /// Checks whether `credentials` are a valid token of the file of users. Without a file no token is checked, and
-    /// none is valid.
-    pub fn has_token(&self, credentials: &Credentials) -> bool {
+    /// Returns whether `credentials` contain a valid token. Always false if there is no users file.
+    pub fn is_valid_token(&self, credentials: &Credentials) -> bool {
         let file = self.file.as_ref().filter(|_| !credentials.token.is_empty());
-        file.is_some_and(|file| matches!(file.users().find(credentials), Found::Right(_)))
+        file.is_some_and(|file| matches!(file.current_users().look_up(credentials), CredentialLookup::Valid(_)))
     }
 
-    /// Returns the reason why the current file of users is not in force, if it was refused.
-    pub fn refused_file(&self) -> Option<Error> {
+    /// Returns the error from the most recent reload of the users file, if it failed. The last valid version of the
+    /// file then remains active.
+    pub fn reload_error(&self) -> Option<Error> {
         let file = self.file.as_ref()?;
-        file.users();
-        file.reading(|reading| reading.refused.clone())
+        // Reload the file if `RELOAD_INTERVAL` has elapsed.
+        file.current_users();
+        file.with_loaded(|loaded| loaded.error.clone())
     }
 
-    /// Returns the identity of this node. It has all permissions here, and presents the credentials of `-join-as` to others.
-    pub fn node(&self) -> Identity {
+    /// Returns this node's own identity. It has all permissions locally, and presents the `-join-as` credentials to
+    /// other nodes.
+    pub fn node_identity(&self) -> CallerIdentity {
         let file = self.file.as_ref();
-        Identity::trusted(file.and_then(|file| file.reading(|reading| reading.node.clone())))
+        CallerIdentity::trusted(file.and_then(|file| file.with_loaded(|loaded| loaded.node_credentials.clone())))
     }
 
-    /// Admits a caller to what needs `permission`. `from` is the address of a client; `None` means another node, which
-    /// has delayed its own clients already.
+    /// Authenticates a caller and checks that it has `permission`. `from` is the client's address, or `None` if another
+    /// node forwarded the request. Forwarded requests are not delayed, because the forwarding node has already
+    /// throttled its own clients.
     ///
     /// # Errors
     ///
-    /// [`Denied`], after [`WRONG_TIME`] if the credentials of a client are wrong.
-    pub fn admit(
+    /// The future resolves to [`AccessDenied`] on failure. If a client's credentials are invalid, the error is delayed
+    /// by [`FAILED_LOGIN_DELAY`].
+    pub fn authorize(
         &self,
         credentials: Option<Credentials>,
         permission: Permission,
         from: Option<SocketAddr>,
-    ) -> Admission {
+    ) -> Authorization {
         let Some(file) = &self.file else {
-            return Admission::Decided(Ok(Identity::trusted(credentials)));
+            return Authorization::Decided(Ok(CallerIdentity::trusted(credentials)));
         };
-        let users = file.users();
-        let credentials = credentials.filter(|shown| !(shown.username.is_empty() && shown.token.is_empty()));
-        let applicant = Applicant {
-            everybody: users.everybody(),
+        let users = file.current_users();
+        let credentials =
+            credentials.filter(|presented| !(presented.username.is_empty() && presented.token.is_empty()));
+        let caller = PendingCaller {
+            public_permissions: users.public_permissions(),
             permission,
             credentials,
         };
-        let credentials = applicant.credentials.as_ref();
-        let Some(credentials) = credentials.filter(|_| !applicant.everybody.allow(permission)) else {
-            return Admission::Decided(applicant.with(Grant::default()));
+        let credentials = caller.credentials.as_ref();
+        let Some(credentials) = credentials.filter(|_| !caller.public_permissions.allows(permission)) else {
+            return Authorization::Decided(caller.authorize(Grant::default()));
         };
-        match users.find(credentials) {
-            Found::Right(grant) => Admission::Decided(applicant.with(grant)),
-            Found::Wrong | Found::Unproved => {
+        match users.look_up(credentials) {
+            CredentialLookup::Valid(grant) => Authorization::Decided(caller.authorize(grant)),
+            CredentialLookup::Invalid | CredentialLookup::Unverified => {
                 let (file, audit_log) = (Arc::clone(file), self.audit_log.clone());
-                Admission::Pending(Box::pin(async move {
-                    let credentials = applicant.credentials.clone().unwrap_or_default();
-                    let name = Some(credentials.username.clone()).filter(|name| users.has(name));
+                Authorization::Pending(Box::pin(async move {
+                    let credentials = caller.credentials.clone().unwrap_or_default();
+                    // Log the name only if the user exists, because an unknown name may be a password that was typed in
+                    // the wrong field.
+                    let name = Some(credentials.username.clone()).filter(|name| users.contains(name));
                     let grant = file.authenticate(users, credentials, from.map(|from| from.ip())).await;
-                    if let (Err(Denied::Unauthorized), Some(audit_log)) = (&grant, audit_log) {
-                        audit_log.log_in_failed(name.as_deref(), from);
+                    if let (Err(AccessDenied::Unauthorized), Some(audit_log)) = (&grant, audit_log) {
+                        audit_log.log_failed_login(name.as_deref(), from);
                     }
-                    applicant.with(grant?)
+                    caller.authorize(grant?)
                 }))
             }
         }
     }
 }
 
-impl fmt::Debug for Access {
+impl fmt::Debug for AccessControl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.file {
-            Some(file) => write!(f, "access by {}", file.path.display()),
-            None => f.write_str("open access"),
+            Some(file) => write!(f, "access control with users file {}", file.path.display()),
+            None => f.write_str("access control disabled"),
         }
     }
 }
 
-/// The reason why a caller is not admitted.
+/// The reason why a request was denied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Denied {
-    /// The credentials are wrong, or do not hold the permission.
+pub enum AccessDenied {
+    /// The credentials are missing or invalid, or do not grant the permission.
     #[error("unauthorized")]
     Unauthorized,
-    /// The password was not compared.
-    #[error("wrong passwords keep coming from this address, and yours was not tried: try again")]
-    Crowded,
+    /// The password was not checked because the client's address is throttled.
+    #[error("too many failed login attempts from this address, so the password was not checked; try again later")]
+    Throttled,
 }
 
-/// The permissions of a caller, and the credentials that it presented, if any.
+/// A caller's permissions and the credentials that it presented, if any.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Identity {
-    holds: Permissions,
-    /// Credentials and grant; behind an `Arc`, because every request moves its identity.
-    known: Option<Arc<Known>>,
+pub struct CallerIdentity {
+    permissions: Permissions,
+    /// Behind an `Arc` to keep the identity small, because it is moved with every request.
+    details: Option<Arc<IdentityDetails>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Known {
+struct IdentityDetails {
     credentials: Option<Credentials>,
     grant: Grant,
 }
 
-impl Identity {
-    /// An identity that has all permissions on this node, and no credentials to present elsewhere.
+impl CallerIdentity {
+    /// An identity with all permissions on this node, and no credentials for other nodes.
     pub const TRUSTED: Self = Self {
-        holds: Permissions::ALL,
-        known: None,
+        permissions: Permissions::ALL,
+        details: None,
     };
 
-    /// Creates an identity that has all permissions, and these credentials to present elsewhere.
+    /// Creates an identity with all permissions on this node, which presents `credentials` to other nodes.
     fn trusted(credentials: Option<Credentials>) -> Self {
-        let known = credentials.map(|credentials| {
-            Arc::new(Known {
+        let details = credentials.map(|credentials| {
+            Arc::new(IdentityDetails {
                 credentials: Some(credentials),
                 grant: Grant::default(),
             })
         });
-        Self { known, ..Self::TRUSTED }
+        Self {
+            details,
+            ..Self::TRUSTED
+        }
     }
 
-    /// Checks whether the caller may do what needs `permission`.
-    pub fn may(&self, permission: Permission) -> bool {
-        self.holds.allow(permission)
+    /// Returns whether the caller has `permission`.
+    pub fn has_permission(&self, permission: Permission) -> bool {
+        self.permissions.allows(permission)
     }
 
-    /// Returns the caller's name in the file, if it has one.
+    /// Returns the caller's username in the users file, if any.
     pub fn name(&self) -> Option<&str> {
-        self.known.as_ref()?.grant.name.as_deref()
+        self.details.as_ref()?.grant.name.as_deref()
     }
 
-    /// Returns the tables that the caller may query; `None` means all.
+    /// Returns the tables that the caller may query, or `None` for all tables.
     pub fn tables(&self) -> Option<&Arc<[String]>> {
-        self.known.as_ref()?.grant.tables.as_ref()
+        self.details.as_ref()?.grant.tables.as_ref()
     }
 
     /// Returns the credentials of this identity, if it has any.
     pub fn credentials(&self) -> Option<&Credentials> {
-        self.known.as_ref()?.credentials.as_ref()
+        self.details.as_ref()?.credentials.as_ref()
     }
 }
 
-/// A caller that is not admitted yet.
-struct Applicant {
-    everybody: Permissions,
+/// A caller that has not been authorized yet, and the permission that its request requires.
+struct PendingCaller {
+    public_permissions: Permissions,
     permission: Permission,
     credentials: Option<Credentials>,
 }
 
-impl Applicant {
-    /// Admits the applicant if `grant`, together with the permissions of everybody, allows what it asks for.
-    fn with(self, grant: Grant) -> Result<Identity, Denied> {
-        let holds = grant.holds.and(self.everybody);
-        if !holds.allow(self.permission) {
-            return Err(Denied::Unauthorized);
+impl PendingCaller {
+    /// Authorizes the caller if `grant`, combined with the public permissions, includes the required permission.
+    fn authorize(self, grant: Grant) -> Result<CallerIdentity, AccessDenied> {
+        let permissions = grant.permissions.union(self.public_permissions);
+        if !permissions.allows(self.permission) {
+            return Err(AccessDenied::Unauthorized);
         }
-        let known = self.credentials.map(|credentials| {
-            Arc::new(Known {
+        let details = self.credentials.map(|credentials| {
+            Arc::new(IdentityDetails {
                 credentials: Some(credentials),
                 grant,
             })
         });
-        Ok(Identity { holds, known })
+        Ok(CallerIdentity { permissions, details })
     }
 }
 
-/// The decision about a caller, as a future. Most are known at once, and every request has room for one: it must be small.
-pub enum Admission {
-    /// A decision that is known at once. The first poll takes it.
-    Decided(Result<Identity, Denied>),
-    /// A check of credentials that were not accepted before, which takes long.
-    Pending(Pin<Box<dyn Future<Output = Result<Identity, Denied>> + Send>>),
+/// The future returned by [`AccessControl::authorize`]. It is embedded in every request's future and is usually ready
+/// immediately, so the slow path is boxed to keep this type small.
+pub enum Authorization {
+    /// The result is already known, and the first poll returns it.
+    Decided(Result<CallerIdentity, AccessDenied>),
+    /// A slow check of credentials that were not accepted before.
+    Pending(Pin<Box<dyn Future<Output = Result<CallerIdentity, AccessDenied>> + Send>>),
 }
 
-impl Future for Admission {
-    type Output = Result<Identity, Denied>;
+impl Future for Authorization {
+    type Output = Result<CallerIdentity, AccessDenied>;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         match self.get_mut() {
-            Self::Decided(result) => Poll::Ready(std::mem::replace(result, Err(Denied::Unauthorized))),
+            Self::Decided(result) => Poll::Ready(std::mem::replace(result, Err(AccessDenied::Unauthorized))),
             Self::Pending(pending) => pending.as_mut().poll(context),
         }
     }
 }
 
-struct File {
+struct UsersFile {
     path: PathBuf,
-    /// The user as whom this node acts (`-join-as`); may be empty.
+    /// The user that this node authenticates as (`-join-as`); may be empty.
     node_user: String,
-    reading: RwLock<Reading>,
-    opened: Instant,
-    /// Milliseconds from `opened` to the last read of the file.
-    looked_ms: AtomicU64,
+    loaded: RwLock<LoadedUsers>,
+    opened_at: Instant,
+    /// When the file was last read, in milliseconds since `opened_at`.
+    last_read_ms: AtomicU64,
     key: Key,
-    checks: Semaphore,
-    /// The turns of the addresses from which passwords come. Each has its own, so that guesses delay no other address.
-    turns: Mutex<HashMap<Option<IpAddr>, Turn>>,
+    hash_permits: Semaphore,
+    /// One lock per client address, so that password guessing does not delay other addresses.
+    login_locks: Mutex<HashMap<Option<IpAddr>, LoginLock>>,
 }
 
-/// Held while a password is tried.
-type Turn = Arc<tokio::sync::Mutex<()>>;
+/// Serializes the password checks of one client address. It is held during a check and during the delay after a wrong
+/// password.
+type LoginLock = Arc<tokio::sync::Mutex<()>>;
 
-/// The contents of the last good file of users, and the state of the current one.
-struct Reading {
+/// The last valid version of the users file, and whether the version that is now on disk could be loaded.
+struct LoadedUsers {
     users: Arc<Users>,
-    node: Option<Credentials>,
-    /// The hash of the text, or of the error that was read in its place. An unchanged file is not parsed again.
+    node_credentials: Option<Credentials>,
+    /// Hash of the file's content, or of the read error. An unchanged file is not parsed again.
     digest: Digest,
-    /// The reason why the current file is not in force, if it was refused.
-    refused: Option<Error>,
+    /// The error from loading the version that is now on disk, or `None` if that version is the one in use.
+    error: Option<Error>,
 }
 
-impl File {
-    /// Checks credentials that were not accepted before.
+impl UsersFile {
+    /// Checks credentials that [`Users::look_up`] did not accept: an invalid token, or a password that is not cached.
     async fn authenticate(
         self: Arc<Self>,
         users: Arc<Users>,
         credentials: Credentials,
         from: Option<IpAddr>,
-    ) -> Result<Grant, Denied> {
-        let pause = from.map_or(Duration::ZERO, |_| WRONG_TIME);
+    ) -> Result<Grant, AccessDenied> {
+        let delay = from.map_or(Duration::ZERO, |_| FAILED_LOGIN_DELAY);
         if !credentials.token.is_empty() {
-            // No number of tries finds a token: they need no turn.
-            tokio::time::sleep(pause).await;
-            return Err(Denied::Unauthorized);
+            // The token is already known to be invalid. Tokens are too long to guess, so the rejection is delayed
+            // without taking the login lock.
+            tokio::time::sleep(delay).await;
+            return Err(AccessDenied::Unauthorized);
         }
-        let turn = self.turn(from).lock_owned();
-        let turn = match from {
-            Some(_) => timeout(TURN_TIME_MAX, turn).await.map_err(|_| Denied::Crowded)?,
-            None => turn.await,
+        let lock = self.login_lock(from).lock_owned();
+        let lock = match from {
+            Some(_) => timeout(LOGIN_LOCK_TIMEOUT, lock)
+                .await
+                .map_err(|_| AccessDenied::Throttled)?,
+            None => lock.await,
         };
-        // On a task of its own: a client that hangs up early gets no second try sooner.
-        let checking = tokio::spawn(async move { self.check_password((turn, pause), users, credentials).await });
-        checking.await.unwrap_or(Err(Denied::Unauthorized))
+        // Use a separate task, so that a client cannot release the lock early by disconnecting.
+        let checking = tokio::spawn(async move { self.check_password((lock, delay), users, credentials).await });
+        checking.await.unwrap_or(Err(AccessDenied::Unauthorized))
     }
 
-    /// Tries a password, unless it was accepted meanwhile. A wrong one keeps the turn until its time is over.
+    /// Checks a password, unless a concurrent request has already verified it. If the password is wrong, the login lock
+    /// is held until `delay` has elapsed.
     async fn check_password(
         &self,
-        (_turn, pause): (OwnedMutexGuard<()>, Duration),
+        (_guard, delay): (OwnedMutexGuard<()>, Duration),
         users: Arc<Users>,
         credentials: Credentials,
-    ) -> Result<Grant, Denied> {
-        let began = Instant::now();
-        if let Found::Right(grant) = users.find(&credentials) {
+    ) -> Result<Grant, AccessDenied> {
+        let start = Instant::now();
+        if let CredentialLookup::Valid(grant) = users.look_up(&credentials) {
             return Ok(grant);
         }
-        let granted = if users.is_slow() {
+        let granted = if users.uses_slow_hashes() {
             // The semaphore is never closed.
-            let _permit = self.checks.acquire().await;
-            let checked = tokio::task::spawn_blocking(move || users.check(&credentials));
+            let _permit = self.hash_permits.acquire().await;
+            let checked = tokio::task::spawn_blocking(move || users.verify_password(&credentials));
             checked.await.unwrap_or(None)
         } else {
-            users.check(&credentials)
+            users.verify_password(&credentials)
         };
         if granted.is_none() {
-            tokio::time::sleep_until(began + pause).await;
+            tokio::time::sleep_until(start + delay).await;
         }
-        granted.ok_or(Denied::Unauthorized)
+        granted.ok_or(AccessDenied::Unauthorized)
     }
 
-    fn turn(&self, from: Option<IpAddr>) -> Turn {
-        let mut turns = self.turns.lock().unwrap_or_else(PoisonError::into_inner);
-        turns.retain(|_, turn| Arc::strong_count(turn) > 1);
-        Arc::clone(turns.entry(from.map(network)).or_default())
+    fn login_lock(&self, from: Option<IpAddr>) -> LoginLock {
+        let mut login_locks = self.login_locks.lock().unwrap_or_else(PoisonError::into_inner);
+        // Drop the locks that are no longer in use, so that the map does not grow without bound.
+        login_locks.retain(|_, lock| Arc::strong_count(lock) > 1);
+        Arc::clone(login_locks.entry(from.map(client_network)).or_default())
     }
 
-    fn reading<T>(&self, look: impl FnOnce(&Reading) -> T) -> T {
-        look(&self.reading.read().unwrap_or_else(PoisonError::into_inner))
+    fn with_loaded<T>(&self, f: impl FnOnce(&LoadedUsers) -> T) -> T {
+        f(&self.loaded.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Returns the current users, at most [`LOOK_INTERVAL`] old.
-    fn users(&self) -> Arc<Users> {
-        let now = u64::try_from(self.opened.elapsed().as_millis()).unwrap_or(u64::MAX);
-        let looked = self.looked_ms.load(Ordering::Relaxed);
-        let is_due = now.saturating_sub(looked) >= LOOK_INTERVAL.as_millis() as u64;
+    /// Returns the users, reloading the file if it was last read at least [`RELOAD_INTERVAL`] ago.
+    fn current_users(&self) -> Arc<Users> {
+        let now = u64::try_from(self.opened_at.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let last_read = self.last_read_ms.load(Ordering::Relaxed);
+        let is_due = now.saturating_sub(last_read) >= RELOAD_INTERVAL.as_millis() as u64;
         let order = Ordering::Relaxed;
-        if is_due && self.looked_ms.compare_exchange(looked, now, order, order).is_ok() {
-            self.look_again();
+        if is_due && self.last_read_ms.compare_exchange(last_read, now, order, order).is_ok() {
+            self.reload();
         }
-        self.reading(|reading| Arc::clone(&reading.users))
+        self.with_loaded(|loaded| Arc::clone(&loaded.users))
     }
 
-    /// Reads the file, and puts it in force if it has changed and is valid. The file is short, and one request a second reads it.
-    fn look_again(&self) {
+    /// Rereads the users file and, if it has changed and is valid, starts using the new users. Blocking is acceptable
+    /// because the file is small and at most one request per second reads it.
+    fn reload(&self) {
         let text = std::fs::read(&self.path).map_err(|error| error.to_string());
-        let digest = digest_of(&text);
-        if self.reading(|reading| reading.digest.as_ref() == digest.as_ref()) {
+        let digest = hash_read_result(&text);
+        if self.with_loaded(|loaded| loaded.digest.as_ref() == digest.as_ref()) {
             return;
         }
-        let read = text.map_err(|cause| unreadable(&self.path, cause));
-        let read = read.and_then(|text| Reading::of(&self.path, text, &self.node_user, &self.key));
-        let mut reading = self.reading.write().unwrap_or_else(PoisonError::into_inner);
+        let read = text.map_err(|cause| unreadable_error(&self.path, cause));
+        let read = read.and_then(|text| LoadedUsers::parse(&self.path, text, &self.node_user, &self.key));
+        let mut loaded = self.loaded.write().unwrap_or_else(PoisonError::into_inner);
         match read {
             Ok(mut read) => {
-                info!(path = %self.path.display(), "users read again");
-                // There is no other reference yet.
+                info!(path = %self.path.display(), "reloaded users file");
+                // `Arc::get_mut` always succeeds, because the `Arc` has not been shared yet.
                 if let Some(users) = Arc::get_mut(&mut read.users) {
-                    users.inherit(&reading.users);
+                    users.inherit_cached_logins(&loaded.users);
                 }
-                *reading = read;
+                *loaded = read;
             }
             Err(error) => {
-                error!(%error, "file of users refused: the users stay as they were");
-                reading.digest = digest;
-                reading.refused = Some(error);
+                error!(%error, "could not reload users file; keeping the previous users");
+                loaded.digest = digest;
+                loaded.error = Some(error);
             }
         }
     }
 }
 
-impl Reading {
-    fn of(path: &Path, text: Vec<u8>, node_user: &str, key: &Key) -> Result<Self, Error> {
-        let users = Users::read(&text, key.clone()).map_err(|what| Error::Malformed {
+impl LoadedUsers {
+    fn parse(path: &Path, text: Vec<u8>, node_user: &str, key: &Key) -> Result<Self, Error> {
+        let users = Users::parse(&text, key.clone()).map_err(|what| Error::Malformed {
             path: path.display().to_string(),
             what,
         })?;
         let path = path.display();
         if !users.unknown_permissions.is_empty() {
             let names = users.unknown_permissions.join(", ");
-            warn!(%path, names, "unknown permissions, which allow nothing");
+            warn!(%path, names, "ignoring unknown permissions in users file");
         }
-        if !users.unknown_members.is_empty() {
-            let names = Vec::from_iter(users.unknown_members.iter().map(String::as_str)).join(", ");
-            warn!(%path, names, "unknown members in the file of users, which mean nothing");
+        if !users.unknown_fields.is_empty() {
+            let names = Vec::from_iter(users.unknown_fields.iter().map(String::as_str)).join(", ");
+            warn!(%path, names, "ignoring unknown fields in users file");
         }
         if !users.empty_passwords.is_empty() {
             let names = users.empty_passwords.join(", ");
-            warn!(%path, names, "users with an empty password: anybody can log in under their names");
+            warn!(%path, names, "some users have an empty password; anyone can log in as these users");
         }
         let node = match node_user {
             "" => None,
-            name => node_credentials(&text, name)?,
+            name => find_node_credentials(&text, name)?,
         };
         Ok(Self {
             users: Arc::new(users),
-            node,
-            digest: digest_of(&Ok(text)),
-            refused: None,
+            node_credentials: node,
+            digest: hash_read_result(&Ok(text)),
+            error: None,
         })
     }
 }
 
-/// Returns the address that identifies a client: for IPv6 its network, since a host has 2^64 addresses there.
-pub fn network(client: IpAddr) -> IpAddr {
+/// Returns the address that identifies a client for rate limiting. For IPv6 this is the /64 prefix, because one host
+/// can use 2^64 addresses.
+pub fn client_network(client: IpAddr) -> IpAddr {
     match client.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & !u128::from(u64::MAX)).into(),
         address @ IpAddr::V4(_) => address,
     }
 }
 
-fn digest_of(text: &Result<Vec<u8>, String>) -> Digest {
+fn hash_read_result(text: &Result<Vec<u8>, String>) -> Digest {
     digest(
         &SHA256,
         text.as_ref().map_or_else(|error| error.as_bytes(), Vec::as_slice),
     )
 }
 
-fn unreadable(path: &Path, cause: String) -> Error {
+fn unreadable_error(path: &Path, cause: String) -> Error {
     Error::Unreadable {
         path: path.display().to_string(),
         cause,

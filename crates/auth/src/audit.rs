@@ -1,4 +1,5 @@
-//! Writes the audit log (`-audit-log`): a line of JSON for each action on the cluster, without values and secrets.
+//! Writes the audit log (`-audit-log`): one JSON line for each administrative action or failed login. The log contains
+//! no data values or secrets.
 //!
 //! ```text
 //!  {"time":"2026-12-20T17:33:01Z","user":"ada","client":"192.0.2.7:50114","action":"remove node n3","outcome":"done"}
@@ -18,30 +19,31 @@ use tracing::warn;
 #[cfg(test)]
 mod tests;
 
-/// Failed log-ins of one second that are written; the others are counted. Guessed passwords must not fill the disk.
-const FAILURES_MAX: u64 = 10;
+/// Maximum number of failed logins that are logged per second, so that a brute-force attack cannot fill the disk.
+/// Further failures are only counted, and the next logged failure reports the count.
+const FAILED_LOGINS_PER_SECOND_MAX: u64 = 10;
 
-const DAY_S: u64 = 24 * 60 * 60;
+const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
 
-/// Days of 400 years, after which the calendar repeats.
-const ERA_DAYS: u64 = 146_097;
+/// Days in the 400-year cycle of the Gregorian calendar.
+const DAYS_PER_400_YEARS: u64 = 146_097;
 
-/// Days from the first of March of the year 0 to the first of January 1970.
-const BEFORE_1970: u64 = 719_468;
+/// Days from 0000-03-01 to 1970-01-01.
+const DAYS_BEFORE_EPOCH: u64 = 719_468;
 
-/// The open audit log. Lines are appended, each with one write.
+/// An open audit log. Each record is appended with a single write.
 #[derive(Debug)]
 pub struct AuditLog {
     file: File,
-    failures: Mutex<Failures>,
+    failures: Mutex<FailedLoginCounter>,
 }
 
 #[derive(Debug, Default)]
-struct Failures {
+struct FailedLoginCounter {
     second: u64,
     count: u64,
-    /// Failures since the last one that was written.
-    skipped: u64,
+    /// Number of failed logins that were suppressed since the last logged failure.
+    suppressed: u64,
 }
 
 #[derive(Serialize)]
@@ -52,15 +54,11 @@ struct AuditRecord<'a> {
     action: &'a str,
     outcome: &'a str,
     #[serde(skip_serializing_if = "is_zero")]
-    more_failures: u64,
+    suppressed_failures: u64,
 }
 
 impl AuditLog {
-    /// Opens the file at `path`, which only its owner can read if it is new.
-    ///
-    /// # Errors
-    ///
-    /// The file system's.
+    /// Opens the file at `path` for appending. A new file is readable only by its owner.
     pub fn open(path: &Path) -> io::Result<Self> {
         let file = OpenOptions::new().create(true).append(true).mode(0o600).open(path)?;
         Ok(Self {
@@ -69,43 +67,57 @@ impl AuditLog {
         })
     }
 
-    /// Writes the action of `user`, and its outcome.
-    pub fn note(&self, user: Option<&str>, client: Option<SocketAddr>, action: &str, outcome: Result<(), String>) {
+    /// Logs an action by `user` and its outcome.
+    pub fn log_action(
+        &self,
+        user: Option<&str>,
+        client: Option<SocketAddr>,
+        action: &str,
+        outcome: Result<(), String>,
+    ) {
         let outcome = outcome.err().unwrap_or_else(|| "done".to_owned());
-        self.write(user, client, action, &outcome, 0);
+        self.write_record(user, client, action, &outcome, 0);
     }
 
-    /// Writes that a log-in failed. `user` is the name in the wrong credentials, if there is such a user.
-    pub fn log_in_failed(&self, user: Option<&str>, client: Option<SocketAddr>) {
+    /// Logs a failed login, subject to rate limiting. `user` is the presented username, or `None` if no such user
+    /// exists.
+    pub fn log_failed_login(&self, user: Option<&str>, client: Option<SocketAddr>) {
         let mut failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
-        let second = now();
+        let second = now_s();
         if failures.second != second {
             (failures.second, failures.count) = (second, 0);
         }
         failures.count += 1;
-        if failures.count > FAILURES_MAX {
-            failures.skipped += 1;
+        if failures.count > FAILED_LOGINS_PER_SECOND_MAX {
+            failures.suppressed += 1;
             return;
         }
-        let skipped = std::mem::take(&mut failures.skipped);
+        let suppressed = std::mem::take(&mut failures.suppressed);
         drop(failures);
-        self.write(user, client, "log in", "refused", skipped);
+        self.write_record(user, client, "login", "denied", suppressed);
     }
 
-    fn write(&self, user: Option<&str>, client: Option<SocketAddr>, action: &str, outcome: &str, more_failures: u64) {
-        let second = now();
+    fn write_record(
+        &self,
+        user: Option<&str>,
+        client: Option<SocketAddr>,
+        action: &str,
+        outcome: &str,
+        suppressed_failures: u64,
+    ) {
+        let second = now_s();
         let (hour, minute) = (second / 3600 % 24, second / 60 % 60);
         let record = AuditRecord {
             time: format!(
                 "{}T{hour:02}:{minute:02}:{:02}Z",
-                format_date(second / DAY_S),
+                format_date(second / SECONDS_PER_DAY),
                 second % 60
             ),
             user,
             client,
             action,
             outcome,
-            more_failures,
+            suppressed_failures,
         };
         let written = serde_json::to_vec(&record)
             .map_err(io::Error::from)
@@ -114,27 +126,27 @@ impl AuditLog {
                 (&self.file).write_all(&line)
             });
         if let Err(error) = written {
-            warn!(%error, action, "audit log not written");
+            warn!(%error, action, "could not write audit log");
         }
     }
 }
 
-/// Returns the seconds since 1970.
-fn now() -> u64 {
+/// Returns the seconds since the Unix epoch.
+fn now_s() -> u64 {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     since.unwrap_or_default().as_secs()
 }
 
-/// Returns the current day, counted from 1970.
+/// Returns the current date in UTC, as days since the Unix epoch.
 pub(crate) fn today() -> u64 {
-    now() / DAY_S
+    now_s() / SECONDS_PER_DAY
 }
 
 fn is_zero(count: &u64) -> bool {
     *count == 0
 }
 
-/// Parses `YYYY-MM-DD` into a day counted from 1970; `None` when there is no such day.
+/// Parses `YYYY-MM-DD` into days since the Unix epoch. Returns `None` if the date is invalid.
 ///
 /// Source: Howard Hinnant, "chrono-compatible low-level date algorithms".
 pub(crate) fn parse_date(date: &str) -> Option<u64> {
@@ -143,22 +155,22 @@ pub(crate) fn parse_date(date: &str) -> Option<u64> {
     if date.len() != 10 || year < 1970 || !(1..=12).contains(&month) {
         return None;
     }
-    // Years begin in March, so that a leap day is the last of its year.
+    // Start years in March, so that a leap day is the last day of its year.
     let (year, month) = if month > 2 {
         (year, month - 3)
     } else {
         (year - 1, month + 9)
     };
     let day_of_year = (153 * month + 2) / 5 + day.checked_sub(1)?;
-    let found = year * 365 + year / 4 - year / 100 + year / 400 + day_of_year - BEFORE_1970;
-    // The 30th of February would be another day's date.
+    let found = year * 365 + year / 4 - year / 100 + year / 400 + day_of_year - DAYS_BEFORE_EPOCH;
+    // The round trip rejects dates such as February 30, which overflow into the next month.
     (format_date(found) == date).then_some(found)
 }
 
-/// Formats a day counted from 1970 as `YYYY-MM-DD`.
+/// Formats days since the Unix epoch as `YYYY-MM-DD`.
 pub(crate) fn format_date(day: u64) -> String {
-    let since = day + BEFORE_1970;
-    let (era, day_of_era) = (since / ERA_DAYS, since % ERA_DAYS);
+    let since = day + DAYS_BEFORE_EPOCH;
+    let (era, day_of_era) = (since / DAYS_PER_400_YEARS, since % DAYS_PER_400_YEARS);
     let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
     let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
     let month = (5 * day_of_year + 2) / 153;

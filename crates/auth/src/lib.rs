@@ -1,18 +1,20 @@
-//! Decides what a caller may do: users and tokens from the operator's file (`-auth`), and their permissions.
+//! Authenticates and authorizes callers against the users file (`-auth`).
 //!
-//! This crate knows no protocol. A server passes [`Credentials`], and receives an [`Identity`] that goes with the request.
+//! This crate is independent of any protocol. A server passes in [`Credentials`], and receives a [`CallerIdentity`]
+//! that accompanies the request.
 //!
 //! ```text
-//!  credentials ──► Access::admit ──┬─ everybody may ─────────────────► Identity
-//!                       ▲          ├─ right, and the user may ───────► Identity
-//!  file, read again     │          ├─ none, or the user may not ─────► Denied
-//!  when it changes ─────┘          └─ wrong ──── after a second ─────► Denied; the address waits for its next try
+//!  credentials ──► authorize ──┬─ anonymous access is allowed ───► CallerIdentity
+//!                      ▲       ├─ valid, and permitted ──────────► CallerIdentity
+//!  users file,         │       ├─ missing, or not permitted ─────► AccessDenied
+//!  reloaded on change ─┘       └─ invalid ──── after 1 second ───► AccessDenied; the address is throttled
 //! ```
 //!
 //! Invariants:
-//! * A password is compared in constant time, and kept as a keyed hash.
-//! * A wrong password is answered late, whether the user exists or not; one that was accepted before never waits.
-//! * No secret is in a `Debug` text or an error.
+//! * Passwords are compared in constant time and kept as keyed hashes.
+//! * A wrong password is rejected after a delay, whether or not the user exists. A previously accepted password is
+//!   never delayed.
+//! * Secrets never appear in `Debug` output or errors.
 
 pub mod access;
 pub mod audit;
@@ -20,42 +22,43 @@ pub mod users;
 
 use std::fmt;
 
-pub use crate::access::{Access, Denied, Identity, network};
+pub use crate::access::{AccessControl, AccessDenied, CallerIdentity, client_network};
 pub use crate::audit::AuditLog;
 pub use crate::users::Error;
 
-/// The permission that an operation requires.
+/// The permission that an operation requires. Each variant's documentation starts with its name in the users file, if
+/// it has one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Permission {
-    /// No permission: open to everybody.
+    /// Requires no permission.
     Public,
-    /// `execute`
+    /// `execute`: run statements that write.
     Execute,
-    /// `query`
+    /// `query`: run read-only statements.
     Query,
-    /// `query` and `execute`
+    /// Both `query` and `execute`, for requests that may mix reads and writes.
     Request,
-    /// `backup`
+    /// `backup`: download a backup.
     Backup,
-    /// `load`
+    /// `load`: replace the database by loading a backup.
     Load,
-    /// `snapshot`
+    /// `snapshot`: trigger a Raft snapshot.
     Snapshot,
-    /// `remove`
+    /// `remove`: remove a node from the cluster.
     Remove,
-    /// `status`
+    /// `status`: read the node's status.
     Status,
-    /// `leader-ops`
+    /// `leader-ops`: leader operations, such as transferring leadership.
     LeaderOps,
-    /// `ready`
+    /// `ready`: check whether the node is ready.
     Ready,
-    /// `ui`
+    /// `ui`: open the web console.
     Ui,
-    /// `join`
+    /// `join`: join the cluster as a voter.
     Join,
-    /// `join-read-only`, or `join-read-replica`
+    /// `join-read-only` or its synonym `join-read-replica`: join the cluster as a read replica.
     JoinReadReplica,
-    /// `run`: the files of the applications that `quorlite run` runs
+    /// `run`: access the files of applications that are supervised by `quorlite run`.
     Run,
 }
 
@@ -63,34 +66,34 @@ pub enum Permission {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Permissions(u16);
 
-/// The names of permissions in the file of users.
-const NAMES: [(&str, Permissions); 15] = [
+/// The permission names in the users file.
+const PERMISSION_NAMES: [(&str, Permissions); 15] = [
     ("all", Permissions::ALL),
-    ("execute", Permission::Execute.needs()),
-    ("query", Permission::Query.needs()),
-    ("backup", Permission::Backup.needs()),
-    ("load", Permission::Load.needs()),
-    ("snapshot", Permission::Snapshot.needs()),
-    ("remove", Permission::Remove.needs()),
-    ("status", Permission::Status.needs()),
-    ("leader-ops", Permission::LeaderOps.needs()),
-    ("ready", Permission::Ready.needs()),
-    ("ui", Permission::Ui.needs()),
-    ("join", Permission::Join.needs()),
-    ("join-read-only", Permission::JoinReadReplica.needs()),
-    ("join-read-replica", Permission::JoinReadReplica.needs()),
-    ("run", Permission::Run.needs()),
+    ("execute", Permission::Execute.to_set()),
+    ("query", Permission::Query.to_set()),
+    ("backup", Permission::Backup.to_set()),
+    ("load", Permission::Load.to_set()),
+    ("snapshot", Permission::Snapshot.to_set()),
+    ("remove", Permission::Remove.to_set()),
+    ("status", Permission::Status.to_set()),
+    ("leader-ops", Permission::LeaderOps.to_set()),
+    ("ready", Permission::Ready.to_set()),
+    ("ui", Permission::Ui.to_set()),
+    ("join", Permission::Join.to_set()),
+    ("join-read-only", Permission::JoinReadReplica.to_set()),
+    ("join-read-replica", Permission::JoinReadReplica.to_set()),
+    ("run", Permission::Run.to_set()),
 ];
 
 impl Permission {
-    /// Returns the permission's name in the file of users; empty for [`Self::Public`] and [`Self::Request`], which have
-    /// none.
+    /// Returns the permission's name in the users file, or an empty string for [`Self::Public`] and [`Self::Request`],
+    /// which have no name.
     pub fn name(self) -> &'static str {
-        let named = NAMES.iter().find(|(_, set)| set.0 == self.needs().0);
+        let named = PERMISSION_NAMES.iter().find(|(_, set)| set.0 == self.to_set().0);
         named.map_or("", |(name, _)| name)
     }
 
-    const fn needs(self) -> Permissions {
+    const fn to_set(self) -> Permissions {
         Permissions(match self {
             Self::Public => 0,
             Self::Execute => 1,
@@ -112,46 +115,50 @@ impl Permission {
 }
 
 impl Permissions {
-    /// All permissions, including those that later releases add.
+    /// All permissions, including any that later releases add.
     pub const ALL: Self = Self(u16::MAX);
 
-    /// Returns the set that has this name in the file; `None` when this release does not know it.
-    pub fn named(name: &str) -> Option<Self> {
-        NAMES.iter().find(|(known, _)| *known == name).map(|(_, set)| *set)
+    /// Looks up a permission name from the users file. Returns `None` if this release does not know it.
+    pub fn from_name(name: &str) -> Option<Self> {
+        PERMISSION_NAMES
+            .iter()
+            .find(|(known, _)| *known == name)
+            .map(|(_, set)| *set)
     }
 
     /// Returns the union of both sets.
     #[must_use]
-    pub const fn and(self, other: Self) -> Self {
+    pub const fn union(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
-    /// Checks whether these permissions allow what needs `permission`.
-    pub const fn allow(self, permission: Permission) -> bool {
-        let needs = permission.needs().0;
-        self.0 & needs == needs
+    /// Returns whether this set grants `permission`.
+    pub const fn allows(self, permission: Permission) -> bool {
+        let required = permission.to_set().0;
+        self.0 & required == required
     }
 }
 
-/// A name and a password, or a token: the proof that a caller presents. It travels with the request to the leader.
+/// A username and password, or a token, as presented by a caller. Credentials are forwarded to the leader with the
+/// request.
 ///
-/// The `Debug` text contains the name only.
+/// The `Debug` output contains only the username.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 #[prost(skip_debug)]
 pub struct Credentials {
-    /// The user's name; empty for a token.
+    /// The username, or empty for a token.
     #[prost(string, tag = "1")]
     pub username: String,
     /// The user's password.
     #[prost(string, tag = "2")]
     pub password: String,
-    /// A program's token; empty for a user.
+    /// An API token, or empty for password authentication.
     #[prost(string, tag = "3")]
     pub token: String,
 }
 
 impl Credentials {
-    /// Creates the credentials of a user.
+    /// Creates credentials from a username and password.
     pub fn user(username: impl Into<String>, password: impl Into<String>) -> Self {
         Self {
             username: username.into(),
@@ -160,7 +167,7 @@ impl Credentials {
         }
     }
 
-    /// Creates the credentials of a program.
+    /// Creates credentials from a token.
     pub fn token(token: impl Into<String>) -> Self {
         Self {
             token: token.into(),

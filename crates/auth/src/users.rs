@@ -1,19 +1,20 @@
-//! Reads the file of users, and checks credentials against it.
+//! Parses the users file and verifies credentials against it.
 //!
 //! ```text
-//!  [ {"username": NAME, "password": TEXT, "perms": [NAME, …]},           a user
-//!    {"username": NAME, "password_hash": ARGON2ID, "perms": […]},         a user whose password the file does not tell
-//!    {"username": NAME, "token_hash": SHA256, "expires": DATE, "perms": […]},   a program
-//!    {"username": "*", "perms": […]} ]                                    everybody
+//!  [ {"username": NAME, "password": TEXT, "perms": [NAME, …]},                  plaintext password
+//!    {"username": NAME, "password_hash": ARGON2ID, "perms": […]},               hashed password
+//!    {"username": NAME, "token_hash": SHA256, "expires": DATE, "perms": […]},   API token
+//!    {"username": "*", "perms": […]} ]                                          all callers, including anonymous ones
 //! ```
 //!
-//! Any entry but that of everybody may have `"tables": [NAME, …]`, the tables that its user may query.
+//! Any entry except `"*"` may have `"tables": [NAME, …]`, which restricts the tables that the user may query.
 //!
-//! An entry with permissions needs a password, a hash or a token; an empty password must be written out. Unknown members and
-//! permissions are skipped, and named in the log. A member that is nearly a known one counts as a typing error, and the file is
-//! refused: `"passwrd"` would leave the password empty, `"table"` open all tables, `"expiry"` make a token that never ends.
+//! An entry with permissions needs a password, a password hash or a token. An empty password must be explicit. Unknown
+//! fields and permissions are ignored and logged. However, a field that closely resembles a known field is treated as a
+//! typo, and the file is rejected. For example, `"passwrd"` would otherwise leave the password empty, `"table"` would
+//! allow all tables, and `"expiry"` would create a token that never expires.
 //!
-//! Passwords are chosen by people, so their hashes are slow. Tokens are random, so plain hashes of them are enough.
+//! Passwords are chosen by people and need a slow hash. Tokens are random, so SHA-256 is sufficient.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write;
@@ -35,11 +36,11 @@ use crate::{Credentials, Permissions};
 #[cfg(test)]
 mod tests;
 
-/// The username of the entry whose permissions everybody has.
-const EVERYBODY: &str = "*";
+/// The username of the entry whose permissions apply to all callers.
+const WILDCARD_USER: &str = "*";
 
-/// The members of an entry.
-const MEMBERS: [&str; 7] = [
+/// The known fields of an entry in the users file.
+const KNOWN_FIELDS: [&str; 7] = [
     "username",
     "password",
     "password_hash",
@@ -49,61 +50,63 @@ const MEMBERS: [&str; 7] = [
     "tables",
 ];
 
-/// Jaro-Winkler similarity from which on an unknown member counts as a known one that was mistyped. Likely mistakes have 0.84 and
-/// more ("expiration"), remarks that people add 0.75 and less ("usage").
-const SIMILARITY_MIN: f64 = 0.8;
+/// An unknown field is treated as a typo if its Jaro-Winkler similarity to a known field is at least this high. Likely
+/// mistakes such as "expiration" score 0.84 or more, and annotations such as "usage" score 0.75 or less.
+const TYPO_SIMILARITY_MIN: f64 = 0.8;
 
-/// Random bytes of a token.
+/// Number of random bytes in a token.
 const TOKEN_BYTES: usize = 32;
 
-/// All users and programs in the file of users.
+/// The parsed users file.
 pub struct Users {
-    everybody: Permissions,
+    public_permissions: Permissions,
     users: HashMap<String, User>,
-    /// The slow hash of any user, if one has such a hash. It is compared for unknown users, so that all wrong passwords take
-    /// equally long.
-    decoy: Option<String>,
-    /// Tokens by their hashes.
+    /// The password hash of an arbitrary user, if any user has one. When a username is unknown or has a plaintext
+    /// password, the presented password is also checked against this hash and the result is discarded. Every password
+    /// check then takes equally long, so timing does not reveal which users exist.
+    decoy_hash: Option<String>,
+    /// Tokens, keyed by their hash.
     tokens: HashMap<String, Token>,
-    /// Permissions that the file names and this release does not know.
+    /// Permission names in the file that this release does not know.
     pub unknown_permissions: Vec<String>,
-    /// Members that the file has and this release does not know.
-    pub unknown_members: BTreeSet<String>,
-    /// Users with permissions whose password is empty.
+    /// Fields in the file that this release does not know.
+    pub unknown_fields: BTreeSet<String>,
+    /// Users that have permissions and an empty password.
     pub empty_passwords: Vec<String>,
     key: Key,
 }
 
-/// The rights that an entry of the file gives.
+/// The access rights that an entry in the users file grants.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Grant {
-    /// The permissions.
-    pub holds: Permissions,
-    /// The tables that may be queried; all when unset.
+    /// The granted permissions.
+    pub permissions: Permissions,
+    /// The tables that may be queried, or `None` for all tables.
     pub tables: Option<Arc<[String]>>,
-    /// The name in the entry; unset for everybody.
+    /// The entry's username, or `None` for anonymous access.
     pub name: Option<Arc<str>>,
 }
 
 struct User {
-    secret: Secret,
-    /// The tag of the right password, set at the first log-in with it.
-    accepted: OnceLock<Tag>,
+    secret: StoredPassword,
+    /// The HMAC of the correct password, cached at the first successful login to avoid repeating the slow hash.
+    cached_login: OnceLock<Tag>,
     grant: Grant,
 }
 
-/// The part of an entry that a password is compared with.
-enum Secret {
-    Password(Tag),
-    /// A slow hash, as `quorlited password` makes it.
-    Hash(String),
+/// The stored form of a user's password.
+enum StoredPassword {
+    /// The HMAC of a password that the users file contains in plaintext.
+    Hmac(Tag),
+    /// An Argon2id hash, as generated by `quorlited password`.
+    Argon2id(String),
 }
 
-impl PartialEq for Secret {
+impl PartialEq for StoredPassword {
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Password(one), Self::Password(other)) => one.as_ref() == other.as_ref(),
-            (Self::Hash(one), Self::Hash(other)) => one == other,
+            (Self::Hmac(one), Self::Hmac(other)) => one.as_ref() == other.as_ref(),
+            (Self::Argon2id(one), Self::Argon2id(other)) => one == other,
             _ => false,
         }
     }
@@ -111,175 +114,186 @@ impl PartialEq for Secret {
 
 struct Token {
     grant: Grant,
-    /// The last day on which the token is valid, counted from 1970.
+    /// The last day on which the token is valid, in days since the Unix epoch.
     last_day: Option<u64>,
 }
 
-/// The result of looking up credentials in the file of users.
-pub enum Found {
-    /// The credentials are right, and give this grant.
-    Right(Grant),
-    /// The credentials are a token that is unknown or has expired.
-    Wrong,
-    /// The credentials are a name and a password that were not accepted before: [`Users::check`] compares them.
-    Unproved,
+/// The result of the fast credential check, [`Users::look_up`].
+pub enum CredentialLookup {
+    /// The credentials are valid and have this grant.
+    Valid(Grant),
+    /// The token is unknown or has expired.
+    Invalid,
+    /// The username and password have not been accepted before, and must be checked with [`Users::verify_password`].
+    Unverified,
 }
 
 impl Users {
-    /// Parses the text of a file. `key` belongs to this process, and never leaves it.
+    /// Parses a users file. `key` is the HMAC key for passwords. The key never leaves this process.
     ///
     /// # Errors
     ///
-    /// A description of the mistake, without a word of the text, which holds secrets.
-    pub fn read(text: &[u8], key: Key) -> Result<Self, String> {
+    /// Returns a description of the problem that does not quote any secrets from the file.
+    pub fn parse(text: &[u8], key: Key) -> Result<Self, String> {
         let mut users = Self {
-            everybody: Permissions::default(),
+            public_permissions: Permissions::default(),
             users: HashMap::new(),
-            decoy: None,
+            decoy_hash: None,
             tokens: HashMap::new(),
             unknown_permissions: Vec::new(),
-            unknown_members: BTreeSet::new(),
+            unknown_fields: BTreeSet::new(),
             empty_passwords: Vec::new(),
             key,
         };
-        for mut entry in entries(text)? {
-            entry.check_members()?;
+        for mut entry in parse_entries(text)? {
+            entry.reject_mistyped_fields()?;
             if entry.check_password()? {
                 users.empty_passwords.push(entry.name().to_owned());
             }
             users
-                .unknown_members
+                .unknown_fields
                 .extend(std::mem::take(&mut entry.others).into_keys());
-            users.add(entry)?;
+            users.add_entry(entry)?;
         }
         Ok(users)
     }
 
-    /// Returns the permissions that everybody has.
-    pub fn everybody(&self) -> Permissions {
-        self.everybody
+    /// Returns the permissions that all callers have, including anonymous ones.
+    pub fn public_permissions(&self) -> Permissions {
+        self.public_permissions
     }
 
-    /// Checks whether there is a user of this name.
-    pub fn has(&self, name: &str) -> bool {
+    /// Returns whether a user with this name exists.
+    pub fn contains(&self, name: &str) -> bool {
         self.users.contains_key(name)
     }
 
-    /// Looks up `credentials`; takes a microsecond.
-    pub fn find(&self, credentials: &Credentials) -> Found {
+    /// Checks `credentials` against the tokens and the previously accepted passwords. Takes about a microsecond.
+    pub fn look_up(&self, credentials: &Credentials) -> CredentialLookup {
         if !credentials.token.is_empty() {
             return match self.tokens.get(&hash_token(&credentials.token)) {
-                Some(token) if token.last_day.is_none_or(|last| today() <= last) => Found::Right(token.grant.clone()),
-                Some(_) | None => Found::Wrong,
+                Some(token) if token.last_day.is_none_or(|last| today() <= last) => {
+                    CredentialLookup::Valid(token.grant.clone())
+                }
+                Some(_) | None => CredentialLookup::Invalid,
             };
         }
         let user = self.users.get(&credentials.username);
-        let accepted = user.and_then(|user| Some((user, user.accepted.get()?)));
+        let accepted = user.and_then(|user| Some((user, user.cached_login.get()?)));
         match accepted {
-            Some((user, tag)) if self.is_tag(tag, &credentials.password) => Found::Right(user.grant.clone()),
-            Some(_) | None => Found::Unproved,
+            Some((user, tag)) if self.matches_hmac(tag, &credentials.password) => {
+                CredentialLookup::Valid(user.grant.clone())
+            }
+            Some(_) | None => CredentialLookup::Unverified,
         }
     }
 
-    /// Compares a user's password. If it is right, [`Self::find`] accepts it from then on. An unknown name takes as long.
-    /// Blocks for some 20 ms if [`Self::is_slow`].
-    pub fn check(&self, credentials: &Credentials) -> Option<Grant> {
+    /// Verifies a password and, if it is correct, caches it for [`Self::look_up`]. The check takes as long for an
+    /// unknown username as for a known one. Blocks for about 20 ms if any user has an Argon2id hash (see
+    /// [`Self::uses_slow_hashes`]).
+    pub fn verify_password(&self, credentials: &Credentials) -> Option<Grant> {
         let user = self.users.get(&credentials.username);
-        let is_right = match user.map(|user| &user.secret) {
-            Some(Secret::Hash(hash)) => verify(&credentials.password, hash),
+        let is_correct = match user.map(|user| &user.secret) {
+            Some(StoredPassword::Argon2id(hash)) => verify_argon2id_hash(&credentials.password, hash),
             secret => {
-                if let Some(hash) = &self.decoy {
-                    black_box(verify(&credentials.password, hash));
+                if let Some(hash) = &self.decoy_hash {
+                    black_box(verify_argon2id_hash(&credentials.password, hash));
                 }
-                matches!(secret, Some(Secret::Password(tag)) if self.is_tag(tag, &credentials.password))
+                matches!(secret, Some(StoredPassword::Hmac(tag)) if self.matches_hmac(tag, &credentials.password))
             }
         };
-        let user = user.filter(|_| is_right)?;
-        // Another request may have set it meanwhile.
-        user.accepted.get_or_init(|| self.tag(&credentials.password));
+        let user = user.filter(|_| is_correct)?;
+        // A concurrent request may already have cached the password.
+        user.cached_login
+            .get_or_init(|| self.password_hmac(&credentials.password));
         Some(user.grant.clone())
     }
 
-    /// Checks whether [`Self::check`] computes a slow hash.
-    pub fn is_slow(&self) -> bool {
-        self.decoy.is_some()
+    /// Returns whether [`Self::verify_password`] computes an Argon2id hash.
+    pub fn uses_slow_hashes(&self) -> bool {
+        self.decoy_hash.is_some()
     }
 
-    /// Copies the accepted passwords from `old`, for users whose password is still the same.
-    pub fn inherit(&mut self, old: &Self) {
+    /// Copies the cached logins from `old` for users whose password has not changed.
+    pub fn inherit_cached_logins(&mut self, old: &Self) {
         for (name, user) in &mut self.users {
             let old = old.users.get(name).filter(|old| old.secret == user.secret);
-            if let Some(tag) = old.and_then(|old| old.accepted.get()) {
-                user.accepted = (*tag).into();
+            if let Some(tag) = old.and_then(|old| old.cached_login.get()) {
+                user.cached_login = (*tag).into();
             }
         }
     }
 
-    fn tag(&self, password: &str) -> Tag {
+    fn password_hmac(&self, password: &str) -> Tag {
         hmac::sign(&self.key, password.as_bytes())
     }
 
-    fn is_tag(&self, tag: &Tag, password: &str) -> bool {
+    fn matches_hmac(&self, tag: &Tag, password: &str) -> bool {
         hmac::verify(&self.key, password.as_bytes(), tag.as_ref()).is_ok()
     }
 
-    fn add(&mut self, entry: Entry) -> Result<(), String> {
+    fn add_entry(&mut self, entry: Entry) -> Result<(), String> {
         let name = entry.username.unwrap_or_default();
-        let mut holds = Permissions::default();
+        let mut permissions = Permissions::default();
         for permission in entry.perms.unwrap_or_default() {
-            match Permissions::named(&permission) {
-                Some(named) => holds = holds.and(named),
+            match Permissions::from_name(&permission) {
+                Some(named) => permissions = permissions.union(named),
                 None => self.unknown_permissions.push(permission),
             }
         }
         let tables = entry.tables.map(Arc::from);
-        if name == EVERYBODY {
+        if name == WILDCARD_USER {
             if tables.is_some() {
-                return Err("\"tables\" is for users, and not for \"*\"".to_owned());
+                return Err("\"tables\" is not allowed for user \"*\"".to_owned());
             }
-            self.everybody = holds;
+            self.public_permissions = permissions;
             return Ok(());
         }
         let grant = Grant {
-            holds,
+            permissions,
             tables,
             name: Some(name.as_str().into()),
         };
         if let Some(hash) = entry.token_hash {
             if hash.len() != 64 || !hash.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-                return Err(format!("the token_hash of {name} is none that `quorlited token` made"));
+                return Err(format!(
+                    "invalid token_hash for user {name}; generate one with `quorlited token`"
+                ));
             }
             let last_day = entry.expires.map(|date| {
-                parse_date(&date).ok_or_else(|| format!("\"expires\" of {name} must be a date such as 2030-12-31"))
+                parse_date(&date)
+                    .ok_or_else(|| format!("\"expires\" for user {name} must be a date such as 2030-12-31"))
             });
             let last_day = last_day.transpose()?;
             self.tokens.insert(hash.to_ascii_lowercase(), Token { grant, last_day });
             return Ok(());
         }
         if entry.expires.is_some() {
-            return Err(format!("{name} has \"expires\", which only tokens have"));
+            return Err(format!(
+                "user {name} has \"expires\" but no \"token_hash\"; only tokens can expire"
+            ));
         }
         let secret = match entry.password_hash {
-            Some(hash) if !is_hash(&hash) => {
+            Some(hash) if !is_argon2id_hash(&hash) => {
                 return Err(format!(
-                    "the password_hash of {name} is none that `quorlited password` made"
+                    "invalid password_hash for user {name}; generate one with `quorlited password`"
                 ));
             }
             Some(_) if entry.password.is_some() => {
-                return Err(format!("{name} has both a password and a password_hash"));
+                return Err(format!("user {name} has both a password and a password_hash"));
             }
             Some(hash) => {
-                self.decoy = Some(hash.clone());
-                Secret::Hash(hash)
+                self.decoy_hash = Some(hash.clone());
+                StoredPassword::Argon2id(hash)
             }
-            None => Secret::Password(self.tag(&entry.password.unwrap_or_default())),
+            None => StoredPassword::Hmac(self.password_hmac(&entry.password.unwrap_or_default())),
         };
-        let accepted = OnceLock::new();
+        let cached_login = OnceLock::new();
         self.users.insert(
             name,
             User {
                 secret,
-                accepted,
+                cached_login,
                 grant,
             },
         );
@@ -287,36 +301,39 @@ impl Users {
     }
 }
 
-/// A file that cannot be used.
+/// An error while loading the users file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The file cannot be read.
-    #[error("read the users of {path}: {cause}")]
+    #[error("could not read users file {path}: {cause}")]
     Unreadable {
         /// The file.
         path: String,
         /// The cause.
         cause: String,
     },
-    /// The file is not a list of users.
-    #[error("{path} is no list of users: {what}")]
+    /// The file's content is invalid.
+    #[error("invalid users file {path}: {what}")]
     Malformed {
         /// The file.
         path: String,
-        /// The mistake, and where it is.
+        /// The problem and its location.
         what: String,
     },
-    /// This node is to join as a user of whose password the file holds only a hash.
-    #[error("user {0} of -join-as has a password_hash: a node needs the password itself, as \"password\"")]
-    HashedNode(String),
+    /// The `-join-as` user has only a password hash, so this node cannot authenticate as that user.
+    #[error(
+        "-join-as user {0} has only a password_hash, but this node needs the plaintext \"password\" to authenticate \
+         to other nodes"
+    )]
+    HashedNodePassword(String),
 }
 
-/// The error of a machine that provides no random numbers.
+/// The system's random number generator failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this machine gives no random numbers")]
-pub struct NoRandom;
+#[error("system random number generator is unavailable")]
+pub struct RngUnavailable;
 
-/// An entry of the file.
+/// An entry in the users file.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Entry {
@@ -336,16 +353,16 @@ impl Entry {
         self.username.as_deref().unwrap_or_default()
     }
 
-    /// Refuses members that look like typing errors.
-    fn check_members(&self) -> Result<(), String> {
-        for member in self.others.keys() {
-            let rated = MEMBERS.map(|known| (strsim::jaro_winkler(&member.to_lowercase(), known), known));
-            let (similarity, known) = rated
+    /// Rejects unknown fields that look like typos.
+    fn reject_mistyped_fields(&self) -> Result<(), String> {
+        for field in self.others.keys() {
+            let scores = KNOWN_FIELDS.map(|known| (strsim::jaro_winkler(&field.to_lowercase(), known), known));
+            let (similarity, known) = scores
                 .into_iter()
                 .fold((0.0, ""), |best, one| if one.0 > best.0 { one } else { best });
-            if similarity >= SIMILARITY_MIN {
+            if similarity >= TYPO_SIMILARITY_MIN {
                 return Err(format!(
-                    "\"{}\" has the member \"{member}\": write \"{known}\"",
+                    "user \"{}\" has unknown field \"{field}\"; did you mean \"{known}\"?",
                     self.name()
                 ));
             }
@@ -353,93 +370,89 @@ impl Entry {
         Ok(())
     }
 
-    /// Refuses an entry that has permissions, and neither password, hash nor token. Returns whether its password is empty.
+    /// Rejects an entry that has permissions but no password, hash or token. Returns whether the entry has permissions
+    /// and an empty password.
     fn check_password(&self) -> Result<bool, String> {
-        let may_something = self.perms.as_ref().is_some_and(|perms| !perms.is_empty());
-        if !may_something || self.name() == EVERYBODY || self.password_hash.is_some() || self.token_hash.is_some() {
+        let has_permissions = self.perms.as_ref().is_some_and(|perms| !perms.is_empty());
+        if !has_permissions || self.name() == WILDCARD_USER || self.password_hash.is_some() || self.token_hash.is_some()
+        {
             return Ok(false);
         }
         match &self.password {
             Some(password) => Ok(password.is_empty()),
             None => Err(format!(
-                "\"{}\" has permissions and no \"password\"; if everybody may log in under that name, write \"password\": \"\"",
+                "user \"{}\" has permissions but no \"password\"; to allow logging in without a password, set \
+                 \"password\": \"\"",
                 self.name()
             )),
         }
     }
 }
 
-/// Returns the credentials of the user `name`, for a node that acts as this user; `None` when there is no such user.
+/// Looks up user `name` in `text`, the content of the users file. Returns the credentials with which a node
+/// authenticates as that user, or `None` if there is no such user.
 ///
 /// # Errors
 ///
-/// [`Error::HashedNode`]
-pub fn node_credentials(text: &[u8], name: &str) -> Result<Option<Credentials>, Error> {
-    let entries = entries(text).unwrap_or_default();
+/// Returns [`Error::HashedNodePassword`] if the file contains only a hash of the password.
+pub fn find_node_credentials(text: &[u8], name: &str) -> Result<Option<Credentials>, Error> {
+    let entries = parse_entries(text).unwrap_or_default();
     let mut named = entries.into_iter().rev();
     match named.find(|entry| entry.username.as_deref() == Some(name) && entry.token_hash.is_none()) {
-        Some(user) if user.password_hash.is_some() => Err(Error::HashedNode(name.to_owned())),
+        Some(user) if user.password_hash.is_some() => Err(Error::HashedNodePassword(name.to_owned())),
         Some(user) => Ok(Some(Credentials::user(name, user.password.unwrap_or_default()))),
         None => Ok(None),
     }
 }
 
-/// Parses the list of entries, and ignores what follows the list.
-fn entries(text: &[u8]) -> Result<Vec<Entry>, String> {
+/// Parses the list of entries, ignoring any text after it.
+fn parse_entries(text: &[u8]) -> Result<Vec<Entry>, String> {
     let mut lists = serde_json::Deserializer::from_slice(text).into_iter::<Option<Vec<Entry>>>();
     match lists.next() {
         Some(Ok(Some(entries))) => Ok(entries),
-        Some(Ok(None)) => Err("it is null".to_owned()),
-        None => Err("it is empty".to_owned()),
-        // serde's own text may quote a password.
+        Some(Ok(None)) => Err("expected a list of users, found null".to_owned()),
+        None => Err("file is empty".to_owned()),
+        // Do not use serde's message, because it may quote a password.
         Some(Err(error)) => {
             let what = if error.is_data() {
-                "not as an entry is written"
+                "unexpected JSON type"
             } else {
-                "no JSON"
+                "invalid JSON"
             };
-            Err(format!("{what}, line {} column {}", error.line(), error.column()))
+            Err(format!("{what} at line {}, column {}", error.line(), error.column()))
         }
     }
 }
 
-/// Hashes a password with Argon2id; takes some 20 ms and 19 MiB.
-///
-/// # Errors
-///
-/// [`NoRandom`]
-pub fn hash(password: &str) -> Result<String, NoRandom> {
+/// Hashes a password with Argon2id and a random salt. Takes about 20 ms and 19 MiB.
+pub fn hash_password(password: &str) -> Result<String, RngUnavailable> {
     let hashed = Argon2::default().hash_password(password.as_bytes());
-    hashed.map(|hash| hash.to_string()).map_err(|_| NoRandom)
+    hashed.map(|hash| hash.to_string()).map_err(|_| RngUnavailable)
 }
 
-/// Checks whether `text` is a hash that [`hash`] could have made.
-fn is_hash(text: &str) -> bool {
+/// Returns whether `text` is a well-formed Argon2id hash.
+fn is_argon2id_hash(text: &str) -> bool {
     text.starts_with("$argon2id$") && PasswordHash::new(text).is_ok()
 }
 
-/// Checks whether `password` is the one of `hash`; as slow as [`hash`].
-fn verify(password: &str, hash: &str) -> bool {
+/// Returns whether `password` matches `hash`. This is as slow as hashing.
+fn verify_argon2id_hash(password: &str, hash: &str) -> bool {
     PasswordHash::new(hash).is_ok_and(|hash| Argon2::default().verify_password(password.as_bytes(), &hash).is_ok())
 }
 
-/// Draws a new token.
-///
-/// # Errors
-///
-/// [`NoRandom`]
-pub fn draw_token() -> Result<String, NoRandom> {
+/// Generates a random token.
+pub fn generate_token() -> Result<String, RngUnavailable> {
     let mut bytes = [0; TOKEN_BYTES];
-    SystemRandom::new().fill(&mut bytes).map_err(|_| NoRandom)?;
-    Ok(hex(&bytes))
+    SystemRandom::new().fill(&mut bytes).map_err(|_| RngUnavailable)?;
+    Ok(encode_hex(&bytes))
 }
 
-/// Returns the hash of a token, which the file of users holds in its place.
+/// Returns the hash of a token, as stored in the users file.
 pub fn hash_token(token: &str) -> String {
-    hex(digest(&SHA256, token.as_bytes()).as_ref())
+    encode_hex(digest(&SHA256, token.as_bytes()).as_ref())
 }
 
-fn hex(bytes: &[u8]) -> String {
+fn encode_hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
         // Writing to a String cannot fail.
         let _ = write!(text, "{byte:02x}");

@@ -1,10 +1,13 @@
-//! Reads the configuration files of `-auto-backup` and `-auto-restore`, with the credentials that they name.
+//! Parses the `-auto-backup` and `-auto-restore` configuration files, and loads the credentials that they refer to.
 //!
 //! ```text
-//!  file ──► Members ──► AutoBackup, AutoRestore ──► Destination
-//!                                                      ▲
-//!  credentials: file, environment ──► BucketAccess ────┘
+//!  file ──► ConfigObject ──► AutoBackup, AutoRestore ──► Destination
+//!                                                           ▲
+//!  credentials from a file or the environment ──► BucketAccess
 //! ```
+//!
+//! Like rqlite, the server accepts unknown fields. A typo such as `keepDay` would then go unnoticed, so the parser
+//! tracks which fields it has read and warns about the rest. `quorlited backup check` treats these warnings as errors.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -22,10 +25,10 @@ use serde_json::{Map, Value, json};
 use service::duration;
 use tracing::warn;
 
-use crate::archive::recovery::{Recovery, Whose};
+use crate::archive::recovery::{ClusterSelector, Recovery};
 use crate::encryption::EncryptionKey;
-use crate::storage::{Destination, refused};
-use crate::uploader::Keep;
+use crate::storage::{Destination, invalid_config_message};
+use crate::uploader::Retention;
 use crate::{Error, archive};
 
 #[cfg(test)]
@@ -34,24 +37,25 @@ mod tests {
     mod credentials;
 }
 
-/// The version of these files.
-const VERSION: u64 = 1;
+/// The newest supported configuration file version.
+const CONFIG_VERSION_MAX: u64 = 1;
 
-/// Default time limit of a request: enough for a part of 8 MiB over 1 Mbit/s.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(90);
+/// Default request timeout. It is long enough to upload an 8 MiB part at 1 Mbit/s.
+const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Default delay that is allowed between the commit of an entry and its arrival in the archive.
-const ARCHIVE_DELAY: Duration = Duration::from_secs(1);
+/// Default target delay between committing an entry and uploading it to the log archive (`delay`).
+const DEFAULT_ARCHIVE_DELAY: Duration = Duration::from_secs(1);
 
-/// Bytes of its log that a node keeps for the archive: the archive may lag behind by so much, and the next leader may
-/// have to send it. With less, a short failure costs a copy of the whole database.
-const LOG_BYTES_KEPT: u64 = 128 * 1024 * 1024;
+/// Maximum number of bytes of Raft log that each node retains for the log archive, and therefore how far the archive
+/// can fall behind. Every node retains the log, because any node may become the leader and have to upload the backlog.
+/// With a smaller limit, even a short outage of the bucket would force a new base backup.
+const RETAINED_LOG_BYTES: u64 = 128 * 1024 * 1024;
 
-/// Default time limit of a whole download.
-const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
+/// Default timeout for a complete download.
+const DEFAULT_DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Members that only a file for backups has.
-const OF_BACKUPS: [&str; 6] = [
+/// Fields that only an `-auto-backup` file has.
+const BACKUP_ONLY_FIELDS: [&str; 6] = [
     "interval",
     "timestamp",
     "keep_last",
@@ -60,381 +64,395 @@ const OF_BACKUPS: [&str; 6] = [
     "vacuum",
 ];
 
-/// An automatic backup.
+/// The parsed `-auto-backup` configuration.
 #[derive(Clone, Debug)]
 pub struct AutoBackup {
     pub(crate) interval: Duration,
     pub(crate) is_compressed: bool,
-    /// Set if each backup has a name of its own.
-    pub(crate) is_dated: bool,
+    /// Whether each backup is stored under a timestamped name instead of overwriting the previous backup.
+    pub(crate) is_timestamped: bool,
     pub(crate) is_vacuumed: bool,
-    pub(crate) keep: Keep,
-    /// The delay that is allowed between the commit of an entry and its arrival in the archive; `None` without an archive.
+    pub(crate) retention: Retention,
+    /// Target delay between committing an entry and archiving it, or `None` if log archiving is disabled.
     pub(crate) archive_delay: Option<Duration>,
     pub(crate) destination: Arc<Destination>,
 }
 
-/// An automatic restore.
+/// The parsed `-auto-restore` configuration.
 #[derive(Clone, Debug)]
 pub struct AutoRestore {
-    /// Time limit of the whole download.
+    /// Timeout for the complete download.
     pub(crate) timeout: Duration,
-    pub(crate) goes_on_without: bool,
-    /// Set to restore the latest state of the archive, instead of a backup.
+    pub(crate) continue_on_failure: bool,
+    /// Whether to restore the latest state of the log archive instead of a backup.
     pub(crate) is_archive: bool,
-    /// The cluster to restore, where several have kept their archive at the same time.
+    /// The cluster to restore, if several clusters archived to this location concurrently.
     pub(crate) cluster: Option<u64>,
     pub(crate) source: Arc<Destination>,
 }
 
 impl AutoBackup {
-    /// Reads a file. Tests whether its folder can be written to; sends no request to a bucket.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Config`], [`Error::File`]
+    /// Reads an `-auto-backup` file. Checks that a destination directory is writable, but does not contact a bucket.
     pub fn read(path: &Path) -> Result<Self, Error> {
-        read(path, warned(path, Self::of))
+        read_config_file(path, with_logged_warnings(path, Self::from_fields))
     }
 
-    fn of(members: &Members) -> Checked<Self> {
-        let kind = kind(members)?;
-        let interval = members.duration("interval")?;
-        let interval = interval.ok_or("`interval` is missing: how often to look for something new, such as \"10m\"")?;
-        let timeout = members.duration("timeout")?.unwrap_or(REQUEST_TIMEOUT);
-        let is_dated = members.flag("timestamp")?;
-        let keep = Keep {
-            last: members.count("keep_last")?,
-            days: members.count("keep_days")?,
+    fn from_fields(fields: &ConfigObject) -> ConfigResult<Self> {
+        let kind = parse_storage_type(fields)?;
+        let interval = fields.duration("interval")?;
+        let interval =
+            interval.ok_or("`interval` is missing; set it to how often to check for changes, e.g. \"10m\"")?;
+        let timeout = fields.duration("timeout")?.unwrap_or(DEFAULT_REQUEST_TIMEOUT);
+        let is_timestamped = fields.flag("timestamp")?;
+        let retention = Retention {
+            last: fields.count("keep_last")?,
+            days: fields.count("keep_days")?,
         };
-        let delay = members.duration("delay")?.unwrap_or(ARCHIVE_DELAY);
-        let archive_delay = members.flag("continuous")?.then_some(delay);
-        if !is_dated && archive_delay.is_none() && keep != Keep::default() {
+        let delay = fields.duration("delay")?.unwrap_or(DEFAULT_ARCHIVE_DELAY);
+        let archive_delay = fields.flag("continuous")?.then_some(delay);
+        if !is_timestamped && archive_delay.is_none() && retention != Retention::default() {
             return Err(
-                "`keep_last` and `keep_days` need `\"timestamp\": true`: without it there is one backup".to_owned(),
+                "`keep_last` and `keep_days` require `\"timestamp\": true`, because otherwise each backup \
+                 overwrites the previous one"
+                    .to_owned(),
             );
         }
-        if keep.last == Some(0) {
+        if retention.last == Some(0) {
             return Err("`keep_last` must be at least 1".to_owned());
         }
-        let destination = destination(&kind, members, timeout)?;
+        let destination = parse_destination(&kind, fields, timeout)?;
         Ok(Self {
             interval,
-            is_compressed: !members.flag("no_compress")?,
-            is_dated,
-            is_vacuumed: members.flag("vacuum")?,
-            keep,
+            is_compressed: !fields.flag("no_compress")?,
+            is_timestamped,
+            is_vacuumed: fields.flag("vacuum")?,
+            retention,
             archive_delay,
             destination: Arc::new(destination),
         })
     }
 
-    /// Checks whether the log is archived, too.
-    pub fn keeps_archive(&self) -> bool {
+    /// Returns whether log archiving is enabled.
+    pub fn is_archiving_enabled(&self) -> bool {
         self.archive_delay.is_some()
     }
 
-    /// Returns the bytes of its log that a node must keep for the archive; 0 without one.
-    pub fn log_bytes_kept(&self) -> u64 {
-        self.archive_delay.map_or(0, |_| LOG_BYTES_KEPT)
+    /// Returns how many bytes of Raft log a node must retain for the log archive, or 0 if archiving is disabled.
+    pub fn retained_log_bytes(&self) -> u64 {
+        self.archive_delay.map_or(0, |_| RETAINED_LOG_BYTES)
     }
 }
 
 impl AutoRestore {
-    /// Reads a file. Sends no request to the bucket.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`AutoBackup::read`].
+    /// Reads an `-auto-restore` file. Does not contact the bucket.
     pub fn read(path: &Path) -> Result<Self, Error> {
-        read(path, warned(path, Self::of))
+        read_config_file(path, with_logged_warnings(path, Self::from_fields))
     }
 
-    fn of(members: &Members) -> Checked<Self> {
-        let kind = kind(members)?;
-        let is_archive = members.flag("continuous")?;
-        let cluster = match members.text("cluster")? {
+    fn from_fields(fields: &ConfigObject) -> ConfigResult<Self> {
+        let kind = parse_storage_type(fields)?;
+        let is_archive = fields.flag("continuous")?;
+        let cluster = match fields.string("cluster")? {
             text if text.is_empty() => None,
-            text => Some(archive::cluster(&text).ok_or("`cluster` must be a cluster's id: 16 hexadecimal digits")?),
+            text => Some(
+                archive::parse_cluster_id(&text).ok_or("`cluster` must be a cluster ID of 16 hexadecimal digits")?,
+            ),
         };
         if kind == "file" && !is_archive {
-            return Err("`type` must be \"s3\", \"gcs\" or \"azure\" here: load a file with POST /db/load".to_owned());
+            return Err(
+                "`type` must be \"s3\", \"gcs\" or \"azure\" for a restore; to load a local file, use POST /db/load"
+                    .to_owned(),
+            );
         }
         Ok(Self {
-            timeout: members.duration("timeout")?.unwrap_or(DOWNLOAD_TIMEOUT),
-            goes_on_without: members.flag("continue_on_failure")?,
+            timeout: fields.duration("timeout")?.unwrap_or(DEFAULT_DOWNLOAD_TIMEOUT),
+            continue_on_failure: fields.flag("continue_on_failure")?,
             is_archive,
             cluster,
-            source: Arc::new(destination(&kind, members, REQUEST_TIMEOUT)?),
+            source: Arc::new(parse_destination(&kind, fields, DEFAULT_REQUEST_TIMEOUT)?),
         })
     }
 
-    /// Returns the cluster whose archive is to be restored.
-    pub(crate) fn whose(&self) -> Whose {
-        self.cluster.map_or(Whose::Any, Whose::Only)
+    /// Returns which cluster's log archive to restore.
+    pub(crate) fn selector(&self) -> ClusterSelector {
+        self.cluster.map_or(ClusterSelector::Any, ClusterSelector::Only)
     }
 }
 
-/// Reads the destination of backups and archive from the file at `path`.
-pub(crate) fn source(path: &Path) -> Result<Destination, Error> {
-    read(path, |members| {
-        let timeout = members.duration("timeout")?.unwrap_or(REQUEST_TIMEOUT);
-        destination(&kind(members)?, members, timeout)
+/// Reads the storage location and encryption keys from a configuration file, and ignores the file's backup and restore
+/// settings.
+pub(crate) fn read_destination(path: &Path) -> Result<Destination, Error> {
+    read_config_file(path, |fields| {
+        let timeout = fields.duration("timeout")?.unwrap_or(DEFAULT_REQUEST_TIMEOUT);
+        parse_destination(&parse_storage_type(fields)?, fields, timeout)
     })
 }
 
-fn destination(kind: &str, members: &Members, timeout: Duration) -> Checked<Destination> {
-    let keys = match members.text("key_file")? {
+fn parse_destination(kind: &str, fields: &ConfigObject, timeout: Duration) -> ConfigResult<Destination> {
+    let keys = match fields.string("key_file")? {
         path if path.is_empty() => Vec::new(),
         path => EncryptionKey::read_all(&path)?,
     };
-    Destination::new(kind, &members.object("sub")?, keys, timeout)
+    Destination::new(kind, &fields.object("sub")?, keys, timeout)
 }
 
-/// Tries the configuration in `path`, of `-auto-backup` or of `-auto-restore`, and returns a line that says what works
-/// (`quorlited backup check FILE`). For backups to a bucket, writes a small object, reads it and removes it.
-///
-/// # Errors
-///
-/// The first failure, in one line.
+/// Tests an `-auto-backup` or `-auto-restore` file and returns a one-line summary (`quorlited backup check FILE`). If
+/// backups go to a bucket, the check writes, reads and deletes a small test object.
 pub async fn check(path: &Path) -> Result<String, Error> {
     match AnyConfig::read(path)? {
         AnyConfig::Restore(config) if config.is_archive => {
-            let whose = config.whose();
-            Recovery::of(config.source, whose).await?.summary().await
+            let selector = config.selector();
+            Recovery::from_destination(config.source, selector)
+                .await?
+                .fetch_summary()
+                .await
         }
         AnyConfig::Restore(config) => {
             let mut chunks = config.source.get(config.source.name()).await?;
             let start = chunks.next().await.transpose();
             let start = start
-                .map_err(Error::bucket(format!("read {}", config.source.text())))?
+                .map_err(Error::bucket(format!("read {}", config.source.describe())))?
                 .unwrap_or_default();
             let is_backup = service::is_database(&start) || start.starts_with(&[0x1f, 0x8b, 0x08]);
             match is_backup {
-                true => Ok(format!("{} is there and can be read", config.source.text())),
-                false => Err(Error::Unfit(format!("{} is no backup", config.source.text()))),
+                true => Ok(format!("{} exists and is readable", config.source.describe())),
+                false => Err(Error::Invalid(format!("{} is not a backup", config.source.describe()))),
             }
         }
-        AnyConfig::Backup(config) => config.destination.try_out().await,
+        AnyConfig::Backup(config) => config.destination.check_access().await,
     }
 }
 
-/// A file of either kind, for [`check`].
+/// Either kind of configuration file, for [`check`].
 enum AnyConfig {
     Backup(AutoBackup),
     Restore(AutoRestore),
 }
 
 impl AnyConfig {
-    /// Reads a file of either kind, and tells by the content which. Refuses doubtful members, which a start only logs.
+    /// Reads a file and infers its kind from its fields. Unlike server startup, this treats warnings as errors.
     pub fn read(path: &Path) -> Result<Self, Error> {
-        read(path, |members| {
-            let is_backup = OF_BACKUPS.iter().any(|name| members.has(name));
-            let either = match is_backup {
-                true => AutoBackup::of(members).map(Self::Backup)?,
+        read_config_file(path, |fields| {
+            let is_backup = BACKUP_ONLY_FIELDS.iter().any(|name| fields.has_field(name));
+            let config = match is_backup {
+                true => AutoBackup::from_fields(fields).map(Self::Backup)?,
                 false => {
-                    // A mistyped `interval` is reported with its right name.
-                    members.duration("interval")?;
-                    AutoRestore::of(members).map(Self::Restore)?
+                    // Register `interval` as a known field, so that the warning for a misspelling can suggest it.
+                    fields.duration("interval")?;
+                    AutoRestore::from_fields(fields).map(Self::Restore)?
                 }
             };
-            let doubts = members.doubts();
-            match doubts.is_empty() {
-                true => Ok(either),
-                false => Err(doubts.join("; ")),
+            let warnings = fields.warnings();
+            match warnings.is_empty() {
+                true => Ok(config),
+                false => Err(warnings.join("; ")),
             }
         })
     }
 }
 
-/// Reads with `of`, and logs members that are probably mistakes.
-fn warned<T>(path: &Path, of: impl FnOnce(&Members) -> Checked<T>) -> impl FnOnce(&Members) -> Checked<T> {
-    move |members| {
-        let value = of(members)?;
-        for doubt in members.doubts() {
-            warn!(file = %path.display(), doubt, "a configuration file may not be meant so");
+/// Wraps a parser so that it logs warnings about likely mistakes.
+fn with_logged_warnings<T>(
+    path: &Path,
+    parse: impl FnOnce(&ConfigObject) -> ConfigResult<T>,
+) -> impl FnOnce(&ConfigObject) -> ConfigResult<T> {
+    move |fields| {
+        let value = parse(fields)?;
+        for warning in fields.warnings() {
+            warn!(file = %path.display(), warning, "possible mistake in configuration file");
         }
         Ok(value)
     }
 }
 
-fn read<T>(path: &Path, of: impl FnOnce(&Members) -> Checked<T>) -> Result<T, Error> {
+fn read_config_file<T>(path: &Path, parse: impl FnOnce(&ConfigObject) -> ConfigResult<T>) -> Result<T, Error> {
     let text = std::fs::read_to_string(path).map_err(Error::file(format!("read {}", path.display())))?;
-    let value = Members::parse(&configfile::expand(&text)).and_then(|members| of(&members));
+    let value = ConfigObject::parse(&configfile::expand(&text)).and_then(|fields| parse(&fields));
     value.map_err(|reason| Error::Config {
         path: path.to_owned(),
         reason,
     })
 }
 
-fn kind(members: &Members) -> Checked<String> {
-    if members.count("version")?.unwrap_or(0) > VERSION {
-        return Err(format!("`version` must be {VERSION}: this release knows no later one"));
+fn parse_storage_type(fields: &ConfigObject) -> ConfigResult<String> {
+    if fields.count("version")?.unwrap_or(0) > CONFIG_VERSION_MAX {
+        return Err(format!(
+            "`version` must be {CONFIG_VERSION_MAX}; this release does not support later versions"
+        ));
     }
-    let kind = members.text("type")?;
+    let kind = fields.string("type")?;
     match kind.as_str() {
         "s3" | "gcs" | "azure" | "file" => Ok(kind),
         _ => Err("`type` must be \"s3\", \"gcs\", \"azure\" or \"file\"".to_owned()),
     }
 }
 
-/// Similarity of two names, between 0 and 1, from which one counts as the other, mistyped.
-const ALIKE: f64 = 0.55;
+/// Minimum similarity, from 0 to 1, for suggesting a known field name in place of an unknown name.
+const SUGGESTION_SIMILARITY_MIN: f64 = 0.55;
 
-/// Shorter durations are probably numbers that lack a unit.
-const NUMBER_MIN: Duration = Duration::from_millis(1);
+/// The shortest duration that is accepted without a warning. For a shorter duration, the user probably omitted the
+/// unit, in which case the number is interpreted as nanoseconds.
+const PLAUSIBLE_DURATION_MIN: Duration = Duration::from_millis(1);
 
-/// The members of a JSON object. Members that are never read change nothing; [`Self::doubts`] names them.
+/// A JSON object in a configuration file. Unknown fields are ignored, but [`Self::warnings`] reports them.
 ///
-/// Errors say what would be right, and never quote a value, which may be a key: serde's errors would.
-pub(crate) struct Members {
-    members: Map<String, Value>,
-    /// The object's own name and a dot; empty for the file.
+/// We do not derive `Deserialize`, because serde's errors quote the offending value, which may be a secret. This type's
+/// errors describe the expected value instead.
+pub(crate) struct ConfigObject {
+    fields: Map<String, Value>,
+    /// The prefix for this object's field names, e.g. `sub.`. Empty at the top level.
     path: String,
-    notes: Rc<RefCell<Notes>>,
+    state: Rc<RefCell<ParseState>>,
 }
 
-/// Notes that are taken while a file is read.
+/// State that all objects of one file share during parsing.
 #[derive(Default)]
-struct Notes {
-    /// The names that were asked for, each with the path of its object.
-    asked: BTreeSet<String>,
-    /// Sentences about values that are probably mistakes.
-    doubts: Vec<String>,
+struct ParseState {
+    /// The full paths of all fields that the parser has looked up.
+    known_fields: BTreeSet<String>,
+    /// Warnings about suspicious values.
+    warnings: Vec<String>,
 }
 
-/// A result whose error is a sentence that says what is wrong.
-pub(crate) type Checked<T> = Result<T, String>;
+/// A result whose error is a message for the user.
+pub(crate) type ConfigResult<T> = Result<T, String>;
 
-impl Members {
-    /// Reads a whole file.
-    pub fn parse(text: &str) -> Checked<Self> {
+impl ConfigObject {
+    /// Parses the text of a configuration file.
+    pub fn parse(text: &str) -> ConfigResult<Self> {
         match serde_json::from_str(text) {
-            Ok(Value::Object(members)) => Ok(Self {
-                members,
+            Ok(Value::Object(fields)) => Ok(Self {
+                fields,
                 path: String::new(),
-                notes: Rc::default(),
+                state: Rc::default(),
             }),
-            Ok(_) => Err("this must be one JSON object: {…}".to_owned()),
+            Ok(_) => Err("expected a single JSON object".to_owned()),
             Err(error) => Err(format!(
-                "this is no JSON from line {}, column {} on",
+                "invalid JSON at line {}, column {}",
                 error.line(),
                 error.column()
             )),
         }
     }
 
-    /// Returns a sentence for each member that is probably a mistake. Complete once all known members were read.
-    pub fn doubts(&self) -> Vec<String> {
-        let mut doubts = self.notes.borrow().doubts.clone();
-        self.name_unasked(&mut doubts);
-        doubts
+    /// Returns a warning for each unknown field or suspicious value. Call this method only after reading all known
+    /// fields, because any field that has not been read counts as unknown.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = self.state.borrow().warnings.clone();
+        self.report_unknown_fields(&mut warnings);
+        warnings
     }
 
-    fn name_unasked(&self, doubts: &mut Vec<String>) {
-        for (name, value) in &self.members {
+    fn report_unknown_fields(&self, warnings: &mut Vec<String>) {
+        for (name, value) in &self.fields {
             let path = format!("{}{name}", self.path);
-            if !self.notes.borrow().asked.contains(&path) {
-                doubts.push(match self.alike(name) {
-                    Some(meant) => format!("`{path}` means nothing here: `{meant}` does"),
-                    None => format!("`{path}` means nothing here"),
+            if !self.state.borrow().known_fields.contains(&path) {
+                warnings.push(match self.suggest_field(name) {
+                    Some(suggestion) => format!("unknown field `{path}`; did you mean `{suggestion}`?"),
+                    None => format!("unknown field `{path}`"),
                 });
-            } else if let Value::Object(members) = value {
-                self.below(name, members).name_unasked(doubts);
+            } else if let Value::Object(fields) = value {
+                self.nested_object(name, fields).report_unknown_fields(warnings);
             }
         }
     }
 
-    /// Returns the known name that is most like `name`, among those that this object lacks.
-    fn alike(&self, name: &str) -> Option<String> {
-        let plain = |name: &str| name.replace(['_', '-'], "").to_lowercase();
-        let notes = self.notes.borrow();
-        let known = notes.asked.iter().filter_map(|path| path.strip_prefix(&self.path));
-        let missing = known.filter(|known| !known.contains('.') && !self.members.contains_key(*known));
-        let rated = missing.map(|known| {
+    /// Returns the known field name that is most similar to `name` and is not already present in this object.
+    fn suggest_field(&self, name: &str) -> Option<String> {
+        let normalize = |name: &str| name.replace(['_', '-'], "").to_lowercase();
+        let state = self.state.borrow();
+        let known = state
+            .known_fields
+            .iter()
+            .filter_map(|path| path.strip_prefix(&self.path));
+        let missing = known.filter(|known| !known.contains('.') && !self.fields.contains_key(*known));
+        let scored = missing.map(|known| {
             (
-                strsim::normalized_damerau_levenshtein(&plain(name), &plain(known)),
+                strsim::normalized_damerau_levenshtein(&normalize(name), &normalize(known)),
                 known,
             )
         });
-        let best = rated.max_by(|(one, _), (other, _)| one.total_cmp(other));
-        best.filter(|(likeness, _)| *likeness >= ALIKE)
+        let best = scored.max_by(|(one, _), (other, _)| one.total_cmp(other));
+        best.filter(|(similarity, _)| *similarity >= SUGGESTION_SIMILARITY_MIN)
             .map(|(_, known)| known.to_owned())
     }
 
-    /// Checks whether there is a member of this name.
-    pub fn has(&self, name: &str) -> bool {
-        self.members.contains_key(name)
+    pub fn has_field(&self, name: &str) -> bool {
+        self.fields.contains_key(name)
     }
 
-    fn value(&self, name: &str) -> Option<&Value> {
-        self.notes.borrow_mut().asked.insert(format!("{}{name}", self.path));
-        self.members.get(name)
+    /// Looks up a field and records its name as known, so that [`Self::warnings`] does not report it.
+    fn look_up_field(&self, name: &str) -> Option<&Value> {
+        self.state
+            .borrow_mut()
+            .known_fields
+            .insert(format!("{}{name}", self.path));
+        self.fields.get(name)
     }
 
-    fn below(&self, name: &str, members: &Map<String, Value>) -> Self {
+    fn nested_object(&self, name: &str, fields: &Map<String, Value>) -> Self {
         Self {
-            members: members.clone(),
+            fields: fields.clone(),
             path: format!("{}{name}.", self.path),
-            notes: Rc::clone(&self.notes),
+            state: Rc::clone(&self.state),
         }
     }
 
-    /// Reads an object that must be there.
-    pub fn object(&self, name: &str) -> Checked<Self> {
-        match self.value(name) {
-            Some(Value::Object(members)) => Ok(self.below(name, members)),
+    /// Reads a required object.
+    pub fn object(&self, name: &str) -> ConfigResult<Self> {
+        match self.look_up_field(name) {
+            Some(Value::Object(fields)) => Ok(self.nested_object(name, fields)),
             _ => Err(format!("`{name}` must be an object: {{…}}")),
         }
     }
 
-    /// Reads a text without the blanks around it; empty when there is none. A Kubernetes Secret that was made by `echo`
-    /// ends in a newline.
-    pub fn text(&self, name: &str) -> Checked<String> {
-        match self.value(name) {
+    /// Reads an optional string, which defaults to empty. Whitespace is trimmed, because a Kubernetes Secret created
+    /// with `echo` ends in a newline.
+    pub fn string(&self, name: &str) -> ConfigResult<String> {
+        match self.look_up_field(name) {
             None | Some(Value::Null) => Ok(String::new()),
             Some(Value::String(text)) if text.trim().contains(char::is_control) => {
-                Err(format!("`{name}` has a line break or another control character in it"))
+                Err(format!("`{name}` contains a line break or another control character"))
             }
             Some(Value::String(text)) => Ok(text.trim().to_owned()),
-            Some(_) => Err(format!("`{name}` must be a text")),
+            Some(_) => Err(format!("`{name}` must be a string")),
         }
     }
 
-    /// Reads a text that must be there.
-    pub fn needed(&self, name: &str) -> Checked<String> {
-        let text = self.text(name)?;
+    /// Reads a required, non-empty string.
+    pub fn required_string(&self, name: &str) -> ConfigResult<String> {
+        let text = self.string(name)?;
         match text.is_empty() {
             true => Err(format!("`{name}` is missing or empty")),
             false => Ok(text),
         }
     }
 
-    /// Reads a truth value; false when there is none.
-    pub fn flag(&self, name: &str) -> Checked<bool> {
-        match self.value(name) {
+    /// Reads an optional boolean, which defaults to false.
+    pub fn flag(&self, name: &str) -> ConfigResult<bool> {
+        match self.look_up_field(name) {
             None | Some(Value::Null) => Ok(false),
             Some(Value::Bool(flag)) => Ok(*flag),
             Some(_) => Err(format!("`{name}` must be true or false")),
         }
     }
 
-    /// Reads a whole number that is not negative.
-    pub fn count(&self, name: &str) -> Checked<Option<u64>> {
-        match self.value(name) {
+    /// Reads an optional non-negative integer.
+    pub fn count(&self, name: &str) -> ConfigResult<Option<u64>> {
+        match self.look_up_field(name) {
             None | Some(Value::Null) => Ok(None),
             Some(value) => match value.as_u64() {
                 Some(count) => Ok(Some(count)),
-                None => Err(format!("`{name}` must be a whole number, not negative")),
+                None => Err(format!("`{name}` must be a non-negative integer")),
             },
         }
     }
 
-    /// Reads a duration greater than 0: Go's text, or nanoseconds.
-    pub fn duration(&self, name: &str) -> Checked<Option<Duration>> {
-        let ns = match self.value(name) {
+    /// Reads an optional positive duration, given as a Go duration string or a number of nanoseconds.
+    pub fn duration(&self, name: &str) -> ConfigResult<Option<Duration>> {
+        let ns = match self.look_up_field(name) {
             None | Some(Value::Null) => return Ok(None),
-            Some(Value::String(text)) if is_bare(text) => {
+            Some(Value::String(text)) if is_unitless(text) => {
                 return Err(format!(
                     "`{name}` has no unit: write \"{text}s\" for seconds, \"{text}m\" for minutes"
                 ));
@@ -446,63 +464,68 @@ impl Members {
             return Err(format!("`{name}` must be a duration greater than 0, such as \"10m\""));
         };
         let duration = duration::from_ns(ns);
-        if duration < NUMBER_MIN {
-            let mut notes = self.notes.borrow_mut();
-            notes.doubts.push(format!(
-                "`{name}` is {ns} nanoseconds, as a number without a unit is: write \"{ns}s\" for seconds, \"{ns}m\" for minutes"
+        if duration < PLAUSIBLE_DURATION_MIN {
+            let mut state = self.state.borrow_mut();
+            state.warnings.push(format!(
+                "`{name}` has no unit, so it means {ns} nanoseconds; write \"{ns}s\" for seconds, \"{ns}m\" for \
+                 minutes"
             ));
         }
         Ok(Some(duration))
     }
 }
 
-/// Checks whether `text` is a number without a unit, and not 0.
-fn is_bare(text: &str) -> bool {
+/// Returns whether `text` is a nonzero number without a unit.
+fn is_unitless(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') && text.contains(|c| matches!(c, '1'..='9'))
 }
 
-/// Gives access to Google's buckets.
-pub(crate) type GoogleAccess = Arc<dyn CredentialProvider<Credential = GcpCredential>>;
+/// A credential provider for Google Cloud Storage.
+pub(crate) type GoogleCredentials = Arc<dyn CredentialProvider<Credential = GcpCredential>>;
 
-/// Reads what a file gives access to.
-type Read<T> = Box<dyn Fn(&Path) -> Checked<T> + Send + Sync>;
+/// Builds a client or a credential provider from a credentials file.
+type CredentialsLoader<T> = Box<dyn Fn(&Path) -> ConfigResult<T> + Send + Sync>;
 
-/// Access to a bucket, by credentials that may be in a file.
+/// A bucket client or credential provider that is rebuilt when its credentials file changes.
 ///
-/// `object_store` finds credentials in the environment, by web identity, in containers and on instances. Files of the
-/// command line tools are read here, and read again when they have changed: keys that are renewed hold for hours only.
+/// `object_store` finds credentials in the environment, through web identity, and in container and instance metadata.
+/// This module reads the credentials files that the cloud providers' command-line tools write. Those files must be
+/// reloaded, because temporary credentials expire within hours.
 pub(crate) struct BucketAccess<T> {
-    file: Option<(PathBuf, Read<T>)>,
-    current: Mutex<Current<T>>,
+    file: Option<(PathBuf, CredentialsLoader<T>)>,
+    current: Mutex<LoadedCredentials<T>>,
 }
 
-struct Current<T> {
+struct LoadedCredentials<T> {
     value: T,
-    /// The modification time of the file that the value is from.
+    /// The modification time of the file when `value` was loaded.
     modified: Option<SystemTime>,
-    /// Set once it was logged that a later file cannot be used.
-    is_told: bool,
+    /// Whether a failed reload has already been logged.
+    is_error_logged: bool,
 }
 
 impl<T: Clone> BucketAccess<T> {
-    /// Creates access that never changes.
+    /// Wraps a value that is never reloaded.
     pub fn fixed(value: T) -> Self {
         Self {
             file: None,
-            current: Mutex::new(Current {
+            current: Mutex::new(LoadedCredentials {
                 value,
                 modified: None,
-                is_told: false,
+                is_error_logged: false,
             }),
         }
     }
 
-    /// Creates access by the file at `path`, which may be renewed.
-    pub fn by_file(path: PathBuf, read: impl Fn(&Path) -> Checked<T> + Send + Sync + 'static) -> Checked<Self> {
-        let current = Current {
-            modified: modified(&path),
+    /// Loads the value from `path`, and reloads it whenever that file changes.
+    pub fn from_file(
+        path: PathBuf,
+        read: impl Fn(&Path) -> ConfigResult<T> + Send + Sync + 'static,
+    ) -> ConfigResult<Self> {
+        let current = LoadedCredentials {
+            modified: modified_time(&path),
             value: read(&path)?,
-            is_told: false,
+            is_error_logged: false,
         };
         Ok(Self {
             file: Some((path, Box::new(read))),
@@ -510,23 +533,23 @@ impl<T: Clone> BucketAccess<T> {
         })
     }
 
-    /// Returns the current value. A file that cannot be read, or is half written, leaves the value as it was.
+    /// Returns the current value. If the file is unreadable or partially written, returns the previous value.
     pub fn current(&self) -> T {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((path, read)) = &self.file {
-            let modified = modified(path);
+            let modified = modified_time(path);
             if modified != current.modified {
                 match read(path) {
                     Ok(value) => {
-                        *current = Current {
+                        *current = LoadedCredentials {
                             value,
                             modified,
-                            is_told: false,
+                            is_error_logged: false,
                         }
                     }
-                    Err(error) if !current.is_told => {
-                        warn!(path = %path.display(), error, "new credentials cannot be used yet");
-                        current.is_told = true;
+                    Err(error) if !current.is_error_logged => {
+                        warn!(path = %path.display(), error, "could not reload credentials; using the previous credentials");
+                        current.is_error_logged = true;
                     }
                     Err(_) => {}
                 }
@@ -542,50 +565,54 @@ impl<T> fmt::Debug for BucketAccess<T> {
     }
 }
 
-fn modified(path: &Path) -> Option<SystemTime> {
+fn modified_time(path: &Path) -> Option<SystemTime> {
     std::fs::metadata(path).and_then(|metadata| metadata.modified()).ok()
 }
 
-/// Values that requests to S3 have in headers, and their names for people.
-const IN_HEADERS: [(AmazonS3ConfigKey, &str); 4] = [
-    (AmazonS3ConfigKey::AccessKeyId, "the id of the access key"),
+/// The settings that S3 requests send in HTTP headers, with their names for error messages.
+const HEADER_SETTINGS: [(AmazonS3ConfigKey, &str); 4] = [
+    (AmazonS3ConfigKey::AccessKeyId, "the access key ID"),
     (AmazonS3ConfigKey::SecretAccessKey, "the secret access key"),
     (AmazonS3ConfigKey::Token, "the session token"),
     (AmazonS3ConfigKey::Region, "the region"),
 ];
 
-/// Removes blanks around the values that go into headers, and refuses values that no header can hold: `object_store`
-/// panics on them.
-pub(crate) fn fit_for_headers(mut builder: AmazonS3Builder) -> Checked<AmazonS3Builder> {
-    for (key, what) in IN_HEADERS {
+/// Trims the settings that are sent in HTTP headers, and rejects invalid characters in them, because `object_store`
+/// would panic on such characters.
+pub(crate) fn sanitize_header_values(mut builder: AmazonS3Builder) -> ConfigResult<AmazonS3Builder> {
+    for (key, what) in HEADER_SETTINGS {
         let Some(value) = builder.get_config_value(&key) else {
             continue;
         };
         let value = value.trim();
         if !value.bytes().all(|byte| byte.is_ascii_graphic()) {
-            return Err(format!("{what} has characters in it that no key of S3 has"));
+            return Err(format!("{what} contains invalid characters"));
         }
         builder = builder.with_config(key, value);
     }
     Ok(builder)
 }
 
-/// The key of a profile in the shared credentials file.
-pub(crate) struct Profile {
+/// A profile in the AWS shared credentials file.
+pub(crate) struct AwsProfile {
     pub path: PathBuf,
     name: String,
 }
 
-impl Profile {
-    /// Returns the profile that the environment selects, if the file has it and no other credentials take precedence.
-    pub fn of_environment(builder: &AmazonS3Builder) -> Option<Self> {
-        let before = [
+impl AwsProfile {
+    /// Returns the profile that `AWS_PROFILE` selects, or the default profile. Returns `None` if the shared credentials
+    /// file does not contain that profile, or if other credentials take precedence.
+    pub fn from_env(builder: &AmazonS3Builder) -> Option<Self> {
+        let higher_precedence = [
             AmazonS3ConfigKey::AccessKeyId,
             AmazonS3ConfigKey::WebIdentityTokenFile,
             AmazonS3ConfigKey::ContainerCredentialsRelativeUri,
             AmazonS3ConfigKey::ContainerCredentialsFullUri,
         ];
-        if before.iter().any(|key| builder.get_config_value(key).is_some()) {
+        if higher_precedence
+            .iter()
+            .any(|key| builder.get_config_value(key).is_some())
+        {
             return None;
         }
         let home = || std::env::home_dir().map(|home| home.join(".aws/credentials"));
@@ -593,40 +620,41 @@ impl Profile {
         let path = named.or_else(home)?;
         let name = std::env::var("AWS_PROFILE").unwrap_or_else(|_| "default".to_owned());
         let text = std::fs::read_to_string(&path).ok()?;
-        key_in(&text, &name)?;
+        parse_profile(&text, &name)?;
         Some(Self { path, name })
     }
 
-    /// Adds the current key of the file at `path`.
-    pub fn add_key(&self, builder: AmazonS3Builder, path: &Path) -> Checked<AmazonS3Builder> {
+    /// Reads this profile's current credentials from the file at `path`, and adds them to `builder`.
+    pub fn add_credentials(&self, builder: AmazonS3Builder, path: &Path) -> ConfigResult<AmazonS3Builder> {
         let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
-        let key = key_in(&text, &self.name).ok_or_else(|| format!("it has no key of the profile {}", self.name))?;
+        let key = parse_profile(&text, &self.name)
+            .ok_or_else(|| format!("no credentials found for profile {}", self.name))?;
         let builder = builder.with_access_key_id(key.id).with_secret_access_key(key.secret);
-        fit_for_headers(match key.token.is_empty() {
+        sanitize_header_values(match key.token.is_empty() {
             true => builder,
             false => builder.with_token(key.token),
         })
     }
 }
 
-/// A key for S3, as a file has it.
+/// S3 credentials from the shared credentials file.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Key {
+struct S3Credentials {
     id: String,
     secret: String,
     token: String,
 }
 
-/// Finds the key of a profile: lines `name = value` under `[profile]`.
-fn key_in(text: &str, profile: &str) -> Option<Key> {
-    let mut key = Key::default();
-    let mut is_in = false;
+/// Parses the `name = value` lines in the `[profile]` section of a shared credentials file.
+fn parse_profile(text: &str, profile: &str) -> Option<S3Credentials> {
+    let mut key = S3Credentials::default();
+    let mut in_section = false;
     for line in text.lines().map(str::trim) {
         if let Some(name) = line.strip_prefix('[').and_then(|line| line.strip_suffix(']')) {
-            is_in = name.trim() == profile;
+            in_section = name.trim() == profile;
             continue;
         }
-        let Some((name, value)) = line.split_once('=').filter(|_| is_in) else {
+        let Some((name, value)) = line.split_once('=').filter(|_| in_section) else {
             continue;
         };
         let value = value.trim().to_owned();
@@ -640,25 +668,27 @@ fn key_in(text: &str, profile: &str) -> Option<Key> {
     (!key.id.is_empty() && !key.secret.is_empty()).then_some(key)
 }
 
-/// Creates access by the key file of a service account.
-pub(crate) fn google(path: &str) -> Checked<BucketAccess<GoogleAccess>> {
-    BucketAccess::by_file(PathBuf::from(path), |path| {
+/// Creates a Google credential provider from a service account key file.
+pub(crate) fn load_google_credentials(path: &str) -> ConfigResult<BucketAccess<GoogleCredentials>> {
+    BucketAccess::from_file(PathBuf::from(path), |path| {
         let builder = GoogleCloudStorageBuilder::new()
             .with_bucket_name("any")
-            .with_service_account_key(account(path)?);
-        Ok(Arc::clone(builder.build().map_err(refused)?.credentials()))
+            .with_service_account_key(read_service_account(path)?);
+        Ok(Arc::clone(
+            builder.build().map_err(invalid_config_message)?.credentials(),
+        ))
     })
 }
 
-/// Reads the key file of a service account. Adds the members that `object_store` requires and rqlite does not.
-fn account(path: &Path) -> Checked<String> {
+/// Reads a service account key file, and adds the fields that `object_store` requires but rqlite does not.
+fn read_service_account(path: &Path) -> ConfigResult<String> {
     let unusable = |reason: String| format!("`credentials_path`: {}: {reason}", path.display());
     let text = std::fs::read_to_string(path).map_err(|error| unusable(error.to_string()))?;
-    let Ok(Value::Object(mut members)) = serde_json::from_str(&text) else {
-        return Err(unusable("this is no key file of a service account".to_owned()));
+    let Ok(Value::Object(mut fields)) = serde_json::from_str(&text) else {
+        return Err(unusable("not a service account key file".to_owned()));
     };
     for name in ["client_email", "private_key", "private_key_id"] {
-        members.entry(name).or_insert_with(|| json!(""));
+        fields.entry(name).or_insert_with(|| json!(""));
     }
-    Ok(Value::Object(members).to_string())
+    Ok(Value::Object(fields).to_string())
 }

@@ -1,7 +1,8 @@
-//! Speaks Google Cloud Storage's JSON interface, as rqlite does: emulators know no other.
+//! A client for the Google Cloud Storage JSON API. Like rqlite, we use the JSON API because it is the only API that
+//! storage emulators support.
 //!
-//! An object of one part goes in one request. A larger one goes through a session, part after part, and is there with
-//! the last one.
+//! An object that fits in one part is uploaded in a single request. A larger object is uploaded part by part in a
+//! resumable session, and becomes visible when the last part has arrived.
 //!
 //! Source: <https://cloud.google.com/storage/docs/resumable-uploads>.
 
@@ -15,336 +16,370 @@ use object_store::gcp::GoogleCloudStorageBuilder;
 use reqwest::{Method, RequestBuilder, Response, StatusCode, redirect};
 use serde_json::{Value, json};
 
-use crate::config::{self, BucketAccess, Checked, GoogleAccess, Members};
+use crate::config::{self, BucketAccess, ConfigObject, ConfigResult, GoogleCredentials};
 use crate::storage::{
-    CONNECT_TIMEOUT, Download, Label, Listed, PAGE_NAMES, PART_BYTES_MIN, Parcel, RETRIES_MAX, REVISION, refused,
-    with_scheme,
+    BackupMetadata, CONNECT_TIMEOUT, Download, LIST_PAGE_SIZE, ListedObject, ObjectUpload, PART_BYTES_MIN,
+    REQUEST_RETRIES_MAX, REVISION_METADATA_KEY, invalid_config_message, with_default_scheme,
 };
-use crate::{Failure, innermost};
+use crate::{StorageError, root_cause};
 
-/// Google's own endpoint.
-const ENDPOINT: &str = "https://storage.googleapis.com";
+/// The default endpoint.
+const DEFAULT_ENDPOINT: &str = "https://storage.googleapis.com";
 
-/// The key under which the index is kept: rqlite's.
-const ID: &str = "rqlite-auto-backup-id";
+/// The object metadata key that stores a backup's last log index. rqlite uses the same key.
+const INDEX_METADATA_KEY: &str = "rqlite-auto-backup-id";
 
-/// The pause before a request is tried again; doubled each time.
-const PAUSE: Duration = Duration::from_millis(200);
+/// Initial delay before a retry. It doubles after each attempt.
+const INITIAL_RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// A bucket at Google's.
+/// A Google Cloud Storage bucket.
 #[derive(Clone, Debug)]
-pub(crate) struct Google {
+pub(crate) struct GoogleBucket {
     client: reqwest::Client,
-    access: Arc<BucketAccess<GoogleAccess>>,
+    access: Arc<BucketAccess<GoogleCredentials>>,
     endpoint: String,
     bucket: String,
 }
 
-impl Google {
-    /// Reads the bucket from a configuration, like [`crate::storage::Destination::new`].
-    pub fn new(sub: &Members, timeout: Duration) -> Checked<Self> {
-        let bucket = sub.needed("bucket")?;
-        // rqlite's files have it; the name of a bucket is enough.
-        sub.text("project_id")?;
-        let key = sub.text("credentials_path")?;
+impl GoogleBucket {
+    /// Creates a client from a configuration; see [`crate::storage::Destination::new`].
+    pub fn new(sub: &ConfigObject, timeout: Duration) -> ConfigResult<Self> {
+        let bucket = sub.required_string("bucket")?;
+        // rqlite's configuration files include `project_id`. We do not need its value, but reading the field prevents
+        // an "unknown field" warning.
+        sub.string("project_id")?;
+        let key = sub.string("credentials_path")?;
         let access = if key.is_empty() {
             let builder = GoogleCloudStorageBuilder::new().with_bucket_name(&bucket);
-            BucketAccess::fixed(Arc::clone(builder.build().map_err(refused)?.credentials()))
+            BucketAccess::fixed(Arc::clone(
+                builder.build().map_err(invalid_config_message)?.credentials(),
+            ))
         } else {
-            config::google(&key)?
+            config::load_google_credentials(&key)?
         };
         let client = reqwest::Client::builder()
             .connect_timeout(CONNECT_TIMEOUT)
             .read_timeout(timeout)
-            // 308 says that a part has come.
+            // In a resumable upload, status 308 acknowledges a part and is not a redirect.
             .redirect(redirect::Policy::none());
-        let endpoint = with_scheme(&sub.text("endpoint")?);
+        let endpoint = with_default_scheme(&sub.string("endpoint")?);
         Ok(Self {
             client: client
                 .build()
-                .map_err(|error| format!("`sub` cannot be used: {error}"))?,
+                .map_err(|error| format!("invalid `sub` configuration: {error}"))?,
             access: Arc::new(access),
             endpoint: match endpoint.is_empty() {
-                true => ENDPOINT.to_owned(),
+                true => DEFAULT_ENDPOINT.to_owned(),
                 false => endpoint.trim_end_matches('/').to_owned(),
             },
             bucket,
         })
     }
 
-    /// Lists the names that begin with `folder` and have no further `/`.
-    pub async fn list(&self, folder: &str) -> Result<Vec<Listed>, Failure> {
-        self.list_from(folder, "", usize::MAX).await
+    /// Lists the objects directly under `prefix`.
+    pub async fn list(&self, prefix: &str) -> Result<Vec<ListedObject>, StorageError> {
+        self.list_from(prefix, "", usize::MAX).await
     }
 
-    /// Lists names like [`Self::list`], in their order, after the one that ends in `after`: the first [`PAGE_NAMES`], or
-    /// some more.
-    pub async fn page(&self, folder: &str, after: &str) -> Result<Vec<Listed>, Failure> {
-        let mut names = self.list_from(folder, after, PAGE_NAMES).await?;
-        names.retain(|listed| listed.name.strip_prefix(folder) != Some(after));
+    /// Like [`Self::list`], but returns only names that sort after `after`, and stops once it has found at least
+    /// [`LIST_PAGE_SIZE`] objects.
+    pub async fn list_page(&self, prefix: &str, after: &str) -> Result<Vec<ListedObject>, StorageError> {
+        let mut names = self.list_from(prefix, after, LIST_PAGE_SIZE).await?;
+        names.retain(|listed| listed.name.strip_prefix(prefix) != Some(after));
         Ok(names)
     }
 
-    /// Lists the names in `folder` from `first` on: `enough` of them or some more, or all.
-    async fn list_from(&self, folder: &str, first: &str, enough: usize) -> Result<Vec<Listed>, Failure> {
-        let (mut names, mut page) = (Vec::new(), String::new());
+    /// Lists the objects under `prefix`, starting at the name `first`. Stops once it has found at least `limit`
+    /// objects.
+    async fn list_from(&self, prefix: &str, first: &str, limit: usize) -> Result<Vec<ListedObject>, StorageError> {
+        let (mut names, mut page_token) = (Vec::new(), String::new());
         let start = match first.is_empty() {
             true => String::new(),
-            false => format!("&startOffset={}", escaped(&format!("{folder}{first}"))),
+            false => format!("&startOffset={}", percent_encode(&format!("{prefix}{first}"))),
         };
         loop {
             let query = format!(
                 "?delimiter=/&prefix={}&pageToken={}{start}",
-                escaped(folder),
-                escaped(&page)
+                percent_encode(prefix),
+                percent_encode(&page_token)
             );
-            let answer = self.send(Method::GET, &self.objects(&query), |request| request).await?;
-            let listed = json_of(answer).await?;
+            let response = self
+                .send_with_retries(Method::GET, &self.objects_url(&query), |request| request)
+                .await?;
+            let listed = parse_json(response).await?;
             let items = listed["items"].as_array().into_iter().flatten();
-            names.extend(items.filter_map(listed_item));
+            names.extend(items.filter_map(parse_listed_object));
             match listed["nextPageToken"].as_str() {
-                Some(next) if !next.is_empty() && names.len() < enough => page = next.to_owned(),
+                Some(next) if !next.is_empty() && names.len() < limit => page_token = next.to_owned(),
                 _ => return Ok(names),
             }
         }
     }
 
-    pub async fn label(&self, path: &str) -> Result<Label, Failure> {
-        let answer = self
-            .send(Method::GET, &self.object(path, ""), |request| request)
+    pub async fn read_metadata(&self, path: &str) -> Result<BackupMetadata, StorageError> {
+        let response = self
+            .send_with_retries(Method::GET, &self.object_url(path, ""), |request| request)
             .await?;
-        let metadata = &json_of(answer).await?["metadata"];
-        let index = metadata[ID].as_str().and_then(|index| index.parse().ok());
-        Ok(Label {
-            index: index.ok_or_else(|| Failure::told(format!("{path} has no {ID}")))?,
-            revision: metadata[REVISION].as_str().unwrap_or_default().to_owned(),
+        let metadata = &parse_json(response).await?["metadata"];
+        let index = metadata[INDEX_METADATA_KEY]
+            .as_str()
+            .and_then(|index| index.parse().ok());
+        Ok(BackupMetadata {
+            index: index.ok_or_else(|| {
+                StorageError::from_message(format!("metadata key {INDEX_METADATA_KEY} is missing from {path}"))
+            })?,
+            revision: metadata[REVISION_METADATA_KEY].as_str().unwrap_or_default().to_owned(),
         })
     }
 
-    pub async fn put(&self, path: &str, parcel: Parcel<'_>) -> Result<u64, Failure> {
+    pub async fn put(&self, path: &str, upload: ObjectUpload<'_>) -> Result<u64, StorageError> {
         let mut session = None;
-        let put = self.put_parts(path, parcel, &mut session).await;
-        if let (Err(_), Some(url)) = (&put, session) {
-            // It ends by itself in a week, and costs nothing.
-            self.send(Method::DELETE, &url, |request| request).await.ok();
+        let result = self.put_parts(path, upload, &mut session).await;
+        if let (Err(_), Some(url)) = (&result, session) {
+            // Ignore errors. An abandoned session costs nothing and expires after a week.
+            self.send_with_retries(Method::DELETE, &url, |request| request)
+                .await
+                .ok();
         }
-        put
+        result
     }
 
-    async fn put_parts(&self, path: &str, parcel: Parcel<'_>, session: &mut Option<String>) -> Result<u64, Failure> {
-        let label = parcel.label.as_ref();
-        let metadata = match label {
-            Some(label) => json!({ID: label.index.to_string(), REVISION: label.revision}),
+    /// Uploads the body in as many parts as needed. If a resumable session is started, its URL is stored in `session`,
+    /// so that the caller can cancel the session after an error.
+    async fn put_parts(
+        &self,
+        path: &str,
+        upload: ObjectUpload<'_>,
+        session: &mut Option<String>,
+    ) -> Result<u64, StorageError> {
+        let backup = upload.metadata.as_ref();
+        let metadata = match backup {
+            Some(backup) => {
+                json!({INDEX_METADATA_KEY: backup.index.to_string(), REVISION_METADATA_KEY: backup.revision})
+            }
             None => json!({}),
         };
         let metadata = json!({"name": path, "metadata": metadata});
-        let part = usize::try_from(PART_BYTES_MIN).unwrap_or(usize::MAX);
-        let (mut body, mut held, mut sent) = (parcel.body, Vec::with_capacity(part), 0);
+        let part_bytes = usize::try_from(PART_BYTES_MIN).unwrap_or(usize::MAX);
+        let (mut body, mut buffer, mut sent) = (upload.body, Vec::with_capacity(part_bytes), 0);
         while let Some(chunk) = body.next().await {
-            let mut chunk = chunk.map_err(|broken| Failure::Copy(broken.0))?;
-            // The last part is sent below, whole or not: only then is its end known.
-            while held.len() + chunk.len() > part {
-                held.extend_from_slice(&chunk.split_to(part - held.len()));
+            let mut chunk = chunk.map_err(|error| StorageError::Copy(error.0))?;
+            // Keep a full part buffered until more data arrives. It may be the last part, whose request must state the
+            // object's total size.
+            while buffer.len() + chunk.len() > part_bytes {
+                buffer.extend_from_slice(&chunk.split_to(part_bytes - buffer.len()));
                 let url = match session {
                     Some(url) => url,
-                    None => session.insert(self.begin(&metadata).await?),
+                    None => session.insert(self.start_upload_session(&metadata).await?),
                 };
-                let full = std::mem::replace(&mut held, Vec::with_capacity(part));
+                let full = std::mem::replace(&mut buffer, Vec::with_capacity(part_bytes));
                 self.put_part(url, sent, full.into(), "*").await?;
-                sent += part as u64;
-                (parcel.progress)(sent);
+                sent += part_bytes as u64;
+                (upload.progress)(sent);
             }
-            held.extend_from_slice(&chunk);
+            buffer.extend_from_slice(&chunk);
         }
-        let total = sent + held.len() as u64;
+        let total = sent + buffer.len() as u64;
         match session {
-            Some(url) => self.put_part(url, sent, held.into(), &total.to_string()).await?,
-            None => self.put_whole(&metadata, &held).await?,
+            Some(url) => self.put_part(url, sent, buffer.into(), &total.to_string()).await?,
+            None => self.put_in_single_request(&metadata, &buffer).await?,
         }
         Ok(total)
     }
 
-    pub async fn remove(&self, path: &str) -> Result<(), Failure> {
+    pub async fn remove(&self, path: &str) -> Result<(), StorageError> {
         let removed = self
-            .send(Method::DELETE, &self.object(path, ""), |request| request)
+            .send_with_retries(Method::DELETE, &self.object_url(path, ""), |request| request)
             .await;
         removed.map(drop)
     }
 
-    /// Reads an object. A download that breaks off is resumed where it ended, unless the object was replaced by then.
-    pub async fn get(&self, path: &str) -> Result<Download, Failure> {
-        let url = self.object(path, "?alt=media");
-        let answer = self.send(Method::GET, &url, |request| request).await?;
-        let generation = answer.headers().get("x-goog-generation");
+    /// Downloads an object. An interrupted download resumes at its last offset, unless the object has been replaced.
+    pub async fn get(&self, path: &str) -> Result<Download, StorageError> {
+        let url = self.object_url(path, "?alt=media");
+        let response = self.send_with_retries(Method::GET, &url, |request| request).await?;
+        let generation = response.headers().get("x-goog-generation");
         let generation = generation.and_then(|generation| generation.to_str().ok());
-        let reading = Reading {
+        let download = ResumableDownload {
             google: self.clone(),
-            same: generation.map(|generation| format!("{url}&generation={generation}")),
-            answer,
+            pinned_url: generation.map(|generation| format!("{url}&generation={generation}")),
+            response,
             offset: 0,
-            resumed: 0,
+            resume_attempts: 0,
         };
-        Ok(Box::pin(stream::try_unfold(reading, |mut reading| async move {
-            Ok(reading.next().await?.map(|chunk| (chunk, reading)))
+        Ok(Box::pin(stream::try_unfold(download, |mut download| async move {
+            Ok(download.next_chunk().await?.map(|chunk| (chunk, download)))
         })))
     }
 
-    async fn put_whole(&self, metadata: &Value, bytes: &[u8]) -> Result<(), Failure> {
+    async fn put_in_single_request(&self, metadata: &Value, bytes: &[u8]) -> Result<(), StorageError> {
         let boundary = format!("quorlite-{}", chrono::Utc::now().timestamp_micros());
         let head = format!(
             "--{boundary}\r\nContent-Type: application/json; charset=UTF-8\r\n\r\n{metadata}\r\n\
              --{boundary}\r\nContent-Type: application/octet-stream\r\n\r\n"
         );
         let body = Bytes::from([head.as_bytes(), bytes, format!("\r\n--{boundary}--\r\n").as_bytes()].concat());
-        let url = self.uploads("multipart");
-        let kind = format!("multipart/related; boundary={boundary}");
-        let sent = self.send(Method::POST, &url, |request| {
-            request.header("content-type", &kind).body(body.clone())
+        let url = self.upload_url("multipart");
+        let content_type = format!("multipart/related; boundary={boundary}");
+        let sent = self.send_with_retries(Method::POST, &url, |request| {
+            request.header("content-type", &content_type).body(body.clone())
         });
         sent.await.map(drop)
     }
 
-    /// Begins an upload in parts, and returns the URL of its session.
-    async fn begin(&self, metadata: &Value) -> Result<String, Failure> {
-        let (url, body) = (self.uploads("resumable"), metadata.to_string());
-        let answer = self.send(Method::POST, &url, |request| {
+    /// Starts a resumable upload and returns its session URL.
+    async fn start_upload_session(&self, metadata: &Value) -> Result<String, StorageError> {
+        let (url, body) = (self.upload_url("resumable"), metadata.to_string());
+        let response = self.send_with_retries(Method::POST, &url, |request| {
             request
                 .header("content-type", "application/json; charset=UTF-8")
                 .body(body.clone())
         });
-        let answer = answer.await?;
-        let url = answer.headers().get("location").and_then(|url| url.to_str().ok());
+        let response = response.await?;
+        let url = response.headers().get("location").and_then(|url| url.to_str().ok());
         url.map(str::to_owned)
-            .ok_or_else(|| Failure::told("Google began an upload without saying where"))
+            .ok_or_else(|| StorageError::from_message("Google Cloud Storage did not return an upload session URL"))
     }
 
-    /// Sends the bytes from `offset` on, of `total`, or of an unknown number: `*`. Sending them again changes nothing.
-    /// With `total` the object is there afterwards.
-    async fn put_part(&self, url: &str, offset: u64, bytes: Bytes, total: &str) -> Result<(), Failure> {
+    /// Uploads a part at `offset`. The request is idempotent. `total` is the object's total size, or `*` while that
+    /// size is unknown. Passing the size completes the upload.
+    async fn put_part(&self, url: &str, offset: u64, bytes: Bytes, total: &str) -> Result<(), StorageError> {
         let range = format!(
             "bytes {offset}-{}/{total}",
             (offset + bytes.len() as u64).saturating_sub(1)
         );
-        let sent = self.send(Method::PUT, url, |request| {
+        let sent = self.send_with_retries(Method::PUT, url, |request| {
             request.header("content-range", &range).body(bytes.clone())
         });
         match sent.await?.status() == StatusCode::PERMANENT_REDIRECT && total != "*" {
-            true => Err(Failure::told("Google waits for more, and everything was sent")),
+            true => Err(StorageError::from_message(
+                "Google Cloud Storage did not complete the upload after receiving the last part",
+            )),
             false => Ok(()),
         }
     }
 
-    /// Sends a request, several times if need be.
-    async fn send(
+    /// Sends a request, and retries transient failures with exponential backoff.
+    async fn send_with_retries(
         &self,
         method: Method,
         url: &str,
-        with: impl Fn(RequestBuilder) -> RequestBuilder,
-    ) -> Result<Response, Failure> {
-        let mut tries = 0;
+        customize: impl Fn(RequestBuilder) -> RequestBuilder,
+    ) -> Result<Response, StorageError> {
+        let mut retries = 0;
         loop {
             let credential = self.access.current().get_credential().await;
-            let credential = credential.map_err(Failure::from)?;
+            let credential = credential.map_err(StorageError::from)?;
             let request = self.client.request(method.clone(), url);
             let request = match credential.bearer.is_empty() {
                 true => request,
                 false => request.bearer_auth(&credential.bearer),
             };
-            let (error, may_pass) = match with(request).send().await {
-                Ok(answer) if answer.status().is_success() || answer.status() == StatusCode::PERMANENT_REDIRECT => {
-                    return Ok(answer);
+            let (error, is_transient) = match customize(request).send().await {
+                Ok(response)
+                    if response.status().is_success() || response.status() == StatusCode::PERMANENT_REDIRECT =>
+                {
+                    return Ok(response);
                 }
-                Ok(answer) => {
-                    let status = answer.status();
-                    let may_pass = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
+                Ok(response) => {
+                    let status = response.status();
+                    let is_transient = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
                     (
-                        Failure::answered(status.as_u16(), &answer.text().await.unwrap_or_default()),
-                        may_pass,
+                        StorageError::from_response(status.as_u16(), &response.text().await.unwrap_or_default()),
+                        is_transient,
                     )
                 }
-                Err(error) => (broken(&error), true),
+                Err(error) => (transport_error(&error), true),
             };
-            if tries == RETRIES_MAX || !may_pass {
+            if retries == REQUEST_RETRIES_MAX || !is_transient {
                 return Err(error);
             }
-            tokio::time::sleep(PAUSE * 2_u32.pow(tries as u32)).await;
-            tries += 1;
+            tokio::time::sleep(INITIAL_RETRY_DELAY * 2_u32.pow(retries as u32)).await;
+            retries += 1;
         }
     }
 
-    fn objects(&self, rest: &str) -> String {
-        format!("{}/storage/v1/b/{}/o{rest}", self.endpoint, escaped(&self.bucket))
+    fn objects_url(&self, rest: &str) -> String {
+        format!(
+            "{}/storage/v1/b/{}/o{rest}",
+            self.endpoint,
+            percent_encode(&self.bucket)
+        )
     }
 
-    fn object(&self, path: &str, query: &str) -> String {
-        self.objects(&format!("/{}{query}", escaped(path)))
+    fn object_url(&self, path: &str, query: &str) -> String {
+        self.objects_url(&format!("/{}{query}", percent_encode(path)))
     }
 
-    fn uploads(&self, kind: &str) -> String {
-        let bucket = escaped(&self.bucket);
+    fn upload_url(&self, kind: &str) -> String {
+        let bucket = percent_encode(&self.bucket);
         format!("{}/upload/storage/v1/b/{bucket}/o?uploadType={kind}", self.endpoint)
     }
 }
 
-/// A download under way.
-struct Reading {
-    google: Google,
-    /// The URL of exactly this object, whatever takes its place; `None` when the server does not tell.
-    same: Option<String>,
-    answer: Response,
+/// A download in progress.
+struct ResumableDownload {
+    google: GoogleBucket,
+    /// A URL pinned to this generation of the object, or `None` if the server did not report a generation.
+    pinned_url: Option<String>,
+    response: Response,
     offset: u64,
-    /// Number of times that the download was resumed since the last bytes came.
-    resumed: usize,
+    /// Number of consecutive attempts to resume the download that have not received any bytes.
+    resume_attempts: usize,
 }
 
-impl Reading {
-    async fn next(&mut self) -> Result<Option<Bytes>, Failure> {
+impl ResumableDownload {
+    async fn next_chunk(&mut self) -> Result<Option<Bytes>, StorageError> {
         loop {
-            let error = match self.answer.chunk().await {
+            let error = match self.response.chunk().await {
                 Ok(chunk) => {
                     self.offset += chunk.as_ref().map_or(0, Bytes::len) as u64;
-                    self.resumed = 0;
+                    self.resume_attempts = 0;
                     return Ok(chunk);
                 }
                 Err(error) => error,
             };
-            let Some(url) = self.same.as_ref().filter(|_| self.resumed < RETRIES_MAX) else {
-                return Err(broken(&error));
+            let Some(url) = self
+                .pinned_url
+                .as_ref()
+                .filter(|_| self.resume_attempts < REQUEST_RETRIES_MAX)
+            else {
+                return Err(transport_error(&error));
             };
-            self.resumed += 1;
+            self.resume_attempts += 1;
             let range = format!("bytes={}-", self.offset);
             let rest = self
                 .google
-                .send(Method::GET, url, |request| request.header("range", &range));
-            self.answer = rest.await?;
-            if self.answer.status() != StatusCode::PARTIAL_CONTENT {
-                return Err(broken(&error));
+                .send_with_retries(Method::GET, url, |request| request.header("range", &range));
+            self.response = rest.await?;
+            if self.response.status() != StatusCode::PARTIAL_CONTENT {
+                return Err(transport_error(&error));
             }
         }
     }
 }
 
-fn listed_item(item: &Value) -> Option<Listed> {
-    let put = item["updated"]
+fn parse_listed_object(item: &Value) -> Option<ListedObject> {
+    let modified = item["updated"]
         .as_str()
         .and_then(|text| DateTime::parse_from_rfc3339(text).ok());
-    Some(Listed {
-        put_us: put.unwrap_or_default().timestamp_micros(),
+    Some(ListedObject {
+        modified_us: modified.unwrap_or_default().timestamp_micros(),
         name: item["name"].as_str()?.to_owned(),
     })
 }
 
-async fn json_of(answer: Response) -> Result<Value, Failure> {
-    let text = answer.text().await.map_err(|error| broken(&error))?;
-    serde_json::from_str(&text).map_err(|_| Failure::told("Google answered no JSON"))
+async fn parse_json(response: Response) -> Result<Value, StorageError> {
+    let text = response.text().await.map_err(|error| transport_error(&error))?;
+    serde_json::from_str(&text).map_err(|_| StorageError::from_message("Google Cloud Storage returned invalid JSON"))
 }
 
-fn broken(error: &reqwest::Error) -> Failure {
-    Failure::told(innermost(error))
+fn transport_error(error: &reqwest::Error) -> StorageError {
+    StorageError::from_message(root_cause(error))
 }
 
-/// Escapes a name as a part of a URL.
-fn escaped(name: &str) -> String {
+/// Percent-encodes a URL component.
+fn percent_encode(name: &str) -> String {
     let escape = |byte: u8| match byte {
         b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => char::from(byte).to_string(),
         _ => format!("%{byte:02X}"),

@@ -1,18 +1,19 @@
-//! Makes backups on a schedule, to buckets and folders, and puts one into a new cluster at its first start.
+//! Automatic backups, automatic restore, and the log archive for point-in-time recovery.
 //!
 //! ```text
-//!  config ──► Uploader ──► service (a backup of this node's database) ──► Destination: a bucket, or a folder
-//!         ├─► Restore  ◄── Destination;  ──► store (a load through the log, by the first leader)
-//!         └─► archive: the log itself, from which any past state can be built
+//!  config ──► Uploader: backs up this node's database on a schedule ──► Destination: a bucket or a directory
+//!         ├─► Restore: downloads a backup, which the first leader of a new cluster loads through the Raft log
+//!         └─► archive: uploads the Raft log, from which any past state can be rebuilt
 //! ```
 //!
 //! Invariants:
-//! * Only the leader makes backups, and only of a content that is not there yet.
-//! * A database into which nothing was ever written takes no backup's place.
-//! * A backup is complete under its name, or not there at all.
-//! * Memory does not grow with the database (D12): see `storage::IN_FLIGHT`.
-//! * With a key, every byte of the database that leaves is encrypted; names, times and indexes are not.
-//! * No key and no text of a configuration file is in a log or an error.
+//! * Only the leader takes backups, and only if the destination does not already have the current content.
+//! * A database that has never been written to does not replace an existing backup.
+//! * Uploads are atomic: a backup appears under its name completely or not at all.
+//! * Memory use is independent of the database size (D12); see `storage::PARTS_IN_FLIGHT_MAX`.
+//! * If a key is configured, all uploaded database content is encrypted. Object names, timestamps and log indexes are
+//!   not.
+//! * Logs and errors never contain keys or the text of a configuration file.
 
 pub mod archive;
 mod config;
@@ -33,124 +34,129 @@ pub use crate::encryption::create_key_file;
 pub use crate::restore::Restore;
 pub use crate::uploader::Uploader;
 
-/// The reason why there is no backup, or none to restore.
+/// An error from a backup, a restore or the log archive.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A file or folder of this machine.
-    #[error("{what}: {source}")]
+    /// A local file system operation failed.
+    #[error("could not {what}: {source}")]
     File {
-        /// The operation that failed.
+        /// The operation that failed, e.g. "read /etc/backup.json".
         what: String,
-        /// The cause.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// A configuration file has a mistake.
+    /// A configuration file is invalid.
     #[error("{}: {reason}", path.display())]
     Config {
-        /// The configuration's file.
+        /// The path of the configuration file.
         path: PathBuf,
-        /// The mistake, and what would be right.
+        /// What is wrong, and how to fix it.
         reason: String,
     },
-    /// The bucket, or the way there.
-    #[error("{what}: {reason}")]
+    /// The bucket returned an error or could not be reached.
+    #[error("could not {what}: {reason}")]
     Bucket {
         /// The operation that failed.
         what: String,
-        /// The cause, in one line.
+        /// A one-line description of the cause.
         reason: String,
-        /// Set if there is nothing at that name.
-        is_absence: bool,
+        /// Whether the object does not exist.
+        is_not_found: bool,
     },
-    /// The data that was found is not encrypted as the configuration has it.
-    #[error("{what}: {reason}")]
+    /// An object cannot be decrypted with the configured keys, or is unexpectedly unencrypted.
+    #[error("could not {what}: {reason}")]
     Encryption {
         /// The operation that failed.
         what: String,
-        /// The problem, and what to do.
+        /// What is wrong, and how to fix it.
         reason: &'static str,
-        /// Set if the data is not encrypted at all, although there is a key.
-        is_plain: bool,
+        /// Whether the object is unencrypted even though a key is configured.
+        is_plaintext: bool,
     },
-    /// The copy broke off on this node.
-    #[error("copy the database: {0}")]
+    /// This node could not produce a copy of its database.
+    #[error("could not copy the database: {0}")]
     Copy(String),
-    /// The data that was found is no backup.
+    /// The stored data is not a valid backup, or the operation failed for another reason given in the message.
     #[error("{0}")]
-    Unfit(String),
-    /// The server is stopping.
-    #[error("this node stops")]
+    Invalid(String),
+    /// The server is shutting down.
+    #[error("node is shutting down")]
     Stopped,
 }
 
-/// The reason why an operation on a bucket failed.
+/// The cause of a failed storage operation. [`Error::bucket`] adds the name of the operation, which turns the cause
+/// into an [`Error`].
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Failure {
-    /// The bucket failed, or the way there.
-    Bucket { reason: String, is_absence: bool },
-    /// The object is not encrypted as it should be.
-    Encryption { reason: &'static str, is_plain: bool },
-    /// The data that was to be put there broke off.
+pub(crate) enum StorageError {
+    /// The bucket returned an error or could not be reached.
+    Bucket { reason: String, is_not_found: bool },
+    /// The object's encryption does not match the configured keys.
+    Encryption { reason: &'static str, is_plaintext: bool },
+    /// The data source failed during an upload, e.g. because the database could not be read.
     Copy(String),
 }
 
 impl Error {
-    /// Returns a function for `map_err`, which names the file operation that failed.
+    /// Returns a `map_err` callback that adds the name of the failed file operation.
     pub(crate) fn file(what: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
         let what = what.into();
         move |source| Self::File { what, source }
     }
 
-    /// Returns a function for `map_err`, which names the request that failed.
-    pub(crate) fn bucket(what: String) -> impl FnOnce(Failure) -> Self {
-        move |failure| match failure {
-            Failure::Bucket { reason, is_absence } => Self::Bucket {
+    /// Returns a `map_err` callback that adds the name of the failed bucket operation.
+    pub(crate) fn bucket(what: String) -> impl FnOnce(StorageError) -> Self {
+        move |error| match error {
+            StorageError::Bucket { reason, is_not_found } => Self::Bucket {
                 what,
                 reason,
-                is_absence,
+                is_not_found,
             },
-            Failure::Encryption { reason, is_plain } => Self::Encryption { what, reason, is_plain },
-            Failure::Copy(why) => Self::Copy(why),
+            StorageError::Encryption { reason, is_plaintext } => Self::Encryption {
+                what,
+                reason,
+                is_plaintext,
+            },
+            StorageError::Copy(why) => Self::Copy(why),
         }
     }
 
-    /// Checks whether there was nothing at that name.
-    pub(crate) fn is_absence(&self) -> bool {
+    /// Returns whether the object or file does not exist.
+    pub(crate) fn is_not_found(&self) -> bool {
         match self {
-            Self::Bucket { is_absence, .. } => *is_absence,
+            Self::Bucket { is_not_found, .. } => *is_not_found,
             Self::File { source, .. } => source.kind() == io::ErrorKind::NotFound,
             _ => false,
         }
     }
 }
 
-impl Failure {
-    /// Creates a failure of a bucket from its text alone.
-    pub fn told(reason: impl Into<String>) -> Self {
+impl StorageError {
+    /// Creates a bucket error that has no HTTP status.
+    pub fn from_message(reason: impl Into<String>) -> Self {
         Self::Bucket {
             reason: reason.into(),
-            is_absence: false,
+            is_not_found: false,
         }
     }
 
-    /// Creates a failure from the status and body of an answer.
-    pub fn answered(status: u16, body: &str) -> Self {
-        let told = match serde_json::from_str::<Value>(body) {
+    /// Creates an error from an HTTP response with a JSON (Google) or XML (S3) body.
+    pub fn from_response(status: u16, body: &str) -> Self {
+        let message = match serde_json::from_str::<Value>(body) {
             Ok(json) => json["error"]["message"].as_str().map(str::to_owned),
-            Err(_) => element(body, "Message").map(str::to_owned),
+            Err(_) => xml_element(body, "Message").map(str::to_owned),
         };
-        let told = told.unwrap_or_else(|| format!("status {status}"));
+        let message = message.unwrap_or_else(|| format!("status {status}"));
         Self::Bucket {
-            reason: match advice(status) {
-                "" => told,
-                advice => format!("{advice} ({told})"),
+            reason: match status_hint(status) {
+                "" => message,
+                hint => format!("{hint} ({message})"),
             },
-            is_absence: status == 404,
+            is_not_found: status == 404,
         }
     }
 }
 
-impl From<object_store::Error> for Failure {
+impl From<object_store::Error> for StorageError {
     fn from(error: object_store::Error) -> Self {
         let status = match &error {
             object_store::Error::Unauthenticated { .. } => 401,
@@ -158,48 +164,51 @@ impl From<object_store::Error> for Failure {
             object_store::Error::NotFound { .. } => 404,
             _ => 0,
         };
-        let whole = error.to_string();
-        let told = [element(&whole, "Code"), element(&whole, "Message")];
-        let told = told.into_iter().flatten().collect::<Vec<_>>().join(": ");
-        let reason = match (advice(status), told.as_str()) {
-            ("", "") => innermost(&error),
-            ("", told) if told.to_lowercase().contains("content-md5") => {
-                format!("this bucket has a lock on its objects: add \"checksum\": true to `sub` ({told})")
+        let full_text = error.to_string();
+        let message = [xml_element(&full_text, "Code"), xml_element(&full_text, "Message")];
+        let message = message.into_iter().flatten().collect::<Vec<_>>().join(": ");
+        let reason = match (status_hint(status), message.as_str()) {
+            ("", "") => root_cause(&error),
+            ("", message) if message.to_lowercase().contains("content-md5") => {
+                format!(
+                    "bucket has object lock enabled, which requires checksums; add \"checksum\": true to the `sub` \
+                     object of the configuration file ({message})"
+                )
             }
-            ("", told) => told.to_owned(),
-            (advice, "") => advice.to_owned(),
-            (advice, told) => format!("{advice} ({told})"),
+            ("", message) => message.to_owned(),
+            (hint, "") => hint.to_owned(),
+            (hint, message) => format!("{hint} ({message})"),
         };
         Self::Bucket {
             reason,
-            is_absence: status == 404,
+            is_not_found: status == 404,
         }
     }
 }
 
-impl From<object_store::path::Error> for Failure {
+impl From<object_store::path::Error> for StorageError {
     fn from(error: object_store::path::Error) -> Self {
-        Self::told(error.to_string())
+        Self::from_message(error.to_string())
     }
 }
 
-/// Returns advice for the user; empty where the service's own text must do.
-fn advice(status: u16) -> &'static str {
+/// Returns a hint for an HTTP status, or an empty string if there is none.
+fn status_hint(status: u16) -> &'static str {
     match status {
-        401 | 403 => "access denied: look at the keys, and at what they may do in this bucket",
-        404 => "not found: look at the names of the bucket and the object",
+        401 | 403 => "access denied; check the credentials and their permissions on this bucket",
+        404 => "not found; check the bucket and object names",
         _ => "",
     }
 }
 
-/// Returns the text of an element in the XML that S3 answers.
-fn element<'x>(xml: &'x str, name: &str) -> Option<&'x str> {
+/// Returns the text of the first element called `name` in an S3 XML response.
+fn xml_element<'x>(xml: &'x str, name: &str) -> Option<&'x str> {
     let (_, rest) = xml.split_once(&format!("<{name}>"))?;
     Some(rest.split_once(&format!("</{name}>"))?.0.trim()).filter(|text| !text.is_empty())
 }
 
-/// Returns the innermost cause, in one line.
-pub(crate) fn innermost(error: &dyn std::error::Error) -> String {
+/// Returns the last error in the source chain, formatted on one line.
+pub(crate) fn root_cause(error: &dyn std::error::Error) -> String {
     let mut cause = error;
     while let Some(next) = cause.source() {
         cause = next;

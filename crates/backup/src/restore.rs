@@ -1,18 +1,18 @@
-//! Puts a backup into a new cluster at its first start (`-auto-restore`).
+//! Restores a backup into a new cluster when it first starts (`-auto-restore`).
 //!
 //! ```text
-//!  start ──► anything written here? ──► download, unpack ──► who leads? ──► this node: load it through the log
-//!                 │ yes: nothing to do         │                  ▲  └──► another: it has its own, or wants none
-//!                                              │                  └── until something is written: it may die over it
-//!                                              └► failed, and the node is to go on: automatic backups are switched off
+//!  start ──► has data? ──► download, decompress ──► leader? ──► yes: load the backup through the Raft log
+//!               │ yes             │                   ▲  └────► no: the leader loads its own download, if any
+//!               ▼                 │                   └──────── repeat until there is data, in case the leader crashes
+//!         nothing to do           └─► failed with `continue_on_failure`: disable automatic backups
 //! ```
 //!
 //! Invariants:
-//! * A database into which anything was ever written stays as it is.
-//! * Nothing is written here between start and load: it would be lost ([`Service::set_restoring`]).
-//! * However many nodes begin to load theirs, one load takes effect: the log refuses it once anything was written
-//!   ([`Form::Restore`]).
-//! * A cluster that began without a backup that may be there does not replace that backup, until an operator lets it.
+//! * A database that has ever been written to is never replaced.
+//! * This node rejects writes until the load is complete, because they would be lost ([`Service::set_restoring`]).
+//! * If several nodes start loading, only one load takes effect. A restore entry is rejected once anything has been
+//!   written ([`LoadFormat::Restore`]).
+//! * If a backup may exist but was not restored, the cluster does not overwrite it until an operator allows that.
 
 use std::fs::File;
 use std::io::{self, BufReader, Cursor, Read, Seek, Write};
@@ -21,339 +21,357 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use command::entry::{Chunk, Form, SettingsChange};
+use command::entry::{LoadChunk, LoadFormat, SettingsChange};
 use command::request::ReadLevel;
 use flate2::read::MultiGzDecoder;
 use futures_util::StreamExt;
-use service::counters::{add, count};
+use service::counters::{add, increment};
 use service::{Service, duration, is_database};
 use store::Node;
 use store::error::WriteOutcome;
 use store::node::ReadRequest;
-use store::node::archive::Until;
-use store::node::load::{Loading, UNFIT};
+use store::node::archive::RecoveryTarget;
+use store::node::load::{INVALID_FILE_CODE, LoadRequest};
 use tokio::sync::mpsc;
 use tracing::{info, warn};
 
 use crate::Error;
-use crate::archive::{Recovery, SCRATCH, utc};
+use crate::archive::{Recovery, SCRATCH_PREFIX, format_utc};
 use crate::config::AutoRestore;
-use crate::uploader::SWITCHED_OFF;
+use crate::uploader::BACKUPS_DISABLED_MESSAGE;
 
 #[cfg(test)]
 mod tests;
 
-/// The first bytes of a gzip file.
-const GZIP: [u8; 3] = [0x1f, 0x8b, 0x08];
+const GZIP_MAGIC: [u8; 3] = [0x1f, 0x8b, 0x08];
 
-/// Enough bytes to recognize a SQLite file.
-const HEADER_BYTES: u64 = 32;
+/// Number of bytes to read from the start of a file to recognize a SQLite database.
+const SQLITE_HEADER_PREFIX_BYTES: u64 = 32;
 
-/// Chunks between the network and the disk.
-pub(crate) const CHUNKS_MAX: usize = 16;
+/// Capacity, in chunks, of the channel between the download and the decompression thread.
+pub(crate) const DOWNLOAD_QUEUE_CHUNKS_MAX: usize = 16;
 
-/// Bytes of the backup in one log entry.
-const PIECE_BYTES: u64 = 128 * 1024;
+/// Bytes of the backup per log entry.
+const LOAD_CHUNK_BYTES: u64 = 128 * 1024;
 
-/// Time limit for one entry, and for the check of the whole file at the end.
-const ENTRY_TIMEOUT: Duration = Duration::from_secs(600);
+/// Timeout for committing and applying one log entry of a restore. It is long because applying the final entry verifies
+/// the whole file.
+const LOG_ENTRY_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Interval between checks whether this node leads, and whether anything was written.
-const PACE: Duration = Duration::from_millis(100);
+/// How often to check whether this node is the leader and whether the database has been written to.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The longest pause between two tries to load a backup, or a piece of it; the first is [`PACE`], and each is twice the last.
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// Maximum delay between attempts to load a backup or a chunk. The delay starts at [`POLL_INTERVAL`] and doubles.
+const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
-/// The operation that errors name when a file without a name cannot be read.
-const READ: &str = "read a backup that was fetched";
+/// The name of the operation in the error message if the downloaded backup cannot be read. The backup is in an
+/// anonymous temporary file, so there is no path to report.
+const READ_OPERATION: &str = "read the downloaded backup";
 
-/// The database with which a new cluster is to begin.
+/// A pending restore of a new cluster's initial database.
 #[derive(Debug)]
 pub struct Restore {
-    beginning: Beginning,
+    initial: InitialDatabase,
 }
 
 #[derive(Debug)]
-enum Beginning {
-    /// The file of a backup.
+enum InitialDatabase {
+    /// A downloaded backup.
     Backup(File),
-    /// A backup that is fetched into this folder if it turns out to be needed.
-    Later(Box<AutoRestore>, PathBuf),
-    /// An empty database, although there may be a backup.
+    /// A backup that is downloaded into this directory only if it is needed.
+    Deferred(Box<AutoRestore>, PathBuf),
+    /// An empty database, because the download failed and `continue_on_failure` is set. A backup may still exist, so
+    /// automatic backups are disabled to avoid overwriting it.
     Empty,
 }
 
-/// The reason why a try did not give the cluster its initial database.
-enum Failure {
-    /// Another try may succeed.
-    Passing(Error),
-    /// No try will succeed.
-    Lasting(Error),
+/// The error from one attempt to initialize the cluster's database.
+enum AttemptError {
+    /// A retry may succeed.
+    Transient(Error),
+    /// Retrying will not help.
+    Permanent(Error),
 }
 
 impl Restore {
-    /// Fetches the backup into a file without a name in `dir`. Returns `None` if this node needs none, or if there is
-    /// none and the node is to go on without.
+    /// Downloads the backup into an anonymous temporary file in `dir`. Returns `None` if this node already has data, or
+    /// if no backup exists and `continue_on_failure` is set.
     ///
     /// # Errors
     ///
-    /// [`Error::Unfit`] if it is no SQLite file, [`Error::Encryption`] if it cannot be decrypted, and failures to fetch
-    /// it, unless the node is to go on without.
+    /// Returns [`Error::Invalid`] if the backup is not a SQLite database, and [`Error::Encryption`] if it cannot be
+    /// decrypted. Download errors are returned unless `continue_on_failure` is set.
     pub async fn fetch(
         config: &AutoRestore,
         dir: &Path,
         node: &Node,
         service: &Service,
     ) -> Result<Option<Self>, Error> {
-        let source = config.source.text();
-        let revision = node.revision().await.map_err(|error| Error::Copy(error.to_string()))?;
-        if !revision.is_blank {
-            info!(%source, "this node has data already: nothing is restored");
+        let source = config.source.describe();
+        let revision = node
+            .fetch_revision()
+            .await
+            .map_err(|error| Error::Copy(error.to_string()))?;
+        if !revision.is_pristine {
+            info!(%source, "skipping restore because this node already has data");
             return Ok(None);
         }
-        let error = match download(config, dir, node, service).await {
+        let error = match download_database(config, dir, node, service).await {
             Ok(mut file) => {
-                check(&mut file, &source)?;
+                check_sqlite_header(&mut file, &source)?;
                 return Ok(Some(Self {
-                    beginning: Beginning::Backup(file),
+                    initial: InitialDatabase::Backup(file),
                 }));
             }
             Err(error) => error,
         };
-        // A backup that is there and cannot be read would be lost: the first backup of an empty database may take its place.
-        if !config.goes_on_without || matches!(error, Error::Encryption { .. }) {
+        // Decryption errors are fatal even with `continue_on_failure`. They prove that a backup exists, which the first
+        // automatic backup of the new, empty database could overwrite.
+        if !config.continue_on_failure || matches!(error, Error::Encryption { .. }) {
             return Err(error);
         }
-        warn!(%error, "nothing is restored; this node goes on without, as it was told to");
-        let beginning = Beginning::Empty;
-        Ok((!error.is_absence()).then_some(Self { beginning }))
+        warn!(%error, "restore failed; starting without a backup because continue_on_failure is set");
+        let initial = InitialDatabase::Empty;
+        Ok((!error.is_not_found()).then_some(Self { initial }))
     }
 
-    /// Does without the backup for now, since this new node is about to join a cluster that runs. Should it come to lead that while
-    /// nothing was ever written there, it fetches the backup into `dir`.
-    pub fn later(config: &AutoRestore, dir: &Path) -> Self {
-        let beginning = Beginning::Later(Box::new(config.clone()), dir.to_owned());
-        Self { beginning }
+    /// Defers the download, for a new node that is joining a running cluster. The node downloads the backup into `dir`
+    /// only if it becomes the leader before the database has been written to.
+    pub fn deferred(config: &AutoRestore, dir: &Path) -> Self {
+        let initial = InitialDatabase::Deferred(Box::new(config.clone()), dir.to_owned());
+        Self { initial }
     }
 
-    /// Loads the backup into the cluster if this node leads before anything is written. Accepts writes afterwards.
+    /// Loads the backup if this node becomes the leader before anything has been written, and then enables writes.
     ///
     /// # Errors
     ///
-    /// No try will load the backup. Nothing was written: the next start of the process may fetch it anew.
+    /// Fails if the backup can never be loaded, e.g. because it is corrupt. Nothing has been written in that case, so a
+    /// restart downloads the backup again.
     pub async fn install(self, node: Node, service: Service) -> Result<(), Error> {
         let copies = &service.counters().copies;
-        let is_backup = !matches!(self.beginning, Beginning::Empty);
-        let (mut follows, mut pause, mut told) = (false, PACE, String::new());
+        let is_backup = !matches!(self.initial, InitialDatabase::Empty);
+        let (mut was_follower, mut delay, mut last_logged) = (false, POLL_INTERVAL, String::new());
         loop {
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(delay).await;
             if !node.is_ready() {
                 continue;
             }
-            if !node.leads() {
-                pause = PACE;
-                if !follows && is_backup {
-                    count(&copies.num_auto_restores_skipped);
-                    info!("another node leads: the backup that was fetched is of use only if that fails");
+            if !node.is_active_leader() {
+                delay = POLL_INTERVAL;
+                if !was_follower && is_backup {
+                    increment(&copies.num_auto_restores_skipped);
+                    info!(
+                        "another node is the leader and is responsible for the restore; keeping the downloaded \
+                         backup in case the leader fails before it completes the restore"
+                    );
                 }
-                follows = true;
-                if is_blank(&node).await {
+                was_follower = true;
+                if is_pristine(&node).await {
                     continue;
                 }
                 break;
             }
             if is_backup {
-                count(&copies.num_auto_restores);
+                increment(&copies.num_auto_restores);
             }
-            let error = match self.begin(&node, &service).await {
+            let error = match self.initialize_database(&node, &service).await {
                 Ok(()) => break,
-                Err(Failure::Passing(error)) => error,
-                Err(Failure::Lasting(error)) => {
-                    count(&copies.num_auto_restores_failed);
+                Err(AttemptError::Transient(error)) => error,
+                Err(AttemptError::Permanent(error)) => {
+                    increment(&copies.num_auto_restores_failed);
                     return Err(error);
                 }
             };
             if is_backup {
-                count(&copies.num_auto_restores_failed);
+                increment(&copies.num_auto_restores_failed);
             }
-            pause = (pause * 2).min(PAUSE_MAX);
-            let why = error.to_string();
-            if told != why {
-                warn!(error = why, "not restored yet: writes wait, and this node tries again");
-                told = why;
+            delay = (delay * 2).min(BACKOFF_MAX);
+            let message = error.to_string();
+            if last_logged != message {
+                warn!(
+                    error = message,
+                    "could not restore backup; retrying (writes are rejected until the restore completes)"
+                );
+                last_logged = message;
             }
         }
         service.set_restoring(false);
         Ok(())
     }
 
-    /// Gives the cluster its initial database, unless something was written by now.
-    async fn begin(&self, node: &Node, service: &Service) -> Result<(), Failure> {
-        let all = ReadRequest {
+    /// Initializes the cluster's database, unless it has been written to in the meantime.
+    async fn initialize_database(&self, node: &Node, service: &Service) -> Result<(), AttemptError> {
+        let barrier = ReadRequest {
             level: ReadLevel::Strong,
             freshness: None,
             freshness_strict: false,
             min_index: 0,
-            timeout: ENTRY_TIMEOUT,
+            timeout: LOG_ENTRY_TIMEOUT,
         };
-        // What an earlier leader has loaded may not be applied here yet.
-        node.confirm(all).await?;
-        if !node.revision().await?.is_blank {
-            info!("the cluster has data by now: nothing is restored");
+        // Wait until this node has applied all committed entries, because a previous leader may already have restored
+        // the backup.
+        node.confirm_read(barrier).await?;
+        if !node.fetch_revision().await?.is_pristine {
+            info!("skipping restore because the cluster already has data");
             return Ok(());
         }
-        let file = match &self.beginning {
-            Beginning::Backup(file) => file.try_clone().map_err(unreadable)?,
-            Beginning::Later(config, dir) => {
-                let fetched = download(config, dir, node, service).await;
-                let mut file = fetched.map_err(Failure::Passing)?;
-                check(&mut file, &config.source.text()).map_err(Failure::Lasting)?;
+        let file = match &self.initial {
+            InitialDatabase::Backup(file) => file.try_clone().map_err(read_error)?,
+            InitialDatabase::Deferred(config, dir) => {
+                let fetched = download_database(config, dir, node, service).await;
+                let mut file = fetched.map_err(AttemptError::Transient)?;
+                check_sqlite_header(&mut file, &config.source.describe()).map_err(AttemptError::Permanent)?;
                 file
             }
-            Beginning::Empty => {
-                switch_backups(node, false).await?;
-                warn!("{SWITCHED_OFF}");
-                let board = service.auto_backup();
-                board.update(|told| told.error = Some(SWITCHED_OFF.to_owned()));
+            InitialDatabase::Empty => {
+                set_auto_backups(node, false).await?;
+                warn!("{BACKUPS_DISABLED_MESSAGE}");
+                let shared_status = service.auto_backup();
+                shared_status.update(|status| status.error = Some(BACKUPS_DISABLED_MESSAGE.to_owned()));
                 return Ok(());
             }
         };
-        // Another node, which had not got the backup, may have led before.
-        switch_backups(node, true).await?;
-        let began = Instant::now();
-        let bytes = load(file, node).await?;
-        info!(bytes, took = duration::text(began.elapsed()), "restored");
+        // A previous leader may have disabled automatic backups because its download failed.
+        set_auto_backups(node, true).await?;
+        let started = Instant::now();
+        let bytes = load_through_log(file, node).await?;
+        info!(
+            bytes,
+            took = duration::format_duration(started.elapsed()),
+            "restored backup"
+        );
         Ok(())
     }
 }
 
-/// Switches automatic backups of the cluster on or off, if they are not so.
-async fn switch_backups(node: &Node, on: bool) -> Result<(), store::Error> {
+/// Enables or disables automatic backups for the cluster. Does nothing if the setting already matches.
+async fn set_auto_backups(node: &Node, enabled: bool) -> Result<(), store::Error> {
     let settings = node.cluster_settings().await?;
-    if settings.is_none_or(|settings| !settings.auto_backups_off) != on {
+    if settings.is_none_or(|settings| !settings.auto_backups_off) != enabled {
         let change = SettingsChange {
-            auto_backups: Some(on),
+            auto_backups: Some(enabled),
             ..SettingsChange::default()
         };
-        node.change_settings(change, ENTRY_TIMEOUT).await?;
+        node.change_settings(change, LOG_ENTRY_TIMEOUT).await?;
     }
     Ok(())
 }
 
-async fn is_blank(node: &Node) -> bool {
-    node.revision().await.is_ok_and(|revision| revision.is_blank)
+async fn is_pristine(node: &Node) -> bool {
+    node.fetch_revision().await.is_ok_and(|revision| revision.is_pristine)
 }
 
-fn refused(error: store::Error) -> Error {
-    Error::Unfit(error.to_string())
+fn store_error(error: store::Error) -> Error {
+    Error::Invalid(error.to_string())
 }
 
-fn unreadable(error: io::Error) -> Failure {
-    Failure::Lasting(Error::file(READ)(error))
+fn read_error(error: io::Error) -> AttemptError {
+    AttemptError::Permanent(Error::file(READ_OPERATION)(error))
 }
 
-impl From<store::Error> for Failure {
+impl From<store::Error> for AttemptError {
     fn from(error: store::Error) -> Self {
-        Self::Passing(refused(error))
+        Self::Transient(store_error(error))
     }
 }
 
-/// Fetches the backup or the archive of `config`, and unpacks it into a file without a name in `dir`.
-async fn download(config: &AutoRestore, dir: &Path, node: &Node, service: &Service) -> Result<File, Error> {
-    let source = config.source.text();
-    info!(%source, archive = config.is_archive, "fetching a backup to restore");
+/// Downloads the configured backup or log archive, and writes the database to an anonymous temporary file in `dir`.
+async fn download_database(config: &AutoRestore, dir: &Path, node: &Node, service: &Service) -> Result<File, Error> {
+    let source = config.source.describe();
+    info!(%source, archive = config.is_archive, "downloading backup to restore");
     let downloader = &service.counters().downloader;
     let fetching = async {
         match config.is_archive {
-            true => build(config, dir, node).await,
-            false => fetch(config, dir).await,
+            true => build_from_archive(config, dir, node).await,
+            false => download_backup(config, dir).await,
         }
     };
     let fetched = match tokio::time::timeout(config.timeout, fetching).await {
         Ok(fetched) => fetched,
-        Err(_) => Err(Error::Unfit(format!(
-            "{source} did not come within {}: `timeout` says how long it may take",
-            duration::text(config.timeout)
+        Err(_) => Err(Error::Invalid(format!(
+            "download of {source} timed out after {}; increase `timeout` in the -auto-restore file",
+            duration::format_duration(config.timeout)
         ))),
     };
-    let (file, received) = fetched.inspect_err(|_| count(&downloader.num_downloads_fail))?;
-    count(&downloader.num_downloads_ok);
+    let (file, received) = fetched.inspect_err(|_| increment(&downloader.num_downloads_fail))?;
+    increment(&downloader.num_downloads_ok);
     add(&downloader.download_bytes, received);
     Ok(file)
 }
 
-/// Fetches a backup. Returns the unpacked file, and the number of bytes received.
-async fn fetch(config: &AutoRestore, dir: &Path) -> Result<(File, usize), Error> {
+/// Downloads a backup. Returns the decompressed file and the number of bytes received.
+async fn download_backup(config: &AutoRestore, dir: &Path) -> Result<(File, usize), Error> {
     let mut chunks = config.source.get(config.source.name()).await?;
-    let (tx, rx) = mpsc::channel(CHUNKS_MAX);
-    let what = format!("unpack a backup in {}", dir.display());
+    let (tx, rx) = mpsc::channel(DOWNLOAD_QUEUE_CHUNKS_MAX);
+    let what = format!("decompress a backup in {}", dir.display());
     let file = tempfile::tempfile_in(dir).map_err(Error::file(what.clone()))?;
-    let unpacked = tokio::task::spawn_blocking(move || unpack(Incoming::new(rx), file));
+    let decompressed = tokio::task::spawn_blocking(move || decompress_into_file(DownloadReader::new(rx), file));
     let mut received = 0;
     while let Some(chunk) = chunks.next().await {
-        let chunk = chunk.map_err(Error::bucket(format!("read {}", config.source.text())))?;
+        let chunk = chunk.map_err(Error::bucket(format!("read {}", config.source.describe())))?;
         received += chunk.len();
         if tx.send(chunk).await.is_err() {
-            // Unpacking has failed, and its result says why.
+            // Decompression failed. Its task returns the error below.
             break;
         }
     }
     drop(tx);
-    let unpacked = unpacked.await.map_err(io::Error::other).flatten();
-    Ok((unpacked.map_err(Error::file(what))?, received))
+    let decompressed = decompressed.await.map_err(io::Error::other).flatten();
+    Ok((decompressed.map_err(Error::file(what))?, received))
 }
 
-/// Builds the latest state of the archive. Returns the file, and its length.
-async fn build(config: &AutoRestore, dir: &Path, node: &Node) -> Result<(File, usize), Error> {
+/// Rebuilds the latest state from the log archive. Returns the database file and its size.
+async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Result<(File, usize), Error> {
     let what = format!("build a database in {}", dir.display());
-    let recovery = Recovery::of(Arc::clone(&config.source), config.whose()).await?;
-    // Dropping the folder removes all that is in it.
+    let recovery = Recovery::from_destination(Arc::clone(&config.source), config.selector()).await?;
+    // The directory and its contents are deleted on drop.
     let scratch = tempfile::Builder::new()
-        .prefix(SCRATCH)
-        .tempdir_in(node.database_folder());
+        .prefix(SCRATCH_PREFIX)
+        .tempdir_in(node.database_dir());
     let scratch = scratch.map_err(Error::file(what.clone()))?;
     let mut file = tempfile::tempfile_in(dir).map_err(Error::file(what.clone()))?;
     let mut ignore = |_, _| ();
     let extensions = node.extensions();
     let replay = recovery
-        .build(Until::End, scratch.path(), extensions, &mut ignore)
+        .build(RecoveryTarget::End, scratch.path(), extensions, &mut ignore)
         .await?;
     let revision = replay.revision();
-    let saved = tokio::task::spawn_blocking(move || replay.save(&mut file).map(|bytes| (file, bytes)));
+    let saved = tokio::task::spawn_blocking(move || replay.save_database(&mut file).map(|bytes| (file, bytes)));
     let (file, bytes) = saved
         .await
         .map_err(io::Error::other)
         .map_err(Error::file(what))?
-        .map_err(refused)?;
+        .map_err(store_error)?;
     info!(
         index = revision.index,
-        time = utc(revision.clock_us),
-        "the archive leads up to here"
+        time = format_utc(revision.clock_us),
+        "replayed log archive"
     );
     Ok((file, usize::try_from(bytes).unwrap_or(usize::MAX)))
 }
 
-/// Writes the received bytes to `file`, unpacked if they are in gzip.
-fn unpack(mut incoming: Incoming, mut file: File) -> io::Result<File> {
+/// Writes the received bytes to `file`, and decompresses them if they are gzipped.
+fn decompress_into_file(mut reader: DownloadReader, mut file: File) -> io::Result<File> {
     let mut start = Vec::new();
-    incoming.by_ref().take(GZIP.len() as u64).read_to_end(&mut start)?;
-    let is_packed = start == GZIP;
-    let whole = Cursor::new(start).chain(incoming);
-    match is_packed {
-        true => io::copy(&mut MultiGzDecoder::new(BufReader::new(whole)), &mut file)?,
-        false => io::copy(&mut BufReader::new(whole), &mut file)?,
+    reader.by_ref().take(GZIP_MAGIC.len() as u64).read_to_end(&mut start)?;
+    let is_gzipped = start == GZIP_MAGIC;
+    let input = Cursor::new(start).chain(reader);
+    match is_gzipped {
+        true => io::copy(&mut MultiGzDecoder::new(BufReader::new(input)), &mut file)?,
+        false => io::copy(&mut BufReader::new(input), &mut file)?,
     };
     file.flush()?;
     Ok(file)
 }
 
-/// Chunks as they arrive, for a reader that may block.
-pub(crate) struct Incoming {
+/// Adapts a channel of chunks to a blocking [`Read`].
+pub(crate) struct DownloadReader {
     chunks: mpsc::Receiver<Bytes>,
     chunk: Bytes,
 }
 
-impl Incoming {
+impl DownloadReader {
     pub fn new(chunks: mpsc::Receiver<Bytes>) -> Self {
         Self {
             chunks,
@@ -362,7 +380,7 @@ impl Incoming {
     }
 }
 
-impl Read for Incoming {
+impl Read for DownloadReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.chunk.is_empty() {
             match self.chunks.blocking_recv() {
@@ -376,75 +394,77 @@ impl Read for Incoming {
     }
 }
 
-fn check(file: &mut File, source: &str) -> Result<(), Error> {
+/// Checks that `file` starts with a SQLite database header. `source` describes the backup's location for the error.
+fn check_sqlite_header(file: &mut File, source: &str) -> Result<(), Error> {
     let mut header = Vec::new();
     let read = file
         .rewind()
-        .and_then(|()| (&*file).take(HEADER_BYTES).read_to_end(&mut header));
-    read.map_err(Error::file(READ))?;
+        .and_then(|()| (&*file).take(SQLITE_HEADER_PREFIX_BYTES).read_to_end(&mut header));
+    read.map_err(Error::file(READ_OPERATION))?;
     match is_database(&header) {
         true => Ok(()),
-        false => Err(Error::Unfit(format!(
-            "{source} is no SQLite file, and no SQLite file in gzip"
+        false => Err(Error::Invalid(format!(
+            "{source} is not a SQLite database, either plain or gzipped"
         ))),
     }
 }
 
-/// Loads a file on every node, through the log, and returns its length.
-async fn load(mut file: File, node: &Node) -> Result<u64, Failure> {
-    let (load, mut offset) = (node.draw_load(), 0);
-    file.rewind().map_err(unreadable)?;
+/// Loads a database file on every node through the Raft log, and returns its size.
+async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptError> {
+    let (load_id, mut offset) = (node.generate_load_id(), 0);
+    file.rewind().map_err(read_error)?;
     loop {
-        let piece = tokio::task::spawn_blocking(move || {
+        let chunk = tokio::task::spawn_blocking(move || {
             let mut bytes = Vec::new();
-            let read = (&file).take(PIECE_BYTES).read_to_end(&mut bytes);
+            let read = (&file).take(LOAD_CHUNK_BYTES).read_to_end(&mut bytes);
             read.map(|_| (bytes, file))
         });
-        let piece = piece.await.map_err(io::Error::other).flatten();
-        let (bytes, read) = piece.map_err(unreadable)?;
+        let chunk = chunk.await.map_err(io::Error::other).flatten();
+        let (bytes, read) = chunk.map_err(read_error)?;
         file = read;
         if bytes.is_empty() {
             break;
         }
         let (length, bytes) = (bytes.len() as u64, bytes.into());
-        append_chunk(node, Chunk { load, offset, bytes }).await?;
+        append_chunk(node, LoadChunk { load_id, offset, bytes }).await?;
         offset += length;
     }
-    let loading = Loading {
-        load,
+    let request = LoadRequest {
+        load_id,
         bytes: offset,
-        form: Form::Restore,
+        form: LoadFormat::Restore,
         key: None,
     };
-    match node.load(loading, ENTRY_TIMEOUT).await?.error {
+    match node.finish_load(request, LOG_ENTRY_TIMEOUT).await?.error {
         None => Ok(offset),
-        Some(failure) if failure.code == UNFIT => Err(Failure::Lasting(Error::Unfit(format!(
-            "the backup cannot be restored: {}; nothing was written, and the next start fetches it anew",
+        Some(failure) if failure.code == INVALID_FILE_CODE => Err(AttemptError::Permanent(Error::Invalid(format!(
+            "could not restore the backup: {}; nothing was written, and the backup will be downloaded again at the \
+             next startup",
             failure.message
         )))),
-        Some(failure) => Err(Failure::Passing(Error::Unfit(failure.message))),
+        Some(failure) => Err(AttemptError::Transient(Error::Invalid(failure.message))),
     }
 }
 
-/// Appends a piece to the load on every node. Tries again while this node leads.
-async fn append_chunk(node: &Node, piece: Chunk) -> Result<(), Failure> {
-    let mut pause = PACE;
+/// Proposes one chunk of the backup as a log entry. Retries with backoff while this node is the leader.
+async fn append_chunk(node: &Node, chunk: LoadChunk) -> Result<(), AttemptError> {
+    let mut delay = POLL_INTERVAL;
     loop {
-        let error = match node.append_chunk(piece.clone(), ENTRY_TIMEOUT).await {
+        let error = match node.append_chunk(chunk.clone(), LOG_ENTRY_TIMEOUT).await {
             Ok(reply) => match reply.error {
                 None => return Ok(()),
-                // The load was given up: another one begins.
-                Some(failure) => return Err(Failure::Passing(Error::Unfit(failure.message))),
+                // The load was aborted, so the caller must start over.
+                Some(failure) => return Err(AttemptError::Transient(Error::Invalid(failure.message))),
             },
             Err(error) => error,
         };
-        if !node.leads() || error.outcome() == WriteOutcome::Refused {
+        if !node.is_active_leader() || error.outcome() == WriteOutcome::Rejected {
             return Err(error.into());
         }
-        if pause == PACE {
-            warn!(%error, offset = piece.offset, "the load of the backup waits");
+        if delay == POLL_INTERVAL {
+            warn!(%error, offset = chunk.offset, "could not append backup chunk; retrying");
         }
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        tokio::time::sleep(delay).await;
+        delay = (delay * 2).min(BACKOFF_MAX);
     }
 }

@@ -1,12 +1,12 @@
-//! Stores backups in a bucket or in a folder, and reads them from there.
+//! Reads and writes objects in a bucket or a local directory.
 //!
 //! ```text
-//!  Destination: encrypts and decrypts ──► Storage ─┬─► ObjectBucket: S3 and its kin, Azure
-//!                                                  ├─► Google
-//!                                                  └─► Folder
+//!  Destination: encrypts and decrypts ──► Storage ─┬─► ObjectBucket: S3, S3-compatible services, Azure
+//!                                                  ├─► GoogleBucket: Google Cloud Storage
+//!                                                  └─► Directory
 //! ```
 //!
-//! Invariant: a backup that breaks off leaves the object or file that had its name.
+//! Invariant: if an upload is interrupted, any existing object or file with the same name remains unchanged.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read, Write};
@@ -29,418 +29,430 @@ use object_store::{
     RetryConfig,
 };
 use serde_json::{Value, json};
-use service::Broken;
-use service::read::Chunks;
+use service::TruncatedBody;
+use service::read::BodyStream;
 use store::node::backup::Revision;
 use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt;
 
-use crate::config::{self, BucketAccess, Checked, Members, Profile};
+use crate::config::{self, AwsProfile, BucketAccess, ConfigObject, ConfigResult};
 use crate::encryption::{self, EncryptionKey};
-use crate::google::Google;
-use crate::uploader::Timekeeper;
-use crate::{Error, Failure};
+use crate::google::GoogleBucket;
+use crate::uploader::ClockSource;
+use crate::{Error, StorageError};
 
 #[cfg(test)]
 mod tests {
     mod bucket;
-    mod folder;
+    mod directory;
 }
 
-/// Number of names that are listed at a time: an archive has one for each second in which anything was written.
-pub(crate) const PAGE_NAMES: usize = 10_000;
+/// Number of objects per listing page. Listings are paginated because a log archive can be very large: by default, it
+/// gains an object for every second in which there was a write.
+pub(crate) const LIST_PAGE_SIZE: usize = 10_000;
 
-/// The place where backups go, and the keys that encrypt them.
+/// A backup location and its encryption keys.
 #[derive(Debug)]
 pub(crate) struct Destination {
     storage: Storage,
-    /// The path before the name in a bucket: empty, or it ends in `/`. Empty for a folder.
-    folder: String,
-    /// The name of a backup that is not dated.
+    /// The part of the object path before the name. It is empty or ends in `/`, and is always empty for a directory.
+    prefix: String,
+    /// The configured backup name, without a timestamp.
     name: String,
-    /// The bucket or the folder, for people.
-    text: String,
-    /// Keys of the backups. The first one encrypts what is put there, and any of them may decrypt what is read. Without a
-    /// key nothing is encrypted.
+    /// A human-readable description of the bucket or directory.
+    location: String,
+    /// The first key encrypts uploads, and any key may decrypt downloads. If empty, encryption is disabled.
     keys: Vec<EncryptionKey>,
 }
 
-/// The ways in which objects are stored.
+/// A storage backend.
 #[derive(Debug)]
 enum Storage {
     Object(ObjectBucket),
-    Google(Google),
-    Folder(Folder),
+    Google(GoogleBucket),
+    Directory(Directory),
 }
 
-/// The name of an object, and its age.
+/// An object in a listing. Objects sort by modification time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Listed {
-    /// The time when the object was stored, in microseconds since 1970 UTC: by the bucket's own clock, or in a folder
-    /// by that of the machine that wrote it.
-    pub put_us: i64,
-    /// The object's name, without its folder.
+pub(crate) struct ListedObject {
+    /// When the object was stored, in microseconds since the Unix epoch. The time comes from the bucket's clock or, for
+    /// a directory, from the clock of the machine that wrote the file.
+    pub modified_us: i64,
+    /// The object's name, without its prefix.
     pub name: String,
 }
 
-/// Metadata that is kept with a backup, to tell whether it is up to date.
+/// Metadata stored with a backup, which shows whether the backup is up to date.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Label {
-    /// The last entry in it, as rqlite keeps it as well.
+pub(crate) struct BackupMetadata {
+    /// The index of the last log entry in the backup. rqlite stores the same value.
     pub index: u64,
-    /// The mark of the content, from [`Destination::mark`]. Empty for a backup that Quorlite did not make.
+    /// Identifies the content; see [`Destination::revision_tag`]. Empty if Quorlite did not create the backup.
     pub revision: String,
 }
 
-/// A backup that is to be put somewhere.
-pub(crate) struct Parcel<'p> {
-    /// `None` for an object that is no backup by itself.
-    pub label: Option<Label>,
-    pub body: Chunks,
-    /// Approximate length of the body.
+/// An object to upload.
+pub(crate) struct ObjectUpload<'p> {
+    /// `None` if the object is not a standalone backup, e.g. a log segment.
+    pub metadata: Option<BackupMetadata>,
+    pub body: BodyStream,
+    /// Approximate length of the body in bytes, which determines the part size of a multipart upload.
     pub bytes: u64,
     /// Receives the number of bytes sent so far.
     pub progress: &'p (dyn Fn(u64) + Send + Sync),
 }
 
 impl Destination {
-    /// Reads a bucket or a folder from `sub` of a configuration, and tries to write to a folder. `timeout` limits the time
-    /// until a bucket answers a request, and each pause in the answer, but not the whole download.
-    pub fn new(kind: &str, sub: &Members, keys: Vec<EncryptionKey>, timeout: Duration) -> Checked<Self> {
-        let (storage, path, text) = match kind {
+    /// Creates a destination from the `sub` object of a configuration file, which holds the settings of the storage
+    /// backend. `kind` is the file's `type` field. If the destination is a directory, checks that it is writable.
+    /// `timeout` limits the wait for a bucket's response and for each read of the response body, but not the total
+    /// download time.
+    pub fn new(kind: &str, sub: &ConfigObject, keys: Vec<EncryptionKey>, timeout: Duration) -> ConfigResult<Self> {
+        let (storage, path, location) = match kind {
             "file" => {
-                let folder = Folder::new(sub)?;
-                let text = folder.dir.display().to_string();
-                (Storage::Folder(folder), sub.needed("name")?, text)
+                let directory = Directory::new(sub)?;
+                let location = directory.dir.display().to_string();
+                (Storage::Directory(directory), sub.required_string("name")?, location)
             }
-            _ => bucket(kind, sub, timeout)?,
+            _ => open_bucket(kind, sub, timeout)?,
         };
-        let (folder, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
+        let (directory, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
         Ok(Self {
             storage,
-            folder: folder.to_owned(),
+            prefix: directory.to_owned(),
             name: name.to_owned(),
-            text,
+            location,
             keys,
         })
     }
 
-    /// Describes the place of the backup, for people and `/status`.
-    pub fn text(&self) -> String {
-        self.text_of(&self.name)
+    /// Describes the backup's location for messages and `/status`.
+    pub fn describe(&self) -> String {
+        self.describe_object(&self.name)
     }
 
-    fn text_of(&self, name: &str) -> String {
+    fn describe_object(&self, name: &str) -> String {
         match &self.storage {
-            Storage::Folder(_) => format!("dir:{}, file:{name}", self.text),
-            Storage::Object(_) | Storage::Google(_) => format!("{}/{}{name}", self.text, self.folder),
+            Storage::Directory(_) => format!("dir:{}, file:{name}", self.location),
+            Storage::Object(_) | Storage::Google(_) => format!("{}/{}{name}", self.location, self.prefix),
         }
     }
 
-    /// Returns the clock that tells how old the objects there are.
-    pub fn timekeeper(&self) -> Timekeeper {
+    /// Returns which clock sets the modification times of the objects.
+    pub fn clock_source(&self) -> ClockSource {
         match &self.storage {
-            Storage::Folder(_) => Timekeeper::Machine,
-            Storage::Object(_) | Storage::Google(_) => Timekeeper::Bucket,
+            Storage::Directory(_) => ClockSource::Machine,
+            Storage::Object(_) | Storage::Google(_) => ClockSource::Bucket,
         }
     }
 
-    /// Returns the name of a backup that is not dated, without its folder.
+    /// Returns the configured backup name, without a prefix or timestamp.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    fn path(&self, name: &str) -> String {
-        format!("{}{name}", self.folder)
+    fn object_path(&self, name: &str) -> String {
+        format!("{}{name}", self.prefix)
     }
 
-    /// Checks whether encrypted backups can be read.
+    /// Returns whether a secret key is available.
     pub fn can_decrypt(&self) -> bool {
-        self.keys.iter().any(EncryptionKey::is_secret)
+        self.keys.iter().any(EncryptionKey::has_secret)
     }
 
-    /// Returns the [`Label::revision`] of a backup of this content. It differs where backups are encrypted, so that a
-    /// plain backup does not count as up to date.
-    pub fn mark(&self, revision: &Revision) -> String {
+    /// Returns the [`BackupMetadata::revision`] for a backup of `revision`. The tag changes when encryption is enabled,
+    /// so that an existing unencrypted backup does not count as up to date.
+    pub fn revision_tag(&self, revision: &Revision) -> String {
         match self.keys.is_empty() {
             true => revision.id.clone(),
             false => format!("{}-encrypted", revision.id),
         }
     }
 
-    /// Lists the objects in the folder of the backup.
-    pub async fn list(&self) -> Result<Vec<Listed>, Error> {
+    /// Lists the objects that have the same prefix or directory as the backup.
+    pub async fn list(&self) -> Result<Vec<ListedObject>, Error> {
         let listed = match &self.storage {
-            Storage::Object(bucket) => bucket.list(&self.folder).await,
-            Storage::Google(google) => google.list(&self.folder).await,
-            Storage::Folder(folder) => return folder.list(),
+            Storage::Object(bucket) => bucket.list(&self.prefix).await,
+            Storage::Google(google) => google.list(&self.prefix).await,
+            Storage::Directory(directory) => return directory.list(),
         };
-        let listed = listed.map_err(Error::bucket(format!("list what is beside {}", self.text())))?;
-        Ok(listed.into_iter().map(without_folder).collect())
+        let listed = listed.map_err(Error::bucket(format!(
+            "list the objects in the same directory as {}",
+            self.describe()
+        )))?;
+        Ok(listed.into_iter().map(without_prefix).collect())
     }
 
-    /// Lists the objects in the folder `folder` beside the backup whose names come after `after`, in the order of names:
-    /// the first [`PAGE_NAMES`]. Returns none when there is no such folder.
-    pub async fn page(&self, folder: &str, after: &str) -> Result<Vec<Listed>, Error> {
-        let path = self.path(folder);
+    /// Lists up to [`LIST_PAGE_SIZE`] objects in `dir` whose names sort after `after`, in name order. `dir` is relative
+    /// to the backup's prefix. Returns an empty list if `dir` does not exist.
+    pub async fn list_page(&self, dir: &str, after: &str) -> Result<Vec<ListedObject>, Error> {
+        let path = self.object_path(dir);
         let listed = match &self.storage {
-            Storage::Object(bucket) => bucket.page(&path, after).await,
-            Storage::Google(google) => google.page(&format!("{path}/"), after).await,
-            Storage::Folder(place) => return place.page(folder, after),
+            Storage::Object(bucket) => bucket.list_page(&path, after).await,
+            Storage::Google(google) => google.list_page(&format!("{path}/"), after).await,
+            Storage::Directory(directory) => return directory.list_page(dir, after),
         };
-        let listed = listed.map_err(Error::bucket(format!("list {}", self.text_of(folder))))?;
-        Ok(listed.into_iter().map(without_folder).collect())
+        let listed = listed.map_err(Error::bucket(format!("list {}", self.describe_object(dir))))?;
+        Ok(listed.into_iter().map(without_prefix).collect())
     }
 
-    /// Reads the label that is kept with the backup called `name`.
-    pub async fn label(&self, name: &str) -> Result<Label, Error> {
-        let path = self.path(name);
-        let label = match &self.storage {
-            Storage::Object(bucket) => bucket.label(&path).await,
-            Storage::Google(google) => google.label(&path).await,
-            Storage::Folder(folder) => return folder.label(),
+    /// Reads the metadata of the backup called `name`.
+    pub async fn read_metadata(&self, name: &str) -> Result<BackupMetadata, Error> {
+        let path = self.object_path(name);
+        let metadata = match &self.storage {
+            Storage::Object(bucket) => bucket.read_metadata(&path).await,
+            Storage::Google(google) => google.read_metadata(&path).await,
+            Storage::Directory(directory) => return directory.read_metadata(),
         };
-        label.map_err(Error::bucket(format!("look at {}", self.text_of(name))))
+        metadata.map_err(Error::bucket(format!(
+            "read the metadata of {}",
+            self.describe_object(name)
+        )))
     }
 
-    /// Reads the object called `name`, and decrypts it.
+    /// Downloads and decrypts the object called `name`.
     pub async fn get(&self, name: &str) -> Result<Download, Error> {
-        Ok(encryption::decrypt(
-            self.keys.clone(),
-            self.download_encrypted(name).await?,
-        ))
+        Ok(encryption::decrypt(self.keys.clone(), self.download_raw(name).await?))
     }
 
-    /// Reads the object called `name` as it is stored.
-    async fn download_encrypted(&self, name: &str) -> Result<Download, Error> {
-        let path = self.path(name);
-        let got = match &self.storage {
+    /// Downloads the object called `name` without decrypting it.
+    async fn download_raw(&self, name: &str) -> Result<Download, Error> {
+        let path = self.object_path(name);
+        let download = match &self.storage {
             Storage::Object(bucket) => bucket.get(&path).await,
             Storage::Google(google) => google.get(&path).await,
-            Storage::Folder(folder) => return folder.get(name),
+            Storage::Directory(directory) => return directory.get(name),
         };
-        got.map_err(Error::bucket(format!("read {}", self.text_of(name))))
+        download.map_err(Error::bucket(format!("read {}", self.describe_object(name))))
     }
 
-    /// Copies the object called `name` as it is stored, and without its label. It has about `bytes`.
+    /// Copies the object called `name` to `copy_name`, without its metadata and without decrypting it. `bytes` is the
+    /// object's approximate size.
     pub async fn copy(&self, name: &str, copy_name: &str, bytes: u64) -> Result<u64, Error> {
-        let chunks = self.download_encrypted(name).await?;
-        let what = format!("read {}", self.text_of(name));
-        let broken = move |failure| Broken(Error::bucket(what.clone())(failure).to_string());
-        let parcel = Parcel {
-            label: None,
-            body: Box::pin(chunks.map(move |chunk| chunk.map_err(&broken))),
+        let chunks = self.download_raw(name).await?;
+        let what = format!("read {}", self.describe_object(name));
+        let to_stream_error = move |failure| TruncatedBody(Error::bucket(what.clone())(failure).to_string());
+        let upload = ObjectUpload {
+            metadata: None,
+            body: Box::pin(chunks.map(move |chunk| chunk.map_err(&to_stream_error))),
             bytes,
             progress: &|_| (),
         };
-        self.put_encrypted(copy_name, parcel).await
+        self.put_stored_bytes(copy_name, upload).await
     }
 
-    /// Stores a backup in the place of the object that had its name, and returns its length. If this fails, or is
-    /// dropped, the old object is still there.
-    pub async fn put(&self, name: &str, mut parcel: Parcel<'_>) -> Result<u64, Error> {
+    /// Uploads an object, encrypted if a key is configured, and returns its stored size. An existing object of that
+    /// name is replaced only on success, so an error or cancellation leaves the old object intact.
+    pub async fn put(&self, name: &str, mut upload: ObjectUpload<'_>) -> Result<u64, Error> {
         if let Some(key) = self.keys.first() {
-            parcel.body = key.encrypt(parcel.body);
+            upload.body = key.encrypt(upload.body);
         }
-        self.put_encrypted(name, parcel).await
+        self.put_stored_bytes(name, upload).await
     }
 
-    /// Stores an object as it is given.
-    async fn put_encrypted(&self, name: &str, parcel: Parcel<'_>) -> Result<u64, Error> {
-        self.put_plain(name, parcel).await
+    /// Uploads bytes that are already in their stored form, without encrypting them again.
+    async fn put_stored_bytes(&self, name: &str, upload: ObjectUpload<'_>) -> Result<u64, Error> {
+        self.put_without_encrypting(name, upload).await
     }
 
-    /// Stores an object without encrypting it.
-    async fn put_plain(&self, name: &str, parcel: Parcel<'_>) -> Result<u64, Error> {
-        let path = self.path(name);
+    /// Uploads an object without encrypting it.
+    async fn put_without_encrypting(&self, name: &str, upload: ObjectUpload<'_>) -> Result<u64, Error> {
+        let path = self.object_path(name);
         let put = match &self.storage {
-            Storage::Object(bucket) => bucket.put(&path, parcel).await,
-            Storage::Google(google) => google.put(&path, parcel).await,
-            Storage::Folder(folder) => return folder.put(name, parcel).await,
+            Storage::Object(bucket) => bucket.put(&path, upload).await,
+            Storage::Google(google) => google.put(&path, upload).await,
+            Storage::Directory(directory) => return directory.put(name, upload).await,
         };
-        put.map_err(Error::bucket(format!("write {}", self.text_of(name))))
+        put.map_err(Error::bucket(format!("write {}", self.describe_object(name))))
     }
 
-    /// Removes the object called `name`.
     pub async fn remove(&self, name: &str) -> Result<(), Error> {
-        let path = self.path(name);
+        let path = self.object_path(name);
         let removed = match &self.storage {
             Storage::Object(bucket) => bucket.remove(&path).await,
             Storage::Google(google) => google.remove(&path).await,
-            Storage::Folder(folder) => return folder.remove(name),
+            Storage::Directory(directory) => return directory.remove(name),
         };
-        removed.map_err(Error::bucket(format!("remove {}", self.text_of(name))))
+        removed.map_err(Error::bucket(format!("remove {}", self.describe_object(name))))
     }
 
-    /// Stores a small object in a bucket, reads it and removes it. Returns a line that says what works.
+    /// Checks access to a bucket by writing, reading and deleting a small test object. Returns a one-line summary.
     ///
-    /// The object is not encrypted: the key may be one that cannot decrypt.
-    pub async fn try_out(&self) -> Result<String, Error> {
-        let text = self.text();
-        if let Storage::Folder(_) = self.storage {
-            // Reading the configuration has tried it.
-            return Ok(format!("backups can be written to {text}"));
+    /// The test object is not encrypted, because the key file may contain only a public key, which could not decrypt
+    /// it.
+    pub async fn check_access(&self) -> Result<String, Error> {
+        let location = self.describe();
+        if let Storage::Directory(_) = self.storage {
+            // `Directory::new` has already checked that the directory is writable.
+            return Ok(format!("backups can be written to {location}"));
         }
-        let since = SystemTime::now()
+        let since_epoch = SystemTime::now()
             .duration_since(SystemTime::UNIX_EPOCH)
             .unwrap_or_default();
-        let name = format!("{}.check-{}", self.name, since.as_nanos());
+        let name = format!("{}.check-{}", self.name, since_epoch.as_nanos());
         let written = Bytes::from(name.clone());
-        self.put_small(&name, written.clone()).await?;
-        let mut chunks = self.download_encrypted(&name).await?;
+        self.put_small_object(&name, written.clone()).await?;
+        let mut chunks = self.download_raw(&name).await?;
         let mut read = Vec::new();
         while let Some(chunk) = chunks.next().await {
-            read.extend_from_slice(&chunk.map_err(Error::bucket(format!("read {text}")))?);
+            read.extend_from_slice(&chunk.map_err(Error::bucket(format!("read {location}")))?);
         }
         self.remove(&name).await?;
         match read == written {
-            true => Ok(format!("backups can be written to {text}, read and removed")),
-            false => Err(Error::Unfit(format!("{text} gave back other bytes than it was given"))),
+            true => Ok(format!("backups can be written to {location}, read and removed")),
+            false => Err(Error::Invalid(format!(
+                "test object read from {location} does not match what was written"
+            ))),
         }
     }
 
-    /// Stores an object of a few bytes, without encrypting it.
-    async fn put_small(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
-        let parcel = Parcel {
-            label: None,
+    /// Uploads a small object without encrypting it.
+    async fn put_small_object(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
+        let upload = ObjectUpload {
+            metadata: None,
             bytes: bytes.len() as u64,
             body: Box::pin(stream::iter([Ok(bytes)])),
             progress: &|_| {},
         };
-        self.put_plain(name, parcel).await.map(drop)
+        self.put_without_encrypting(name, upload).await.map(drop)
     }
 }
 
-/// Bytes of a part: parts that wait for the network are in memory, and S3 takes none below 5 MiB.
+/// Minimum part size of a multipart upload. Parts are buffered in memory, and S3 rejects parts smaller than 5 MiB.
 pub(crate) const PART_BYTES_MIN: u64 = 8 * 1024 * 1024;
 
-/// Number of parts on their way at a time; one more is being filled.
-const IN_FLIGHT: usize = 2;
+/// Maximum number of parts of a multipart upload that are sent concurrently. One additional part is buffered in memory
+/// while it is being filled.
+const PARTS_IN_FLIGHT_MAX: usize = 2;
 
-/// Retries of a request that may succeed another time; the whole backup is tried again later.
-pub(crate) const RETRIES_MAX: usize = 3;
+/// Maximum number of retries after a transient request failure. A failed backup is retried as a whole later.
+pub(crate) const REQUEST_RETRIES_MAX: usize = 3;
 
-/// Maximum time for a connection to a bucket.
+/// Timeout for connecting to a bucket.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The key under which the revision is kept.
-pub(crate) const REVISION: &str = "quorlite-revision";
+/// The object metadata key for the revision.
+pub(crate) const REVISION_METADATA_KEY: &str = "quorlite-revision";
 
-/// The bytes of an object, as they arrive.
-pub(crate) type Download = Pin<Box<dyn Stream<Item = Result<Bytes, Failure>> + Send>>;
+/// A stream of an object's bytes.
+pub(crate) type Download = Pin<Box<dyn Stream<Item = Result<Bytes, StorageError>> + Send>>;
 
-/// Reads a bucket from a configuration. Also returns the path of the backup in it, and a description of the bucket for people.
+/// Creates a bucket client from a configuration. Also returns the backup's object path and a description of the bucket.
 #[expect(
     deprecated,
-    reason = "rustls prefers a provider with post-quantum keys, which takes a C build of minutes"
+    reason = "rustls prefers a post-quantum provider, whose C code takes minutes to build"
 )]
-fn bucket(kind: &str, sub: &Members, timeout: Duration) -> Checked<(Storage, String, String)> {
-    // An error says that a provider is installed already, and there is only this one.
+fn open_bucket(kind: &str, sub: &ConfigObject, timeout: Duration) -> ConfigResult<(Storage, String, String)> {
+    // This fails only if a provider is already installed, and `ring` is the only provider in the build.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let (storage, path, text) = match kind {
+    let (storage, path, location) = match kind {
         "gcs" => {
-            let google = Google::new(sub, timeout)?;
-            let text = format!("gs://{}", sub.needed("bucket")?);
-            (Storage::Google(google), sub.needed("name")?, text)
+            let google = GoogleBucket::new(sub, timeout)?;
+            let location = format!("gs://{}", sub.required_string("bucket")?);
+            (Storage::Google(google), sub.required_string("name")?, location)
         }
         kind => {
-            let (bucket, text) = match kind {
-                "azure" => ObjectBucket::azure(sub, timeout)?,
-                _ => ObjectBucket::amazon(sub, timeout)?,
+            let (bucket, location) = match kind {
+                "azure" => ObjectBucket::open_azure(sub, timeout)?,
+                _ => ObjectBucket::open_s3(sub, timeout)?,
             };
-            (Storage::Object(bucket), sub.needed("path")?, text)
+            (Storage::Object(bucket), sub.required_string("path")?, location)
         }
     };
     let parsed = ObjectPath::parse(&path);
     if path.ends_with('/') || parsed.is_err() {
-        return Err("the object's name must not end in /, nor hold an empty part, . or ..".to_owned());
+        return Err("object name must not end in \"/\" or contain an empty, \".\" or \"..\" path segment".to_owned());
     }
     let path = match &storage {
-        // These names never begin with `/`.
+        // `object_store` paths never begin with `/`.
         Storage::Object(_) => path.strip_prefix('/').unwrap_or(&path).to_owned(),
         _ => path,
     };
-    Ok((storage, path, text))
+    Ok((storage, path, location))
 }
 
-/// Shortens the path of a listed object to its last part.
-fn without_folder(listed: Listed) -> Listed {
+/// Reduces the path of a listed object to its last segment.
+fn without_prefix(listed: ListedObject) -> ListedObject {
     let name = listed.name.rsplit('/').next().unwrap_or_default().to_owned();
-    Listed { name, ..listed }
+    ListedObject { name, ..listed }
 }
 
-/// Adds `https://` to an endpoint without a scheme. An empty one stays empty.
-pub(crate) fn with_scheme(endpoint: &str) -> String {
+/// Prepends `https://` to a non-empty endpoint that has no scheme.
+pub(crate) fn with_default_scheme(endpoint: &str) -> String {
     match endpoint.is_empty() || endpoint.contains("://") {
         true => endpoint.to_owned(),
         false => format!("https://{endpoint}"),
     }
 }
 
-pub(crate) fn refused(error: object_store::Error) -> String {
-    // The last source is the one that says what to do, such as missing authorities of the system.
-    format!("`sub` cannot be used: {}", store::error::chain(&error))
+pub(crate) fn invalid_config_message(error: object_store::Error) -> String {
+    // Include the whole chain. The root cause is the actionable part, e.g. missing system CA certificates.
+    format!("invalid `sub` configuration: {}", store::error::error_chain(&error))
 }
 
-/// Parts of an object: S3 takes 10,000, and how long a backup becomes is only known at its end.
+/// Target maximum number of parts per object. S3 allows 10,000. We aim for half of that, because the part size is
+/// chosen from an estimate of the backup's size.
 const PARTS_MAX: u64 = 5_000;
 
-/// A download that takes longer is not resumed when it breaks off.
-const DOWNLOAD_TIME_MAX: Duration = Duration::from_secs(24 * 3600);
+/// Time after the start of a download beyond which the download is no longer resumed if it is interrupted.
+const DOWNLOAD_RESUME_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
-/// The keys under which index and revision are kept.
-type Keys = [&'static str; 2];
+/// The object metadata keys for a backup's last log index and its revision, in that order.
+type MetadataKeys = [&'static str; 2];
 
-/// S3's: that of the index is rqlite's.
-const AMAZON_KEYS: Keys = ["x-rqlite-auto-backup-id", REVISION];
+/// The metadata keys for S3. The index key is the same as in rqlite.
+const S3_METADATA_KEYS: MetadataKeys = ["x-rqlite-auto-backup-id", REVISION_METADATA_KEY];
 
-/// Azure takes no dashes.
-const AZURE_KEYS: Keys = ["quorlite_index", "quorlite_revision"];
+/// The metadata keys for Azure, which does not allow dashes in key names.
+const AZURE_METADATA_KEYS: MetadataKeys = ["quorlite_index", "quorlite_revision"];
 
-/// A bucket of S3 or its kin, or a container of Azure, by `object_store`.
+/// An S3 or S3-compatible bucket, or an Azure container, accessed through `object_store`.
 ///
-/// Small backups go in one request. Larger ones go in parts, of which the service makes an object once all are there.
+/// Small backups are uploaded in one request. Larger backups use a multipart upload, whose object becomes visible only
+/// when all parts have arrived.
 #[derive(Debug)]
 struct ObjectBucket {
     store: BucketAccess<Arc<dyn ObjectStore>>,
-    /// The same bucket for a backup whose name begins with `/`, as rqlite's may: `object_store` has no such names.
-    rooted: Option<Arc<dyn ObjectStore>>,
-    keys: Keys,
+    /// A second client for reading a backup whose name begins with `/`. rqlite can create such objects, but
+    /// `object_store` paths cannot represent them.
+    leading_slash_store: Option<Arc<dyn ObjectStore>>,
+    metadata_keys: MetadataKeys,
 }
 
 impl ObjectBucket {
-    /// Reads a container of Azure from a configuration. Also returns a description for people. `timeout`: see
-    /// [`Destination::new`].
-    pub fn azure(sub: &Members, timeout: Duration) -> Checked<(Self, String)> {
-        let (account, container) = (sub.needed("account")?, sub.needed("container")?);
-        let key = sub.text("access_key")?;
+    /// Creates an Azure client from a configuration, and returns it with a description of the container. See
+    /// [`Destination::new`] for `timeout`.
+    pub fn open_azure(sub: &ConfigObject, timeout: Duration) -> ConfigResult<(Self, String)> {
+        let (account, container) = (sub.required_string("account")?, sub.required_string("container")?);
+        let key = sub.string("access_key")?;
         let mut builder = match key.is_empty() {
-            // The machine's own: the environment, or a managed identity.
+            // Use the machine's credentials from the environment or a managed identity.
             true => MicrosoftAzureBuilder::from_env(),
             false => MicrosoftAzureBuilder::new().with_access_key(key),
         };
-        let endpoint = with_scheme(&sub.text("endpoint")?);
+        let endpoint = with_default_scheme(&sub.string("endpoint")?);
         if !endpoint.is_empty() {
             builder = builder.with_endpoint(endpoint);
         }
         let store = builder
             .with_account(&account)
             .with_container_name(&container)
-            .with_client_options(client(timeout))
-            .with_retry(retries())
+            .with_client_options(client_options(timeout))
+            .with_retry(retry_config())
             .build();
         let bucket = Self {
-            store: BucketAccess::fixed(Arc::new(store.map_err(refused)?)),
-            rooted: None,
-            keys: AZURE_KEYS,
+            store: BucketAccess::fixed(Arc::new(store.map_err(invalid_config_message)?)),
+            leading_slash_store: None,
+            metadata_keys: AZURE_METADATA_KEYS,
         };
         Ok((bucket, format!("azure://{account}/{container}")))
     }
 
-    /// Reads a bucket of S3 or its kin from a configuration, like [`Self::azure`].
-    pub fn amazon(sub: &Members, timeout: Duration) -> Checked<(Self, String)> {
-        let bucket = sub.needed("bucket")?;
-        let (key, secret) = (sub.text("access_key_id")?, sub.text("secret_access_key")?);
+    /// Like [`Self::open_azure`], for an S3 or S3-compatible bucket.
+    pub fn open_s3(sub: &ConfigObject, timeout: Duration) -> ConfigResult<(Self, String)> {
+        let bucket = sub.required_string("bucket")?;
+        let (key, secret) = (sub.string("access_key_id")?, sub.string("secret_access_key")?);
         let has_no_key = key.is_empty() || secret.is_empty();
         let mut builder = match has_no_key {
             true => AmazonS3Builder::from_env(),
@@ -448,55 +460,57 @@ impl ObjectBucket {
                 .with_access_key_id(key)
                 .with_secret_access_key(secret),
         };
-        let region = sub.text("region")?;
+        let region = sub.string("region")?;
         if !region.is_empty() {
             builder = builder.with_region(region);
         }
-        builder = config::fit_for_headers(builder)?;
-        let endpoint = with_scheme(&sub.text("endpoint")?);
-        // The bucket can stand before a name, not before an address.
-        let in_path = sub.flag("force_path_style")? || is_address(&endpoint);
+        builder = config::sanitize_header_values(builder)?;
+        let endpoint = with_default_scheme(&sub.string("endpoint")?);
+        // Virtual-hosted style prepends the bucket to the host name, which is impossible with an IP address.
+        let is_path_style = sub.flag("force_path_style")? || has_ip_host(&endpoint);
         if !endpoint.is_empty() {
-            builder = builder.with_endpoint(match in_path {
+            builder = builder.with_endpoint(match is_path_style {
                 true => endpoint.clone(),
                 false => endpoint.replacen("://", &format!("://{bucket}."), 1),
             });
         }
         let wants_checksum = sub.flag("checksum")?;
         let is_amazon = endpoint.is_empty() || endpoint.trim_end_matches('/').ends_with("amazonaws.com");
-        // Buckets with a lock on their objects want it. Some of S3's kin refuse what they do not know.
+        // Buckets with object lock require a checksum, but some S3-compatible services reject the header.
         if is_amazon || wants_checksum {
             builder = builder.with_checksum_algorithm(Checksum::SHA256);
         }
-        // Not all of S3's kin can remove several at a time.
+        // Not all S3-compatible services support bulk deletes.
         let builder = builder
             .with_disable_bulk_delete(true)
-            .with_client_options(client(timeout))
-            .with_retry(retries());
+            .with_client_options(client_options(timeout))
+            .with_retry(retry_config());
         let mut rooted = None;
-        if sub.text("path")?.starts_with('/') {
+        if sub.string("path")?.starts_with('/') {
             let mut at_root = builder.clone().with_bucket_name(format!("{bucket}/"));
             if !endpoint.is_empty() {
                 at_root = at_root.with_endpoint(&endpoint);
             }
-            rooted = Some(built(at_root.with_virtual_hosted_style_request(false))?);
+            rooted = Some(build_s3_client(at_root.with_virtual_hosted_style_request(false))?);
         }
         let builder = builder
             .with_bucket_name(&bucket)
-            .with_virtual_hosted_style_request(!in_path);
-        let profile = has_no_key.then(|| Profile::of_environment(&builder)).flatten();
+            .with_virtual_hosted_style_request(!is_path_style);
+        let profile = has_no_key.then(|| AwsProfile::from_env(&builder)).flatten();
         let store = match profile {
-            None => BucketAccess::fixed(built(builder)?),
+            None => BucketAccess::fixed(build_s3_client(builder)?),
             Some(profile) => {
                 let path = profile.path.clone();
-                BucketAccess::by_file(path, move |path| built(profile.add_key(builder.clone(), path)?))?
+                BucketAccess::from_file(path, move |path| {
+                    build_s3_client(profile.add_credentials(builder.clone(), path)?)
+                })?
             }
         };
         Ok((
             Self {
                 store,
-                rooted,
-                keys: AMAZON_KEYS,
+                leading_slash_store: rooted,
+                metadata_keys: S3_METADATA_KEYS,
             },
             match is_amazon {
                 true => format!("s3://{bucket}"),
@@ -505,32 +519,32 @@ impl ObjectBucket {
         ))
     }
 
-    /// Lists the names that begin with `folder`, which is empty or ends in `/`, and have no further `/`.
-    pub async fn list(&self, folder: &str) -> Result<Vec<Listed>, Failure> {
-        let folder = ObjectPath::parse(folder)?;
-        let listed = self.store.current().list_with_delimiter(Some(&folder)).await?;
-        Ok(listed.objects.iter().map(Listed::from).collect())
+    /// Lists the objects directly under `prefix`, which is empty or ends in `/`.
+    pub async fn list(&self, prefix: &str) -> Result<Vec<ListedObject>, StorageError> {
+        let prefix = ObjectPath::parse(prefix)?;
+        let listed = self.store.current().list_with_delimiter(Some(&prefix)).await?;
+        Ok(listed.objects.iter().map(ListedObject::from).collect())
     }
 
-    /// Lists the paths in `folder` after the one of the name `after`, in their order.
-    pub async fn page(&self, folder: &str, after: &str) -> Result<Vec<Listed>, Failure> {
-        let folder = ObjectPath::parse(folder)?;
+    /// Lists one page of the objects under `prefix` whose names sort after `after`, in name order.
+    pub async fn list_page(&self, prefix: &str, after: &str) -> Result<Vec<ListedObject>, StorageError> {
+        let prefix = ObjectPath::parse(prefix)?;
         let listed = match after.is_empty() {
-            true => self.store.current().list(Some(&folder)),
+            true => self.store.current().list(Some(&prefix)),
             false => self
                 .store
                 .current()
-                .list_with_offset(Some(&folder), &ObjectPath::parse(format!("{folder}/{after}"))?),
+                .list_with_offset(Some(&prefix), &ObjectPath::parse(format!("{prefix}/{after}"))?),
         };
         let mut paths = Vec::new();
-        let mut listed = listed.take(PAGE_NAMES);
+        let mut listed = listed.take(LIST_PAGE_SIZE);
         while let Some(object) = listed.next().await {
-            paths.push(Listed::from(&object?));
+            paths.push(ListedObject::from(&object?));
         }
         Ok(paths)
     }
 
-    pub async fn label(&self, path: &str) -> Result<Label, Failure> {
+    pub async fn read_metadata(&self, path: &str) -> Result<BackupMetadata, StorageError> {
         let options = GetOptions {
             head: true,
             ..GetOptions::default()
@@ -542,88 +556,91 @@ impl ObjectBucket {
             .await?
             .attributes;
         let value = |key: &'static str| attributes.get(&Attribute::Metadata(key.into()));
-        let [id, revision] = self.keys;
-        let index = value(id).and_then(|index| index.parse().ok());
-        Ok(Label {
-            index: index.ok_or_else(|| Failure::told(format!("it has no {id}")))?,
+        let [index_key, revision] = self.metadata_keys;
+        let index = value(index_key).and_then(|index| index.parse().ok());
+        Ok(BackupMetadata {
+            index: index.ok_or_else(|| StorageError::from_message(format!("metadata key {index_key} is missing")))?,
             revision: value(revision).map(|revision| revision.to_string()).unwrap_or_default(),
         })
     }
 
-    pub async fn put(&self, path: &str, parcel: Parcel<'_>) -> Result<u64, Failure> {
-        let [id, revision] = self.keys;
-        let attributes = parcel.label.into_iter().flat_map(|label| {
+    pub async fn put(&self, path: &str, upload: ObjectUpload<'_>) -> Result<u64, StorageError> {
+        let [index_key, revision] = self.metadata_keys;
+        let attributes = upload.metadata.into_iter().flat_map(|metadata| {
             [
-                (Attribute::Metadata(id.into()), label.index.to_string()),
-                (Attribute::Metadata(revision.into()), label.revision),
+                (Attribute::Metadata(index_key.into()), metadata.index.to_string()),
+                (Attribute::Metadata(revision.into()), metadata.revision),
             ]
         });
-        let part = usize::try_from(PART_BYTES_MIN.max(parcel.bytes / PARTS_MAX)).unwrap_or(usize::MAX);
-        let mut writer = BufWriter::with_capacity(self.store.current(), ObjectPath::parse(path)?, part)
-            .with_max_concurrency(IN_FLIGHT)
+        let part_bytes = usize::try_from(PART_BYTES_MIN.max(upload.bytes / PARTS_MAX)).unwrap_or(usize::MAX);
+        let mut writer = BufWriter::with_capacity(self.store.current(), ObjectPath::parse(path)?, part_bytes)
+            .with_max_concurrency(PARTS_IN_FLIGHT_MAX)
             .with_attributes(Attributes::from_iter(attributes));
-        let (mut body, mut sent) = (parcel.body, 0);
+        let (mut body, mut sent) = (upload.body, 0);
         while let Some(chunk) = body.next().await {
             let put = match chunk {
                 Ok(chunk) => {
                     sent += chunk.len() as u64;
-                    writer.put(chunk).await.map_err(Failure::from)
+                    writer.put(chunk).await.map_err(StorageError::from)
                 }
-                Err(broken) => Err(Failure::Copy(broken.0)),
+                Err(truncated) => Err(StorageError::Copy(truncated.0)),
             };
             if let Err(failure) = put {
-                // Parts that lie about cost money. The first failure is the one to tell.
+                // Abort the upload, because orphaned parts are billed. Return the original error even if the abort
+                // fails.
                 if let Err(error) = writer.abort().await {
-                    tracing::warn!(%error, "parts of a backup that broke off are left in the bucket");
+                    tracing::warn!(%error, "could not abort multipart upload; its parts remain in the bucket");
                 }
                 return Err(failure);
             }
-            (parcel.progress)(sent);
+            (upload.progress)(sent);
         }
-        // Removes the parts itself when it fails.
-        let ended = writer.shutdown().await;
-        ended.map_err(|error| match error.downcast::<object_store::Error>() {
-            Ok(error) => Failure::from(error),
-            Err(error) => Failure::told(error.to_string()),
+        // `shutdown` aborts the multipart upload if it fails.
+        let finished = writer.shutdown().await;
+        finished.map_err(|error| match error.downcast::<object_store::Error>() {
+            Ok(error) => StorageError::from(error),
+            Err(error) => StorageError::from_message(error.to_string()),
         })?;
         Ok(sent)
     }
 
-    pub async fn remove(&self, path: &str) -> Result<(), Failure> {
+    pub async fn remove(&self, path: &str) -> Result<(), StorageError> {
         Ok(self.store.current().delete(&ObjectPath::parse(path)?).await?)
     }
 
-    pub async fn get(&self, path: &str) -> Result<Download, Failure> {
+    pub async fn get(&self, path: &str) -> Result<Download, StorageError> {
         let path = ObjectPath::parse(path)?;
-        let found = match (self.store.current().get(&path).await, &self.rooted) {
+        let found = match (self.store.current().get(&path).await, &self.leading_slash_store) {
             (Err(object_store::Error::NotFound { .. }), Some(rooted)) => rooted.get(&path).await?,
             (found, _) => found?,
         };
-        Ok(Box::pin(found.into_stream().map(|chunk| chunk.map_err(Failure::from))))
+        Ok(Box::pin(
+            found.into_stream().map(|chunk| chunk.map_err(StorageError::from)),
+        ))
     }
 }
 
-impl From<&ObjectMeta> for Listed {
+impl From<&ObjectMeta> for ListedObject {
     fn from(object: &ObjectMeta) -> Self {
         Self {
-            put_us: object.last_modified.timestamp_micros(),
+            modified_us: object.last_modified.timestamp_micros(),
             name: object.location.to_string(),
         }
     }
 }
 
-fn built(builder: AmazonS3Builder) -> Checked<Arc<dyn ObjectStore>> {
-    Ok(Arc::new(builder.build().map_err(refused)?))
+fn build_s3_client(builder: AmazonS3Builder) -> ConfigResult<Arc<dyn ObjectStore>> {
+    Ok(Arc::new(builder.build().map_err(invalid_config_message)?))
 }
 
-/// Checks whether a URL names its host by an IP address.
-fn is_address(url: &str) -> bool {
+/// Returns whether the host of a URL is an IP address.
+fn has_ip_host(url: &str) -> bool {
     let (_, rest) = url.split_once("://").unwrap_or(("", url));
     let host = rest.split('/').next().unwrap_or_default();
     host.parse::<SocketAddr>().is_ok() || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
 }
 
-fn client(timeout: Duration) -> ClientOptions {
+fn client_options(timeout: Duration) -> ClientOptions {
     ClientOptions::new()
         .with_allow_http(true)
         .with_connect_timeout(CONNECT_TIMEOUT)
@@ -631,138 +648,154 @@ fn client(timeout: Duration) -> ClientOptions {
         .with_timeout_disabled()
 }
 
-fn retries() -> RetryConfig {
+fn retry_config() -> RetryConfig {
     RetryConfig {
         backoff: BackoffConfig {
             max_backoff: Duration::from_secs(5),
             ..BackoffConfig::default()
         },
-        max_retries: RETRIES_MAX,
-        // Counted from the beginning of a download, which may break off and be taken up at its end, too.
-        retry_timeout: DOWNLOAD_TIME_MAX,
+        max_retries: REQUEST_RETRIES_MAX,
+        // The timeout is measured from the start of the request, so it must be long enough to resume a download that
+        // fails near its end.
+        retry_timeout: DOWNLOAD_RESUME_TIMEOUT,
     }
 }
 
-/// Name of the file with the metadata of the latest backup.
-const METADATA: &str = "METADATA.json";
+/// The file that holds the metadata of the latest backup.
+const METADATA_FILE: &str = "METADATA.json";
 
-/// The end of the names of files that are being written.
-const ASIDE: &str = ".unfinished";
+/// The suffix of temporary files that are still being written.
+const TEMP_SUFFIX: &str = ".unfinished";
 
-/// Number of bytes read at a time.
-const CHUNK_BYTES: u64 = 256 * 1024;
+/// Number of bytes that are read at a time from a file in a backup directory.
+const FILE_READ_CHUNK_BYTES: u64 = 256 * 1024;
 
-/// Age from which an unfinished file counts as left over: no file is written for longer.
-const LEFT_AFTER: Duration = Duration::from_secs(24 * 3600);
+/// A temporary file older than this is considered abandoned, because no backup takes this long to write.
+const TEMP_FILE_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// A folder of this machine, or of one that is mounted here.
+/// A local or mounted directory.
 ///
 /// ```text
-///  DIR/main.sqlite        the backup: written aside, flushed, renamed
+///  DIR/main.sqlite        the backup: written to a temporary file, fsynced and renamed
 ///  DIR/METADATA.json      {"id":"INDEX","timestamp":UNIX_MS,"name":"/full/path/of/latest","revision":"…"}
-///  DIR/.….unfinished      files that are being written, wherever in DIR they belong
+///  DIR/.….unfinished      temporary files, including files destined for a subdirectory
 /// ```
 #[derive(Debug)]
-struct Folder {
+struct Directory {
     dir: PathBuf,
 }
 
-impl Folder {
-    /// Reads the folder from a configuration, creates it, and tries to write there.
-    pub fn new(sub: &Members) -> Checked<Self> {
-        let (dir, name) = (PathBuf::from(sub.needed("dir")?), sub.needed("name")?);
+impl Directory {
+    /// Creates the configured directory if necessary, and checks that it is writable.
+    pub fn new(sub: &ConfigObject) -> ConfigResult<Self> {
+        let (dir, name) = (PathBuf::from(sub.required_string("dir")?), sub.required_string("name")?);
         if !dir.is_absolute() {
             return Err("`dir` must be an absolute path".to_owned());
         }
-        if name.contains(['/', '\\']) || name.contains("..") || name == METADATA {
-            return Err("`name` must be the plain name of a file".to_owned());
+        if name.contains(['/', '\\']) || name.contains("..") || name == METADATA_FILE {
+            return Err(
+                "`name` must be a plain file name: it must not contain slashes or \"..\", and must not be \
+                 METADATA.json"
+                    .to_owned(),
+            );
         }
         let created = DirBuilder::new().recursive(true).mode(0o755).create(&dir);
-        let tried = created.and_then(|()| aside(&dir).map(drop));
-        tried.map_err(|error| format!("`dir`: no backup can be written to {}: {error}", dir.display()))?;
+        let probed = created.and_then(|()| create_temp_file(&dir).map(drop));
+        probed.map_err(|error| format!("`dir`: could not write to {}: {error}", dir.display()))?;
         Ok(Self { dir })
     }
 
-    pub fn list(&self) -> Result<Vec<Listed>, Error> {
-        listed(&self.dir).map_err(Error::file(format!("list {}", self.dir.display())))
+    pub fn list(&self) -> Result<Vec<ListedObject>, Error> {
+        list_dir(&self.dir).map_err(Error::file(format!("list {}", self.dir.display())))
     }
 
-    /// Lists a page of a folder; see [`Destination::page`].
-    pub fn page(&self, folder: &str, after: &str) -> Result<Vec<Listed>, Error> {
-        let path = self.dir.join(folder);
-        let mut page = match listed(&path) {
+    /// See [`Destination::list_page`].
+    pub fn list_page(&self, dir: &str, after: &str) -> Result<Vec<ListedObject>, Error> {
+        let path = self.dir.join(dir);
+        let mut page = match list_dir(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             found => found.map_err(Error::file(format!("list {}", path.display())))?,
         };
         page.retain(|file| file.name.as_str() > after);
         page.sort_unstable_by(|one, other| one.name.cmp(&other.name));
-        page.truncate(PAGE_NAMES);
+        page.truncate(LIST_PAGE_SIZE);
         Ok(page)
     }
 
-    /// Reads the file of this name.
+    /// Streams the file called `name`.
     pub fn get(&self, name: &str) -> Result<Download, Error> {
         let path = self.dir.join(name);
         let file = File::open(&path).map_err(Error::file(format!("read {}", path.display())))?;
         Ok(Box::pin(stream::try_unfold(file, |file| async move {
-            let read = blocking(move || {
+            let read = run_blocking(move || {
                 let mut bytes = Vec::new();
-                (&file).take(CHUNK_BYTES).read_to_end(&mut bytes)?;
+                (&file).take(FILE_READ_CHUNK_BYTES).read_to_end(&mut bytes)?;
                 Ok((bytes, file))
             });
-            let (bytes, file) = read.await.map_err(|error| Failure::told(error.to_string()))?;
+            let (bytes, file) = read
+                .await
+                .map_err(|error| StorageError::from_message(error.to_string()))?;
             Ok((!bytes.is_empty()).then(|| (bytes.into(), file)))
         })))
     }
 
-    /// Reads the label that is kept with the latest backup, if that backup is still there.
-    pub fn label(&self) -> Result<Label, Error> {
-        let path = self.dir.join(METADATA);
+    /// Reads the metadata of the latest backup. Fails if the backup file no longer exists.
+    pub fn read_metadata(&self) -> Result<BackupMetadata, Error> {
+        let path = self.dir.join(METADATA_FILE);
         let text = fs::read_to_string(&path).map_err(Error::file(format!("read {}", path.display())))?;
         let metadata: Value = serde_json::from_str(&text).unwrap_or_default();
-        let member = |name: &str| metadata[name].as_str().unwrap_or_default().to_owned();
-        let latest = member("name");
-        fs::metadata(&latest).map_err(Error::file(format!("look for {latest}")))?;
-        let index = member("id").parse();
-        Ok(Label {
-            index: index.map_err(|_| Error::Unfit(format!("{} has no index in it", path.display())))?,
-            revision: member("revision"),
+        let field = |name: &str| metadata[name].as_str().unwrap_or_default().to_owned();
+        let latest = field("name");
+        fs::metadata(&latest).map_err(Error::file(format!("find the latest backup file {latest}")))?;
+        let index = field("id").parse();
+        Ok(BackupMetadata {
+            index: index.map_err(|_| {
+                Error::Invalid(format!(
+                    "{} does not contain a valid log index in its \"id\" field",
+                    path.display()
+                ))
+            })?,
+            revision: field("revision"),
         })
     }
 
-    pub async fn put(&self, name: &str, parcel: Parcel<'_>) -> Result<u64, Error> {
+    /// Writes the object to a temporary file, fsyncs it and renames it to `name`. For a backup, also replaces the
+    /// metadata file.
+    pub async fn put(&self, name: &str, upload: ObjectUpload<'_>) -> Result<u64, Error> {
         let path = self.dir.join(name);
         let what = || format!("write {}", path.display());
         let dir = path.parent().unwrap_or(&self.dir).to_owned();
-        if parcel.label.is_some() {
-            sweep(&self.dir);
+        if upload.metadata.is_some() {
+            remove_abandoned_files(&self.dir);
         }
         let created = DirBuilder::new().recursive(true).mode(0o755).create(&dir);
-        let mut file = created.and_then(|()| aside(&self.dir)).map_err(Error::file(what()))?;
-        let (mut body, mut sent) = (parcel.body, 0);
+        let mut file = created
+            .and_then(|()| create_temp_file(&self.dir))
+            .map_err(Error::file(what()))?;
+        let (mut body, mut sent) = (upload.body, 0);
         while let Some(chunk) = body.next().await {
-            let chunk = chunk.map_err(|broken| Error::Copy(broken.0))?;
+            let chunk = chunk.map_err(|error| Error::Copy(error.0))?;
             sent += chunk.len() as u64;
-            file = write(file, chunk).await.map_err(Error::file(what()))?;
-            (parcel.progress)(sent);
+            file = write_chunk(file, chunk).await.map_err(Error::file(what()))?;
+            (upload.progress)(sent);
         }
-        let metadata = parcel.label.map(|label| {
+        let metadata = upload.metadata.map(|backup| {
             json!({
-                "id": label.index.to_string(),
+                "id": backup.index.to_string(),
                 "timestamp": chrono::Utc::now().timestamp_millis(),
                 "name": path.to_string_lossy(),
-                "revision": label.revision,
+                "revision": backup.revision,
             })
         });
         let written = path.clone();
-        let ended = blocking(move || {
-            keep(file, &dir, &written)?;
+        let finished = run_blocking(move || {
+            persist_durably(file, &dir, &written)?;
             let Some(metadata) = metadata else { return Ok(()) };
-            let mut file = aside(&dir)?;
+            let mut file = create_temp_file(&dir)?;
             file.write_all(metadata.to_string().as_bytes())?;
-            keep(file, &dir, &dir.join(METADATA))
+            persist_durably(file, &dir, &dir.join(METADATA_FILE))
         });
-        ended.await.map_err(Error::file(what()))?;
+        finished.await.map_err(Error::file(what()))?;
         Ok(sent)
     }
 
@@ -772,55 +805,57 @@ impl Folder {
     }
 }
 
-/// Lists the contents of a folder.
-fn listed(dir: &Path) -> io::Result<Vec<Listed>> {
+fn list_dir(dir: &Path) -> io::Result<Vec<ListedObject>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
-        // It may have been removed since.
+        // The file may have been deleted since the directory was read.
         let Ok(modified) = entry.metadata().and_then(|metadata| metadata.modified()) else {
             continue;
         };
-        found.push(Listed {
-            put_us: DateTime::<Utc>::from(modified).timestamp_micros(),
+        found.push(ListedObject {
+            modified_us: DateTime::<Utc>::from(modified).timestamp_micros(),
             name: entry.file_name().to_string_lossy().into_owned(),
         });
     }
     Ok(found)
 }
 
-/// Creates a file that has no final name yet, for its owner alone. Dropping it removes it.
-fn aside(dir: &Path) -> io::Result<NamedTempFile> {
-    tempfile::Builder::new().prefix(".").suffix(ASIDE).tempfile_in(dir)
+/// Creates a temporary file that only its owner can access. The file is deleted on drop.
+fn create_temp_file(dir: &Path) -> io::Result<NamedTempFile> {
+    tempfile::Builder::new()
+        .prefix(".")
+        .suffix(TEMP_SUFFIX)
+        .tempfile_in(dir)
 }
 
-/// Removes unfinished files that killed processes have left. Younger ones may belong to another node.
-fn sweep(dir: &Path) {
-    let is_left = |path: &Path| {
+/// Deletes temporary files left by killed processes. Recent files are kept, because another node may be writing them.
+fn remove_abandoned_files(dir: &Path) {
+    let is_abandoned = |path: &Path| {
         let modified = fs::metadata(path).and_then(|metadata| metadata.modified());
         let age = modified.ok().and_then(|at| at.elapsed().ok());
-        path.to_string_lossy().ends_with(ASIDE) && age.is_some_and(|age| age > LEFT_AFTER)
+        path.to_string_lossy().ends_with(TEMP_SUFFIX) && age.is_some_and(|age| age > TEMP_FILE_AGE_MAX)
     };
     for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
-        if is_left(&entry.path()) {
-            // It only takes room.
+        if is_abandoned(&entry.path()) {
+            // Ignore errors, because a leftover file only wastes disk space.
             fs::remove_file(entry.path()).ok();
         }
     }
 }
 
-/// Gives the file its name, durably.
-fn keep(file: NamedTempFile, dir: &Path, path: &Path) -> io::Result<()> {
+/// Fsyncs the file, renames it to `path`, and fsyncs the directory.
+fn persist_durably(file: NamedTempFile, dir: &Path, path: &Path) -> io::Result<()> {
     file.as_file().sync_all()?;
     file.persist(path)?;
     File::open(dir)?.sync_all()
 }
 
-async fn write(mut file: NamedTempFile, chunk: Bytes) -> io::Result<NamedTempFile> {
-    blocking(move || file.write_all(&chunk).map(|()| file)).await
+async fn write_chunk(mut file: NamedTempFile, chunk: Bytes) -> io::Result<NamedTempFile> {
+    run_blocking(move || file.write_all(&chunk).map(|()| file)).await
 }
 
-/// Runs work that waits for a disk outside of the runtime.
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
+/// Runs blocking disk I/O on Tokio's blocking pool.
+async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?
 }

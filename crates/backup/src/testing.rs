@@ -1,7 +1,8 @@
-//! Serves a bucket for tests, in memory, as S3 and Google Cloud Storage do, and fails in the ways that networks do.
+//! An in-memory S3 and Google Cloud Storage server for tests, with fault injection.
 //!
-//! Release builds do not have it. It implements the part of S3 that backups need; `scripts/buckets` runs real servers.
-#![expect(clippy::expect_used, reason = "a test's own scaffolding may fail the test")]
+//! The server is not part of release builds, and implements only the requests that backups use. `scripts/buckets` tests
+//! against real servers.
+#![expect(clippy::expect_used, reason = "test helpers may panic to fail the test")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -16,46 +17,46 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 /// The name of the bucket.
-pub const BUCKET: &str = "nightly";
+pub const BUCKET_NAME: &str = "nightly";
 
-/// A task of this crate as the server runs it: until it is told to stop.
+/// Runs an uploader or archiver in the background until it is stopped, as the server does.
 pub struct StoppableTask {
-    stopper: watch::Sender<()>,
+    stop_tx: watch::Sender<()>,
     task: JoinHandle<()>,
 }
 
 impl StoppableTask {
-    /// Starts `run`, which gets the receiver that tells it to stop.
+    /// Spawns `run` and passes it the shutdown receiver.
     pub fn start<R: Future<Output = ()> + Send + 'static>(run: impl FnOnce(watch::Receiver<()>) -> R) -> Self {
-        let (stopper, stop) = watch::channel(());
+        let (stop_tx, stop) = watch::channel(());
         Self {
-            stopper,
+            stop_tx,
             task: tokio::spawn(run(stop)),
         }
     }
 
-    /// Tells it to stop, and waits until it has.
+    /// Signals shutdown and waits for the task to finish.
     pub async fn stop(self) {
-        drop(self.stopper);
-        self.task.await.expect("no panic");
+        drop(self.stop_tx);
+        self.task.await.expect("the background task should not panic");
     }
 }
 
-/// Parts in which a slow server sends an object.
-const PAUSES: u32 = 30;
+/// Number of chunks that a response body is sent in. A slow server pauses before each chunk.
+const RESPONSE_CHUNKS: u32 = 30;
 
-/// The way in which requests that write fail.
+/// A fault to inject into requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// With this status.
+    /// Respond with this HTTP status.
     Status(u16),
-    /// There is no answer.
-    Silence,
-    /// The connection ends instead of an answer.
-    Cut,
+    /// Never respond.
+    Hang,
+    /// Close the connection without responding.
+    Disconnect,
 }
 
-/// A server of one bucket.
+/// A server with a single bucket.
 #[derive(Clone)]
 pub struct TestBucket {
     /// The server's URL.
@@ -63,7 +64,7 @@ pub struct TestBucket {
     state: Arc<Mutex<State>>,
 }
 
-/// An object.
+/// A stored object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Object {
     /// The object's bytes.
@@ -77,32 +78,32 @@ struct State {
     objects: BTreeMap<String, Object>,
     /// The time when each object was stored.
     times: BTreeMap<String, DateTime<Utc>>,
-    /// Objects of which there are parts, by number.
-    unfinished: BTreeMap<usize, (Object, BTreeMap<usize, Vec<u8>>)>,
-    begun: usize,
-    /// Numbers of the uploads in parts that were finished. A client that has missed the answer may finish them again.
+    /// Incomplete multipart uploads, by upload ID.
+    incomplete_uploads: BTreeMap<usize, (Object, BTreeMap<usize, Vec<u8>>)>,
+    uploads_started: usize,
+    /// IDs of completed multipart uploads. A client that missed the response may complete an upload again.
     finished: BTreeSet<usize>,
     fault: Option<Fault>,
-    /// Set to refuse objects without a checksum, as a bucket does that locks its objects.
+    /// Whether to reject uploads without a checksum, like a bucket with object lock.
     is_locked: bool,
-    /// The status of all answers to requests that do not write.
+    /// The status to return for all requests other than PUT.
     read_fault: Option<u16>,
-    /// Parts that still succeed before the fault counts.
+    /// Number of parts of a multipart upload that still succeed before `fault` takes effect.
     parts_before_fault: usize,
-    /// The pause before each part of an answer.
+    /// The delay before each chunk of a response.
     pause: Duration,
-    /// Answers that still break off in the middle.
-    cuts: usize,
+    /// Number of upcoming responses to truncate halfway.
+    truncations: usize,
 }
 
 struct Request {
     method: String,
-    /// Without the bucket.
+    /// The request path without the bucket name.
     key: String,
     query: BTreeMap<String, String>,
     metadata: Vec<(String, String)>,
     host: String,
-    /// The range of the object that the body holds.
+    /// The `Content-Range` or `Range` header.
     range: String,
     has_checksum: bool,
     body: Vec<u8>,
@@ -115,10 +116,15 @@ struct Response {
 }
 
 impl TestBucket {
-    /// Starts a bucket on a free port, for as long as the runtime runs.
+    /// Starts a server on a free port. It runs until the runtime shuts down.
     pub async fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let url = format!("http://{}", listener.local_addr().expect("an address"));
+        let listener = TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("could not bind a loopback port");
+        let url = format!(
+            "http://{}",
+            listener.local_addr().expect("could not read the listener's address")
+        );
         let state = Arc::<Mutex<State>>::default();
         let bucket = Self {
             url,
@@ -127,102 +133,107 @@ impl TestBucket {
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let state = Arc::clone(&state);
-                // A client that goes away in the middle is no failure of the server.
-                tokio::spawn(async move { serve(stream, &state).await.ok() });
+                // Ignore errors, because a client may disconnect at any time.
+                tokio::spawn(async move { serve_connection(stream, &state).await.ok() });
             }
         });
         bucket
     }
 
-    /// Returns the `sub` of a configuration of type `s3`, for an object called `path`.
-    pub fn sub(&self, path: &str) -> String {
+    /// Returns the JSON text of the `sub` object of an `s3` configuration file that refers to the object `path` in this
+    /// bucket.
+    pub fn s3_sub_config(&self, path: &str) -> String {
         format!(
-            r#"{{"endpoint": "{}", "force_path_style": true, "region": "here", "bucket": "{BUCKET}", "path": "{path}",
+            r#"{{"endpoint": "{}", "force_path_style": true, "region": "here", "bucket": "{BUCKET_NAME}", "path": "{path}",
                 "access_key_id": "k", "secret_access_key": "s"}}"#,
             self.url
         )
     }
 
-    /// Makes requests that write fail, but for the first parts of an object; `None`: no longer.
-    pub fn fail(&self, fault: Option<Fault>, parts_before: usize) {
-        let mut state = lock(&self.state);
+    /// Makes uploads fail with `fault`, after letting `parts_before` parts of a multipart upload succeed. `None` clears
+    /// the fault.
+    pub fn fail_uploads(&self, fault: Option<Fault>, parts_before: usize) {
+        let mut state = lock_state(&self.state);
         (state.fault, state.parts_before_fault) = (fault, parts_before);
     }
 
-    /// Locks objects from now on: each must come with a checksum.
-    pub fn lock_objects(&self) {
-        lock(&self.state).is_locked = true;
+    /// Enables object lock, so that every upload requires a checksum.
+    pub fn enable_object_lock(&self) {
+        lock_state(&self.state).is_locked = true;
     }
 
-    /// Makes requests that read fail with this status; `None`: no longer.
+    /// Makes all requests other than PUT fail with `status`. `None` clears the fault.
     pub fn fail_reads(&self, status: Option<u16>) {
-        lock(&self.state).read_fault = status;
+        lock_state(&self.state).read_fault = status;
     }
 
-    /// Makes each answer take this time.
-    pub fn slow_down(&self, time: Duration) {
-        lock(&self.state).pause = time / PAUSES;
+    /// Slows down each response so that sending its body takes `time`.
+    pub fn slow_down_responses(&self, time: Duration) {
+        lock_state(&self.state).pause = time / RESPONSE_CHUNKS;
     }
 
-    /// Makes the next `count` answers break off in the middle.
-    pub fn cut(&self, count: usize) {
-        lock(&self.state).cuts = count;
+    /// Truncates the next `count` responses halfway.
+    pub fn truncate_responses(&self, count: usize) {
+        lock_state(&self.state).truncations = count;
     }
 
     /// Returns the object called `path`.
     pub fn object(&self, path: &str) -> Option<Object> {
-        lock(&self.state).objects.get(path).cloned()
+        lock_state(&self.state).objects.get(path).cloned()
     }
 
     /// Stores an object.
     pub fn put(&self, path: &str, object: Object) {
-        lock(&self.state).keep(path.to_owned(), object);
+        lock_state(&self.state).store_object(path.to_owned(), object);
     }
 
-    /// Stores an object as if at `time`, in RFC 3339.
-    pub fn put_at(&self, path: &str, object: Object, time: &str) {
-        let mut state = lock(&self.state);
-        state.keep(path.to_owned(), object);
-        state.times.insert(path.to_owned(), time.parse().expect("a time"));
+    /// Stores an object with the given RFC 3339 modification time.
+    pub fn put_with_modified_time(&self, path: &str, object: Object, time: &str) {
+        let mut state = lock_state(&self.state);
+        state.store_object(path.to_owned(), object);
+        state.times.insert(
+            path.to_owned(),
+            time.parse().expect("`time` should be an RFC 3339 timestamp"),
+        );
     }
 
     /// Removes an object.
     pub fn remove(&self, path: &str) {
-        lock(&self.state).objects.remove(path);
+        lock_state(&self.state).objects.remove(path);
     }
 
     /// Returns the names of all objects.
-    pub fn names(&self) -> Vec<String> {
-        lock(&self.state).objects.keys().cloned().collect()
+    pub fn object_names(&self) -> Vec<String> {
+        lock_state(&self.state).objects.keys().cloned().collect()
     }
 
-    /// Returns the number of uploads in parts that were neither finished nor given up.
-    pub fn unfinished(&self) -> usize {
-        lock(&self.state).unfinished.len()
+    /// Returns the number of multipart uploads that were neither completed nor aborted.
+    pub fn incomplete_uploads(&self) -> usize {
+        lock_state(&self.state).incomplete_uploads.len()
     }
 
-    /// Returns the number of uploads in parts that were ever begun.
-    pub fn begun(&self) -> usize {
-        lock(&self.state).begun
+    /// Returns the total number of multipart uploads started.
+    pub fn uploads_started(&self) -> usize {
+        lock_state(&self.state).uploads_started
     }
 }
 
-fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
+fn lock_state(state: &Mutex<State>) -> MutexGuard<'_, State> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-async fn serve(stream: TcpStream, state: &Mutex<State>) -> io::Result<()> {
+async fn serve_connection(stream: TcpStream, state: &Mutex<State>) -> io::Result<()> {
     let mut stream = BufReader::new(stream);
-    while let Some(request) = read(&mut stream).await? {
-        let fault = lock(state).fault_of(&request);
+    while let Some(request) = read_request(&mut stream).await? {
+        let fault = lock_state(state).take_fault_for(&request);
         let response = match fault {
-            Some(Fault::Silence) => return std::future::pending().await,
-            Some(Fault::Cut) => return Ok(()),
+            Some(Fault::Hang) => return std::future::pending().await,
+            Some(Fault::Disconnect) => return Ok(()),
             Some(Fault::Status(status)) => Response {
                 body: b"<Error><Code>Broken</Code><Message>as the test wants it</Message></Error>".to_vec(),
                 ..Response::status(status)
             },
-            None => lock(state).answer(&request),
+            None => lock_state(state).handle_request(&request),
         };
         let head = format!(
             "HTTP/1.1 {} -\r\nContent-Length: {}\r\nETag: \"e\"\r\nLast-Modified: Mon, 01 Jan 2024 00:00:00 GMT\r\n{}\r\n",
@@ -232,22 +243,22 @@ async fn serve(stream: TcpStream, state: &Mutex<State>) -> io::Result<()> {
         );
         stream.write_all(head.as_bytes()).await?;
         if request.method != "HEAD" {
-            let pause = lock(state).pause;
-            let is_cut = lock(state).cuts > 0;
-            let sent = if is_cut {
+            let pause = lock_state(state).pause;
+            let is_truncated = lock_state(state).truncations > 0;
+            let sent = if is_truncated {
                 response.body.len() / 2
             } else {
                 response.body.len()
             };
-            for part in response.body[..sent].chunks(response.body.len() / PAUSES as usize + 1) {
-                // The shortest sleep takes a millisecond.
+            for part in response.body[..sent].chunks(response.body.len() / RESPONSE_CHUNKS as usize + 1) {
+                // Even a zero-length sleep takes a millisecond.
                 if !pause.is_zero() {
                     tokio::time::sleep(pause).await;
                 }
                 stream.write_all(part).await?;
             }
-            if is_cut {
-                lock(state).cuts -= 1;
+            if is_truncated {
+                lock_state(state).truncations -= 1;
                 return stream.flush().await;
             }
         }
@@ -256,8 +267,8 @@ async fn serve(stream: TcpStream, state: &Mutex<State>) -> io::Result<()> {
     Ok(())
 }
 
-/// Reads a request; `None` when there is no more.
-async fn read(stream: &mut BufReader<TcpStream>) -> io::Result<Option<Request>> {
+/// Reads a request, or returns `None` at the end of the stream.
+async fn read_request(stream: &mut BufReader<TcpStream>) -> io::Result<Option<Request>> {
     let mut line = String::new();
     if stream.read_line(&mut line).await? == 0 {
         return Ok(None);
@@ -268,11 +279,11 @@ async fn read(stream: &mut BufReader<TcpStream>) -> io::Result<Option<Request>> 
     let pairs = query.split('&').filter(|pair| !pair.is_empty());
     let pair = |pair: &str| {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-        (name.to_owned(), decoded(value))
+        (name.to_owned(), decode_percent_escapes(value))
     };
     let mut request = Request {
         method: method.to_owned(),
-        key: decoded(path.trim_start_matches('/').split_once('/').map_or("", |split| split.1)),
+        key: decode_percent_escapes(path.trim_start_matches('/').split_once('/').map_or("", |split| split.1)),
         query: pairs.map(pair).collect(),
         metadata: Vec::new(),
         host: String::new(),
@@ -288,7 +299,9 @@ async fn read(stream: &mut BufReader<TcpStream>) -> io::Result<Option<Request>> 
         };
         let (name, value) = (name.to_ascii_lowercase(), value.trim());
         match name.as_str() {
-            "content-length" => request.body.resize(value.parse().expect("a length"), 0),
+            "content-length" => request
+                .body
+                .resize(value.parse().expect("Content-Length should be an integer"), 0),
             "host" => value.clone_into(&mut request.host),
             "x-amz-checksum-sha256" => request.has_checksum = true,
             "content-range" | "range" => value.clone_into(&mut request.range),
@@ -300,16 +313,18 @@ async fn read(stream: &mut BufReader<TcpStream>) -> io::Result<Option<Request>> 
     Ok(Some(request))
 }
 
-/// Decodes percent signs. Names in tests are ASCII.
-fn decoded(text: &str) -> String {
+/// Percent-decodes `text`. Object names in tests are ASCII.
+fn decode_percent_escapes(text: &str) -> String {
     let mut parts = text.split('%');
-    let mut decoded = parts.next().unwrap_or_default().to_owned();
+    let mut output = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let (code, rest) = part.split_at(2);
-        decoded.push(char::from(u8::from_str_radix(code, 16).expect("two digits")));
-        decoded.push_str(rest);
+        output.push(char::from(
+            u8::from_str_radix(code, 16).expect("a percent escape should have two hexadecimal digits"),
+        ));
+        output.push_str(rest);
     }
-    decoded
+    output
 }
 
 impl Response {
@@ -330,17 +345,17 @@ impl Response {
 }
 
 impl State {
-    fn keep(&mut self, key: String, object: Object) {
+    fn store_object(&mut self, key: String, object: Object) {
         self.times.insert(key.clone(), Utc::now());
         self.objects.insert(key, object);
     }
 
-    /// Returns the time when an object was stored, in RFC 3339.
-    fn time_of(&self, key: &str) -> String {
+    /// Returns an object's modification time in RFC 3339 format.
+    fn modified_time(&self, key: &str) -> String {
         self.times[key].to_rfc3339_opts(SecondsFormat::Millis, true)
     }
 
-    fn fault_of(&mut self, request: &Request) -> Option<Fault> {
+    fn take_fault_for(&mut self, request: &Request) -> Option<Fault> {
         if request.method != "PUT" {
             return self.read_fault.map(Fault::Status);
         }
@@ -352,16 +367,16 @@ impl State {
         Some(fault)
     }
 
-    fn answer(&mut self, request: &Request) -> Response {
-        if let Some(response) = self.answer_google(request) {
+    fn handle_request(&mut self, request: &Request) -> Response {
+        if let Some(response) = self.handle_google_request(request) {
             return response;
         }
         if self.is_locked && request.method == "PUT" && !request.has_checksum {
-            let told = "Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests with Object Lock parameters";
+            let message = "Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests with Object Lock parameters";
             return Response {
                 status: 400,
                 ..Response::xml(format!(
-                    "<Error><Code>InvalidRequest</Code><Message>{told}</Message></Error>"
+                    "<Error><Code>InvalidRequest</Code><Message>{message}</Message></Error>"
                 ))
             };
         }
@@ -371,10 +386,10 @@ impl State {
             metadata: request.metadata.clone(),
         };
         match (request.method.as_str(), upload) {
-            ("GET", None) if request.key.is_empty() => self.list(request),
-            ("GET" | "HEAD", None) => self.get(&request.key),
+            ("GET", None) if request.key.is_empty() => self.handle_list(request),
+            ("GET" | "HEAD", None) => self.handle_get(&request.key),
             ("PUT", None) => {
-                self.keep(request.key.clone(), object());
+                self.store_object(request.key.clone(), object());
                 Response::status(200)
             }
             ("DELETE", None) => {
@@ -382,26 +397,30 @@ impl State {
                 Response::status(204)
             }
             ("POST", None) => {
-                self.begun += 1;
-                self.unfinished.insert(self.begun, (object(), BTreeMap::new()));
+                self.uploads_started += 1;
+                self.incomplete_uploads
+                    .insert(self.uploads_started, (object(), BTreeMap::new()));
                 Response::xml(format!(
                     "<InitiateMultipartUploadResult><UploadId>{}</UploadId></InitiateMultipartUploadResult>",
-                    self.begun
+                    self.uploads_started
                 ))
             }
             ("PUT", Some(id)) => {
                 let number = request.query.get("partNumber").and_then(|number| number.parse().ok());
-                let Some((_, parts)) = self.unfinished.get_mut(&id) else {
+                let Some((_, parts)) = self.incomplete_uploads.get_mut(&id) else {
                     return Response::status(404);
                 };
-                parts.insert(number.expect("a number"), request.body.clone());
+                parts.insert(
+                    number.expect("the request should have a numeric partNumber"),
+                    request.body.clone(),
+                );
                 Response::status(200)
             }
             ("POST", Some(id)) => {
-                match self.unfinished.remove(&id) {
+                match self.incomplete_uploads.remove(&id) {
                     Some((mut object, parts)) => {
                         object.bytes = parts.into_values().flatten().collect();
-                        self.keep(request.key.clone(), object);
+                        self.store_object(request.key.clone(), object);
                         self.finished.insert(id);
                     }
                     None if self.finished.contains(&id) => {}
@@ -412,14 +431,14 @@ impl State {
                 )
             }
             ("DELETE", Some(id)) => {
-                self.unfinished.remove(&id);
+                self.incomplete_uploads.remove(&id);
                 Response::status(204)
             }
             _ => Response::status(405),
         }
     }
 
-    fn get(&self, key: &str) -> Response {
+    fn handle_get(&self, key: &str) -> Response {
         let Some(object) = self.objects.get(key) else {
             return Response::status(404);
         };
@@ -434,14 +453,14 @@ impl State {
         }
     }
 
-    fn list(&self, request: &Request) -> Response {
-        let mut beside = self.beside(request.query.get("prefix").map_or("", String::as_str));
+    fn handle_list(&self, request: &Request) -> Response {
+        let mut objects = self.objects_under(request.query.get("prefix").map_or("", String::as_str));
         let after = request.query.get("start-after");
-        beside.retain(|(key, _)| after.is_none_or(|after| *key > after));
-        let contents = beside.iter().map(|(key, object)| {
+        objects.retain(|(key, _)| after.is_none_or(|after| *key > after));
+        let contents = objects.iter().map(|(key, object)| {
             format!(
                 "<Contents><Key>{key}</Key><LastModified>{}</LastModified><ETag>e</ETag><Size>{}</Size></Contents>",
-                self.time_of(key),
+                self.modified_time(key),
                 object.bytes.len()
             )
         });
@@ -449,35 +468,37 @@ impl State {
         Response::xml(format!("<ListBucketResult>{contents}</ListBucketResult>"))
     }
 
-    /// Returns the objects in a folder.
-    fn beside(&self, prefix: &str) -> Vec<(&String, &Object)> {
+    /// Returns the objects directly under `prefix`.
+    fn objects_under(&self, prefix: &str) -> Vec<(&String, &Object)> {
         let objects = self.objects.iter();
-        let is_beside = |key: &str| key.strip_prefix(prefix).is_some_and(|rest| !rest.contains('/'));
-        objects.filter(|(key, _)| is_beside(key)).collect()
+        let is_child = |key: &str| key.strip_prefix(prefix).is_some_and(|rest| !rest.contains('/'));
+        objects.filter(|(key, _)| is_child(key)).collect()
     }
 }
 
 impl State {
-    /// Answers a request of Google Cloud Storage's JSON interface; `None` for any other request.
-    fn answer_google(&mut self, request: &Request) -> Option<Response> {
-        // Without the first part of the path, which is `storage`, `upload` or `session`.
+    /// Handles a Google Cloud Storage JSON API request. Returns `None` for any other request.
+    fn handle_google_request(&mut self, request: &Request) -> Option<Response> {
+        // `key` omits the first path segment, which is `storage`, `upload` or `session`.
         if let Some(id) = request.key.strip_prefix("of-google/") {
-            return Some(self.take_part(id.parse().expect("a number"), request));
+            return Some(
+                self.handle_google_part(id.parse().expect("the upload session ID should be an integer"), request),
+            );
         }
         if let Some(rest) = request.key.strip_prefix("storage/v1/b/") {
             assert_eq!((request.method.as_str(), rest), ("POST", "nightly/o"));
-            return Some(self.upload(request));
+            return Some(self.handle_google_upload(request));
         }
         let name = request.key.strip_prefix("v1/b/nightly/o")?;
         let name = name.strip_prefix('/').unwrap_or_default();
         Some(match (request.method.as_str(), name) {
             ("GET", "") => {
-                let mut names = self.beside(request.query.get("prefix").map_or("", String::as_str));
+                let mut names = self.objects_under(request.query.get("prefix").map_or("", String::as_str));
                 let start = request.query.get("startOffset");
                 names.retain(|(name, _)| start.is_none_or(|start| *name >= start));
                 let items: Vec<Value> = names
                     .iter()
-                    .map(|(name, _)| json!({"name": name, "updated": self.time_of(name)}))
+                    .map(|(name, _)| json!({"name": name, "updated": self.modified_time(name)}))
                     .collect();
                 Response::json(&json!({"items": items}))
             }
@@ -488,7 +509,8 @@ impl State {
                         .range
                         .strip_prefix("bytes=")
                         .map(|range| range.trim_end_matches('-'));
-                    let from: Option<usize> = from.map(|from| from.parse().expect("an offset"));
+                    let from: Option<usize> =
+                        from.map(|from| from.parse().expect("the Range header should start with a byte offset"));
                     Response {
                         headers: "X-Goog-Generation: 7\r\n".to_owned(),
                         body: object.bytes[from.unwrap_or(0)..].to_vec(),
@@ -509,69 +531,76 @@ impl State {
         })
     }
 
-    fn upload(&mut self, request: &Request) -> Response {
+    fn handle_google_upload(&mut self, request: &Request) -> Response {
         if request.query["uploadType"] == "resumable" {
-            let (name, object) = described(&request.body);
-            self.begun += 1;
-            self.unfinished.insert(self.begun, (object, BTreeMap::new()));
+            let (name, object) = parse_object_resource(&request.body);
+            self.uploads_started += 1;
+            self.incomplete_uploads
+                .insert(self.uploads_started, (object, BTreeMap::new()));
             return Response {
                 headers: format!(
                     "Location: http://{}/session/of-google/{}?name={name}\r\n",
-                    request.host, self.begun
+                    request.host, self.uploads_started
                 ),
                 ..Response::status(200)
             };
         }
         let find = |from: usize, what: &[u8]| {
-            let place = request.body[from..]
+            let position = request.body[from..]
                 .windows(what.len())
                 .position(|window| window == what);
-            from + place.expect("a part of a multipart body")
+            from + position.expect("the multipart body should contain the expected delimiter")
         };
         let head = find(0, b"\r\n\r\n") + 4;
         let head_end = find(head, b"\r\n--");
         let bytes = find(head_end, b"\r\n\r\n") + 4;
-        let (name, object) = described(&request.body[head..head_end]);
+        let (name, object) = parse_object_resource(&request.body[head..head_end]);
         let object = Object {
             bytes: request.body[bytes..find(bytes, b"\r\n--quorlite-")].to_vec(),
             ..object
         };
-        self.keep(name, object);
+        self.store_object(name, object);
         Response::json(&json!({}))
     }
 
-    /// Takes a part of an object whose session has begun, or ends the session.
-    fn take_part(&mut self, id: usize, request: &Request) -> Response {
+    /// Stores a part of a resumable upload, or cancels the upload.
+    fn handle_google_part(&mut self, id: usize, request: &Request) -> Response {
         if request.method == "DELETE" {
-            self.unfinished.remove(&id);
+            self.incomplete_uploads.remove(&id);
             return Response::status(499);
         }
-        let Some((object, _)) = self.unfinished.get_mut(&id) else {
+        let Some((object, _)) = self.incomplete_uploads.get_mut(&id) else {
             return Response::status(410);
         };
         let range = request
             .range
             .strip_prefix("bytes ")
             .and_then(|range| range.split_once('/'));
-        let (range, total) = range.expect("a range");
+        let (range, total) = range.expect("the request should have a valid Content-Range header");
         let first: usize = range
             .split('-')
             .next()
             .and_then(|first| first.parse().ok())
-            .expect("an offset");
-        assert!(first <= object.bytes.len(), "a gap in front of {range}");
+            .expect("the Content-Range header should start with a byte offset");
+        assert!(
+            first <= object.bytes.len(),
+            "upload range {range} starts after the end of the bytes received so far"
+        );
         object.bytes.truncate(first);
         object.bytes.extend_from_slice(&request.body);
         if total == "*" {
             assert!(
                 request.body.len().is_multiple_of(256 * 1024),
-                "only the last part may have any length"
+                "every part except the last must be a multiple of 256 KiB"
             );
             return Response::status(308);
         }
         assert_eq!(total, object.bytes.len().to_string());
-        let (object, _) = self.unfinished.remove(&id).expect("it was there");
-        self.keep(request.query["name"].clone(), object);
+        let (object, _) = self
+            .incomplete_uploads
+            .remove(&id)
+            .expect("the upload should still be in progress");
+        self.store_object(request.query["name"].clone(), object);
         Response::json(&json!({}))
     }
 }
@@ -582,11 +611,18 @@ impl Response {
     }
 }
 
-/// Parses the name and the metadata of an object that is announced.
-fn described(json: &[u8]) -> (String, Object) {
-    let json: Value = serde_json::from_slice(json).expect("JSON");
-    let text = |value: &Value| value.as_str().expect("a text").to_owned();
-    let metadata = json["metadata"].as_object().expect("metadata");
+/// Parses an object's name and metadata from the JSON that starts an upload.
+fn parse_object_resource(json: &[u8]) -> (String, Object) {
+    let json: Value = serde_json::from_slice(json).expect("the object resource should be valid JSON");
+    let text = |value: &Value| {
+        value
+            .as_str()
+            .expect("the object's name and metadata values should be strings")
+            .to_owned()
+    };
+    let metadata = json["metadata"]
+        .as_object()
+        .expect("the object resource should have a metadata object");
     let object = Object {
         bytes: Vec::new(),
         metadata: metadata

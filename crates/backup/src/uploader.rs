@@ -1,11 +1,7 @@
-//! Makes a backup whenever the database has changed, as long as this node leads, and removes old ones.
-//!
-//! ```text
-//!  tick ──► leads? ──► changed since the last one? ──► is it there already? ──► copy, upload ──► old ones go
-//!            │ no              │ no                          │ yes
-//!            ▼                 ▼                             ▼
-//!          nothing           skipped                     skipped by id        a failure: the next tick tries again
-//! ```
+//! Each backup is stored with a revision that identifies its content and its cluster. After a failover, for example,
+//! the new leader finds the current revision in the bucket and skips the upload ("skipped by ID" in the diagram). A
+//! revision from a different cluster means that this cluster replaces a lost one, or that two clusters share a
+//! destination by mistake.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,11 +11,11 @@ use std::time::{Duration, Instant, SystemTime};
 
 use chrono::{DateTime, NaiveDateTime, Utc};
 use futures_util::{StreamExt, stream};
-use service::counters::{AutoBackup as Told, Upload, add, count};
-use service::operation::{Backup, BackupForm};
-use service::read::Chunks;
+use service::counters::{AutoBackupState as BackupStatus, CompletedBackup, add, increment};
+use service::operation::{BackupFormat, BackupRequest};
+use service::read::BodyStream;
 use service::transfer::BackupStream;
-use service::{Body, Broken, Service, duration};
+use service::{ResponseBody, Service, TruncatedBody, duration};
 use store::node::backup::Revision;
 use tokio::sync::watch;
 use tokio::time::{Instant as TokioInstant, MissedTickBehavior};
@@ -27,7 +23,7 @@ use tracing::{info, warn};
 
 use crate::Error;
 use crate::config::AutoBackup;
-use crate::storage::{Label, Listed, Parcel};
+use crate::storage::{BackupMetadata, ListedObject, ObjectUpload};
 
 #[cfg(test)]
 mod tests {
@@ -35,72 +31,77 @@ mod tests {
     mod uploader;
 }
 
-/// Attempts to begin a copy.
-const COPY_TRIES_MAX: usize = 10;
+/// Maximum number of attempts to start copying the database.
+const COPY_ATTEMPTS_MAX: usize = 10;
 
-/// The pause between two attempts.
-const COPY_PAUSE: Duration = Duration::from_millis(500);
+/// Delay between attempts to start copying the database.
+const COPY_RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// Seconds between two lines in the log about a backup that takes long.
-const LOG_INTERVAL_S: u64 = 30;
+/// Seconds between progress log messages during a long backup.
+const PROGRESS_LOG_INTERVAL_S: u64 = 30;
 
-/// Time for which another cluster's backup is reported after it was found.
-const OTHERS_TOLD: Duration = Duration::from_secs(3600);
+/// How long `/status` keeps warning that two clusters share a backup destination, after this node last found the other
+/// cluster's backup there.
+const SHARED_DESTINATION_WARNING_DURATION: Duration = Duration::from_secs(3600);
 
-/// The message while two clusters have one place for their backups.
-const SHARED: &str = "somebody else puts backups there as well, and takes the place of this cluster's: give each cluster's backup a \
-                      name of its own";
+/// The error reported while two clusters share a backup destination.
+const SHARED_DESTINATION_MESSAGE: &str =
+    "another cluster is overwriting this cluster's backups; configure a different backup name for each cluster";
 
-/// The message while the cluster's automatic backups are off.
-pub(crate) const SWITCHED_OFF: &str = "automatic backups are off: this cluster may have begun without its backup. Load that if \
-                                       you want it; then let new ones take its place: quorlite settings set auto_backups=on";
+/// The error reported while automatic backups are disabled for the cluster.
+pub(crate) const BACKUPS_DISABLED_MESSAGE: &str = "automatic backups are disabled because this cluster may have started without restoring its backup; load that \
+     backup if you need it, then allow new backups to replace it with: quorlite settings set auto_backups=on";
 
-/// The message after a panic, until the next backup.
-const PANICKED: &str = "the task that makes backups panicked, which is a fault of this program: its log says where";
+/// The error that `/status` reports after the uploader task has panicked, until the restarted task's first check for
+/// changes.
+const PANIC_MESSAGE: &str = "the backup task panicked; this is a bug, see the server log for details";
 
-/// Makes the backups of one node.
+/// The task that takes a node's automatic backups.
 pub struct Uploader {
     config: AutoBackup,
     service: Service,
-    last: Option<Last>,
-    /// The time when another cluster's backup was last found where this leader had put one.
-    others_seen: Option<Instant>,
-    /// Old backups of another cluster, which are not removed.
-    of_others: BTreeSet<String>,
+    last: Option<LastUpload>,
+    /// When this leader last found that the latest stored backup came from another cluster, even though this leader had
+    /// already uploaded a backup in the same term.
+    foreign_backup_seen: Option<Instant>,
+    /// Names of expired backups that belong to another cluster and must not be deleted.
+    foreign_backups: BTreeSet<String>,
 }
 
-/// The last content that is known to be there.
-struct Last {
+/// The most recent backup that this node uploaded.
+struct LastUpload {
     revision: Revision,
-    /// The term in which that was found: in a later one another leader may have made a backup.
+    /// The Raft term in which the backup was uploaded. In a later term, another leader may have uploaded a newer
+    /// backup.
     term: u64,
 }
 
 impl Uploader {
     /// Creates an uploader for the database of `service`.
     pub fn new(config: AutoBackup, service: Service) -> Self {
-        let before = service.auto_backup().read();
-        service.auto_backup().begin(Told {
-            destination: config.destination.text(),
+        let previous = service.auto_backup().current_state();
+        // The service already has a backup status only if the previous uploader panicked and this uploader replaces it.
+        service.auto_backup().set_initial_state(BackupStatus {
+            destination: config.destination.describe(),
             interval: config.interval,
-            last: before.as_ref().and_then(|told| told.last),
-            sending: None,
-            error: before.as_ref().map(|_| PANICKED.to_owned()),
-            archive: before.and_then(|told| told.archive),
+            last: previous.as_ref().and_then(|status| status.last),
+            uploaded_bytes: None,
+            error: previous.as_ref().map(|_| PANIC_MESSAGE.to_owned()),
+            archive: previous.and_then(|status| status.archive),
         });
         Self {
             config,
             service,
             last: None,
-            others_seen: None,
-            of_others: BTreeSet::new(),
+            foreign_backup_seen: None,
+            foreign_backups: BTreeSet::new(),
         }
     }
 
-    /// Runs until the sender of `stop` is gone; a backup that is under way then is given up, and what it has left removed.
+    /// Runs until the sender of `stop` is dropped. A backup in progress is then aborted and its partial upload deleted.
     pub async fn run(mut self, mut stop: watch::Receiver<()>) {
-        let (interval, destination) = (self.config.interval, self.config.destination.text());
-        info!(%destination, interval = duration::text(interval), "automatic backups are on");
+        let (interval, destination) = (self.config.interval, self.config.destination.describe());
+        info!(%destination, interval = duration::format_duration(interval), "automatic backups enabled");
         let mut ticks = tokio::time::interval_at(TokioInstant::now() + interval, interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -108,163 +109,175 @@ impl Uploader {
                 _ = ticks.tick() => {}
                 _ = stop.changed() => return,
             }
-            match self.look(&stop).await {
-                Ok(()) => self.tell(|told| told.error = self.is_shared().then(|| SHARED.to_owned())),
+            match self.back_up_if_changed(&stop).await {
+                Ok(()) => self.update_status(|status| {
+                    status.error = self
+                        .is_destination_shared()
+                        .then(|| SHARED_DESTINATION_MESSAGE.to_owned())
+                }),
                 Err(Error::Stopped) => return,
                 Err(error) => {
-                    warn!(%error, %destination, "no backup was made; the next try is due in one interval");
-                    self.tell(|told| told.error = Some(error.to_string()));
+                    warn!(%error, %destination, "automatic backup failed; retrying at the next interval");
+                    self.update_status(|status| status.error = Some(error.to_string()));
                 }
             }
-            self.tell(|told| told.sending = None);
+            self.update_status(|status| status.uploaded_bytes = None);
         }
     }
 
-    fn tell(&self, change: impl FnOnce(&mut Told)) {
+    fn update_status(&self, change: impl FnOnce(&mut BackupStatus)) {
         self.service.auto_backup().update(change);
     }
 
-    /// Makes a backup if the content has changed since the last one.
-    async fn look(&mut self, stop: &watch::Receiver<()>) -> Result<(), Error> {
-        if !self.service.leads() {
+    /// Takes a backup if this node is the leader and the content has changed since the last backup.
+    async fn back_up_if_changed(&mut self, stop: &watch::Receiver<()>) -> Result<(), Error> {
+        if !self.service.is_leader() {
             return Ok(());
         }
         let counters = self.service.counters();
-        count(&counters.copies.num_provider_checks);
-        let copy = |error: service::Error| Error::Copy(error.to_string());
-        if !self.service.makes_auto_backups().await.map_err(copy)? {
-            return Err(Error::Unfit(SWITCHED_OFF.to_owned()));
+        increment(&counters.copies.num_provider_checks);
+        let copy_error = |error: service::Error| Error::Copy(error.to_string());
+        if !self.service.auto_backups_enabled().await.map_err(copy_error)? {
+            return Err(Error::Invalid(BACKUPS_DISABLED_MESSAGE.to_owned()));
         }
-        let revision = self.service.revision().await.map_err(copy)?;
-        let term = self.service.status().map_err(copy)?.term;
+        let revision = self.service.revision().await.map_err(copy_error)?;
+        let term = self.service.status().map_err(copy_error)?.term;
         let last = self.last.as_ref();
-        if revision.is_blank || last.is_some_and(|last| last.revision.is_same(&revision)) {
-            count(&counters.uploader.num_uploads_skipped);
+        if revision.is_pristine || last.is_some_and(|last| last.revision.has_same_content(&revision)) {
+            increment(&counters.uploader.num_uploads_skipped);
             return Ok(());
         }
-        let is_known = last.is_some_and(|last| last.term == term);
-        let there = self.found(is_known).await;
-        if !is_known
-            && there
+        let uploaded_in_term = last.is_some_and(|last| last.term == term);
+        let existing = self.find_existing_backup(uploaded_in_term).await;
+        if !uploaded_in_term
+            && existing
                 .as_ref()
-                .is_some_and(|label| label.revision == self.config.destination.mark(&revision))
+                .is_some_and(|metadata| metadata.revision == self.config.destination.revision_tag(&revision))
         {
-            count(&counters.uploader.num_uploads_skipped_id);
+            increment(&counters.uploader.num_uploads_skipped_id);
             return Ok(());
         }
-        let of_others = there.filter(|label| !revision.is_of_same_cluster(&label.revision));
-        let is_of_others = of_others.is_some();
-        match of_others {
-            Some(_) if is_known => self.note_others(),
-            Some(label) if !self.config.is_dated => self.put_aside(&label).await?,
+        let foreign = existing.filter(|metadata| !revision.is_same_cluster(&metadata.revision));
+        let is_foreign = foreign.is_some();
+        match foreign {
+            // This leader has already uploaded a backup in this term. The foreign backup is newer, so the other cluster
+            // must still be running.
+            Some(_) if uploaded_in_term => self.report_shared_destination(),
+            Some(metadata) if !self.config.is_timestamped => self.preserve_foreign_backup(&metadata).await?,
             Some(_) | None => {}
         }
-        let made = self.make(stop, term).await;
+        let uploaded = self.upload_backup(stop, term).await;
         let uploader = &self.service.counters().uploader;
-        match made {
+        match uploaded {
             Ok((name, revision)) => {
-                count(&uploader.num_uploads_ok);
-                // Another cluster may still make backups there: the next look tells.
-                if is_known || !is_of_others {
-                    self.remove_old(&name, &revision).await;
+                increment(&uploader.num_uploads_ok);
+                // The other cluster may still be writing to this destination. Do not delete expired backups until the
+                // next backup run has checked whether the other cluster is still active.
+                if uploaded_in_term || !is_foreign {
+                    self.remove_expired_backups(&name, &revision).await;
                 }
-                self.last = Some(Last { revision, term });
+                self.last = Some(LastUpload { revision, term });
                 Ok(())
             }
             Err(Error::Stopped) => Err(Error::Stopped),
             Err(error) => {
-                count(&uploader.num_uploads_fail);
+                increment(&uploader.num_uploads_fail);
                 Err(error)
             }
         }
     }
 
-    /// Returns the label of the latest backup that is there, whoever made it. `is_known` says that this leader has made
-    /// one.
-    async fn found(&self, is_known: bool) -> Option<Label> {
-        let error = match self.latest().await {
-            Ok(label) => return Some(label),
+    /// Returns the metadata of the latest stored backup, from any cluster. `uploaded_in_term` is true if this node has
+    /// already uploaded a backup in the current term.
+    async fn find_existing_backup(&self, uploaded_in_term: bool) -> Option<BackupMetadata> {
+        let error = match self.read_latest_metadata().await {
+            Ok(metadata) => return Some(metadata),
             Err(error) => error,
         };
-        if !is_known {
-            count(&self.service.counters().uploader.num_sum_get_fail);
-            if !error.is_absence() {
-                warn!(%error, "it is not known which backup is there: another one is made");
+        if !uploaded_in_term {
+            increment(&self.service.counters().uploader.num_sum_get_fail);
+            if !error.is_not_found() {
+                warn!(%error, "could not read the metadata of the existing backup; taking a new backup");
             }
         }
         None
     }
 
-    /// Copies another cluster's backup, which this cluster's first one is about to replace. It may be the last copy of a cluster that
-    /// has lost all disks.
-    async fn put_aside(&self, label: &Label) -> Result<(), Error> {
+    /// Copies another cluster's backup to a new name before this cluster's first backup overwrites it. The other
+    /// cluster may have lost all its disks, in which case its backup is the only remaining copy of its data.
+    async fn preserve_foreign_backup(&self, metadata: &BackupMetadata) -> Result<(), Error> {
         let (destination, name) = (&self.config.destination, self.config.destination.name());
-        let aside = format!("{name}.replaced-{}", label.index);
-        match destination.copy(name, &aside, database_bytes(&self.service)).await {
-            Ok(_) => warn!(name = aside, "the backup of another cluster is kept under this name"),
-            Err(error) if error.is_absence() => {}
+        let new_name = format!("{name}.replaced-{}", metadata.index);
+        match destination.copy(name, &new_name, database_bytes(&self.service)).await {
+            Ok(_) => warn!(name = new_name, "preserved another cluster's backup under a new name"),
+            Err(error) if error.is_not_found() => {}
             Err(error) => return Err(error),
         }
         Ok(())
     }
 
-    fn note_others(&mut self) {
-        if !self.is_shared() {
-            warn!(destination = self.config.destination.text(), "{SHARED}");
+    fn report_shared_destination(&mut self) {
+        if !self.is_destination_shared() {
+            warn!(
+                destination = self.config.destination.describe(),
+                "{SHARED_DESTINATION_MESSAGE}"
+            );
         }
-        self.others_seen = Some(Instant::now());
+        self.foreign_backup_seen = Some(Instant::now());
     }
 
-    /// Checks whether another cluster's backups go to the same place. Either may be there at a given moment, so a find
-    /// counts for [`OTHERS_TOLD`].
-    fn is_shared(&self) -> bool {
-        self.others_seen.is_some_and(|seen| seen.elapsed() < OTHERS_TOLD)
+    /// Returns whether another cluster uses the same destination. At any moment the latest backup may be from either
+    /// cluster, so a detection remains in effect for [`SHARED_DESTINATION_WARNING_DURATION`].
+    fn is_destination_shared(&self) -> bool {
+        self.foreign_backup_seen
+            .is_some_and(|seen| seen.elapsed() < SHARED_DESTINATION_WARNING_DURATION)
     }
 
-    async fn latest(&self) -> Result<Label, Error> {
+    /// Reads the metadata of the most recently stored backup.
+    async fn read_latest_metadata(&self) -> Result<BackupMetadata, Error> {
         let (destination, name) = (&self.config.destination, self.config.destination.name());
-        if !self.config.is_dated {
-            return destination.label(name).await;
+        if !self.config.is_timestamped {
+            return destination.read_metadata(name).await;
         }
         let mut found = destination.list().await?;
-        found.retain(|found| date(name, &found.name).is_some());
+        found.retain(|found| parse_timestamp(name, &found.name).is_some());
         let latest = found
             .into_iter()
             .max()
             .map_or_else(|| name.to_owned(), |latest| latest.name);
-        destination.label(&latest).await
+        destination.read_metadata(&latest).await
     }
 
-    /// Copies the database, and stores the copy, as the leader of `term`. Returns its name and its content.
-    async fn make(&self, stop: &watch::Receiver<()>, term: u64) -> Result<(String, Revision), Error> {
-        let began = Instant::now();
-        let BackupStream { revision, body } = self.copy().await?;
-        let log_due = AtomicU64::new(LOG_INTERVAL_S);
+    /// Streams a backup to the destination as the leader of `term`. Returns the backup's name and revision.
+    async fn upload_backup(&self, stop: &watch::Receiver<()>, term: u64) -> Result<(String, Revision), Error> {
+        let started = Instant::now();
+        let BackupStream { revision, body } = self.start_database_copy().await?;
+        let log_due = AtomicU64::new(PROGRESS_LOG_INTERVAL_S);
         let service = self.service.clone();
-        let name = match self.config.is_dated {
-            true => dated(self.config.destination.name(), chrono::Utc::now()),
+        let name = match self.config.is_timestamped {
+            true => timestamped_name(self.config.destination.name(), chrono::Utc::now()),
             false => self.config.destination.name().to_owned(),
         };
-        let parcel = Parcel {
-            label: Some(Label {
+        let upload = ObjectUpload {
+            metadata: Some(BackupMetadata {
                 index: revision.index,
-                revision: self.config.destination.mark(&revision),
+                revision: self.config.destination.revision_tag(&revision),
             }),
-            body: while_leading(until(stop.clone(), body), move || {
-                service.leads() && service.status().is_ok_and(|status| status.term == term)
+            body: fail_if_leadership_lost(abort_on_stop(stop.clone(), body), move || {
+                service.is_leader() && service.status().is_ok_and(|status| status.term == term)
             }),
             bytes: database_bytes(&self.service),
             progress: &|sent| {
-                self.tell(|told| told.sending = Some(sent));
-                let seconds = began.elapsed().as_secs();
+                self.update_status(|backup| backup.uploaded_bytes = Some(sent));
+                let seconds = started.elapsed().as_secs();
                 if seconds >= log_due.load(Relaxed) {
-                    log_due.store(seconds + LOG_INTERVAL_S, Relaxed);
-                    info!(name, sent, "a backup is under way");
+                    log_due.store(seconds + PROGRESS_LOG_INTERVAL_S, Relaxed);
+                    info!(name, sent, "backup in progress");
                 }
             },
         };
-        let put = self.config.destination.put(&name, parcel).await;
-        let bytes = put.map_err(|error| match stop.has_changed() {
+        let result = self.config.destination.put(&name, upload).await;
+        let bytes = result.map_err(|error| match stop.has_changed() {
             Ok(_) => error,
             Err(_) => Error::Stopped,
         })?;
@@ -274,241 +287,261 @@ impl Uploader {
             &uploader.total_upload_bytes,
             usize::try_from(bytes).unwrap_or(usize::MAX),
         );
-        let last = Upload {
+        let last = CompletedBackup {
             time: SystemTime::now(),
-            took: began.elapsed(),
+            duration: started.elapsed(),
             index: revision.index,
         };
-        self.tell(|told| told.last = Some(last));
+        self.update_status(|backup| backup.last = Some(last));
         info!(
             name,
             bytes,
             index = revision.index,
-            took = duration::text(last.took),
-            "backup made"
+            took = duration::format_duration(last.duration),
+            "backup uploaded"
         );
         Ok((name, revision))
     }
 
-    /// Begins a copy. Tries several times: SQLite may be busy with something else.
-    async fn copy(&self) -> Result<BackupStream, Error> {
-        let form = match self.config.is_vacuumed {
-            true => BackupForm::Compact,
-            false => BackupForm::Wal,
+    /// Starts copying the database. Retries on failure, because SQLite may be busy.
+    async fn start_database_copy(&self) -> Result<BackupStream, Error> {
+        let backup_format = match self.config.is_vacuumed {
+            true => BackupFormat::Compact,
+            false => BackupFormat::Wal,
         };
-        let mut wanted = Backup {
-            form: form.into(),
+        let mut request = BackupRequest {
+            form: backup_format.into(),
             tables: Vec::new(),
             compress: self.config.is_compressed,
         };
         let copies = &self.service.counters().copies;
-        let mut tries = 1;
+        let mut attempts = 1;
         loop {
-            match self.service.copy(wanted.clone()).await {
+            match self.service.stream_local_backup(request.clone()).await {
                 Ok(copy) => {
-                    count(&copies.num_provider_provides);
+                    increment(&copies.num_provider_provides);
                     return Ok(copy);
                 }
                 Err(error)
-                    if error.kind() == service::FailureKind::DiskFull && wanted.form() == BackupForm::Compact =>
+                    if error.kind() == service::FailureKind::DiskFull && request.form() == BackupFormat::Compact =>
                 {
-                    warn!(why = error.message, "the backup keeps its free pages");
-                    wanted.set_form(BackupForm::Wal);
+                    warn!(
+                        why = error.message,
+                        "not enough disk space to vacuum the backup; taking the backup without vacuuming"
+                    );
+                    request.set_form(BackupFormat::Wal);
                     continue;
                 }
-                Err(error) if tries == COPY_TRIES_MAX => {
-                    count(&copies.num_provider_provides_fail);
+                Err(error) if attempts == COPY_ATTEMPTS_MAX => {
+                    increment(&copies.num_provider_provides_fail);
                     return Err(Error::Copy(error.to_string()));
                 }
-                Err(_) => tries += 1,
+                Err(_) => attempts += 1,
             }
-            tokio::time::sleep(COPY_PAUSE).await;
+            tokio::time::sleep(COPY_RETRY_DELAY).await;
         }
     }
 
-    /// Removes expired backups, now that there is one of `revision` called `made`. After a failure the next call
-    /// removes the rest.
-    async fn remove_old(&mut self, made: &str, revision: &Revision) {
-        let (destination, keep) = (Arc::clone(&self.config.destination), self.config.keep);
-        // Another cluster's backups would count as this one's.
-        if !self.config.is_dated || self.is_shared() || keep == Keep::default() {
+    /// Deletes expired backups. `newest` is the name of the backup that was just uploaded, and `revision` is its
+    /// revision. If a deletion fails, the next call deletes the remaining backups.
+    async fn remove_expired_backups(&mut self, newest: &str, revision: &Revision) {
+        let (destination, retention) = (Arc::clone(&self.config.destination), self.config.retention);
+        // In a shared destination, the other cluster's backups would count toward this cluster's retention.
+        if !self.config.is_timestamped || self.is_destination_shared() || retention == Retention::default() {
             return;
         }
         let service = self.service.clone();
         let uploader = &service.counters().uploader;
-        let failed = |error: Error| {
-            count(&uploader.num_remove_fail);
-            warn!(%error, "old backups are still there");
+        let report_failure = |error: Error| {
+            increment(&uploader.num_remove_fail);
+            warn!(%error, "could not delete expired backups");
         };
         let found = match destination.list().await {
             Ok(found) => found,
-            Err(error) => return failed(error),
+            Err(error) => return report_failure(error),
         };
-        for name in keep.surplus(destination.name(), found, made, destination.timekeeper()) {
-            if self.of_others.contains(&name) {
+        for name in retention.select_expired(destination.name(), found, newest, destination.clock_source()) {
+            if self.foreign_backups.contains(&name) {
                 continue;
             }
-            // A backup of rqlite has no revision: this cluster began with it.
-            let is_of_others =
-                |label: Label| !label.revision.is_empty() && !revision.is_of_same_cluster(&label.revision);
-            if destination.label(&name).await.is_ok_and(is_of_others) {
+            // A backup without a revision was taken by rqlite. Treat it as this cluster's own, on the assumption that
+            // this cluster was migrated from rqlite.
+            let is_foreign = |metadata: BackupMetadata| {
+                !metadata.revision.is_empty() && !revision.is_same_cluster(&metadata.revision)
+            };
+            if destination.read_metadata(&name).await.is_ok_and(is_foreign) {
                 info!(
                     name,
-                    "an old backup of another cluster stays: remove it if nobody needs it"
+                    "keeping another cluster's expired backup; delete it manually if it is no longer needed"
                 );
-                self.of_others.insert(name);
+                self.foreign_backups.insert(name);
                 continue;
             }
             if let Err(error) = destination.remove(&name).await {
-                return failed(error);
+                return report_failure(error);
             }
-            count(&uploader.num_removed);
-            info!(name, "old backup removed");
+            increment(&uploader.num_removed);
+            info!(name, "deleted expired backup");
         }
     }
 }
 
-/// Returns the size of the database, which a copy has about.
+/// Returns the size of the database file, as an estimate of the size of a backup.
 pub(crate) fn database_bytes(service: &Service) -> u64 {
     let path = service.status().map(|status| status.database);
     let metadata = path.ok().and_then(|path| std::fs::metadata(path).ok());
     metadata.map_or(0, |metadata| metadata.len())
 }
 
-/// Returns `body`, which breaks off at its end if this node leads no more by then: the next leader may have stored a
-/// newer backup.
-fn while_leading(body: Chunks, is_leading: impl FnOnce() -> bool + Send + 'static) -> Chunks {
+/// Appends an error to the end of `body` if this node has lost leadership by then, which aborts the upload. Otherwise a
+/// slow upload could overwrite a newer backup from the next leader.
+fn fail_if_leadership_lost(body: BodyStream, is_leading: impl FnOnce() -> bool + Send + 'static) -> BodyStream {
     let end = stream::once(async move { is_leading() });
     let deposed = || {
-        Err(Broken(
-            "this node leads no more: the next leader makes the backup".to_owned(),
+        Err(TruncatedBody(
+            "leadership lost; the next leader will take the backup".to_owned(),
         ))
     };
-    let end = end.filter_map(move |leads| std::future::ready((!leads).then(deposed)));
+    let end = end.filter_map(move |is_leader| std::future::ready((!is_leader).then(deposed)));
     Box::pin(body.chain(end))
 }
 
-/// Returns `body`, which breaks off once the sender of `stop` is gone.
-pub(crate) fn until(stop: watch::Receiver<()>, body: Body) -> Chunks {
-    let body: Chunks = match body {
-        Body::Whole(bytes) => Box::pin(stream::iter([Ok(bytes)])),
-        Body::Stream(chunks) => chunks,
+/// Makes `body` fail as soon as the sender of `stop` is dropped.
+pub(crate) fn abort_on_stop(stop: watch::Receiver<()>, body: ResponseBody) -> BodyStream {
+    let body: BodyStream = match body {
+        ResponseBody::Complete(bytes) => Box::pin(stream::iter([Ok(bytes)])),
+        ResponseBody::Stream(chunks) => chunks,
     };
     Box::pin(stream::unfold(Some((body, stop)), |state| async move {
         let (mut body, mut stop) = state?;
         tokio::select! {
             biased;
-            _ = stop.changed() => Some((Err(Broken("this node stops".to_owned())), None)),
+            _ = stop.changed() => Some((Err(TruncatedBody("node is shutting down".to_owned())), None)),
             chunk = body.next() => chunk.map(|chunk| (chunk, Some((body, stop)))),
         }
     }))
 }
 
-/// Format of the time before the name of a dated backup; a `_` stands between them.
-const FORM: &str = "%Y%m%d%H%M%S";
+/// Format of the timestamp prefix in a name such as `20260731235959_main.sqlite`.
+const TIMESTAMP_FORMAT: &str = "%Y%m%d%H%M%S";
 
-/// Characters that [`FORM`] takes.
-const LENGTH: usize = 14;
+/// Length of a timestamp in [`TIMESTAMP_FORMAT`].
+const TIMESTAMP_LENGTH: usize = 14;
 
-/// A day.
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-/// The clock that tells the age of a backup.
+/// The clock that determines the age of a backup.
 ///
-/// The name of a backup has the date of the leader that made it, whose clock may have been wrong. So ages are taken from
-/// the bucket's clock. A folder has none: a step of time that is longer than what is to be kept counts for nothing.
+/// The timestamp in a backup's name comes from the leader's clock, which may have been wrong, so ages are based on the
+/// bucket's modification times. A directory has no independent clock, so a gap between two of its backups that is
+/// longer than the retention period is treated as a clock jump and ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Timekeeper {
-    /// The clock of a bucket, which is right.
+pub(crate) enum ClockSource {
+    /// The bucket's clock, which is trusted.
     Bucket,
     /// The clock of the machine that wrote the object, which may have been wrong.
     Machine,
 }
 
-/// The rules for which backups stay: those that either rule keeps. Without a rule all do.
+/// The retention policy. A backup is kept if either rule retains it. If neither rule is set, all backups are kept.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Keep {
-    /// Number of the latest backups that stay.
+pub(crate) struct Retention {
+    /// Number of most recent backups to keep.
     pub last: Option<u64>,
-    /// Number of days for which a backup stays.
+    /// Number of days to keep each backup.
     pub days: Option<u64>,
 }
 
-/// Returns the name of a backup of `name` that is made at `time`.
-fn dated(name: &str, time: DateTime<Utc>) -> String {
-    format!("{}_{name}", time.format(FORM))
+/// Prefixes `name` with a timestamp.
+fn timestamped_name(name: &str, time: DateTime<Utc>) -> String {
+    format!("{}_{name}", time.format(TIMESTAMP_FORMAT))
 }
 
-/// Returns the time when the backup of `name` called `found` was made; `None` if it is none.
-fn date(name: &str, found: &str) -> Option<NaiveDateTime> {
-    let (stamp, rest) = found.split_at_checked(LENGTH)?;
-    let is_date = stamp.bytes().all(|byte| byte.is_ascii_digit()) && rest.strip_prefix('_') == Some(name);
-    NaiveDateTime::parse_from_str(stamp, FORM).ok().filter(|_| is_date)
+/// Parses the timestamp prefix of the object name `found`. Returns `None` unless `found` has the form
+/// `TIMESTAMP_{name}`.
+fn parse_timestamp(name: &str, found: &str) -> Option<NaiveDateTime> {
+    let (stamp, rest) = found.split_at_checked(TIMESTAMP_LENGTH)?;
+    let is_backup_name = stamp.bytes().all(|byte| byte.is_ascii_digit()) && rest.strip_prefix('_') == Some(name);
+    NaiveDateTime::parse_from_str(stamp, TIMESTAMP_FORMAT)
+        .ok()
+        .filter(|_| is_backup_name)
 }
 
-/// Converts days to microseconds.
-pub(crate) fn days_us(days: u64) -> i64 {
+pub(crate) fn days_to_us(days: u64) -> i64 {
     i64::try_from(DAY.as_micros()).map_or(i64::MAX, |day_us| {
         day_us.saturating_mul(i64::try_from(days).unwrap_or(i64::MAX))
     })
 }
 
-impl Timekeeper {
-    /// Returns how long before the last of `times_us` each of them was. They are in the order in which the objects were
-    /// made, which are kept for `kept_us`. By a machine's clock, a longer step or a step back is taken for a change of
-    /// the clock, and counts for nothing.
-    pub fn ages_us(self, times_us: &[i64], kept_us: i64) -> Vec<i64> {
+impl ClockSource {
+    /// Returns the age of each object relative to the last object, given their modification times in creation order. If
+    /// the time goes backward between two objects, no time is counted for that interval. With [`Self::Machine`], the
+    /// same applies to an interval longer than `retention_us`.
+    pub fn ages_us(self, times_us: &[i64], retention_us: i64) -> Vec<i64> {
         ages_us(
             times_us,
             match self {
                 Self::Bucket => i64::MAX,
-                Self::Machine => kept_us,
+                Self::Machine => retention_us,
             },
         )
     }
 }
 
+/// Returns the age of each time in `times_us` relative to the last one. An interval between two consecutive times
+/// counts as zero if it is negative or longer than `step_max_us`.
 fn ages_us(times_us: &[i64], step_max_us: i64) -> Vec<i64> {
     let mut ages = vec![0_i64; times_us.len()];
-    for place in (1..times_us.len()).rev() {
-        let step = times_us[place].saturating_sub(times_us[place - 1]);
-        let passed = if (0..=step_max_us).contains(&step) { step } else { 0 };
-        ages[place - 1] = ages[place].saturating_add(passed);
+    for i in (1..times_us.len()).rev() {
+        let step = times_us[i].saturating_sub(times_us[i - 1]);
+        let elapsed = if (0..=step_max_us).contains(&step) { step } else { 0 };
+        ages[i - 1] = ages[i].saturating_add(elapsed);
     }
     ages
 }
 
-impl Keep {
-    /// Returns the names among `found` of backups of `name` that are to go. The one called `made` is the latest, whatever the clocks
-    /// say, and never goes.
-    pub fn surplus(&self, name: &str, mut found: Vec<Listed>, made: &str, by: Timekeeper) -> Vec<String> {
+impl Retention {
+    /// Returns the names of the expired backups in the listing `found`. `name` is the configured backup name, and
+    /// objects that are not timestamped backups of that name are ignored. The backup called `newest` was just uploaded,
+    /// so it never expires, regardless of the timestamps.
+    pub fn select_expired(
+        &self,
+        name: &str,
+        mut found: Vec<ListedObject>,
+        newest: &str,
+        clock: ClockSource,
+    ) -> Vec<String> {
         if *self == Self::default() {
             return Vec::new();
         }
-        found.retain(|found| date(name, &found.name).is_some());
+        found.retain(|found| parse_timestamp(name, &found.name).is_some());
         found.sort_unstable();
-        let Some(made) = found.iter().find(|found| found.name == made).cloned() else {
-            // The bucket does not list it yet, so the age of the others is unknown.
+        let Some(newest) = found.iter().find(|found| found.name == newest).cloned() else {
+            // The listing does not include the new backup yet, so there is no reference time for the ages.
             return Vec::new();
         };
-        // In a folder, a clock that was ahead has made backups of the future. They are judged by themselves.
-        let (mut earlier, later): (Vec<_>, Vec<_>) = found.into_iter().partition(|found| found.put_us <= made.put_us);
-        earlier.retain(|found| *found != made);
-        earlier.push(made);
+        // In a directory, modification times come from the clock of the machine that wrote each file. If that clock was
+        // ahead, older backups can have a later modification time than `newest`. Apply the retention policy to those
+        // backups as a separate sequence.
+        let (mut earlier, later): (Vec<_>, Vec<_>) = found
+            .into_iter()
+            .partition(|found| found.modified_us <= newest.modified_us);
+        earlier.retain(|found| *found != newest);
+        earlier.push(newest);
         [earlier, later]
             .iter()
-            .flat_map(|backups| self.surplus_of(backups, by))
+            .flat_map(|backups| self.select_expired_in_sequence(backups, clock))
             .collect()
     }
 
-    /// Like [`Self::surplus`], for backups that were made one after the other.
-    fn surplus_of(&self, backups: &[Listed], by: Timekeeper) -> Vec<String> {
-        let times_us: Vec<i64> = backups.iter().map(|backup| backup.put_us).collect();
-        let kept_us = self.days.map(days_us);
-        let ages = by.ages_us(&times_us, kept_us.unwrap_or(i64::MAX));
+    /// Like [`Self::select_expired`], for backups in creation order.
+    fn select_expired_in_sequence(&self, backups: &[ListedObject], clock: ClockSource) -> Vec<String> {
+        let times_us: Vec<i64> = backups.iter().map(|backup| backup.modified_us).collect();
+        let retention_us = self.days.map(days_to_us);
+        let ages = clock.ages_us(&times_us, retention_us.unwrap_or(i64::MAX));
         let last = usize::try_from(self.last.unwrap_or(0)).unwrap_or(usize::MAX).max(1);
         let candidates = backups.iter().zip(ages).take(backups.len().saturating_sub(last));
-        let old = candidates.filter(|(_, age_us)| kept_us.is_none_or(|kept_us| *age_us > kept_us));
+        let old = candidates.filter(|(_, age_us)| retention_us.is_none_or(|retention_us| *age_us > retention_us));
         old.map(|(backup, _)| backup.name.clone()).collect()
     }
 }

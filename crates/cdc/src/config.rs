@@ -1,4 +1,4 @@
-//! Reads `-cdc-config`: `stdout`, a URL, or the path of a JSON file.
+//! Parses `-cdc-config`, which is `stdout`, a URL, or the path of a JSON file.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,68 +16,69 @@ use crate::Error;
 #[cfg(test)]
 mod tests;
 
-/// The word for standard output in place of a URL.
-const STDOUT: &str = "stdout";
+/// The endpoint value that selects standard output.
+const STDOUT_ENDPOINT: &str = "stdout";
 
-const BATCH_GROUPS_MAX: usize = 10;
-const BATCH_DELAY_MAX: Duration = Duration::from_millis(200);
-const MARK_INTERVAL: Duration = Duration::from_secs(1);
-/// Nodes compare their databases on the same occasion, which is not free.
-const MARK_INTERVAL_MIN: Duration = Duration::from_millis(50);
-const TRANSMIT_TIMEOUT: Duration = Duration::from_secs(5);
-const BACKOFF_MIN: Duration = Duration::from_secs(1);
-const BACKOFF_MAX: Duration = Duration::from_secs(30);
+const DEFAULT_BATCH_GROUPS_MAX: usize = 10;
+const DEFAULT_BATCH_DELAY_MAX: Duration = Duration::from_millis(200);
+const DEFAULT_WATERMARK_INTERVAL: Duration = Duration::from_secs(1);
+/// Lower bound for `high_watermark_interval`. Each time the nodes exchange the high watermark, they also run a
+/// consistency check, so very frequent exchanges would be expensive.
+const WATERMARK_INTERVAL_MIN: Duration = Duration::from_millis(50);
+const DEFAULT_TRANSMIT_TIMEOUT: Duration = Duration::from_secs(5);
+const DEFAULT_BACKOFF_MIN: Duration = Duration::from_secs(1);
+const DEFAULT_BACKOFF_MAX: Duration = Duration::from_secs(30);
 
 /// The configuration of change data capture.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The place to which documents are sent.
-    pub endpoint: Endpoint,
-    /// Text that is copied into each document; may be empty.
+    /// Where the JSON documents with row changes are delivered.
+    pub endpoint: CdcEndpoint,
+    /// An identifier that is included in each document; may be empty.
     pub service_id: String,
-    /// Leaves out the values of columns.
+    /// Whether to deliver only row IDs and omit column values.
     pub row_ids_only: bool,
     /// Selects tables by name; `None` selects all.
     pub table_filter: Option<Regex>,
-    /// Maximum number of groups in a document.
+    /// Maximum number of change groups per document.
     pub batch_groups_max: usize,
-    /// Maximum time that a document waits to be filled.
+    /// Maximum time to wait for more changes before sending a document.
     pub batch_delay_max: Duration,
-    /// Interval at which nodes tell each other what was delivered.
-    pub mark_interval: Duration,
-    /// Number of attempts after which a document is given up; `None` = never.
+    /// How often nodes exchange the high watermark, which is the log index of the last delivered entry.
+    pub watermark_interval: Duration,
+    /// Maximum number of delivery attempts before a document is dropped, or `None` for no limit.
     pub attempts_max: Option<u64>,
-    /// Doubles the pause before each attempt.
+    /// Whether to double the delay before each retry.
     pub has_exponential_backoff: bool,
-    /// The pause before the second attempt.
+    /// The delay before each retry. With exponential backoff, the first retry waits twice this long.
     pub backoff_min: Duration,
-    /// The longest pause.
+    /// The maximum retry delay with exponential backoff.
     pub backoff_max: Duration,
 }
 
-/// The place to which documents are sent.
+/// Where the JSON documents with row changes are delivered.
 #[derive(Clone, Debug)]
-pub enum Endpoint {
+pub enum CdcEndpoint {
     /// Standard output, one document per line.
     Stdout,
-    /// A web server that takes each document by POST.
-    Web {
-        /// The client, with its TLS settings and time limit.
+    /// A webhook that receives each document as a POST request.
+    Webhook {
+        /// The HTTP client, configured with TLS settings and a timeout.
         client: Client,
-        /// The URL, with user and password if there are some.
+        /// The URL, including any username and password.
         url: Url,
     },
 }
 
-impl Endpoint {
-    /// Returns the endpoint's name without its password.
+impl CdcEndpoint {
+    /// Returns the endpoint's name with any password redacted.
     pub fn name(&self) -> String {
         match self {
-            Self::Stdout => STDOUT.to_owned(),
-            Self::Web { url, .. } => {
+            Self::Stdout => STDOUT_ENDPOINT.to_owned(),
+            Self::Webhook { url, .. } => {
                 let mut url = url.clone();
                 if url.password().is_some() {
-                    // Cannot fail: a URL with a password may have one.
+                    // This cannot fail, because the URL already has a password.
                     url.set_password(Some("xxxxx")).ok();
                 }
                 url.into()
@@ -86,7 +87,7 @@ impl Endpoint {
     }
 }
 
-/// The file, as its reference describes it. Durations are nanoseconds, or texts such as `250ms`.
+/// The JSON configuration file. Durations are nanoseconds or strings such as `250ms`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct ConfigFile {
@@ -94,7 +95,7 @@ struct ConfigFile {
     service_id: String,
     row_ids_only: bool,
     table_filter: Option<String>,
-    tls: Option<TlsFile>,
+    tls: Option<TlsSection>,
     max_batch_size: i64,
     max_batch_delay: Value,
     high_watermark_interval: Value,
@@ -107,7 +108,7 @@ struct ConfigFile {
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct TlsFile {
+struct TlsSection {
     ca_cert_file: PathBuf,
     cert_file: PathBuf,
     key_file: PathBuf,
@@ -116,40 +117,41 @@ struct TlsFile {
 }
 
 impl Config {
-    /// Reads the configuration that the flag's value describes.
+    /// Loads the configuration from the value of `-cdc-config`.
     ///
     /// # Errors
     ///
-    /// [`Error`], which names the file or the member that is wrong.
+    /// The error identifies the invalid file or field.
     pub fn read(flag: &str) -> Result<Self, Error> {
-        let file = if flag == STDOUT || flag.starts_with("http://") || flag.starts_with("https://") {
+        let file = if flag == STDOUT_ENDPOINT || flag.starts_with("http://") || flag.starts_with("https://") {
             ConfigFile {
                 endpoint: flag.to_owned(),
                 ..ConfigFile::default()
             }
         } else {
-            let text = fs::read(flag).map_err(|error| Error(format!("read {flag}: {error}")))?;
+            let text = fs::read(flag).map_err(|error| Error(format!("could not read {flag}: {error}")))?;
             serde_json::from_slice(&text).map_err(|error| Error(format!("{flag}: {error}")))?
         };
-        Self::check(file)
+        Self::from_file(file)
     }
 
-    fn check(file: ConfigFile) -> Result<Self, Error> {
-        let timeout = duration_of("transmit_timeout", &file.transmit_timeout, TRANSMIT_TIMEOUT)?;
+    fn from_file(file: ConfigFile) -> Result<Self, Error> {
+        let timeout = parse_duration("transmit_timeout", &file.transmit_timeout, DEFAULT_TRANSMIT_TIMEOUT)?;
         let table_filter = file.table_filter.filter(|pattern| !pattern.is_empty());
         let table_filter = table_filter.map(|pattern| {
-            Regex::new(&pattern).map_err(|_| Error(format!("table_filter {pattern:?} is no regular expression")))
+            Regex::new(&pattern)
+                .map_err(|_| Error(format!("table_filter {pattern:?} is not a valid regular expression")))
         });
         Ok(Self {
-            endpoint: endpoint(&file.endpoint, file.tls.unwrap_or_default(), timeout)?,
+            endpoint: build_endpoint(&file.endpoint, file.tls.unwrap_or_default(), timeout)?,
             service_id: file.service_id,
             row_ids_only: file.row_ids_only,
             table_filter: table_filter.transpose()?,
             batch_groups_max: match usize::try_from(file.max_batch_size) {
-                Ok(0) | Err(_) => BATCH_GROUPS_MAX,
+                Ok(0) | Err(_) => DEFAULT_BATCH_GROUPS_MAX,
                 Ok(size) => size,
             },
-            batch_delay_max: duration_of("max_batch_delay", &file.max_batch_delay, BATCH_DELAY_MAX)?,
+            batch_delay_max: parse_duration("max_batch_delay", &file.max_batch_delay, DEFAULT_BATCH_DELAY_MAX)?,
             attempts_max: file
                 .transmit_max_retries
                 .and_then(|attempts| u64::try_from(attempts).ok())
@@ -160,21 +162,25 @@ impl Config {
                 Value::String(name) if name == "ExponentialRetryPolicy" => true,
                 other => {
                     return Err(Error(format!(
-                        "transmit_retry_policy {other} is not known: there are 0 or \"LinearRetryPolicy\", and 1 or \
+                        "unknown transmit_retry_policy {other}; use 0 or \"LinearRetryPolicy\", or 1 or \
                          \"ExponentialRetryPolicy\""
                     )));
                 }
             },
-            mark_interval: duration_of("high_watermark_interval", &file.high_watermark_interval, MARK_INTERVAL)?
-                .max(MARK_INTERVAL_MIN),
-            backoff_min: duration_of("transmit_min_backoff", &file.transmit_min_backoff, BACKOFF_MIN)?,
-            backoff_max: duration_of("transmit_max_backoff", &file.transmit_max_backoff, BACKOFF_MAX)?,
+            watermark_interval: parse_duration(
+                "high_watermark_interval",
+                &file.high_watermark_interval,
+                DEFAULT_WATERMARK_INTERVAL,
+            )?
+            .max(WATERMARK_INTERVAL_MIN),
+            backoff_min: parse_duration("transmit_min_backoff", &file.transmit_min_backoff, DEFAULT_BACKOFF_MIN)?,
+            backoff_max: parse_duration("transmit_max_backoff", &file.transmit_max_backoff, DEFAULT_BACKOFF_MAX)?,
         })
     }
 }
 
-/// Returns the duration of a member; `default` if it is missing, zero or negative.
-fn duration_of(name: &str, value: &Value, default: Duration) -> Result<Duration, Error> {
+/// Parses a duration field. Returns `default` if it is missing, zero or negative.
+fn parse_duration(name: &str, value: &Value, default: Duration) -> Result<Duration, Error> {
     let ns = match value {
         Value::Null => Some(0),
         Value::Number(number) => number.as_i64(),
@@ -183,7 +189,7 @@ fn duration_of(name: &str, value: &Value, default: Duration) -> Result<Duration,
     };
     let ns = ns.ok_or_else(|| {
         Error(format!(
-            "{name} {value} is no duration: write nanoseconds, or a text such as \"250ms\""
+            "{name} {value} is not a valid duration; use a number of nanoseconds or a string such as \"250ms\""
         ))
     })?;
     Ok(match u64::try_from(ns) {
@@ -192,10 +198,11 @@ fn duration_of(name: &str, value: &Value, default: Duration) -> Result<Duration,
     })
 }
 
-/// Resolves the name in a certificate to the address of this host.
-struct Host(String);
+/// A DNS resolver that ignores the requested name and resolves the configured host instead. This lets the URL carry the
+/// TLS server name while the client connects to the real host.
+struct FixedHostResolver(String);
 
-impl Resolve for Host {
+impl Resolve for FixedHostResolver {
     fn resolve(&self, _: Name) -> Resolving {
         let host = self.0.clone();
         Box::pin(async move {
@@ -207,21 +214,21 @@ impl Resolve for Host {
 
 #[expect(
     deprecated,
-    reason = "rustls prefers a provider with post-quantum keys, which takes a C build of minutes"
+    reason = "rustls prefers a post-quantum provider, whose C code takes minutes to build"
 )]
-fn endpoint(text: &str, tls: TlsFile, timeout: Duration) -> Result<Endpoint, Error> {
-    if text.eq_ignore_ascii_case(STDOUT) {
-        return Ok(Endpoint::Stdout);
+fn build_endpoint(text: &str, tls: TlsSection, timeout: Duration) -> Result<CdcEndpoint, Error> {
+    if text.eq_ignore_ascii_case(STDOUT_ENDPOINT) {
+        return Ok(CdcEndpoint::Stdout);
     }
-    let wrong = || {
+    let invalid = || {
         Error(format!(
             "endpoint {text:?} is neither stdout nor an http:// or https:// URL"
         ))
     };
     let url = Url::parse(text).ok();
     let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
-    let mut url = url.ok_or_else(wrong)?;
-    // The whole workspace uses ring, which builds without cmake. An error means that it is installed already.
+    let mut url = url.ok_or_else(invalid)?;
+    // The workspace uses ring, which builds without cmake. An error only means that a provider is already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let mut builder = Client::builder()
         .no_proxy()
@@ -229,27 +236,29 @@ fn endpoint(text: &str, tls: TlsFile, timeout: Duration) -> Result<Endpoint, Err
         .timeout(timeout)
         .tls_danger_accept_invalid_certs(tls.insecure_skip_verify);
     if url.scheme() == "http" {
-        // Without this the client would read the system's certificates, which takes milliseconds.
+        // Avoid loading the system's CA certificates, which takes milliseconds.
         builder = builder.tls_certs_only([]);
     } else if !tls.ca_cert_file.as_os_str().is_empty() {
-        let pem = read(&tls.ca_cert_file)?;
+        let pem = read_file(&tls.ca_cert_file)?;
         let unusable = |error| Error(format!("{}: {error}", tls.ca_cert_file.display()));
         builder = builder.tls_certs_only(Certificate::from_pem_bundle(&pem).map_err(unusable)?);
     }
     if !tls.cert_file.as_os_str().is_empty() {
-        let pem = [read(&tls.cert_file)?, b"\n".to_vec(), read(&tls.key_file)?].concat();
+        let pem = [read_file(&tls.cert_file)?, b"\n".to_vec(), read_file(&tls.key_file)?].concat();
         let unusable = |error| Error(format!("{}: {error}", tls.cert_file.display()));
         builder = builder.identity(Identity::from_pem(&pem).map_err(unusable)?);
     }
     if !tls.server_name.is_empty() {
-        let host = url.host_str().ok_or_else(wrong)?.to_owned();
-        url.set_host(Some(&tls.server_name)).map_err(|_| wrong())?;
-        builder = builder.dns_resolver(Host(host));
+        let host = url.host_str().ok_or_else(invalid)?.to_owned();
+        url.set_host(Some(&tls.server_name)).map_err(|_| invalid())?;
+        builder = builder.dns_resolver(FixedHostResolver(host));
     }
-    let client = builder.build().map_err(|error| Error(format!("TLS: {error}")))?;
-    Ok(Endpoint::Web { client, url })
+    let client = builder
+        .build()
+        .map_err(|error| Error(format!("could not configure TLS: {error}")))?;
+    Ok(CdcEndpoint::Webhook { client, url })
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, Error> {
-    fs::read(path).map_err(|error| Error(format!("read {}: {error}", path.display())))
+fn read_file(path: &Path) -> Result<Vec<u8>, Error> {
+    fs::read(path).map_err(|error| Error(format!("could not read {}: {error}", path.display())))
 }

@@ -1,20 +1,22 @@
-//! Change data capture (`-cdc-config`): sends the row changes that the store keeps to a webhook or to standard output.
+//! Change data capture (`-cdc-config`): delivers captured row changes to a webhook or to standard output.
 //!
 //! ```text
-//!  store::apply::changes ──► Sender, on the leader ──► document ──► endpoint
-//!                                    ▲                                 │
-//!                                    └── last delivered entry ◄────────┘ told to all nodes, which need not send it again
+//!  store::apply::changes ──► CdcSender (leader only) ──► JSON document ──► endpoint
+//!                                  ▲                                          │
+//!                                  └── high watermark, shared by all nodes ◄──┘
 //! ```
 //!
-//! Guarantees: in order, at least once. A consumer drops repetitions by `index`.
+//! Changes are delivered in order and at least once. The high watermark is the log index of the last delivered entry,
+//! and a new leader resumes after that index. For example, if the leader crashes after delivering entry 42 but before
+//! the other nodes receive that watermark, entry 42 is delivered again. Consumers deduplicate by `index`.
 
 pub mod config;
 pub mod sender;
 
 pub use crate::config::Config;
-pub use crate::sender::Sender;
+pub use crate::sender::CdcSender;
 
-/// The reason why `-cdc-config` cannot be used.
+/// An error in `-cdc-config`.
 #[derive(Debug, thiserror::Error)]
 #[error("-cdc-config: {0}")]
 pub struct Error(pub(crate) String);

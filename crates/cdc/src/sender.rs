@@ -1,182 +1,193 @@
-//! Sends documents in order, each until it is delivered, as long as this node leads.
+//! Batches row changes into JSON documents and delivers them in order while this node is the leader.
+//!
+//! A document contains *change groups*. Each group holds the row changes of one log entry, or part of them if the entry
+//! is large.
+//!
+//! Only one document is in flight at a time, and it is retried until it is delivered or reaches the attempt limit. The
+//! high watermark, which is the log index of the last delivered entry, advances only after a successful delivery.
 
 use std::io::{self, Write};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use http::json::changes::{Parts, View, write_gap};
-use http::json::writer::{Pretty, Writer};
+use http::json::changes::{ChangeView, PartCounter, write_gap};
+use http::json::writer::{JsonWriter, Pretty};
 use reqwest::StatusCode;
 use reqwest::header::CONTENT_TYPE;
-use service::changes::{CdcSink, ChangeReader, Kept};
-use service::{HeldMemory, Service};
+use service::changes::{CdcSink, ChangeItem, ChangeReader};
+use service::{MemoryReservation, Service};
 use store::Node;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use crate::config::{Config, Endpoint};
+use crate::config::{CdcEndpoint, Config};
 
-/// Interval at which a node looks whether it leads.
+/// How often to check whether this node is the leader.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Interval at which the last delivered entry is written to a file.
-const STORE_INTERVAL: Duration = Duration::from_secs(1);
+/// Minimum interval between writes of the high watermark to disk.
+const PERSIST_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Maximum time for the cluster to begin to capture changes, before it is asked again.
-const CAPTURE_TIME_MAX: Duration = Duration::from_secs(10);
+/// Time to wait for the cluster to enable change capture before requesting it again.
+const CAPTURE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Pause before changes are read again that could not be read.
-const READ_PAUSE: Duration = Duration::from_secs(1);
+/// Delay before retrying after the captured changes could not be read.
+const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Bytes from which a document is sent, however few writes it has.
-const DOCUMENT_BYTES: usize = 4 * 1024 * 1024;
+/// A document is sent once it reaches this size, even if it has fewer change groups than `max_batch_size`.
+const DOCUMENT_BYTES_TARGET: usize = 4 * 1024 * 1024;
 
-/// Sends the changes that a node keeps.
-pub struct Sender {
+/// Delivers a node's captured changes to the configured endpoint.
+pub struct CdcSender {
     config: Config,
-    view: View,
+    view: ChangeView,
     node: Node,
     service: Service,
-    /// When the last delivered entry was written to a file, and that entry.
-    stored: (Instant, u64),
-    /// The place within the entry that was added last.
-    parts: Parts,
+    /// When the high watermark was last persisted, and its value.
+    persisted: (Instant, u64),
+    /// Numbers the parts of an entry whose changes are split across several change groups.
+    parts: PartCounter,
 }
 
-/// Changes that are to be sent together.
+/// A batch of changes that is delivered in one request.
 struct Document {
-    json: Writer,
-    /// Groups in the document.
+    json: JsonWriter,
+    /// Number of change groups in the document.
     groups: usize,
-    /// The last entry of which everything is in this document or an earlier one.
+    /// The log index through which all changes are contained in this document or in earlier documents. The high
+    /// watermark advances to this index once the document is delivered.
     complete_through: u64,
-    /// When the document must be sent.
+    /// When the document must be sent even if it is not full.
     due: Instant,
 }
 
-/// The end of a document.
+/// The outcome of delivering a document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Delivery {
+enum DeliveryOutcome {
     Delivered,
-    /// Given up after the last attempt.
+    /// The document was discarded because every allowed delivery attempt failed.
     Dropped,
-    /// This node no longer leads, or stops.
+    /// This node lost leadership or is shutting down.
     Interrupted,
 }
 
-impl Sender {
+impl CdcSender {
     /// Creates the sender for the changes of `node`.
     pub fn new(config: Config, node: Node, service: Service) -> Self {
         let filter = config.table_filter.clone();
-        let view = View {
+        let view = ChangeView {
             tables: Box::new(move |table| filter.as_ref().is_none_or(|filter| filter.is_match(table))),
-            has_schema: false,
+            includes_schema: false,
             row_ids_only: config.row_ids_only,
         };
-        node.changes().await_delivery(config.mark_interval);
+        node.changes().retain_until_delivered(config.watermark_interval);
         service.cdc().set_sink(CdcSink {
             endpoint: config.endpoint.name(),
             service_id: config.service_id.clone(),
             last_error: None,
         });
         Self {
-            stored: (Instant::now(), node.changes().delivered()),
+            persisted: (Instant::now(), node.changes().delivered()),
             config,
             view,
             node,
             service,
-            parts: Parts::default(),
+            parts: PartCounter::default(),
         }
     }
 
-    /// Runs until the sender of `stop` is gone.
+    /// Runs until the sending half of `stop` is dropped.
     pub async fn run(mut self, mut stop: watch::Receiver<()>) {
-        info!(endpoint = self.config.endpoint.name(), "row changes are sent");
+        info!(endpoint = self.config.endpoint.name(), "started change data capture");
         while stop.has_changed().is_ok() {
-            self.store_delivered(false);
-            if self.node.leads() && self.service.capture_changes(CAPTURE_TIME_MAX).await.is_ok() {
-                self.lead(&mut stop).await;
+            self.persist_watermark(false);
+            if self.node.is_active_leader() && self.service.enable_change_capture(CAPTURE_TIMEOUT).await.is_ok() {
+                self.run_as_leader(&mut stop).await;
             }
             tokio::select! {
                 () = tokio::time::sleep(LEADER_CHECK_INTERVAL) => {}
                 _ = stop.changed() => {}
             }
         }
-        self.store_delivered(true);
+        self.persist_watermark(true);
     }
 
-    /// Sends changes for as long as this node leads.
-    async fn lead(&mut self, stop: &mut watch::Receiver<()>) {
+    /// Delivers changes for as long as this node is the leader.
+    async fn run_as_leader(&mut self, stop: &mut watch::Receiver<()>) {
         let changes = self.node.changes().clone();
         if changes.delivered() == 0 {
-            // The first start: what was written before is not missed.
+            // Nothing has been delivered yet. Skip the entries that were applied before change capture began, instead
+            // of reporting them as a gap.
             let applied = self.node.applied();
-            changes.set_delivered(match changes.begins_after() {
+            changes.set_delivered(match changes.starts_after() {
                 0 => applied,
                 begin => begin,
             });
         }
         let mut reader = changes.read_after(changes.delivered());
-        self.parts = Parts::default();
+        self.parts = PartCounter::default();
         while let Some(document) = self.next_document(&mut reader, stop).await {
             let delivery = match document.groups {
-                0 => Delivery::Delivered,
+                0 => DeliveryOutcome::Delivered,
                 _ => {
-                    // Each attempt sends a copy.
-                    let mut memory = HeldMemory::default();
+                    // Reserve twice the document's size, because each delivery attempt sends a copy of the document.
+                    let mut memory = MemoryReservation::default();
                     memory.set(2 * document.json.out.len());
                     self.deliver(document.json.out, stop).await
                 }
             };
             match delivery {
-                Delivery::Delivered => changes.set_delivered(document.complete_through),
-                Delivery::Dropped => {}
-                Delivery::Interrupted => return,
+                DeliveryOutcome::Delivered => changes.set_delivered(document.complete_through),
+                DeliveryOutcome::Dropped => {}
+                DeliveryOutcome::Interrupted => return,
             }
         }
     }
 
-    /// Collects changes until a document is full or due; `None` once this node no longer leads, captures no changes, or stops.
+    /// Collects changes until a document is full or due. Returns `None` if this node loses leadership, capture is
+    /// disabled, or the node is shutting down.
     async fn next_document(&mut self, reader: &mut ChangeReader, stop: &mut watch::Receiver<()>) -> Option<Document> {
         let mut document = self.begin_document(reader.position());
         let mut has_warned = false;
         loop {
-            if !self.node.leads() || !self.node.captures_changes() || stop.has_changed().is_err() {
+            if !self.node.is_active_leader() || !self.node.captures_changes() || stop.has_changed().is_err() {
                 return None;
             }
-            // Nothing may follow for long on what was delivered last.
-            self.store_delivered(false);
-            let is_all = match self.fill(&mut document, reader) {
-                Ok(is_all) => is_all,
-                // The changes before the error are sent first.
+            // Persist the watermark here too, because the next change may not arrive for a long time.
+            self.persist_watermark(false);
+            let is_caught_up = match self.fill_document(&mut document, reader) {
+                Ok(is_caught_up) => is_caught_up,
+                // First deliver the changes that were read before the error.
                 Err(_) if document.groups > 0 => false,
                 Err(error) => {
                     if !std::mem::replace(&mut has_warned, true) {
-                        warn!(%error, "row changes cannot be read, and wait");
+                        warn!(%error, "could not read row changes; retrying");
                     }
-                    self.service.cdc().set_error(Some(format!("read row changes: {error}")));
-                    self.pause(READ_PAUSE, stop).await;
+                    self.service
+                        .cdc()
+                        .set_error(Some(format!("could not read row changes: {error}")));
+                    self.wait_before_retry(READ_RETRY_DELAY, stop).await;
                     continue;
                 }
             };
             let is_due = match document.groups {
-                // Nothing of it is for the endpoint.
-                0 => is_all && document.complete_through > self.node.changes().delivered(),
-                _ => !is_all || Instant::now() >= document.due,
+                // There is nothing to send, but an empty document still advances the watermark.
+                0 => is_caught_up && document.complete_through > self.node.changes().delivered(),
+                _ => !is_caught_up || Instant::now() >= document.due,
             };
             if is_due {
                 document.json.end_array();
                 document.json.end_object();
                 return Some(document);
             }
-            if is_all {
+            if is_caught_up {
                 let until = match document.groups {
                     0 => Instant::now() + LEADER_CHECK_INTERVAL,
                     _ => document.due.min(Instant::now() + LEADER_CHECK_INTERVAL),
                 };
                 tokio::select! {
-                    () = reader.wait() => {}
+                    () = reader.wait_for_changes() => {}
                     () = tokio::time::sleep_until(until) => {}
                     _ = stop.changed() => return None,
                 }
@@ -184,25 +195,25 @@ impl Sender {
         }
     }
 
-    /// Adds changes until the document is full. Returns true if there are no more for now.
-    fn fill(&mut self, document: &mut Document, reader: &mut ChangeReader) -> io::Result<bool> {
-        while document.groups < self.config.batch_groups_max && document.json.out.len() < DOCUMENT_BYTES {
-            let mut memory = HeldMemory::default();
-            let Some(kept) = reader.read_next(&self.view, &mut memory)? else {
+    /// Adds changes until the document is full. Returns true if the reader has caught up.
+    fn fill_document(&mut self, document: &mut Document, reader: &mut ChangeReader) -> io::Result<bool> {
+        while document.groups < self.config.batch_groups_max && document.json.out.len() < DOCUMENT_BYTES_TARGET {
+            let mut memory = MemoryReservation::default();
+            let Some(record) = reader.read_next(&self.view, &mut memory)? else {
                 document.complete_through = reader.position();
                 return Ok(true);
             };
             if document.groups == 0 {
                 document.due = Instant::now() + self.config.batch_delay_max;
             }
-            self.add(document, &kept);
+            self.add_change(document, &record);
             document.complete_through = reader.position();
         }
         Ok(false)
     }
 
     fn begin_document(&self, complete_through: u64) -> Document {
-        let mut json = Writer::new(Pretty::No);
+        let mut json = JsonWriter::new(Pretty::No);
         json.begin_object();
         if !self.config.service_id.is_empty() {
             json.key("service_id");
@@ -220,59 +231,62 @@ impl Sender {
         }
     }
 
-    fn add(&mut self, document: &mut Document, kept: &Kept) {
-        match kept {
-            Kept::Group(group) => {
+    fn add_change(&mut self, document: &mut Document, record: &ChangeItem) {
+        match record {
+            ChangeItem::Group(group) => {
                 let is_written = self.view.write_group(&mut document.json, group, &mut self.parts);
                 document.groups += usize::from(is_written);
             }
-            Kept::Gap { from, to } => {
-                warn!(from, to, "row changes are missing, and cannot be sent");
+            ChangeItem::Gap { from, to } => {
+                warn!(from, to, "row changes are missing and cannot be delivered");
                 write_gap(&mut document.json, *from, *to);
                 document.groups += 1;
             }
         }
     }
 
-    /// Sends a document until it is delivered, as often as the configuration allows.
-    async fn deliver(&self, document: Vec<u8>, stop: &mut watch::Receiver<()>) -> Delivery {
+    /// Sends a document, and retries failed attempts according to the configured retry policy.
+    async fn deliver(&self, document: Vec<u8>, stop: &mut watch::Receiver<()>) -> DeliveryOutcome {
         let cdc = self.service.cdc();
-        let (mut attempts, mut pause) = (0, self.config.backoff_min);
+        let (mut attempts, mut delay) = (0, self.config.backoff_min);
         loop {
             attempts += 1;
-            let sent = self.send(&document).await;
+            let sent = self.send_once(&document).await;
             cdc.set_error(sent.as_ref().err().cloned());
             let Err(error) = sent else {
                 if attempts > 1 {
-                    info!(attempts, "row changes arrive again");
+                    info!(attempts, "delivered row changes after retrying");
                 }
                 cdc.num_events_tx_ok.fetch_add(1, Relaxed);
                 cdc.num_bytes_tx.fetch_add(document.len() as u64, Relaxed);
-                return Delivery::Delivered;
+                return DeliveryOutcome::Delivered;
             };
             if attempts == 1 {
-                warn!(error, "row changes do not arrive, and are sent again");
+                warn!(error, "could not deliver row changes; retrying");
             }
-            if self.config.attempts_max.is_some_and(|most| attempts >= most) {
-                warn!(error, attempts, "a document of row changes is given up");
+            if self.config.attempts_max.is_some_and(|limit| attempts >= limit) {
+                warn!(
+                    error,
+                    attempts, "dropping row changes because every delivery attempt failed (transmit_max_retries)"
+                );
                 cdc.num_events_tx_failed.fetch_add(1, Relaxed);
                 cdc.dropped_failed_to_send.fetch_add(1, Relaxed);
-                return Delivery::Dropped;
+                return DeliveryOutcome::Dropped;
             }
             if self.config.has_exponential_backoff {
-                pause = (pause * 2).min(self.config.backoff_max);
+                delay = (delay * 2).min(self.config.backoff_max);
             }
-            if !self.pause(pause, stop).await {
-                return Delivery::Interrupted;
+            if !self.wait_before_retry(delay, stop).await {
+                return DeliveryOutcome::Interrupted;
             }
             cdc.retries.fetch_add(1, Relaxed);
         }
     }
 
-    /// Waits before the next attempt. Returns false if this node no longer leads, or stops.
-    async fn pause(&self, pause: Duration, stop: &mut watch::Receiver<()>) -> bool {
-        let until = Instant::now() + pause;
-        while self.node.leads() {
+    /// Sleeps before a retry. Returns false if this node loses leadership or is shutting down.
+    async fn wait_before_retry(&self, delay: Duration, stop: &mut watch::Receiver<()>) -> bool {
+        let until = Instant::now() + delay;
+        while self.node.is_active_leader() {
             let next = until.min(Instant::now() + LEADER_CHECK_INTERVAL);
             tokio::select! {
                 () = tokio::time::sleep_until(next) => {}
@@ -286,35 +300,36 @@ impl Sender {
     }
 
     /// Sends a document once.
-    async fn send(&self, document: &[u8]) -> Result<(), String> {
-        let Endpoint::Web { client, url } = &self.config.endpoint else {
+    async fn send_once(&self, document: &[u8]) -> Result<(), String> {
+        let CdcEndpoint::Webhook { client, url } = &self.config.endpoint else {
             let mut out = io::stdout().lock();
             let written = out.write_all(document).and_then(|()| out.write_all(b"\n"));
             return written.and_then(|()| out.flush()).map_err(|error| error.to_string());
         };
         let request = client.post(url.clone()).header(CONTENT_TYPE, "application/json");
-        let answered = async {
+        let exchange = async {
             let response = request.body(document.to_vec()).send().await?;
             let status = response.status();
-            // Read to its end, so that the connection can be used again.
+            // Read the whole body, so that the connection can be reused.
             response.bytes().await.map(|_| status)
         };
-        match answered.await {
+        match exchange.await {
             Ok(StatusCode::OK | StatusCode::ACCEPTED) => Ok(()),
-            Ok(status) => Err(format!("the endpoint answers with status {status}")),
-            Err(error) => Err(store::error::chain(&error.without_url())),
+            Ok(status) => Err(format!("endpoint returned status {status}")),
+            Err(error) => Err(store::error::error_chain(&error.without_url())),
         }
     }
 
-    /// Writes the last delivered entry to a file, unless that was done a moment ago.
-    fn store_delivered(&mut self, is_last: bool) {
+    /// Persists the high watermark if it has changed. Writes are limited to one per [`PERSIST_INTERVAL`] unless `force`
+    /// is set.
+    fn persist_watermark(&mut self, force: bool) {
         let delivered = self.node.changes().delivered();
-        if delivered == self.stored.1 || !(is_last || self.stored.0.elapsed() >= STORE_INTERVAL) {
+        if delivered == self.persisted.1 || !(force || self.persisted.0.elapsed() >= PERSIST_INTERVAL) {
             return;
         }
-        if let Err(error) = self.node.changes().store_delivered() {
-            warn!(%error, "the last delivered row change is not recorded: some are sent again after a restart");
+        if let Err(error) = self.node.changes().save_delivered_index() {
+            warn!(%error, "could not persist CDC high watermark; some changes will be delivered again after a restart");
         }
-        self.stored = (Instant::now(), delivered);
+        self.persisted = (Instant::now(), delivered);
     }
 }

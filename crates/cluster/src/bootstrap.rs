@@ -1,13 +1,25 @@
-//! Forms a new cluster of several nodes, each of which promises itself to one set of founding voters.
+//! Bootstraps a new multi-node cluster without the risk of split brain.
 //!
-//! | type | part |
+//! Nodes that start with `-bootstrap-expect` must agree on the initial voters before Raft can run. Counting nodes is
+//! not enough. For example, if four nodes each expect three, one may see {A, B, C} while another sees {B, C, D}, and
+//! two clusters would be initialized.
+//!
+//! Each proposed voter set therefore has a coordinator: the node with the smallest incarnation (the random ID of its
+//! data directory). The coordinator obtains a durable reservation from every voter in the set, and initializes the
+//! cluster only when it has all of them. A node is reserved for one attempt at a time, so B cannot take part in both
+//! clusters. A node grants another reservation only after it has confirmed that the earlier attempt can no longer
+//! succeed.
+//!
+//! | Type | Role |
 //! | --- | --- |
-//! | [`Bootstrap`] | answers other nodes, writes promises to disk, and asks coordinators what became of their attempts |
-//! | [`Gathering`] | the coordinator's side: collects the nodes that announced themselves, and says whom to ask |
-//! | [`BootstrapPromise`] | the rules: which set a node may promise itself to |
-//! | [`PromiseRecord`] | the promise file |
+//! | [`Bootstrap`] | handles peer requests, persists reservations, and queries coordinators about their attempts |
+//! | [`Coordinator`] | tracks the nodes that announced themselves, and decides which reservations to request |
+//! | [`BootstrapReservation`] | decides whether this node may grant a reservation |
+//! | [`ReservationRecord`] | the content of the reservation file |
 //!
-//! Invariant: a promise is on disk before its answer leaves.
+//! Reserving the voters corresponds to the prepare phase of Paxos.
+//!
+//! Invariant: a reservation is durable before it is acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -15,58 +27,59 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use service::route::PeerRecord;
-use statefile::Format;
+use statefile::StateFileFormat;
 use store::Node;
 use store::member::{NodeId, Peer};
 use tokio::sync;
 use tracing::{info, warn};
 
 use crate::Error;
-use crate::client::Client;
-use crate::join::{is_alone, resolvable};
-use crate::message::{Attempt, Notify, Release, Released};
+use crate::client::PeerClient;
+use crate::join::{check_resolvable, is_single_node};
+use crate::message::{BootstrapAttempt, NotifyRequest, ReleaseRequest, ReleaseResponse};
 use crate::secret::{SecretFile, SecretRecord};
 
 #[cfg(test)]
 mod tests {
+    mod coordinator;
     mod file;
-    mod gathering;
-    mod promise;
+    mod reservation;
 }
 
-/// Maximum time for another node to answer what became of an attempt.
-const CONSULT_TIME_MAX: Duration = Duration::from_secs(1);
+/// Timeout for querying another node about whether a bootstrap attempt can still succeed.
+const ATTEMPT_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The bootstrap state of one node: its promise, and the nodes that announced themselves.
+/// The bootstrap state of one node: its reservation, and the nodes that announced themselves.
 #[derive(Debug)]
 pub struct Bootstrap {
     me: Peer,
     pub(crate) expect: usize,
     path: PathBuf,
-    client: Client,
+    client: PeerClient,
     secret: SecretFile,
-    promise: Mutex<BootstrapPromise>,
-    gathering: Mutex<Gathering>,
-    pub(crate) noted: sync::Notify,
+    reservation: Mutex<BootstrapReservation>,
+    coordinator: Mutex<Coordinator>,
+    pub(crate) announcement_received: sync::Notify,
 }
 
 impl Bootstrap {
-    /// Reads the promise file of the data directory `dir`. `expect` is `-bootstrap-expect`; 0 = this node founds nothing.
+    /// Loads the reservation file from the data directory `dir`. `expect` is the value of `-bootstrap-expect`, or 0 if
+    /// this node does not take part in a multi-node bootstrap.
     ///
     /// # Errors
     ///
-    /// [`Error::Damaged`], [`Error::Io`].
-    pub fn open(dir: &Path, me: Peer, expect: usize, client: Client, secret: SecretFile) -> Result<Self, Error> {
-        let path = path(dir);
-        let record = read(&path)?;
-        let promised = record.promise.as_ref().and_then(|attempt| attempt.secret.as_ref());
-        if let Some(promised) = promised.filter(|_| secret.record().is_none()) {
-            secret.keep(promised)?;
+    /// Returns [`Error::Corrupt`] or [`Error::Io`] if the file cannot be loaded.
+    pub fn open(dir: &Path, me: Peer, expect: usize, client: PeerClient, secret: SecretFile) -> Result<Self, Error> {
+        let path = reservation_path(dir);
+        let record = read_reservation(&path)?;
+        let reserved_secret = record.reservation.as_ref().and_then(|attempt| attempt.secret.as_ref());
+        if let Some(reserved_secret) = reserved_secret.filter(|_| secret.record().is_none()) {
+            secret.store(reserved_secret)?;
         }
         Ok(Self {
-            promise: Mutex::new(BootstrapPromise::new(me.id, record)),
-            gathering: Mutex::new(Gathering::new(me.clone(), expect)),
-            noted: sync::Notify::new(),
+            reservation: Mutex::new(BootstrapReservation::new(me.id, record)),
+            coordinator: Mutex::new(Coordinator::new(me.clone(), expect)),
+            announcement_received: sync::Notify::new(),
             me,
             expect,
             path,
@@ -75,235 +88,253 @@ impl Bootstrap {
         })
     }
 
-    /// Returns the secret of this node's cluster, if it knows one.
+    /// Returns the cluster secret, if this node has one.
     pub fn secret(&self) -> Option<SecretRecord> {
         self.secret.record()
     }
 
-    /// Keeps the secret of a cluster that admits this node. A member that knows its own keeps that.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`SecretFile::keep`].
-    pub fn keep_secret(&self, node: &Node, secret: &SecretRecord) -> Result<(), Error> {
+    /// Stores the secret of a cluster that is admitting this node. If this node is already a member and has a secret,
+    /// the existing secret is kept.
+    pub fn store_secret(&self, node: &Node, secret: &SecretRecord) -> Result<(), Error> {
         if node.is_initialized() && self.secret().is_some() {
             return Ok(());
         }
-        self.secret.keep(secret)
+        self.secret.store(secret)
     }
 
-    /// Draws a secret for a cluster of one that has none: it was restored, or its file is lost.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`SecretRecord::draw`] and [`SecretFile::keep`].
-    pub fn complete_secret(&self, node: &Node) -> Result<(), Error> {
+    /// Handles the case where this node is a cluster member but has no secret, because it was restored from a backup or
+    /// its secret file was lost. A single-node cluster generates a new secret. A member of a larger cluster must fetch
+    /// the secret from its peers, so in that case this function only logs a warning.
+    pub fn ensure_secret(&self, node: &Node) -> Result<(), Error> {
         if !node.is_initialized() || self.secret().is_some() {
             return Ok(());
         }
-        if is_alone(node) {
-            return self.secret.keep(&SecretRecord::draw()?);
+        if is_single_node(node) {
+            return self.secret.store(&SecretRecord::generate()?);
         }
         warn!(
-            "the file \"secret\" of the data directory is missing, and the other nodes refuse this one without it: start it with \
-             -join, and it gets the secret from them"
+            "the file \"secret\" is missing from the data directory, so other nodes will reject this node; restart \
+             with -join to fetch the secret from them"
         );
         Ok(())
     }
 
-    /// Records that another node announced itself.
+    /// Records another node's announcement that it is waiting to bootstrap.
     ///
     /// # Errors
     ///
-    /// The reason why that node cannot be counted, for its log.
-    pub async fn note(&self, node: &Node, notify: Notify) -> Result<(), String> {
+    /// Returns the reason why the announcing node cannot count toward `-bootstrap-expect`. The message is sent back to
+    /// that node, which logs it.
+    pub async fn handle_notify(&self, node: &Node, notify: NotifyRequest) -> Result<(), String> {
         let Some(record) = notify.peer.filter(|peer| peer.id != 0) else {
-            return Err("a notification without a node".to_owned());
+            return Err("bootstrap announcement does not identify the node that sent it".to_owned());
         };
         if self.expect == 0 || node.is_initialized() || node.leader().is_some() {
             return Ok(());
         }
         if notify.expect != self.expect as u64 {
             return Err(format!(
-                "-bootstrap-expect is {} there and {} here: all nodes need the same",
+                "-bootstrap-expect is {} on the sender but {} on the receiver; use the same value on all nodes",
                 notify.expect, self.expect
             ));
         }
         if record.id != self.me.id.0 && (record.name == self.me.name || record.address == self.me.address) {
             return Err(format!(
-                "node id {} and address {} are those of a node that lives: each node needs its own",
+                "node ID {} or address {} is in use by a live node; each node needs a unique ID and address",
                 self.me.name, self.me.address
             ));
         }
-        resolvable(&record.address).await?;
+        check_resolvable(&record.address).await?;
         let peer = Peer::from(&record);
-        let mut gathering = self.gathering();
-        let is_new = !gathering.knows(&peer);
-        gathering.on(Event::Noted(peer));
+        let mut coordinator = self.lock_coordinator();
+        let is_new = !coordinator.has_announced(&peer);
+        coordinator.step(BootstrapEvent::Announced(peer));
         if is_new {
-            info!(name = %record.name, address = %record.address, heard = gathering.heard(), expect = self.expect, "node announced itself");
-            self.noted.notify_one();
+            info!(name = %record.name, address = %record.address, heard = coordinator.announcement_count(), expect = self.expect, "received bootstrap announcement");
+            self.announcement_received.notify_one();
         }
         Ok(())
     }
 
-    /// Promises this node to `attempt`. Durable on return.
+    /// Reserves this node for `attempt`. The reservation is durable when this returns.
     ///
     /// # Errors
     ///
-    /// The reason of a refusal, for the asking node's log.
-    pub async fn promise(&self, node: &Node, attempt: Attempt) -> Result<(), String> {
+    /// Returns the reason for a rejection. The message is sent back to the coordinator, which logs it.
+    pub async fn reserve(&self, node: &Node, attempt: BootstrapAttempt) -> Result<(), String> {
         if self.expect == 0 {
-            return Err("not started with -bootstrap-expect".to_owned());
+            return Err("the node was not started with -bootstrap-expect".to_owned());
         }
         if attempt.secret.is_none() {
             return Err(Error::NoSecret.to_string());
         }
         let initialized = || node.is_initialized();
-        let rule =
-            |promise: &BootstrapPromise, released: Option<&Attempt>| promise.ask(&attempt, initialized(), released);
-        self.bind(attempt.coordinator, rule).await
+        let rule = |reservation: &BootstrapReservation, released: Option<&BootstrapAttempt>| {
+            reservation.decide_reservation(&attempt, initialized(), released)
+        };
+        self.decide_and_persist(attempt.coordinator, rule).await
     }
 
-    /// Answers a request to give an attempt up. Blocks for a flush.
-    pub fn release(&self, node: &Node, release: Release) -> Released {
-        let mut promise = self.promised();
-        let (dead, record) = promise.release(release, node.is_initialized());
-        let written = record.is_none_or(|record| self.write(&mut promise, record).is_ok());
-        Released {
-            by: self.me.id.0,
-            released: dead && written,
+    /// Handles a request to abandon a bootstrap attempt that this node coordinates. May block on an fsync.
+    pub fn handle_release(&self, node: &Node, release: ReleaseRequest) -> ReleaseResponse {
+        let mut reservation = self.lock_reservation();
+        let (is_abandoned, record) = reservation.decide_release(release, node.is_initialized());
+        let written = record.is_none_or(|record| self.persist_record(&mut reservation, record).is_ok());
+        ReleaseResponse {
+            responder: self.me.id.0,
+            released: is_abandoned && written,
         }
     }
 
-    /// Notes durably that this node is about to ask a cluster to take it in, so that it promises nothing meanwhile.
+    /// Durably records that this node is about to request a join, so that it grants no reservation while the outcome is
+    /// unknown.
     ///
     /// # Errors
     ///
-    /// [`Error::Promised`] while a promise stands that may still lead to a cluster.
+    /// Returns [`Error::Reserved`] if this node is reserved for an attempt that may still succeed.
     pub async fn begin_join(&self, node: &Node) -> Result<(), Error> {
         if node.is_initialized() {
             return Ok(());
         }
-        let bound = self.bind(0, |promise, released| promise.join(released)).await;
-        bound.map_err(|why| self.refused(why))
+        let result = self
+            .decide_and_persist(0, |reservation, released| reservation.decide_join(released))
+            .await;
+        result.map_err(|why| self.reserved_error(why))
     }
 
-    /// Records that no cluster took this node in, so that it may promise itself again. Blocks for a flush.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
-    pub fn end_join(&self) -> Result<(), Error> {
-        let mut promise = self.promised();
-        if !promise.record().joining {
+    /// Records that the join definitely failed, so that this node may grant reservations again. Blocks on an fsync.
+    pub fn record_join_failed(&self) -> Result<(), Error> {
+        let mut reservation = self.lock_reservation();
+        if !reservation.record().joining {
             return Ok(());
         }
-        let record = PromiseRecord {
+        let record = ReservationRecord {
             joining: false,
-            ..promise.record().clone()
+            ..reservation.record().clone()
         };
-        self.write(&mut promise, record)
+        self.persist_record(&mut reservation, record)
     }
 
-    /// Checks that this node may form a cluster of itself: it has promised nothing, and no cluster may have taken it in.
+    /// Checks that this node may form a single-node cluster: it is not reserved for an attempt, and no earlier join may
+    /// have succeeded.
     ///
     /// # Errors
     ///
-    /// [`Error::Joining`], [`Error::Promised`].
-    pub async fn check_free(&self) -> Result<(), Error> {
-        if self.promised().record().joining {
-            return Err(Error::Joining(self.path.clone()));
+    /// Returns [`Error::JoinOutcomeUnknown`] or [`Error::Reserved`] otherwise.
+    pub async fn check_can_form_cluster(&self) -> Result<(), Error> {
+        if self.lock_reservation().record().joining {
+            return Err(Error::JoinOutcomeUnknown(self.path.clone()));
         }
-        let bound = self.bind(0, |promise, released| promise.free(released)).await;
-        bound.map_err(|why| self.refused(why))
+        let result = self
+            .decide_and_persist(0, |reservation, released| reservation.decide_single_node(released))
+            .await;
+        result.map_err(|why| self.reserved_error(why))
     }
 
-    /// Forms a cluster of this node alone.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`Self::check_free`], and the store's.
-    pub async fn initialize_alone(&self, node: &Node) -> Result<(), Error> {
-        self.check_free().await?;
-        self.secret.keep(&SecretRecord::draw()?)?;
+    /// Forms a single-node cluster with a new secret, if [`Self::check_can_form_cluster`] allows it.
+    pub async fn initialize_single_node(&self, node: &Node) -> Result<(), Error> {
+        self.check_can_form_cluster().await?;
+        self.secret.store(&SecretRecord::generate()?)?;
         Ok(node.initialize(vec![self.me.clone()]).await?)
     }
 
-    /// Forms the cluster of `attempt`, of which this node is the coordinator; false if it has been given up.
-    ///
-    /// # Errors
-    ///
-    /// The store's.
-    pub async fn initialize(&self, node: &Node, attempt: &Attempt) -> Result<bool, Error> {
-        if !self.promised().begin(attempt) {
+    /// Initializes the cluster for `attempt`, which this node coordinates and for which all voters are reserved.
+    /// Returns false if the attempt has been abandoned.
+    pub async fn initialize(&self, node: &Node, attempt: &BootstrapAttempt) -> Result<bool, Error> {
+        if !self.lock_reservation().begin_initialize(attempt) {
             return Ok(false);
         }
         let voters = attempt.voters.iter().map(Peer::from).collect();
         let initialized = node.initialize(voters).await;
         if initialized.is_err() && !node.is_initialized() {
-            self.promised().failed();
+            self.lock_reservation().abort_initialize();
         }
         initialized?;
         Ok(true)
     }
 
-    /// Applies a rule: writes what it grants, and consults others about the promise that stands in its way.
-    async fn bind<F>(&self, rival: u64, rule: F) -> Result<(), String>
+    /// Evaluates `rule` and, if it returns a new reservation record, persists that record. If this node is reserved for
+    /// a conflicting attempt, checks that the attempt can no longer succeed and evaluates `rule` again.
+    ///
+    /// `rival` is the coordinator that requests the reservation, or 0 for a join or a single-node cluster.
+    async fn decide_and_persist<F>(&self, rival: u64, rule: F) -> Result<(), String>
     where
-        F: Fn(&BootstrapPromise, Option<&Attempt>) -> Verdict,
+        F: Fn(&BootstrapReservation, Option<&BootstrapAttempt>) -> ReservationDecision,
     {
         let mut released = None;
+        // The lock is not held while peers are queried, so the reservation can change in the meantime. The second
+        // iteration therefore decides again, and `released` applies only to the attempt that was checked.
         for _ in 0..2 {
-            let held = {
-                let mut promise = self.promised();
-                match rule(&promise, released.as_ref()) {
-                    Verdict::Held => return Ok(()),
-                    Verdict::Grant(record) => {
-                        return self.write(&mut promise, record).map_err(|error| error.to_string());
+            let existing = {
+                let mut reservation = self.lock_reservation();
+                match rule(&reservation, released.as_ref()) {
+                    ReservationDecision::Unchanged => return Ok(()),
+                    ReservationDecision::Grant(record) => {
+                        return self
+                            .persist_record(&mut reservation, record)
+                            .map_err(|error| error.to_string());
                     }
-                    Verdict::Consult(held) => held,
-                    Verdict::Refuse(why) => return Err(why),
+                    ReservationDecision::CheckExisting(existing) => existing,
+                    ReservationDecision::Reject(why) => return Err(why),
                 }
             };
-            self.consult(&held, rival).await?;
-            released = Some(held);
+            self.check_abandoned(&existing, rival).await?;
+            released = Some(existing);
         }
-        Err("its promise changed meanwhile".to_owned())
+        Err("the node's bootstrap reservation changed concurrently".to_owned())
     }
 
-    /// Finds out whether `held`, another node's attempt, is dead.
-    async fn consult(&self, held: &Attempt, rival: u64) -> Result<(), String> {
-        let Some(coordinator) = held.voters.iter().find(|voter| voter.id == held.coordinator) else {
-            return Err("its promise names no coordinator".to_owned());
+    /// Checks that `existing`, another coordinator's attempt, can no longer succeed. The check is a release request,
+    /// which also gives that coordinator the chance to abandon its attempt in favor of the coordinator `rival`.
+    async fn check_abandoned(&self, existing: &BootstrapAttempt, rival: u64) -> Result<(), String> {
+        let Some(coordinator) = existing.voters.iter().find(|voter| voter.id == existing.coordinator) else {
+            return Err("bootstrap reservation does not identify a coordinator".to_owned());
         };
-        let release = Release {
-            coordinator: held.coordinator,
-            round: held.round,
+        let release = ReleaseRequest {
+            coordinator: existing.coordinator,
+            attempt_number: existing.number,
             rival,
         };
-        let answer = self
+        let response = self
             .client
-            .release(&coordinator.address, release, CONSULT_TIME_MAX)
+            .release(&coordinator.address, release, ATTEMPT_CHECK_TIMEOUT)
             .await;
-        match answer {
-            Ok(answer) if answer.by != held.coordinator => self.all_uninitialized(held).await,
-            Ok(answer) if answer.released => Ok(()),
-            Ok(_) => Err(format!("promised to the set of {}, which stands", coordinator.address)),
-            Err(error) => Err(format!("promised to the set of {}: {error}", coordinator.address)),
+        match response {
+            // Another incarnation now has the coordinator's address. The coordinator may have initialized the cluster
+            // before its data directory was replaced, so check the other voters.
+            Ok(response) if response.responder != existing.coordinator => {
+                self.check_other_voters_uninitialized(existing).await
+            }
+            Ok(response) if response.released => Ok(()),
+            Ok(_) => Err(format!(
+                "the node is reserved for bootstrap coordinator {}, whose attempt is still active",
+                coordinator.address
+            )),
+            Err(error) => Err(format!(
+                "the node is reserved for bootstrap coordinator {}, whose attempt could not be checked: {error}",
+                coordinator.address
+            )),
         }
     }
 
-    /// Checks that no voter of `held`, whose coordinator is gone, is part of a cluster. Then the attempt is dead, too.
-    async fn all_uninitialized(&self, held: &Attempt) -> Result<(), String> {
-        let others = |voter: &&PeerRecord| voter.id != held.coordinator && voter.id != self.me.id.0;
-        for voter in held.voters.iter().filter(others) {
-            let asked = self.client.probe(&voter.address, CONSULT_TIME_MAX).await;
-            let description = asked.map_err(|error| format!("promised to a set with {}: {error}", voter.address))?;
+    /// Checks that none of the other voters of `existing` belongs to a cluster. The caller has already established that
+    /// the coordinator is gone, so if this check passes, the attempt can no longer succeed.
+    async fn check_other_voters_uninitialized(&self, existing: &BootstrapAttempt) -> Result<(), String> {
+        let others = |voter: &&PeerRecord| voter.id != existing.coordinator && voter.id != self.me.id.0;
+        for voter in existing.voters.iter().filter(others) {
+            let response = self.client.probe(&voter.address, ATTEMPT_CHECK_TIMEOUT).await;
+            let description = response.map_err(|error| {
+                format!(
+                    "the node is reserved for a bootstrap attempt that includes voter {}, whose state could not be \
+                     checked: {error}",
+                    voter.address
+                )
+            })?;
             let same = description.peer.is_some_and(|peer| peer.id == voter.id);
             if same && description.initialized {
                 return Err(format!(
-                    "promised to a set of which {} has become a member",
+                    "the node is reserved for a bootstrap attempt that includes voter {}, which is already a \
+                     cluster member",
                     voter.address
                 ));
             }
@@ -311,508 +342,561 @@ impl Bootstrap {
         Ok(())
     }
 
-    /// Writes `record`. The flush is short, rare, and must come before any other change of the promise: it runs under
-    /// the lock.
-    fn write(&self, promise: &mut BootstrapPromise, record: PromiseRecord) -> Result<(), Error> {
-        // The leader of the new cluster may call as soon as the promise is given.
-        let secret = record.promise.as_ref().and_then(|attempt| attempt.secret.as_ref());
-        let kept = secret.map_or(Ok(()), |secret| self.secret.keep(secret));
-        if let Err(error) = kept.and_then(|()| write(&self.path, &record)) {
-            warn!(path = %self.path.display(), %error, "promise not written");
-            promise.not_written();
+    /// Persists `record`. The caller holds the reservation lock, because the fsync must complete before the reservation
+    /// changes again. Blocking is acceptable because these writes are short and rare.
+    fn persist_record(&self, reservation: &mut BootstrapReservation, record: ReservationRecord) -> Result<(), Error> {
+        // Store the secret first, because the new cluster's leader may connect as soon as the reservation is granted.
+        let secret = record.reservation.as_ref().and_then(|attempt| attempt.secret.as_ref());
+        let stored = secret.map_or(Ok(()), |secret| self.secret.store(secret));
+        if let Err(error) = stored.and_then(|()| write_reservation(&self.path, &record)) {
+            warn!(path = %self.path.display(), %error, "could not write bootstrap reservation file");
+            reservation.mark_write_failed();
             return Err(error);
         }
-        promise.written(record);
+        reservation.mark_written(record);
         Ok(())
     }
 
-    fn refused(&self, why: String) -> Error {
-        let promise = self.promised();
-        let coordinator = promise.record().promise.as_ref().and_then(|held| {
-            let found = held.voters.iter().find(|voter| voter.id == held.coordinator);
+    fn reserved_error(&self, why: String) -> Error {
+        let reservation = self.lock_reservation();
+        let coordinator = reservation.record().reservation.as_ref().and_then(|existing| {
+            let found = existing.voters.iter().find(|voter| voter.id == existing.coordinator);
             found.map(|voter| voter.address.clone())
         });
-        Error::Promised {
+        Error::Reserved {
             coordinator: coordinator.unwrap_or_else(|| self.me.address.clone()),
-            why,
+            reason: why,
             path: self.path.clone(),
         }
     }
 
-    pub(crate) fn promised(&self) -> MutexGuard<'_, BootstrapPromise> {
-        self.promise.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn lock_reservation(&self) -> MutexGuard<'_, BootstrapReservation> {
+        self.reservation.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn gathering(&self) -> MutexGuard<'_, Gathering> {
-        self.gathering.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn lock_coordinator(&self) -> MutexGuard<'_, Coordinator> {
+        self.coordinator.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// A note that was not renewed for this many rounds, of one to two seconds each, is forgotten: that node has gone.
-pub const NOTE_ROUNDS_MAX: u64 = 8;
+/// The number of rounds of the cluster search for which an announcement stays valid. A node that has not repeated its
+/// announcement within this many rounds is considered gone. A round lasts one to two seconds.
+pub const ANNOUNCEMENT_LIFETIME_ROUNDS: u64 = 8;
 
-/// The coordinator's side of a bootstrap: events in, actions out.
+/// The coordinator's side of the bootstrap protocol.
 ///
-/// A state machine without I/O. Time is the count of rounds, and the caller carries the actions out.
+/// This state machine performs no I/O. It consumes events and returns actions for the caller to execute, and it
+/// measures time in rounds of the cluster search (see [`crate::search`]).
 ///
 /// ```text
-///  Noted ──► enough, and I am the smallest? ──► Ask(me) ──Promised──► Ask(others) ──all Promised──► Initialize
-///                        │ no                      ▲
-///                        └── wait                  └── the set changed, or the attempt was given up: a new round
+///  Announced ──► enough nodes, and this node has the smallest incarnation? ──no──► wait
+///                  │ yes
+///                  ▼
+///  RequestReservation(self) ──Reserved──► RequestReservation(others) ──all Reserved──► Initialize
+///                  ▲
+///                  └── new attempt, if the voter set changed or the attempt was abandoned
 /// ```
 ///
 /// Invariants:
-/// * Only the smallest incarnation of a set asks, and only it initializes.
-/// * The others are asked after this node's own promise is durable, so that a round is never used for two sets.
-/// * A set has at least `expect` nodes and more than half of the listed addresses: two sets from one list share a node,
-///   and that one promises once.
+/// * Only the smallest incarnation in a voter set requests reservations and initializes the cluster.
+/// * The coordinator durably reserves itself before it contacts the others, so an attempt number is never used for two
+///   voter sets.
+/// * A voter set contains at least `expect` nodes and more than half of the addresses from `-join` or DNS. Any two sets
+///   from the same address list therefore share a node, and that node is reserved for only one of them.
 #[derive(Debug)]
-pub struct Gathering {
+pub struct Coordinator {
     me: Peer,
     expect: usize,
     rounds: u64,
-    noted: BTreeMap<String, Note>,
-    running: Option<Running>,
+    announcements: BTreeMap<String, Announcement>,
+    active: Option<ActiveAttempt>,
 }
 
 #[derive(Debug)]
-struct Note {
+struct Announcement {
     peer: Peer,
     round: u64,
 }
 
 #[derive(Debug)]
-struct Running {
-    attempt: Attempt,
-    promised: BTreeSet<u64>,
+struct ActiveAttempt {
+    attempt: BootstrapAttempt,
+    reserved: BTreeSet<u64>,
 }
 
-impl Running {
-    /// Returns the voters that have not promised themselves yet.
-    fn missing(&self) -> impl Iterator<Item = &PeerRecord> {
+impl ActiveAttempt {
+    /// Returns the voters that have not granted a reservation yet.
+    fn unreserved_voters(&self) -> impl Iterator<Item = &PeerRecord> {
         let voters = self.attempt.voters.iter();
-        voters.filter(|voter| !self.promised.contains(&voter.id))
+        voters.filter(|voter| !self.reserved.contains(&voter.id))
     }
 }
 
-/// An event that [`Gathering::on`] handles.
+/// An input to [`Coordinator::step`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Event {
+pub enum BootstrapEvent {
     /// A node announced itself.
-    Noted(Peer),
-    /// A round begins: so many addresses are listed, and an attempt that begins now has this number.
+    Announced(Peer),
+    /// A new round of the cluster search started.
     Round {
-        /// Listed addresses.
-        targets: usize,
-        /// The number.
-        attempt: u64,
-        /// The secret of the cluster that it may become.
+        /// The number of addresses from `-join` or DNS.
+        target_count: usize,
+        /// The attempt number to use if a new attempt starts.
+        attempt_number: u64,
+        /// The cluster secret to use if a new attempt starts.
         secret: SecretRecord,
     },
-    /// A voter has promised itself to the attempt with this number.
-    Promised {
-        /// The voter.
+    /// A voter granted its reservation.
+    Reserved {
+        /// The voter's incarnation.
         by: NodeId,
-        /// The number.
-        attempt: u64,
+        /// The number of the attempt that the voter is reserved for.
+        attempt_number: u64,
     },
-    /// The running attempt was given up, in favour of another node's.
-    GivenUp,
+    /// The current attempt was abandoned in favor of another coordinator's attempt.
+    Abandoned,
 }
 
-/// An action that the caller of [`Gathering::on`] carries out.
+/// An action that the caller of [`Coordinator::step`] must execute.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Action {
-    /// Ask this node, which may be the asking one, to promise itself.
-    Ask(Peer, Attempt),
-    /// Everyone has promised: form the cluster.
-    Initialize(Attempt),
+pub enum BootstrapAction {
+    /// Request a reservation from this peer, which may be the local node.
+    RequestReservation(Peer, BootstrapAttempt),
+    /// All voters are reserved, so initialize the cluster.
+    Initialize(BootstrapAttempt),
 }
 
-impl Gathering {
-    /// Begins a gathering of `expect` nodes, of which `me` is the first.
+impl Coordinator {
+    /// Creates a coordinator that waits for `expect` nodes, including `me`.
     pub fn new(me: Peer, expect: usize) -> Self {
-        let mut gathering = Self {
+        let mut coordinator = Self {
             me: me.clone(),
             expect,
             rounds: 0,
-            noted: BTreeMap::new(),
-            running: None,
+            announcements: BTreeMap::new(),
+            active: None,
         };
-        gathering.note(me);
-        gathering
+        coordinator.record_announcement(me);
+        coordinator
     }
 
-    /// Describes, for people, how far the cluster has come when `targets` addresses are listed.
-    pub fn stage(&self, targets: usize) -> String {
-        let mut nodes: Vec<&Peer> = self.noted.values().map(|note| &note.peer).collect();
+    /// Returns a human-readable progress report. `target_count` is the number of addresses from `-join` or DNS.
+    pub fn describe_progress(&self, target_count: usize) -> String {
+        let mut nodes: Vec<&Peer> = self
+            .announcements
+            .values()
+            .map(|announcement| &announcement.peer)
+            .collect();
         nodes.sort_by_key(|peer| peer.id.0);
-        let names: Vec<&str> = self.noted.keys().map(String::as_str).collect();
-        let needed = self.needed(targets);
-        let heard = format!(
-            "{} of {needed} nodes announced themselves ({})",
+        let names: Vec<&str> = self.announcements.keys().map(String::as_str).collect();
+        let required = self.required_voter_count(target_count);
+        let progress = format!(
+            "{} of {required} nodes announced themselves ({})",
             nodes.len(),
             names.join(", ")
         );
         match nodes.first() {
-            Some(first) if nodes.len() >= needed => format!("{heard}, and {} is to form it", first.name),
-            _ => heard,
+            Some(first) if nodes.len() >= required => {
+                format!("{progress}; waiting for {} to form the cluster", first.name)
+            }
+            _ => progress,
         }
     }
 
-    fn needed(&self, targets: usize) -> usize {
-        self.expect.max(targets / 2 + 1)
+    fn required_voter_count(&self, target_count: usize) -> usize {
+        self.expect.max(target_count / 2 + 1)
     }
 
-    /// Returns the number of nodes that announced themselves, this one included.
-    pub fn heard(&self) -> usize {
-        self.noted.len()
+    /// Returns the number of nodes that announced themselves, including this node.
+    pub fn announcement_count(&self) -> usize {
+        self.announcements.len()
     }
 
-    /// Checks whether `peer` has announced itself, with this identity and address.
-    pub fn knows(&self, peer: &Peer) -> bool {
-        self.noted.get(&peer.name).is_some_and(|note| note.peer == *peer)
+    /// Returns whether `peer` has announced itself with the same incarnation and address.
+    pub fn has_announced(&self, peer: &Peer) -> bool {
+        self.announcements
+            .get(&peer.name)
+            .is_some_and(|announcement| announcement.peer == *peer)
     }
 
-    /// Handles one event, and returns the actions that follow from it.
-    pub fn on(&mut self, event: Event) -> Vec<Action> {
+    /// Handles an event and returns the resulting actions.
+    pub fn step(&mut self, event: BootstrapEvent) -> Vec<BootstrapAction> {
         match event {
-            Event::Noted(peer) => {
-                self.note(peer);
+            BootstrapEvent::Announced(peer) => {
+                self.record_announcement(peer);
                 Vec::new()
             }
-            Event::Round {
-                targets,
-                attempt,
+            BootstrapEvent::Round {
+                target_count: targets,
+                attempt_number: attempt,
                 secret,
-            } => self.round(targets, attempt, secret),
-            Event::Promised { by, attempt } => self.promised(by, attempt),
-            Event::GivenUp => {
-                self.running = None;
+            } => self.start_round(targets, attempt, secret),
+            BootstrapEvent::Reserved {
+                by,
+                attempt_number: attempt,
+            } => self.handle_reservation(by, attempt),
+            BootstrapEvent::Abandoned => {
+                self.active = None;
                 Vec::new()
             }
         }
     }
 
-    /// Notes that `peer` announced itself. A name and an address belong to the node that used them last.
-    fn note(&mut self, peer: Peer) {
+    /// Records an announcement, replacing any earlier announcement with the same name or address. If another node
+    /// announces this node's own name or address, its announcement is ignored.
+    fn record_announcement(&mut self, peer: Peer) {
         if peer.id != self.me.id && (peer.name == self.me.name || peer.address == self.me.address) {
             return;
         }
-        self.noted.retain(|_, note| note.peer.address != peer.address);
+        self.announcements
+            .retain(|_, announcement| announcement.peer.address != peer.address);
         let round = self.rounds;
-        self.noted.insert(peer.name.clone(), Note { peer, round });
+        self.announcements
+            .insert(peer.name.clone(), Announcement { peer, round });
     }
 
-    fn round(&mut self, targets: usize, number: u64, secret: SecretRecord) -> Vec<Action> {
+    fn start_round(&mut self, target_count: usize, number: u64, secret: SecretRecord) -> Vec<BootstrapAction> {
         self.rounds += 1;
         let (me, rounds) = (self.me.id, self.rounds);
-        self.noted
-            .retain(|_, note| note.peer.id == me || rounds - note.round <= NOTE_ROUNDS_MAX);
-        let voters = self.voters();
-        let enough = voters.len() >= self.needed(targets);
+        self.announcements.retain(|_, announcement| {
+            announcement.peer.id == me || rounds - announcement.round <= ANNOUNCEMENT_LIFETIME_ROUNDS
+        });
+        let voters = self.sorted_voters();
+        let enough = voters.len() >= self.required_voter_count(target_count);
         let smallest = voters.first().is_some_and(|voter| voter.id == me.0);
         if !enough || !smallest {
-            self.running = None;
+            self.active = None;
             return Vec::new();
         }
+        // Keep the current attempt while the set is unchanged, so that the reservations collected so far remain valid.
         if self
-            .running
+            .active
             .as_ref()
-            .is_none_or(|running| running.attempt.voters != voters)
+            .is_none_or(|active| active.attempt.voters != voters)
         {
-            let attempt = Attempt {
+            let attempt = BootstrapAttempt {
                 coordinator: me.0,
-                round: number,
+                number,
                 voters,
                 secret: Some(secret),
             };
-            let promised = BTreeSet::new();
-            self.running = Some(Running { attempt, promised });
+            let reserved = BTreeSet::new();
+            self.active = Some(ActiveAttempt { attempt, reserved });
         }
-        self.next()
+        self.next_actions()
     }
 
-    fn promised(&mut self, by: NodeId, number: u64) -> Vec<Action> {
-        let Some(running) = &mut self.running else {
+    fn handle_reservation(&mut self, by: NodeId, number: u64) -> Vec<BootstrapAction> {
+        let Some(active) = &mut self.active else {
             return Vec::new();
         };
-        if running.attempt.round != number || !running.promised.insert(by.0) {
+        if active.attempt.number != number || !active.reserved.insert(by.0) {
             return Vec::new();
         }
-        if by == self.me.id || running.missing().next().is_none() {
-            self.next()
+        if by == self.me.id || active.unreserved_voters().next().is_none() {
+            self.next_actions()
         } else {
             Vec::new()
         }
     }
 
-    fn next(&self) -> Vec<Action> {
-        let Some(running) = &self.running else {
+    fn next_actions(&self) -> Vec<BootstrapAction> {
+        let Some(active) = &self.active else {
             return Vec::new();
         };
-        if !running.promised.contains(&self.me.id.0) {
-            return vec![Action::Ask(self.me.clone(), running.attempt.clone())];
+        if !active.reserved.contains(&self.me.id.0) {
+            return vec![BootstrapAction::RequestReservation(
+                self.me.clone(),
+                active.attempt.clone(),
+            )];
         }
-        let asks: Vec<Action> = running
-            .missing()
-            .map(|voter| Action::Ask(voter.into(), running.attempt.clone()))
+        let requests: Vec<BootstrapAction> = active
+            .unreserved_voters()
+            .map(|voter| BootstrapAction::RequestReservation(voter.into(), active.attempt.clone()))
             .collect();
-        if asks.is_empty() {
-            return vec![Action::Initialize(running.attempt.clone())];
+        if requests.is_empty() {
+            return vec![BootstrapAction::Initialize(active.attempt.clone())];
         }
-        asks
+        requests
     }
 
-    fn voters(&self) -> Vec<PeerRecord> {
-        let mut voters: Vec<PeerRecord> = self.noted.values().map(|note| (&note.peer).into()).collect();
+    fn sorted_voters(&self) -> Vec<PeerRecord> {
+        let mut voters: Vec<PeerRecord> = self
+            .announcements
+            .values()
+            .map(|announcement| (&announcement.peer).into())
+            .collect();
         voters.sort();
         voters
     }
 }
 
-/// The promises of one incarnation, and the rules by which it gives them.
+/// The reservation of one incarnation, and the rules for changing it.
 ///
-/// No I/O: a rule returns a [`Verdict`], which says what must be written before its answer may leave.
+/// This type performs no I/O. Each `decide_*` method returns a [`ReservationDecision`], which specifies what must be
+/// durable before the caller responds.
 ///
 /// ```text
-///            Grant                            Grant, once the old one is released
-///  free ─────────────► promised (attempt) ─────────────────────────────────────► promised (another)
-///   │ ▲                     │ coordinator: begin
+///            Grant                            Grant, once the old attempt is released
+///  unreserved ───────► reserved (attempt) ─────────────────────────────────────► reserved (another)
+///   │ ▲                     │ coordinator: begin_initialize
 ///   │ └── released          ▼
-///   └──► joining      initializing ──► member of a cluster: nothing is promised any more
+///   └──► joining      initializing ──► cluster member: grants no further reservations
 /// ```
 ///
 /// Invariants:
-/// * An attempt is initialized only by its coordinator, and only while the coordinator's own promise is that attempt.
-/// * A promise gives way only when its attempt is dead: its coordinator went on to a later round or gave it up
-///   (both durably), or the coordinator's incarnation is gone and no voter of the attempt is part of a cluster.
-/// * A node that may have joined a cluster promises nothing.
+/// * Only the coordinator initializes an attempt, and only while it is itself reserved for that attempt.
+/// * A reservation is replaced only when its attempt can no longer succeed. Either the coordinator has durably
+///   abandoned the attempt or started a later one, or the coordinator's incarnation is gone and none of the attempt's
+///   voters belongs to a cluster.
+/// * A node that may have joined a cluster grants no reservations.
 ///
-/// So two sets that share an incarnation are never both initialized: that one would have promised both at once.
+/// Two voter sets that share an incarnation are therefore never both initialized, because that incarnation would have
+/// to be reserved for both at the same time.
 #[derive(Debug)]
-pub struct BootstrapPromise {
+pub struct BootstrapReservation {
     me: NodeId,
-    record: PromiseRecord,
+    record: ReservationRecord,
     initializing: bool,
-    unwritten: bool,
+    write_failed: bool,
 }
 
-/// The answer of a rule of [`BootstrapPromise`].
+/// Whether a node may grant a reservation, join a cluster or form one, as decided by [`BootstrapReservation`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
-    /// Yes, and it is on disk already.
-    Held,
-    /// Yes, once this is on disk.
-    Grant(PromiseRecord),
-    /// Perhaps: ask first what became of this attempt, which is held.
-    Consult(Attempt),
-    /// No, and why.
-    Refuse(String),
+pub enum ReservationDecision {
+    /// Allowed, and the required state is already on disk.
+    Unchanged,
+    /// Allowed once this record is durable.
+    Grant(ReservationRecord),
+    /// Undecided. The node is reserved for the contained attempt, so the caller must first check whether that attempt
+    /// can still succeed.
+    CheckExisting(BootstrapAttempt),
+    /// Rejected for this reason.
+    Reject(String),
 }
 
-impl BootstrapPromise {
-    /// Restores the promises of incarnation `me` from the record last written.
-    pub fn new(me: NodeId, record: PromiseRecord) -> Self {
+impl BootstrapReservation {
+    /// Restores the state of incarnation `me` from its last durable record.
+    pub fn new(me: NodeId, record: ReservationRecord) -> Self {
         Self {
             me,
             record,
             initializing: false,
-            unwritten: false,
+            write_failed: false,
         }
     }
 
     /// Returns the record as last written to disk.
-    pub fn record(&self) -> &PromiseRecord {
+    pub fn record(&self) -> &ReservationRecord {
         &self.record
     }
 
     /// Records that `record` is on disk.
-    pub fn written(&mut self, record: PromiseRecord) {
+    pub fn mark_written(&mut self, record: ReservationRecord) {
         self.record = record;
     }
 
-    /// Records that a write failed. The content of the disk is unknown from then on, and nothing is promised any more.
-    pub fn not_written(&mut self) {
-        self.unwritten = true;
+    /// Records that writing the reservation file failed. The file's content is now unknown, so all further requests are
+    /// rejected.
+    pub fn mark_write_failed(&mut self) {
+        self.write_failed = true;
     }
 
-    /// Returns the number of this node's next attempt as a coordinator.
-    pub fn round_next(&self) -> u64 {
-        self.record.round + 1
+    /// Returns the number for this node's next attempt as coordinator.
+    pub fn next_attempt_number(&self) -> u64 {
+        self.record.last_attempt_number + 1
     }
 
-    /// Decides whether this node may promise itself to `attempt`. `released` is an attempt that is known to be dead.
-    pub fn ask(&self, attempt: &Attempt, initialized: bool, released: Option<&Attempt>) -> Verdict {
-        if self.unwritten {
-            return refuse("cannot write its promise file");
+    /// Decides whether this node may grant a reservation for `attempt`. `initialized` is true if this node already
+    /// belongs to a cluster. `released` is an earlier attempt that the caller has confirmed can no longer succeed.
+    pub fn decide_reservation(
+        &self,
+        attempt: &BootstrapAttempt,
+        initialized: bool,
+        released: Option<&BootstrapAttempt>,
+    ) -> ReservationDecision {
+        if self.write_failed {
+            return reject_decision("could not write bootstrap reservation file");
         }
         if initialized {
-            return refuse("already part of a cluster");
+            return reject_decision("already part of a cluster");
         }
         if self.record.joining {
-            return refuse("joining a cluster");
+            return reject_decision("joining a cluster");
         }
-        if let Some(flaw) = self.flaw(attempt) {
-            return Verdict::Refuse(flaw);
+        if let Some(error) = self.validation_error(attempt) {
+            return ReservationDecision::Reject(error);
         }
-        let Some(held) = &self.record.promise else {
+        let Some(existing) = &self.record.reservation else {
             return self.grant(attempt);
         };
-        if held == attempt {
-            return Verdict::Held;
+        if existing == attempt {
+            return ReservationDecision::Unchanged;
         }
-        if held.coordinator == attempt.coordinator {
-            return if attempt.round > held.round && !self.initializing {
+        if existing.coordinator == attempt.coordinator {
+            // A higher attempt number implies that the coordinator has durably abandoned the earlier attempt.
+            return if attempt.number > existing.number && !self.initializing {
                 self.grant(attempt)
             } else {
-                refuse("promised to a later attempt of the same node")
+                reject_decision("the node is reserved for a later bootstrap attempt by the same coordinator")
             };
         }
-        if released == Some(held) {
+        if released == Some(existing) {
             return self.grant(attempt);
         }
-        if held.coordinator != self.me.0 {
-            return Verdict::Consult(held.clone());
+        if existing.coordinator != self.me.0 {
+            return ReservationDecision::CheckExisting(existing.clone());
         }
+        // This node coordinates the conflicting attempt, so it can decide locally whether to abandon it.
         if self.yields_to(attempt.coordinator) {
             self.grant(attempt)
         } else {
-            refuse("brings a set of its own together")
+            reject_decision("the node is coordinating its own bootstrap attempt")
         }
     }
 
-    /// Handles a request to give an attempt up. Returns whether it is dead, and the record that must be written first.
-    pub fn release(&self, release: Release, initialized: bool) -> (bool, Option<PromiseRecord>) {
-        if self.unwritten || release.coordinator != self.me.0 {
+    /// Decides whether to abandon an attempt that this node coordinates. Returns whether the attempt is abandoned, and
+    /// any record that must be durable before the caller responds.
+    pub fn decide_release(&self, release: ReleaseRequest, initialized: bool) -> (bool, Option<ReservationRecord>) {
+        if self.write_failed || release.coordinator != self.me.0 {
             return (false, None);
         }
-        let current = |attempt: &Attempt| attempt.coordinator == self.me.0 && attempt.round == release.round;
-        if !self.record.promise.as_ref().is_some_and(current) {
-            // It was given up in writing, also by one that has joined another cluster since. A round that was never used is one
-            // of a lost file, and nothing is known about it.
-            return (release.round <= self.record.round, None);
+        let current =
+            |attempt: &BootstrapAttempt| attempt.coordinator == self.me.0 && attempt.number == release.attempt_number;
+        if !self.record.reservation.as_ref().is_some_and(current) {
+            // An attempt that was recorded but is no longer current has been durably abandoned, even if this node has
+            // since joined another cluster. An attempt number that was never recorded means that the reservation file
+            // was lost, so the state of that attempt is unknown.
+            return (release.attempt_number <= self.record.last_attempt_number, None);
         }
         if initialized || !self.yields_to(release.rival) {
             return (false, None);
         }
         let mut record = self.record.clone();
-        record.promise = None;
+        record.reservation = None;
         (true, Some(record))
     }
 
-    /// Decides whether this node may ask a cluster to take it in.
-    pub fn join(&self, released: Option<&Attempt>) -> Verdict {
-        self.withdraw(released, true)
+    /// Decides whether this node may request to join a cluster.
+    pub fn decide_join(&self, released: Option<&BootstrapAttempt>) -> ReservationDecision {
+        self.decide_withdrawal(released, true)
     }
 
-    /// Decides whether this node may form a cluster of its own.
-    pub fn free(&self, released: Option<&Attempt>) -> Verdict {
-        self.withdraw(released, false)
+    /// Decides whether this node may form a single-node cluster.
+    pub fn decide_single_node(&self, released: Option<&BootstrapAttempt>) -> ReservationDecision {
+        self.decide_withdrawal(released, false)
     }
 
-    /// Begins to initialize `attempt`, to which every voter has promised itself: it is not given up any more. Returns
-    /// false if it was before.
-    pub fn begin(&mut self, attempt: &Attempt) -> bool {
-        let current = attempt.coordinator == self.me.0 && self.record.promise.as_ref() == Some(attempt);
-        self.initializing |= current && !self.unwritten;
+    /// Marks `attempt` as initializing, so that it can no longer be abandoned. All of its voters must be reserved.
+    /// Returns false if the attempt was already abandoned.
+    pub fn begin_initialize(&mut self, attempt: &BootstrapAttempt) -> bool {
+        let current = attempt.coordinator == self.me.0 && self.record.reservation.as_ref() == Some(attempt);
+        self.initializing |= current && !self.write_failed;
         current && self.initializing
     }
 
-    /// Records that initializing failed, and nothing was initialized.
-    pub fn failed(&mut self) {
+    /// Records that initialization failed and had no effect.
+    pub fn abort_initialize(&mut self) {
         self.initializing = false;
     }
 
-    fn withdraw(&self, released: Option<&Attempt>, joining: bool) -> Verdict {
-        if self.unwritten {
-            return refuse("cannot write its promise file");
+    /// Decides whether this node may drop its reservation, if it has one. `joining` is the new value of
+    /// [`ReservationRecord::joining`].
+    fn decide_withdrawal(&self, released: Option<&BootstrapAttempt>, joining: bool) -> ReservationDecision {
+        if self.write_failed {
+            return reject_decision("could not write bootstrap reservation file");
         }
-        match &self.record.promise {
-            Some(_) if self.initializing => refuse("forms a cluster of its own"),
-            Some(held) if released != Some(held) && held.coordinator != self.me.0 => Verdict::Consult(held.clone()),
-            None if self.record.joining == joining => Verdict::Held,
-            Some(_) | None => Verdict::Grant(PromiseRecord {
-                round: self.record.round,
-                promise: None,
+        match &self.record.reservation {
+            Some(_) if self.initializing => reject_decision("the node is initializing its own cluster"),
+            Some(existing) if released != Some(existing) && existing.coordinator != self.me.0 => {
+                ReservationDecision::CheckExisting(existing.clone())
+            }
+            None if self.record.joining == joining => ReservationDecision::Unchanged,
+            Some(_) | None => ReservationDecision::Grant(ReservationRecord {
+                last_attempt_number: self.record.last_attempt_number,
+                reservation: None,
                 joining,
             }),
         }
     }
 
-    fn grant(&self, attempt: &Attempt) -> Verdict {
+    fn grant(&self, attempt: &BootstrapAttempt) -> ReservationDecision {
         let mut record = self.record.clone();
-        record.promise = Some(attempt.clone());
+        record.reservation = Some(attempt.clone());
         if attempt.coordinator == self.me.0 {
-            record.round = record.round.max(attempt.round);
+            record.last_attempt_number = record.last_attempt_number.max(attempt.number);
         }
-        Verdict::Grant(record)
+        ReservationDecision::Grant(record)
     }
 
-    /// Checks whether this coordinator gives way to `rival`. The smaller incarnation of two coordinators goes on; 0, which
-    /// stands for a cluster that exists, beats both. A coordinator that is initializing its cluster never gives way.
+    /// Returns whether this coordinator abandons its attempt in favor of `rival`. The smaller incarnation wins. A
+    /// `rival` of 0, which represents a node that wants to join a cluster or form a single-node cluster, therefore
+    /// beats every coordinator. A coordinator that is already initializing never yields.
     fn yields_to(&self, rival: u64) -> bool {
         !self.initializing && rival < self.me.0
     }
 
-    fn flaw(&self, attempt: &Attempt) -> Option<String> {
+    fn validation_error(&self, attempt: &BootstrapAttempt) -> Option<String> {
         if attempt.voters.iter().map(|voter| voter.id).min() != Some(attempt.coordinator) {
-            return Some("malformed set: its coordinator is not the smallest".to_owned());
+            return Some("invalid voter set: the coordinator is not the voter with the lowest incarnation".to_owned());
         }
-        let mine = attempt.voters.iter().any(|voter| voter.id == self.me.0);
-        if !mine {
-            return Some(format!("this is incarnation {}, which the set does not list", self.me));
+        let is_listed = attempt.voters.iter().any(|voter| voter.id == self.me.0);
+        if !is_listed {
+            return Some(format!(
+                "voter set does not include this node's incarnation {}",
+                self.me
+            ));
         }
         let reused = attempt.coordinator == self.me.0
-            && attempt.round <= self.record.round
-            && self.record.promise.as_ref() != Some(attempt);
-        reused.then(|| "a round is used once".to_owned())
+            && attempt.number <= self.record.last_attempt_number
+            && self.record.reservation.as_ref() != Some(attempt);
+        reused.then(|| "bootstrap attempt number was already used".to_owned())
     }
 }
 
-fn refuse(text: &str) -> Verdict {
-    Verdict::Refuse(text.to_owned())
+fn reject_decision(text: &str) -> ReservationDecision {
+    ReservationDecision::Reject(text.to_owned())
 }
 
-const FORMAT: Format = Format {
+const RESERVATION_FILE_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QRLTPROM",
     version: 1,
 };
 
-/// The content of the promise file, which holds what an incarnation has bound itself to.
+/// The content of the reservation file.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct PromiseRecord {
-    /// The last round that this node used as a coordinator.
+pub struct ReservationRecord {
+    /// The highest attempt number that this node has used as coordinator.
     #[prost(uint64, tag = "1")]
-    pub round: u64,
-    /// The attempt that it has promised itself to.
+    pub last_attempt_number: u64,
+    /// The attempt that this node is reserved for.
     #[prost(message, optional, tag = "2")]
-    pub promise: Option<Attempt>,
-    /// Set while this node has asked a cluster to take it in and was not refused.
+    pub reservation: Option<BootstrapAttempt>,
+    /// True if this node has requested a join that is not known to have failed.
     #[prost(bool, tag = "3")]
     pub joining: bool,
 }
 
-/// Returns the path of the promise file in a data directory.
-pub fn path(dir: &Path) -> PathBuf {
-    dir.join("promise")
+/// Returns the path of the reservation file in a data directory.
+pub fn reservation_path(dir: &Path) -> PathBuf {
+    dir.join("reservation")
 }
 
-/// Reads the promise file; an absent one holds no promise.
+/// Reads the reservation file. A missing file yields an empty record.
 ///
 /// # Errors
 ///
-/// [`Error::Damaged`], [`Error::Io`].
-pub fn read(path: &Path) -> Result<PromiseRecord, Error> {
-    let record: Option<PromiseRecord> = FORMAT.read(path)?;
+/// Returns [`Error::Corrupt`] or [`Error::Io`] if the file cannot be loaded.
+pub fn read_reservation(path: &Path) -> Result<ReservationRecord, Error> {
+    let record: Option<ReservationRecord> = RESERVATION_FILE_FORMAT.read(path)?;
     Ok(record.unwrap_or_default())
 }
 
-/// Replaces the promise file. Durable on return. Blocks for two flushes.
+/// Atomically and durably replaces the reservation file. Blocks on two fsyncs.
 ///
 /// # Errors
 ///
-/// [`Error::Io`]: the old record may still be there, or the new one.
-pub fn write(path: &Path, record: &PromiseRecord) -> Result<(), Error> {
-    Ok(FORMAT.write(path, record)?)
+/// After an [`Error::Io`], the file contains either the old or the new record.
+pub fn write_reservation(path: &Path, record: &ReservationRecord) -> Result<(), Error> {
+    Ok(RESERVATION_FILE_FORMAT.write(path, record)?)
 }

@@ -1,7 +1,11 @@
-//! Sends requests to other nodes, over one shared connection to each, which is dialled when it is needed.
+//! The RPC client for requests to other nodes.
 //!
-//! Invariant: a request that may have arrived is sent again only if that is harmless (D9). It is for all requests that
-//! a node makes on its own behalf. Forwarded operations are sent once, and `service` decides about the next try.
+//! The client opens one multiplexed connection per peer on first use. For example, all writes that a follower forwards
+//! share its connection to the leader, and their responses may arrive in any order.
+//!
+//! Invariant: a request that may have been delivered is retried only if repeating it is harmless (D9). This is true of
+//! every request that a node makes on its own behalf. Forwarded operations are sent once, and `service` decides whether
+//! to retry them.
 
 use std::collections::HashMap;
 use std::io;
@@ -11,12 +15,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
-use net::{BoxFuture, Channel, Dial, Duplex, FRAME_BYTES_MAX, count};
+use net::{BoxFuture, Channel, Dial, Duplex, FRAME_BYTES_MAX, increment_counter};
 use prost::Message;
 use service::operation::{self, ForwardedRequest};
-use service::read::Chunks;
-use service::route::{Description, PeerCounters, PeerError, Peers, RouteError};
-use service::{Access, Body, Broken, HeldMemory, Permission, held};
+use service::read::BodyStream;
+use service::route::{NodeDescription, PeerCounters, PeerError, Peers, RouteError};
+use service::{AccessControl, MemoryReservation, Permission, ResponseBody, TruncatedBody, into_reserved_bytes};
 use store::member::Peer;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
@@ -25,363 +29,400 @@ use tracing::debug;
 
 use crate::Error;
 use crate::message::{
-    Answer, Ask, Attempt, Cancel, Content, Describe, Join, Notify, Piece, Release, Released, Reply, Request, Tell,
-    VERSION, WINDOW,
+    BootstrapAttempt, CancelRequest, DescribeRequest, Fragment, JoinRequest, NotifyRequest, PayloadKind, PeerRequest,
+    PeerRequestKind, PeerResponse, PeerResponseKind, ReleaseRequest, ReleaseResponse, ResponseHead, VERSION,
+    WINDOW_FRAGMENTS,
 };
 use crate::secret::SecretRecord;
-use crate::server::Counters;
+use crate::server::RpcCounters;
 
-/// Maximum number of times that a join follows the leader's address from node to node.
+/// Maximum number of leader redirects that a join follows.
 const REDIRECTS_MAX: usize = 10;
 
 /// Sends requests to other nodes; cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Client(Arc<Inner>);
+pub struct PeerClient(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
     transport: Arc<dyn Dial>,
-    connections: Mutex<HashMap<String, Arc<Connection>>>,
-    /// The last number of a request.
-    last: AtomicU64,
-    counters: Arc<Counters>,
-    /// The source of the credentials for requests that this node makes for itself.
-    access: Arc<Access>,
+    connections: Mutex<HashMap<String, Arc<ConnectionSlot>>>,
+    /// The most recently assigned request ID.
+    last_id: AtomicU64,
+    counters: Arc<RpcCounters>,
+    /// Provides the credentials for requests that this node makes on its own behalf.
+    access: Arc<AccessControl>,
 }
 
-/// The connection to one peer; locked while it is dialled, so that requests that come meanwhile share it.
-type Connection = tokio::sync::Mutex<Option<Arc<MultiplexedConnection>>>;
+/// The pooled connection to one peer, if there is one. The mutex is held during a dial, so that concurrent requests
+/// share the new connection.
+type ConnectionSlot = tokio::sync::Mutex<Option<Arc<MultiplexedConnection>>>;
 
 /// The result of a successful join.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct JoinedThrough {
-    /// The leader's address, as it was reached.
+pub struct JoinSuccess {
+    /// The address at which the leader was reached.
     pub leader: String,
 }
 
-/// The age of a connection: one that has served before may turn out to have ended.
+/// Whether a request reused a pooled connection. The peer may have closed a pooled connection without this node
+/// noticing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Age {
-    Old,
+enum ConnectionOrigin {
+    Reused,
     New,
 }
 
-impl Client {
-    /// Creates a client that dials by `transport`.
-    pub fn new(transport: impl Dial, counters: Arc<Counters>) -> Self {
-        Self::with_access(transport, counters, Arc::new(Access::open()))
+impl PeerClient {
+    /// Creates a client that opens connections with `transport`.
+    pub fn new(transport: impl Dial, counters: Arc<RpcCounters>) -> Self {
+        Self::with_access(transport, counters, Arc::new(AccessControl::disabled()))
     }
 
-    /// Like [`Self::new`], with the credentials that `access` has for this node.
-    pub fn with_access(transport: impl Dial, counters: Arc<Counters>, access: Arc<Access>) -> Self {
+    /// Like [`Self::new`], but authenticates with the node credentials from `access`.
+    pub fn with_access(transport: impl Dial, counters: Arc<RpcCounters>, access: Arc<AccessControl>) -> Self {
         Self(Arc::new(Inner {
             transport: Arc::new(transport),
             connections: Mutex::default(),
-            last: AtomicU64::new(0),
+            last_id: AtomicU64::new(0),
             counters,
             access,
         }))
     }
 
-    /// Returns the counters of requests between nodes.
-    pub fn counters(&self) -> &Counters {
+    /// Returns the RPC counters.
+    pub fn counters(&self) -> &RpcCounters {
         &self.0.counters
     }
 
-    /// Asks the node at `address`, and then the leader that it names, to take in the node of `join`. The leader first
-    /// tells the secret of the cluster, which `keep` stores; only then the node becomes a member.
+    /// Sends a join request to `address`, following redirects to the leader.
+    ///
+    /// The leader first returns the cluster secret, which is passed to `store_secret`. The request is then repeated on
+    /// an authenticated connection, and only this second request makes the node a member.
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`], [`PeerError::Rejected`]: not taken in. [`PeerError::Unanswered`]: perhaps. Those of `keep`.
+    /// After [`Error::NoLeader`] or [`PeerError::Rejected`], the node has not joined. After [`PeerError::NoResponse`],
+    /// the outcome is unknown. Errors from `store_secret` are passed through.
     pub async fn join(
         &self,
         address: &str,
-        join: &Join,
+        join: &JoinRequest,
         timeout: Duration,
-        keep: impl Fn(&SecretRecord) -> Result<(), Error>,
-    ) -> Result<JoinedThrough, Error> {
+        store_secret: impl Fn(&SecretRecord) -> Result<(), Error>,
+    ) -> Result<JoinSuccess, Error> {
         let mut address = address.to_owned();
         for _ in 0..=REDIRECTS_MAX {
-            let ask = || Ask::Join(join.clone());
-            let answer = match self.ask_node(&address, Channel::Admission, ask(), timeout).await? {
-                Tell::Admitted(secret) => {
-                    keep(&secret)?;
-                    self.ask_node(&address, Channel::Service, ask(), timeout).await?
+            let request = || PeerRequestKind::Join(join.clone());
+            let response = match self
+                .call_idempotent(&address, Channel::Admission, request(), timeout)
+                .await?
+            {
+                PeerResponseKind::Admitted(secret) => {
+                    store_secret(&secret)?;
+                    self.call_idempotent(&address, Channel::Service, request(), timeout)
+                        .await?
                 }
-                answer => answer,
+                response => response,
             };
-            match answer {
-                Tell::Done(_) => return Ok(JoinedThrough { leader: address }),
-                Tell::Redirect(leader) => address = leader.address,
-                Tell::NoLeader(_) => return Err(Error::NoLeader),
-                other => return Err(unexpected(&address, other).into()),
+            match response {
+                PeerResponseKind::Done(_) => return Ok(JoinSuccess { leader: address }),
+                PeerResponseKind::Redirect(leader) => address = leader.address,
+                PeerResponseKind::NoLeader(_) => return Err(Error::NoLeader),
+                other => return Err(unexpected_response_error(&address, other).into()),
             }
         }
         let message = format!("redirected more than {REDIRECTS_MAX} times");
         Err(PeerError::Rejected { address, message }.into())
     }
 
-    /// Asks the node at `address` who it is, as a node that may share no cluster with it: the answer says little more than whether
-    /// it is part of one and knows a leader.
-    ///
-    /// # Errors
-    ///
-    /// [`PeerError`]
-    pub async fn probe(&self, address: &str, timeout: Duration) -> Result<Description, PeerError> {
-        self.describe_on(Channel::Admission, address, timeout).await
+    /// Requests a description from the node at `address` without authenticating as a cluster member. The response is
+    /// redacted: it contains only the node's identity, its cluster ID, and whether it belongs to a cluster and knows a
+    /// leader.
+    pub async fn probe(&self, address: &str, timeout: Duration) -> Result<NodeDescription, PeerError> {
+        self.describe_over_channel(Channel::Admission, address, timeout).await
     }
 
-    async fn describe_on(&self, channel: Channel, address: &str, timeout: Duration) -> Result<Description, PeerError> {
+    async fn describe_over_channel(
+        &self,
+        channel: Channel,
+        address: &str,
+        timeout: Duration,
+    ) -> Result<NodeDescription, PeerError> {
         match self
-            .ask_node(address, channel, Ask::Describe(Describe {}), timeout)
+            .call_idempotent(address, channel, PeerRequestKind::Describe(DescribeRequest {}), timeout)
             .await?
         {
-            Tell::Description(description) => Ok(description),
-            other => Err(unexpected(address, other)),
+            PeerResponseKind::Description(description) => Ok(description),
+            other => Err(unexpected_response_error(address, other)),
         }
     }
 
-    /// Tells the node at `address` that this one waits for a cluster to be formed.
-    ///
-    /// # Errors
-    ///
-    /// [`PeerError`]
-    pub async fn notify(&self, address: &str, notify: Notify, timeout: Duration) -> Result<(), PeerError> {
+    /// Announces to the node at `address` that this node is waiting to bootstrap a cluster.
+    pub async fn notify(&self, address: &str, notify: NotifyRequest, timeout: Duration) -> Result<(), PeerError> {
         match self
-            .ask_node(address, Channel::Admission, Ask::Notify(notify), timeout)
+            .call_idempotent(address, Channel::Admission, PeerRequestKind::Notify(notify), timeout)
             .await?
         {
-            Tell::Done(_) => Ok(()),
-            other => Err(unexpected(address, other)),
+            PeerResponseKind::Done(_) => Ok(()),
+            other => Err(unexpected_response_error(address, other)),
         }
     }
 
-    /// Asks `peer` for its promise to `attempt`.
-    ///
-    /// # Errors
-    ///
-    /// [`PeerError`]
-    pub async fn promise(&self, peer: &Peer, attempt: Attempt, timeout: Duration) -> Result<(), PeerError> {
+    /// Requests a reservation for `attempt` from `peer`.
+    pub async fn reserve(&self, peer: &Peer, attempt: BootstrapAttempt, timeout: Duration) -> Result<(), PeerError> {
         match self
-            .ask_node(&peer.address, Channel::Admission, Ask::Promise(attempt), timeout)
+            .call_idempotent(
+                &peer.address,
+                Channel::Admission,
+                PeerRequestKind::Reserve(attempt),
+                timeout,
+            )
             .await?
         {
-            Tell::Done(_) => Ok(()),
-            other => Err(unexpected(&peer.address, other)),
+            PeerResponseKind::Done(_) => Ok(()),
+            other => Err(unexpected_response_error(&peer.address, other)),
         }
     }
 
-    /// Asks the coordinator at `address` to give an attempt up.
-    ///
-    /// # Errors
-    ///
-    /// [`PeerError`]
-    pub async fn release(&self, address: &str, release: Release, timeout: Duration) -> Result<Released, PeerError> {
+    /// Requests that the coordinator at `address` abandon an attempt.
+    pub async fn release(
+        &self,
+        address: &str,
+        release: ReleaseRequest,
+        timeout: Duration,
+    ) -> Result<ReleaseResponse, PeerError> {
         match self
-            .ask_node(address, Channel::Admission, Ask::Release(release), timeout)
+            .call_idempotent(address, Channel::Admission, PeerRequestKind::Release(release), timeout)
             .await?
         {
-            Tell::Released(released) => Ok(released),
-            other => Err(unexpected(address, other)),
+            PeerResponseKind::Released(released) => Ok(released),
+            other => Err(unexpected_response_error(address, other)),
         }
     }
 
-    /// Sends a request on this node's own behalf, which may be sent twice. So it is tried again if the connection had
-    /// ended unnoticed.
-    async fn ask_node(&self, address: &str, channel: Channel, ask: Ask, timeout: Duration) -> Result<Tell, PeerError> {
+    /// Sends a request on this node's own behalf. Such requests are idempotent, so the request is retried once if a
+    /// reused connection turns out to be broken.
+    async fn call_idempotent(
+        &self,
+        address: &str,
+        channel: Channel,
+        request: PeerRequestKind,
+        timeout: Duration,
+    ) -> Result<PeerResponseKind, PeerError> {
         let deadline = Instant::now() + timeout;
-        let describes = matches!(ask, Ask::Describe(_));
-        let node = self.0.access.node();
-        let credentials = match ask.permission() {
+        let is_describe = matches!(request, PeerRequestKind::Describe(_));
+        let node = self.0.access.node_identity();
+        let credentials = match request.required_permission() {
             Permission::Public => None,
             _ => node.credentials(),
         };
-        let frame = |number, ask| (number, Request::frame_as(credentials.cloned(), number, ask));
-        let (age, first) = self
-            .call((address, channel), frame(self.number(), ask.clone()), deadline)
+        let frame = |id, request| {
+            (
+                id,
+                PeerRequest::encode_frame_with_credentials(credentials.cloned(), id, request),
+            )
+        };
+        let (origin, first) = self
+            .call_once((address, channel), frame(self.next_id(), request.clone()), deadline)
             .await;
-        let told = match first {
-            Err(PeerError::Unreachable { .. } | PeerError::Unanswered { .. })
-                if age == Age::Old && Instant::now() < deadline =>
+        let result = match first {
+            Err(PeerError::Unreachable { .. } | PeerError::NoResponse { .. })
+                if origin == ConnectionOrigin::Reused && Instant::now() < deadline =>
             {
-                count(&self.counters().client_retries);
-                if describes {
-                    count(&self.counters().describe_req_retries);
+                increment_counter(&self.counters().client_retries);
+                if is_describe {
+                    increment_counter(&self.counters().describe_req_retries);
                 }
-                self.call((address, channel), frame(self.number(), ask), deadline)
+                self.call_once((address, channel), frame(self.next_id(), request), deadline)
                     .await
                     .1
             }
             first => first,
         };
-        told.map(|(_, told)| told.tell)
+        result.map(|(_, result)| result.kind)
     }
 
-    fn number(&self) -> u64 {
-        self.0.last.fetch_add(1, Ordering::Relaxed) + 1
+    fn next_id(&self) -> u64 {
+        self.0.last_id.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Sends a request once and waits until its answer begins. Also returns the age of the connection.
-    async fn call(
+    /// Sends a request once and waits for the first response frame. Also returns whether the connection was reused.
+    async fn call_once(
         &self,
         (address, channel): (&str, Channel),
-        (number, frame): (u64, Bytes),
+        (id, frame): (u64, Bytes),
         deadline: Instant,
-    ) -> (Age, Result<(Call, Told), PeerError>) {
+    ) -> (ConnectionOrigin, Result<(PendingCall, ResponseStart), PeerError>) {
         let unreachable = |cause| PeerError::Unreachable {
             address: address.to_owned(),
             cause,
         };
-        let unanswered = |cause| PeerError::Unanswered {
+        let no_response = |cause| PeerError::NoResponse {
             address: address.to_owned(),
             cause,
         };
         if frame.len() > FRAME_BYTES_MAX {
             let message = format!(
-                "request of {} bytes, where {FRAME_BYTES_MAX} are the limit",
+                "request of {} bytes exceeds the limit of {FRAME_BYTES_MAX} bytes",
                 frame.len()
             );
             let address = address.to_owned();
-            return (Age::New, Err(PeerError::Rejected { address, message }));
+            return (ConnectionOrigin::New, Err(PeerError::Rejected { address, message }));
         }
         let counters = self.counters();
-        let (age, connection) = match timeout_at(deadline, self.connect(address, channel)).await {
+        let (origin, connection) = match timeout_at(deadline, self.connect(address, channel)).await {
             Ok(Ok(connected)) => connected,
-            Ok(Err(cause)) => return (Age::New, Err(unreachable(cause))),
+            Ok(Err(cause)) => return (ConnectionOrigin::New, Err(unreachable(cause))),
             Err(_) => {
-                count(&counters.client_write_timeouts);
-                return (Age::New, Err(unreachable(timed_out("no connection in time"))));
+                increment_counter(&counters.client_write_timeouts);
+                return (
+                    ConnectionOrigin::New,
+                    Err(unreachable(timeout_error("timed out connecting"))),
+                );
             }
         };
-        let mut call = connection.call(number);
+        let mut call = connection.register_request(id);
+        // Until the frame is queued, a failure means that the request was not sent. After that, the outcome is unknown
+        // (D9).
         match timeout_at(deadline, call.send(frame)).await {
             Ok(true) => {}
-            Ok(false) => return (age, Err(unreachable(broken()))),
+            Ok(false) => return (origin, Err(unreachable(connection_broken_error()))),
             Err(_) => {
-                count(&counters.client_write_timeouts);
-                call.give_up();
-                return (age, Err(unreachable(timed_out("the connection takes nothing"))));
+                increment_counter(&counters.client_write_timeouts);
+                call.abandon_after_timeout();
+                return (origin, Err(unreachable(timeout_error("timed out sending request"))));
             }
         }
-        match timeout_at(deadline, call.told()).await {
-            Ok(Some(told)) => (age, Ok((call, told))),
-            Ok(None) => (age, Err(unanswered(broken()))),
+        match timeout_at(deadline, call.wait_for_response()).await {
+            Ok(Some(start)) => (origin, Ok((call, start))),
+            Ok(None) => (origin, Err(no_response(connection_broken_error()))),
             Err(_) => {
-                count(&counters.client_read_timeouts);
-                call.give_up();
-                (age, Err(unanswered(timed_out("no reply in time"))))
+                increment_counter(&counters.client_read_timeouts);
+                call.abandon_after_timeout();
+                (
+                    origin,
+                    Err(no_response(timeout_error("timed out waiting for response"))),
+                )
             }
         }
     }
 
-    /// Returns the connection to `address`, or a new one if none is open. Connections of [`Channel::Admission`] serve
-    /// one request: the peer has few places for strangers.
-    async fn connect(&self, address: &str, channel: Channel) -> io::Result<(Age, Arc<MultiplexedConnection>)> {
+    /// Returns the open connection to `address`, or dials a new one. Connections on [`Channel::Admission`] are never
+    /// pooled, because the peer accepts only a few unauthenticated connections at a time.
+    async fn connect(
+        &self,
+        address: &str,
+        channel: Channel,
+    ) -> io::Result<(ConnectionOrigin, Arc<MultiplexedConnection>)> {
         if channel == Channel::Admission {
             let duplex = self.0.transport.dial(address, channel).await?;
-            return Ok((Age::New, MultiplexedConnection::new(duplex)));
+            return Ok((ConnectionOrigin::New, MultiplexedConnection::new(duplex)));
         }
-        let connection = Arc::clone(self.connections().entry(address.to_owned()).or_default());
+        let connection = Arc::clone(self.lock_connections().entry(address.to_owned()).or_default());
         let mut connection = connection.lock().await;
         if let Some(open) = connection.as_ref().filter(|open| open.is_open()) {
-            return Ok((Age::Old, Arc::clone(open)));
+            return Ok((ConnectionOrigin::Reused, Arc::clone(open)));
         }
         if connection.is_some() {
-            count(&self.counters().client_force_new_conn);
+            increment_counter(&self.counters().client_force_new_conn);
         }
         let duplex = self.0.transport.dial(address, channel).await?;
         let new = MultiplexedConnection::new(duplex);
         *connection = Some(Arc::clone(&new));
-        Ok((Age::New, new))
+        Ok((ConnectionOrigin::New, new))
     }
 
-    /// Locks the connections. Nothing panics under this lock, so a poisoned one still holds good data.
-    fn connections(&self) -> MutexGuard<'_, HashMap<String, Arc<Connection>>> {
+    /// Locks the connection pool. Poisoning is ignored because no code panics while holding this lock.
+    fn lock_connections(&self) -> MutexGuard<'_, HashMap<String, Arc<ConnectionSlot>>> {
         self.0.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn forward(
+    async fn send_forwarded(
         &self,
         leader: &Peer,
         forwarded: &mut ForwardedRequest,
-        tries: u32,
+        retries: u32,
         deadline: Instant,
-    ) -> Result<Result<operation::Answer, RouteError>, PeerError> {
-        if let Some(operation) = forwarded.operation.as_ref().filter(|_| tries > 0) {
-            self.counters().retried(operation);
+    ) -> Result<Result<operation::OperationResponse, RouteError>, PeerError> {
+        if let Some(operation) = forwarded.operation.as_ref().filter(|_| retries > 0) {
+            self.counters().count_retry(operation);
         }
-        let number = self.number();
-        let frame = encode(number, forwarded);
-        let (call, mut told) = self
-            .call((&leader.address, Channel::Service), (number, frame), deadline)
+        let id = self.next_id();
+        let frame = encode_forwarded_request(id, forwarded);
+        let (call, mut start) = self
+            .call_once((&leader.address, Channel::Service), (id, frame), deadline)
             .await
             .1?;
-        let rest = told.take_rest();
-        match told.tell {
-            Tell::Answer(Answer {
-                content,
-                piece,
+        let rest = start.take_remaining_frames();
+        match start.kind {
+            PeerResponseKind::Head(ResponseHead {
+                payload_kind,
+                fragment,
                 is_complete,
             }) => {
-                let piece = piece.unwrap_or_default();
+                let fragment = fragment.unwrap_or_default();
                 let body = if is_complete {
-                    Body::Whole(piece.bytes)
+                    ResponseBody::Complete(fragment.bytes)
                 } else {
-                    Body::Stream(call.chunks(piece, rest))
+                    ResponseBody::Stream(call.into_chunks(fragment, rest))
                 };
-                match Content::try_from(content) {
-                    Ok(Content::Body) => Ok(Ok(operation::Answer::Body(body))),
-                    Ok(Content::Reply) => read_whole(body, &leader.address, deadline)
+                match PayloadKind::try_from(payload_kind) {
+                    Ok(PayloadKind::Body) => Ok(Ok(operation::OperationResponse::Body(body))),
+                    Ok(PayloadKind::Reply) => decode_body(body, &leader.address, deadline)
                         .await
-                        .map(|reply| Ok(operation::Answer::Reply(reply))),
-                    Ok(Content::Transaction) => read_whole(body, &leader.address, deadline)
+                        .map(|reply| Ok(operation::OperationResponse::Reply(reply))),
+                    Ok(PayloadKind::Transaction) => decode_body(body, &leader.address, deadline)
                         .await
-                        .map(|reply| Ok(operation::Answer::Transaction(reply))),
-                    Err(_) => Err(PeerError::Unintelligible(leader.address.clone())),
+                        .map(|reply| Ok(operation::OperationResponse::Transaction(reply))),
+                    Err(_) => Err(PeerError::InvalidResponse(leader.address.clone())),
                 }
             }
-            Tell::Failed(error) => Ok(Err(RouteError::Failed(error))),
-            Tell::NotLeader(named) => {
-                let named = (!named.address.is_empty()).then(|| Peer::from(&named));
-                Ok(Err(RouteError::NotLeader(named)))
+            PeerResponseKind::Failed(error) => Ok(Err(RouteError::Failed(error))),
+            PeerResponseKind::NotLeader(hint) => {
+                let hint = (!hint.address.is_empty()).then(|| Peer::from(&hint));
+                Ok(Err(RouteError::NotLeader(hint)))
             }
-            other => Err(unexpected(&leader.address, other)),
+            other => Err(unexpected_response_error(&leader.address, other)),
         }
     }
 }
 
-impl Peers for Client {
-    fn ask<'a>(
+impl Peers for PeerClient {
+    fn forward<'a>(
         &'a self,
         leader: &'a Peer,
         forwarded: &'a mut ForwardedRequest,
-        tries: u32,
+        retries: u32,
         deadline: Instant,
-    ) -> BoxFuture<'a, Result<Result<operation::Answer, RouteError>, PeerError>> {
-        Box::pin(self.forward(leader, forwarded, tries, deadline))
+    ) -> BoxFuture<'a, Result<Result<operation::OperationResponse, RouteError>, PeerError>> {
+        Box::pin(self.send_forwarded(leader, forwarded, retries, deadline))
     }
 
-    fn describe<'a>(&'a self, address: &'a str, timeout: Duration) -> BoxFuture<'a, Result<Description, PeerError>> {
-        Box::pin(self.describe_on(Channel::Service, address, timeout))
+    fn describe<'a>(
+        &'a self,
+        address: &'a str,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<NodeDescription, PeerError>> {
+        Box::pin(self.describe_over_channel(Channel::Service, address, timeout))
     }
 
     fn counters(&self) -> PeerCounters {
         let counters = self.counters();
         PeerCounters {
-            cluster: counters.cluster().into(),
-            mux: counters.net.mux().into(),
-            store: counters.joining().into(),
+            cluster: counters.cluster_counters().into(),
+            mux: counters.net.mux_counters().into(),
+            store: counters.join_counters().into(),
         }
     }
 
     fn connections(&self) -> Vec<(String, usize)> {
-        let open = |connection: &Connection| {
-            // While it is dialled, it is none yet.
+        let open = |connection: &ConnectionSlot| {
+            // The slot of a connection that is still being dialed is locked, so that connection is not listed.
             let connection = connection.try_lock().ok()?.clone()?;
-            connection.is_open().then(|| connection.requests())
+            connection.is_open().then(|| connection.pending_count())
         };
-        let connections = self.connections();
+        let connections = self.lock_connections();
         let open = connections
             .iter()
             .filter_map(|(address, connection)| Some((address.clone(), open(connection)?)));
@@ -389,363 +430,387 @@ impl Peers for Client {
     }
 }
 
-/// Encodes a forwarded operation as a frame, without copying it.
-fn encode(number: u64, forwarded: &mut ForwardedRequest) -> Bytes {
-    let mut request = Request {
+/// Encodes a forwarded operation as a frame. The operation is moved into the request and back to avoid cloning it.
+fn encode_forwarded_request(id: u64, forwarded: &mut ForwardedRequest) -> Bytes {
+    let mut request = PeerRequest {
         version: VERSION,
-        ask: Some(Ask::Forward(std::mem::take(forwarded))),
-        number,
+        kind: Some(PeerRequestKind::Forward(std::mem::take(forwarded))),
+        id,
         credentials: None,
     };
     let frame = request.encode_to_vec().into();
-    if let Some(Ask::Forward(taken)) = request.ask.take() {
+    if let Some(PeerRequestKind::Forward(taken)) = request.kind.take() {
         *forwarded = taken;
     }
     frame
 }
 
-/// Reads the results of statements, which mean something only once all of them are there.
-async fn read_whole<M: Message + Default>(body: Body, address: &str, deadline: Instant) -> Result<M, PeerError> {
-    let unanswered = |cause| PeerError::Unanswered {
+/// Reads and decodes a response that consists of one protobuf message in a single chunk, such as a write's reply.
+async fn decode_body<M: Message + Default>(
+    body: ResponseBody,
+    address: &str,
+    deadline: Instant,
+) -> Result<M, PeerError> {
+    let no_response = |cause| PeerError::NoResponse {
         address: address.to_owned(),
         cause,
     };
     let bytes = match body {
-        Body::Whole(bytes) => bytes,
-        Body::Stream(mut chunks) => match timeout_at(deadline, chunks.next()).await {
+        ResponseBody::Complete(bytes) => bytes,
+        ResponseBody::Stream(mut chunks) => match timeout_at(deadline, chunks.next()).await {
             Ok(Some(Ok(bytes))) => bytes,
-            Ok(Some(Err(broken))) => return Err(unanswered(io::Error::other(broken))),
-            Ok(None) => return Err(unanswered(broken())),
-            Err(_) => return Err(unanswered(timed_out("no reply in time"))),
+            Ok(Some(Err(error))) => return Err(no_response(io::Error::other(error))),
+            Ok(None) => return Err(no_response(connection_broken_error())),
+            Err(_) => return Err(no_response(timeout_error("timed out waiting for response"))),
         },
     };
-    M::decode(bytes).map_err(|_| PeerError::Unintelligible(address.to_owned()))
+    M::decode(bytes).map_err(|_| PeerError::InvalidResponse(address.to_owned()))
 }
 
-fn unexpected(address: &str, tell: Tell) -> PeerError {
-    match tell {
-        Tell::Refused(refused) => PeerError::Rejected {
+/// Converts a response that the caller did not expect into an error.
+fn unexpected_response_error(address: &str, response: PeerResponseKind) -> PeerError {
+    match response {
+        PeerResponseKind::Rejected(rejection) => PeerError::Rejected {
             address: address.to_owned(),
-            message: refused.message,
+            message: rejection.message,
         },
-        Tell::NoLeader(_) => PeerError::Rejected {
+        PeerResponseKind::NoLeader(_) => PeerError::Rejected {
             address: address.to_owned(),
             message: "leader not found".to_owned(),
         },
-        Tell::Redirect(_)
-        | Tell::Description(_)
-        | Tell::Done(_)
-        | Tell::Released(_)
-        | Tell::Answer(_)
-        | Tell::Piece(_)
-        | Tell::End(_)
-        | Tell::Broken(_)
-        | Tell::Failed(_)
-        | Tell::NotLeader(_)
-        | Tell::Admitted(_) => PeerError::Unintelligible(address.to_owned()),
+        PeerResponseKind::Redirect(_)
+        | PeerResponseKind::Description(_)
+        | PeerResponseKind::Done(_)
+        | PeerResponseKind::Released(_)
+        | PeerResponseKind::Head(_)
+        | PeerResponseKind::Fragment(_)
+        | PeerResponseKind::End(_)
+        | PeerResponseKind::Aborted(_)
+        | PeerResponseKind::Failed(_)
+        | PeerResponseKind::NotLeader(_)
+        | PeerResponseKind::Admitted(_) => PeerError::InvalidResponse(address.to_owned()),
     }
 }
 
-fn broken() -> io::Error {
+fn connection_broken_error() -> io::Error {
     io::Error::new(io::ErrorKind::ConnectionReset, "connection broken")
 }
 
-fn timed_out(text: &str) -> io::Error {
+fn timeout_error(text: &str) -> io::Error {
     io::Error::new(io::ErrorKind::TimedOut, text)
 }
 
-/// A connection to a peer that all requests share: numbered, answered as they are ready, none holding up another.
+/// A connection to a peer that carries many concurrent requests without head-of-line blocking.
 ///
 /// ```text
-///  request 7 ─┐                                             ┌─► the caller of 7
-///  request 8 ─┼─► frames, all that wait in one write ─► peer ─► answers, piece by piece
-///  More 7    ─┘                                             └─► …
+///  request 7      ─┐                                                  ┌─► caller of 7
+///  request 8      ─┼─► queued frames, one write ─► peer ─► fragments ─┤
+///  WindowUpdate 7 ─┘                                                  └─► caller of 8
 /// ```
 ///
 /// Invariants:
-/// * An answer finds its request by number, and a number is used once.
-/// * All requests that wait are told when the connection ends.
-/// * Handing out answers never waits: a slow reader holds back its own answer, by the window.
-/// * An answer that nobody wants any more is cancelled once it begins, whatever was sent before: the peer would keep the
-///   rest of it until somebody makes room.
-/// * A connection on which nothing came while a request waited in vain takes no further ones: it may be dead.
+/// * Responses are matched to requests by ID, and an ID is never reused.
+/// * All pending requests are woken when the connection closes.
+/// * Dispatching a response never blocks. A slow reader stalls only its own response, through flow control.
+/// * If a streamed response starts after its request was dropped, the response is canceled even if a cancellation was
+///   already sent. Otherwise the peer would wait forever for a window update.
+/// * If a request times out and no frame arrived while it waited, the connection may be dead. It is then marked as
+///   stale and accepts no new requests.
 #[derive(Debug)]
 pub struct MultiplexedConnection {
     tx: mpsc::Sender<Bytes>,
-    waiting: Arc<Waiting>,
-    is_given_up: AtomicBool,
+    pending: Arc<PendingRequests>,
+    is_stale: AtomicBool,
 }
 
-/// The requests that wait for an answer, by their numbers.
+/// The requests that are waiting for a response, by ID.
 #[derive(Debug)]
-struct Waiting {
-    /// `None` once the connection has ended.
+struct PendingRequests {
+    /// `None` once the connection has closed.
     requests: Mutex<Option<HashMap<u64, Waiter>>>,
-    /// Counts the frames that came.
-    heard: AtomicU64,
+    frames_received: AtomicU64,
 }
 
 #[derive(Debug)]
 enum Waiter {
-    /// Nothing has come yet.
-    Answer(oneshot::Sender<Told>),
-    /// The answer has begun.
-    Pieces(mpsc::Sender<Tell>),
+    /// No frame has arrived yet.
+    FirstFrame(oneshot::Sender<ResponseStart>),
+    /// The head has arrived, and fragments follow.
+    Fragments(mpsc::Sender<PeerResponseKind>),
 }
 
-/// The first frame of an answer, and the rest of it if there is more.
+/// The first frame of a response, and a receiver for any remaining frames.
 #[derive(Debug)]
-pub struct Told {
-    /// The first frame.
-    pub tell: Tell,
-    rest: Option<mpsc::Receiver<Tell>>,
+pub struct ResponseStart {
+    /// The content of the first frame.
+    pub kind: PeerResponseKind,
+    rest: Option<mpsc::Receiver<PeerResponseKind>>,
 }
 
-/// A request on a connection. Dropping it before its answer is complete cancels it, if the peer has not carried it out yet.
+/// An in-flight request. Dropping this value before the response is complete sends a cancellation to the peer, although
+/// the peer may already have executed the request.
 #[derive(Debug)]
-pub struct Call {
+pub struct PendingCall {
     connection: Arc<MultiplexedConnection>,
-    number: u64,
-    heard: u64,
-    told: oneshot::Receiver<Told>,
+    id: u64,
+    frames_received: u64,
+    response: oneshot::Receiver<ResponseStart>,
 }
 
 impl MultiplexedConnection {
-    /// Creates a connection that shares `duplex`.
+    /// Wraps `duplex` and spawns the task that dispatches its responses.
     pub fn new(duplex: Duplex) -> Arc<Self> {
-        let waiting = Arc::new(Waiting {
+        let pending = Arc::new(PendingRequests {
             requests: Mutex::new(Some(HashMap::new())),
-            heard: AtomicU64::new(0),
+            frames_received: AtomicU64::new(0),
         });
-        tokio::spawn(hand_out(duplex.rx, Arc::clone(&waiting), duplex.tx.downgrade()));
+        tokio::spawn(dispatch_responses(
+            duplex.rx,
+            Arc::clone(&pending),
+            duplex.tx.downgrade(),
+        ));
         Arc::new(Self {
             tx: duplex.tx,
-            waiting,
-            is_given_up: AtomicBool::new(false),
+            pending,
+            is_stale: AtomicBool::new(false),
         })
     }
 
-    /// Checks whether the connection takes further requests, as far as this side knows.
+    /// Returns whether the connection accepts new requests, as far as this side knows.
     pub fn is_open(&self) -> bool {
-        !self.is_given_up.load(Ordering::Relaxed) && !self.tx.is_closed() && self.waiting.lock().is_some()
+        !self.is_stale.load(Ordering::Relaxed) && !self.tx.is_closed() && self.pending.lock().is_some()
     }
 
-    /// Returns the number of requests that wait for an answer, or for the rest of it.
-    pub fn requests(&self) -> usize {
-        self.waiting.lock().as_ref().map_or(0, HashMap::len)
+    /// Returns the number of requests whose response is not complete yet.
+    pub fn pending_count(&self) -> usize {
+        self.pending.lock().as_ref().map_or(0, HashMap::len)
     }
 
-    /// Prepares for the answer to the request of this number.
-    pub fn call(self: &Arc<Self>, number: u64) -> Call {
-        let (tx, told) = oneshot::channel();
-        if let Some(waiting) = &mut *self.waiting.lock() {
-            waiting.insert(number, Waiter::Answer(tx));
+    /// Registers request `id`, so that its response can be received.
+    pub fn register_request(self: &Arc<Self>, id: u64) -> PendingCall {
+        let (tx, response) = oneshot::channel();
+        if let Some(pending) = &mut *self.pending.lock() {
+            pending.insert(id, Waiter::FirstFrame(tx));
         }
-        Call {
+        PendingCall {
             connection: Arc::clone(self),
-            number,
-            heard: self.waiting.heard.load(Ordering::Relaxed),
-            told,
+            id,
+            frames_received: self.pending.frames_received.load(Ordering::Relaxed),
+            response,
         }
     }
 }
 
-impl Call {
-    /// Queues the request's frame; false when the connection has ended and the frame certainly did not leave. Dropped before
-    /// that, it did not leave either.
+impl PendingCall {
+    /// Queues the request frame. Returns false if the connection is closed, in which case the frame was not sent. The
+    /// frame is also not sent if this future is dropped before it completes.
     pub async fn send(&self, frame: Bytes) -> bool {
         self.connection.tx.send(frame).await.is_ok()
     }
 
-    /// Waits for the beginning of the answer; `None` when the connection has ended.
-    pub async fn told(&mut self) -> Option<Told> {
-        (&mut self.told).await.ok()
+    /// Waits for the first response frame. Returns `None` if the connection closes.
+    pub async fn wait_for_response(&mut self) -> Option<ResponseStart> {
+        (&mut self.response).await.ok()
     }
 
-    /// Ends a request whose answer did not begin in time, and the connection if nothing came on it meanwhile.
-    pub fn give_up(self) {
-        if self.connection.waiting.heard.load(Ordering::Relaxed) == self.heard {
-            self.connection.is_given_up.store(true, Ordering::Relaxed);
+    /// Abandons a request that timed out. If the connection received no frames at all while the request waited, the
+    /// connection is marked as stale.
+    pub fn abandon_after_timeout(self) {
+        if self.connection.pending.frames_received.load(Ordering::Relaxed) == self.frames_received {
+            self.connection.is_stale.store(true, Ordering::Relaxed);
         }
     }
 
-    /// Returns the chunks of an answer, of which `first` has come. Taking them makes room for more.
-    pub fn chunks(self, first: Piece, rest: Option<mpsc::Receiver<Tell>>) -> Chunks {
-        let pieces = Pieces {
+    /// Returns the response as a stream of chunks, starting with the fragment `first`. Consuming the stream sends
+    /// window updates.
+    pub fn into_chunks(self, first: Fragment, rest: Option<mpsc::Receiver<PeerResponseKind>>) -> BodyStream {
+        let fragments = ChunkReassembler {
             call: self,
             next: Some(first),
             rest,
-            taken: 0,
+            consumed: 0,
         };
-        Box::pin(stream::unfold(Some(pieces), async |pieces| {
-            let mut pieces = pieces?;
-            match pieces.chunk().await {
-                Ok(chunk) => Some((Ok(chunk?), Some(pieces))),
-                Err(broken) => Some((Err(broken), None)),
+        Box::pin(stream::unfold(Some(fragments), async |fragments| {
+            let mut fragments = fragments?;
+            match fragments.next_chunk().await {
+                Ok(chunk) => Some((Ok(chunk?), Some(fragments))),
+                Err(error) => Some((Err(error), None)),
             }
         }))
     }
 }
 
-impl Told {
-    /// Takes the rest of the answer, if there is more.
-    pub fn take_rest(&mut self) -> Option<mpsc::Receiver<Tell>> {
+impl ResponseStart {
+    /// Takes the receiver for the remaining frames, if there are any.
+    pub fn take_remaining_frames(&mut self) -> Option<mpsc::Receiver<PeerResponseKind>> {
         self.rest.take()
     }
 }
 
-impl Drop for Call {
+impl Drop for PendingCall {
     fn drop(&mut self) {
         let waiter = self
             .connection
-            .waiting
+            .pending
             .lock()
             .as_mut()
-            .and_then(|waiting| waiting.remove(&self.number));
+            .and_then(|pending| pending.remove(&self.id));
         if waiter.is_some() {
-            cancel(&self.connection.tx, self.number);
+            send_cancellation(&self.connection.tx, self.id);
         }
     }
 }
 
-/// Cancels the request of this number at the peer. Does not wait.
-fn cancel(tx: &mpsc::Sender<Bytes>, number: u64) {
-    let cancel = Request::frame(number, Ask::Cancel(Cancel {}));
+/// Sends a cancellation for request `id` without blocking.
+fn send_cancellation(tx: &mpsc::Sender<Bytes>, id: u64) {
+    let cancel = PeerRequest::encode_frame(id, PeerRequestKind::Cancel(CancelRequest {}));
     if let Err(mpsc::error::TrySendError::Full(cancel)) = tx.try_send(cancel)
         && let Ok(runtime) = Handle::try_current()
     {
         let tx = tx.clone();
-        // If the connection ends first, so does the request.
+        // If the connection closes first, the peer drops the request anyway.
         runtime.spawn(async move { tx.send(cancel).await.ok() });
     }
 }
 
-/// An answer that is being taken.
-struct Pieces {
-    call: Call,
-    next: Option<Piece>,
-    rest: Option<mpsc::Receiver<Tell>>,
-    /// Frames that were taken and not yet made room for.
-    taken: u32,
+/// Reassembles the fragments of a streamed response into chunks.
+struct ChunkReassembler {
+    call: PendingCall,
+    next: Option<Fragment>,
+    rest: Option<mpsc::Receiver<PeerResponseKind>>,
+    /// Fragments consumed since the last window update.
+    consumed: u32,
 }
 
-impl Pieces {
-    /// Returns the next chunk; `None` at the end.
-    async fn chunk(&mut self) -> Result<Option<Bytes>, Broken> {
-        let Some(piece) = self.piece().await? else {
+impl ChunkReassembler {
+    /// Returns the next chunk, or `None` at the end of the response.
+    async fn next_chunk(&mut self) -> Result<Option<Bytes>, TruncatedBody> {
+        let Some(fragment) = self.next_fragment().await? else {
             return Ok(None);
         };
-        if !piece.continues {
-            return Ok(Some(piece.bytes));
+        if !fragment.continues {
+            return Ok(Some(fragment.bytes));
         }
-        let (mut chunk, mut memory) = (piece.bytes.to_vec(), HeldMemory::default());
+        let (mut chunk, mut memory) = (fragment.bytes.to_vec(), MemoryReservation::default());
         loop {
-            let Some(piece) = self.piece().await? else {
-                return Err(Broken("the answer ended within a chunk".to_owned()));
+            let Some(fragment) = self.next_fragment().await? else {
+                return Err(TruncatedBody("response ended in the middle of a chunk".to_owned()));
             };
-            memory.try_set(chunk.len() + piece.bytes.len()).map_err(Broken)?;
-            chunk.extend_from_slice(&piece.bytes);
-            if !piece.continues {
-                return Ok(Some(held(chunk)));
+            memory
+                .try_set(chunk.len() + fragment.bytes.len())
+                .map_err(TruncatedBody)?;
+            chunk.extend_from_slice(&fragment.bytes);
+            if !fragment.continues {
+                return Ok(Some(into_reserved_bytes(chunk)));
             }
         }
     }
 
-    async fn piece(&mut self) -> Result<Option<Piece>, Broken> {
+    async fn next_fragment(&mut self) -> Result<Option<Fragment>, TruncatedBody> {
         if let Some(first) = self.next.take() {
             return Ok(Some(first));
         }
         let Some(rest) = &mut self.rest else { return Ok(None) };
         match rest.recv().await {
-            Some(Tell::Piece(piece)) => {
-                self.taken += 1;
-                if self.taken >= WINDOW / 2 {
-                    let more = Request::frame(self.call.number, Ask::More(std::mem::take(&mut self.taken)));
-                    // If the connection has ended, the next piece says so.
-                    self.call.connection.tx.send(more).await.ok();
+            Some(PeerResponseKind::Fragment(fragment)) => {
+                self.consumed += 1;
+                // Update the window when it is half used, so that the peer can keep sending while the update is in
+                // flight.
+                if self.consumed >= WINDOW_FRAGMENTS / 2 {
+                    let update = PeerRequest::encode_frame(
+                        self.call.id,
+                        PeerRequestKind::WindowUpdate(std::mem::take(&mut self.consumed)),
+                    );
+                    // Ignore a send error. If the connection has closed, the next attempt to receive a fragment reports
+                    // the failure.
+                    self.call.connection.tx.send(update).await.ok();
                 }
-                Ok(Some(piece))
+                Ok(Some(fragment))
             }
-            Some(Tell::End(_)) => Ok(None),
-            Some(Tell::Broken(text)) => Err(Broken(text)),
-            Some(_) => Err(Broken("the leader sent an answer to another question".to_owned())),
-            None => Err(Broken("the connection to the leader broke".to_owned())),
+            Some(PeerResponseKind::End(_)) => Ok(None),
+            Some(PeerResponseKind::Aborted(text)) => Err(TruncatedBody(text)),
+            Some(_) => Err(TruncatedBody("unexpected response type from leader".to_owned())),
+            None => Err(TruncatedBody("lost connection to leader".to_owned())),
         }
     }
 }
 
-/// The result of handing out a frame.
-enum Handed {
-    /// The frame was taken, or its request does not need it any more.
-    Over,
-    /// An answer begins for which nobody waits.
-    Unwanted,
-    /// The peer has sent more than it may.
-    TooMuch,
+/// The result of dispatching a response frame.
+enum DispatchResult {
+    /// The frame was delivered, or was discarded because it is no longer needed.
+    Done,
+    /// A streamed response started for a request that was dropped. The caller must cancel the stream.
+    OrphanedStream,
+    /// The peer violated flow control.
+    WindowExceeded,
 }
 
-impl Waiting {
-    /// Locks the requests. Nothing panics under this lock, so a poisoned one still holds good data.
+impl PendingRequests {
+    /// Locks the requests. Poisoning is ignored because no code panics while holding this lock.
     fn lock(&self) -> MutexGuard<'_, Option<HashMap<u64, Waiter>>> {
         self.requests.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Hands a frame to the request that waits for it.
-    fn hand_out(&self, number: u64, tell: Tell) -> Handed {
-        self.heard.fetch_add(1, Ordering::Relaxed);
+    /// Delivers a frame to the request that is waiting for it.
+    fn dispatch(&self, id: u64, response: PeerResponseKind) -> DispatchResult {
+        self.frames_received.fetch_add(1, Ordering::Relaxed);
         let mut requests = self.lock();
-        let Some(waiting) = &mut *requests else {
-            return Handed::Over;
+        let Some(pending) = &mut *requests else {
+            return DispatchResult::Done;
         };
-        let has_more = matches!(&tell, Tell::Answer(answer) if !answer.is_complete);
-        match waiting.remove(&number) {
-            // The request was dropped meanwhile.
-            None if has_more => Handed::Unwanted,
-            None => Handed::Over,
-            Some(Waiter::Answer(waiter)) => {
+        let has_more = matches!(&response, PeerResponseKind::Head(head) if !head.is_complete);
+        match pending.remove(&id) {
+            // The request has already been dropped.
+            None if has_more => DispatchResult::OrphanedStream,
+            None => DispatchResult::Done,
+            Some(Waiter::FirstFrame(waiter)) => {
                 let rest = has_more.then(|| {
-                    // All that may be under way, and the last word.
-                    let (tx, rx) = mpsc::channel(WINDOW as usize + 1);
-                    waiting.insert(number, Waiter::Pieces(tx));
+                    // Capacity for a full window of fragments plus the final frame.
+                    let (tx, rx) = mpsc::channel(WINDOW_FRAGMENTS as usize + 1);
+                    pending.insert(id, Waiter::Fragments(tx));
                     rx
                 });
                 drop(requests);
-                waiter.send(Told { tell, rest }).ok();
-                Handed::Over
+                waiter.send(ResponseStart { kind: response, rest }).ok();
+                DispatchResult::Done
             }
-            Some(Waiter::Pieces(pieces)) => {
-                let is_last = !matches!(tell, Tell::Piece(_));
-                let handed = match pieces.try_send(tell) {
-                    Err(mpsc::error::TrySendError::Full(_)) => Handed::TooMuch,
-                    Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => Handed::Over,
+            Some(Waiter::Fragments(fragments)) => {
+                let is_last = !matches!(response, PeerResponseKind::Fragment(_));
+                let result = match fragments.try_send(response) {
+                    Err(mpsc::error::TrySendError::Full(_)) => DispatchResult::WindowExceeded,
+                    Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => DispatchResult::Done,
                 };
                 if !is_last {
-                    waiting.insert(number, Waiter::Pieces(pieces));
+                    pending.insert(id, Waiter::Fragments(fragments));
                 }
-                handed
+                result
             }
         }
     }
 }
 
-/// Hands each answer to the request that waits for it, until the connection ends or the peer breaks the rules.
-async fn hand_out(mut replies: mpsc::Receiver<Bytes>, waiting: Arc<Waiting>, tx: mpsc::WeakSender<Bytes>) {
-    while let Some(frame) = replies.recv().await {
-        let Ok((number, tell)) = Reply::read(frame) else {
+/// Dispatches responses to their requests until the connection closes or the peer violates the protocol.
+async fn dispatch_responses(
+    mut frames: mpsc::Receiver<Bytes>,
+    pending: Arc<PendingRequests>,
+    tx: mpsc::WeakSender<Bytes>,
+) {
+    while let Some(frame) = frames.recv().await {
+        let Ok((id, response)) = PeerResponse::decode_frame(frame) else {
             break;
         };
-        match waiting.hand_out(number, tell) {
-            Handed::Over => {}
-            Handed::Unwanted => {
+        match pending.dispatch(id, response) {
+            DispatchResult::Done => {}
+            DispatchResult::OrphanedStream => {
                 if let Some(tx) = tx.upgrade() {
-                    cancel(&tx, number);
+                    send_cancellation(&tx, id);
                 }
             }
-            Handed::TooMuch => {
-                debug!(number, "a peer sent more of an answer than it may");
+            DispatchResult::WindowExceeded => {
+                debug!(id, "peer exceeded the flow control window");
                 break;
             }
         }
     }
-    *waiting.lock() = None;
+    *pending.lock() = None;
 }

@@ -1,18 +1,22 @@
-//! Joins a cluster through given addresses, admits nodes that join, and leaves the cluster at shutdown.
+//! Joins a cluster, admits joining nodes, and leaves the cluster at shutdown.
 //!
 //! ```text
-//!  join: each address in turn ──► its leader ──► admit: taken in ──► done
-//!        all failed ──► pause ──► next pass
+//!  join: try each address ──► redirected to the leader ──► leader adds this node ──► done
+//!        all addresses failed ──► sleep ──► try all addresses again
 //! ```
+//!
+//! For example, a node started with `-join n2:4002` contacts n2, which redirects it to the leader. The leader validates
+//! the request and returns the cluster secret. The node stores the secret and repeats the request on an authenticated
+//! connection, and the leader adds it to the membership.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use service::operation::{Operation, Remove};
+use service::operation::{Operation, RemoveNodeRequest};
 use service::route::PeerError;
 use service::{Caller, Service};
 use store::Node;
-use store::member::{Joined, Majority, NodeId, Peer};
+use store::member::{AddMemberOutcome, NodeId, Peer, RemovalPolicy};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
@@ -20,186 +24,197 @@ use tracing::{debug, info, warn};
 
 use crate::Error;
 use crate::bootstrap::Bootstrap;
-use crate::client::Client;
-use crate::message::Join;
+use crate::client::PeerClient;
+use crate::message::JoinRequest;
 use crate::secret::SecretRecord;
 
-/// Maximum time for each node on the way to answer.
-const REPLY_TIME_MAX: Duration = Duration::from_secs(1);
+/// Timeout for each request during a join.
+const RPC_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Settings for joining: the addresses to try, and how often.
+/// The addresses to join through, and the retry policy.
 #[derive(Clone, Debug)]
-pub struct Attempts {
+pub struct JoinOptions {
     /// Inter-node addresses of nodes that may know the leader.
     pub targets: Vec<String>,
-    /// Number of passes over the addresses.
+    /// How many times to try the whole list of addresses before giving up. Each try is called a pass.
     pub passes: u32,
-    /// The pause between two passes.
+    /// Delay between passes.
     pub interval: Duration,
 }
 
-/// Joins a cluster. If this node is a member already, this updates its address. A node that is a cluster of its own
-/// goes on with its data, and so does a member whose cluster works without the targets.
+/// Joins a cluster, or updates this node's address if the node is already a member.
+///
+/// A node that is the only member of its own cluster does not join, and keeps its data instead. If every attempt fails
+/// but this node is already a member and knows a leader, the function still returns `Ok`, unless a target belongs to
+/// another cluster.
 ///
 /// # Errors
 ///
-/// [`Error::Alone`] at once when this node is a cluster of its own and a target belongs to another; [`Error::NotJoined`] after the
-/// last attempt.
+/// Returns [`Error::SingleNodeCluster`] immediately if this node is a single-node cluster and a target belongs to
+/// another cluster. Returns [`Error::JoinFailed`] after the last pass over the addresses.
 pub async fn join(
     node: &Node,
     bootstrap: &Bootstrap,
-    client: &Client,
+    client: &PeerClient,
     voter: bool,
-    attempts: &Attempts,
+    options: &JoinOptions,
 ) -> Result<(), Error> {
-    if is_alone(node) {
-        return go_on_alone(node, client, &attempts.targets).await;
+    if is_single_node(node) {
+        return continue_as_single_node(node, client, &options.targets).await;
     }
-    let wish = wish(node, voter);
-    let mut last = Error::NoLeader;
-    for pass in 1..=attempts.passes.max(1) {
-        for target in &attempts.targets {
-            match through(node, bootstrap, client, target, &wish).await {
+    let request = make_join_request(node, voter);
+    let mut last_error = Error::NoLeader;
+    for pass in 1..=options.passes.max(1) {
+        for target in &options.targets {
+            match join_through(node, bootstrap, client, target, &request).await {
                 Ok(leader) => {
                     info!(%leader, "joined cluster");
                     return Ok(());
                 }
                 Err(error) => {
                     warn!(%target, pass, %error, "join failed");
-                    last = error;
+                    last_error = error;
                 }
             }
         }
-        if pass < attempts.passes {
-            tokio::time::sleep(attempts.interval).await;
+        if pass < options.passes {
+            tokio::time::sleep(options.interval).await;
         }
     }
-    if is_led_member(node) && !names_other_cluster(node, client, &attempts.targets).await {
+    if is_member_with_leader(node) && !any_target_in_other_cluster(node, client, &options.targets).await {
         warn!(
-            targets = attempts.targets.join(","),
-            "this node is a member and has a leader: it goes on, although it could not join through these addresses"
+            targets = options.targets.join(","),
+            "could not join through these addresses; continuing because this node is already a member and has a \
+             leader"
         );
         return Ok(());
     }
-    Err(Error::NotJoined {
-        targets: attempts.targets.join(","),
-        last: Box::new(last),
+    Err(Error::JoinFailed {
+        targets: options.targets.join(","),
+        last_error: Box::new(last_error),
     })
 }
 
-/// Checks whether this node is a member at its present address, and knows a leader. Such a node needs no join.
-fn is_led_member(node: &Node) -> bool {
+/// Returns whether this node is a member at its current address and knows a leader, in which case it does not need to
+/// join.
+fn is_member_with_leader(node: &Node) -> bool {
     let me = node.peer();
     node.leader().is_some() && node.members().iter().any(|member| member.peer == *me)
 }
 
-async fn names_other_cluster(node: &Node, client: &Client, targets: &[String]) -> bool {
-    let asked = targets.iter().map(|target| other_cluster(node, client, target));
-    join_all(asked).await.iter().any(Option::is_some)
+async fn any_target_in_other_cluster(node: &Node, client: &PeerClient, targets: &[String]) -> bool {
+    let probes = targets.iter().map(|target| probe_other_cluster(node, client, target));
+    join_all(probes).await.iter().any(Option::is_some)
 }
 
-/// Lets a node that is a cluster of its own go on, unless one of `targets` belongs to another cluster. Asks each of them once:
-/// after a recovery, the members that were given up may be gone, or may come back with the cluster that they had.
-async fn go_on_alone(node: &Node, client: &Client, targets: &[String]) -> Result<(), Error> {
-    let asked = targets.iter().map(async |target| {
-        let other = other_cluster(node, client, target).await;
+/// Lets a single-node cluster keep running on its own, unless one of `targets` belongs to another cluster.
+///
+/// Each target is probed only once, and an unreachable target is not an error. This node may be the result of a
+/// recovery after quorum loss, in which case `-join` still lists members that are permanently gone or that still belong
+/// to the old cluster.
+async fn continue_as_single_node(node: &Node, client: &PeerClient, targets: &[String]) -> Result<(), Error> {
+    let probes = targets.iter().map(async |target| {
+        let other = probe_other_cluster(node, client, target).await;
         other.map(|cluster| (target, cluster))
     });
-    if let Some((target, cluster)) = join_all(asked).await.into_iter().flatten().next() {
-        return Err(Error::Alone {
+    if let Some((target, cluster)) = join_all(probes).await.into_iter().flatten().next() {
+        return Err(Error::SingleNodeCluster {
             target: target.clone(),
             cluster,
         });
     }
     warn!(
         targets = targets.join(","),
-        "this node is the only member of its cluster: it goes on with its data, and joins no other node"
+        "this node is the only member of its cluster; keeping its data and not joining other nodes"
     );
     Ok(())
 }
 
-/// Asks the node at `target` for the number of its cluster. Returns it unless it is that of this node's cluster, or of
-/// one that this was recovered from.
-pub(crate) async fn other_cluster(node: &Node, client: &Client, target: &str) -> Option<u64> {
-    let cluster = match client.probe(target, REPLY_TIME_MAX).await {
+/// Returns the cluster ID of the node at `target` if that node belongs to another cluster. Returns `None` if that node
+/// is unreachable, has no cluster, or belongs to this node's cluster. Also returns `None` if that node belongs to a
+/// cluster of which this node was a member before a recovery from quorum loss.
+pub(crate) async fn probe_other_cluster(node: &Node, client: &PeerClient, target: &str) -> Option<u64> {
+    let cluster = match client.probe(target, RPC_TIMEOUT).await {
         Ok(description) => description.cluster,
-        Err(error) => error.other_cluster()?,
+        Err(error) => error.foreign_cluster_id()?,
     };
-    let is_other = cluster != 0 && cluster != node.cluster() && !node.former_clusters().contains(&cluster);
+    let is_other = cluster != 0 && cluster != node.cluster_id() && !node.former_cluster_ids().contains(&cluster);
     is_other.then_some(cluster)
 }
 
-/// Checks whether this node is a cluster of its own.
-pub fn is_alone(node: &Node) -> bool {
+/// Returns whether this node is the only member of its cluster.
+pub fn is_single_node(node: &Node) -> bool {
     let (me, members) = (node.peer(), node.members());
     node.is_initialized() && members.iter().all(|member| member.peer.id == me.id) && !members.is_empty()
 }
 
-/// Explains why a node may find no leader whose data directory was that of `former`, at another address.
-pub(crate) fn moved(former: &Peer) -> String {
+/// Returns a message that explains why a node may not find a leader after its address changed. `former` is the member
+/// that previously used the node's data directory.
+pub(crate) fn address_change_reason(former: &Peer) -> String {
     format!(
-        "its data directory was that of {former}, and a leader has to take it in at its new address; if most nodes have other \
-         addresses now, there is no leader: start them at the old ones, or name the new ones in raft/peers.json (docs/operations/disaster-recovery.md)"
+        "the data directory belonged to {former}, and a leader must admit the node at its new address; if most \
+         nodes have changed address, no leader can be elected: start the nodes at their old addresses, or list the \
+         new addresses in raft/peers.json (docs/operations/disaster-recovery.md)"
     )
 }
 
-/// Returns the request with which `node` asks to be taken in.
-pub fn wish(node: &Node, voter: bool) -> Join {
-    Join {
+/// Builds the join request for `node`.
+pub fn make_join_request(node: &Node, voter: bool) -> JoinRequest {
+    JoinRequest {
         peer: Some(node.peer().into()),
         voter,
-        settings: Some(node.settings().clone()),
-        former: node.former().map(Into::into),
+        settings: Some(node.flag_settings().clone()),
+        former: node.former_member().map(Into::into),
     }
 }
 
-/// Asks once to be taken in, through `target`, and returns the leader's address. Meanwhile this node promises itself to
-/// no other cluster, nor afterwards unless it is certain that none took it in.
+/// Makes one attempt to join through `target`, and returns the leader's address.
 ///
-/// # Errors
-///
-/// Those of [`Client::join`] and [`Bootstrap::begin_join`].
-pub async fn through(
+/// While the join is in progress, this node grants no bootstrap reservations, because it could otherwise end up in two
+/// clusters. The node resumes granting reservations only if the join definitely failed.
+pub async fn join_through(
     node: &Node,
     bootstrap: &Bootstrap,
-    client: &Client,
+    client: &PeerClient,
     target: &str,
-    wish: &Join,
+    request: &JoinRequest,
 ) -> Result<String, Error> {
     bootstrap.begin_join(node).await?;
-    let keep = |secret: &SecretRecord| bootstrap.keep_secret(node, secret);
-    match client.join(target, wish, REPLY_TIME_MAX, keep).await {
+    let store_secret = |secret: &SecretRecord| bootstrap.store_secret(node, secret);
+    match client.join(target, request, RPC_TIMEOUT, store_secret).await {
         Ok(joined) => Ok(joined.leader),
-        Err(error @ Error::Peer(PeerError::Unanswered { .. } | PeerError::Unintelligible(_))) => Err(error),
+        // The join may have succeeded, so the reservation file must continue to record it.
+        Err(error @ Error::Peer(PeerError::NoResponse { .. } | PeerError::InvalidResponse(_))) => Err(error),
         Err(error) => {
-            bootstrap.end_join()?;
+            bootstrap.record_join_failed()?;
             Err(error)
         }
     }
 }
 
-/// Maximum time for an address to answer in HTTP.
-const HTTP_TIME_MAX: Duration = Duration::from_secs(2);
+/// Timeout for checking whether an address serves HTTP.
+const HTTP_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Checks that no address answers HTTP, since people give `-join` the address of the API.
+/// Checks that none of the addresses serves HTTP. Passing the API address to `-join` is a common mistake.
 ///
-/// An inter-node port closes such a connection without a word. An HTTPS port answers that it wants HTTPS, in plain HTTP.
+/// An inter-node port closes an HTTP connection without responding. An HTTPS port is detected too, because it responds
+/// with a plain HTTP error.
 ///
 /// # Errors
 ///
-/// [`Error::HttpAddress`].
-pub async fn refuse_http(addresses: &[String]) -> Result<(), Error> {
-    let asked = addresses.iter().map(async |address| {
-        let answered = tokio::time::timeout(HTTP_TIME_MAX, speaks_http(address)).await;
-        answered.unwrap_or(false).then_some(address)
+/// Returns [`Error::HttpAddress`] with the first address that sends an HTTP response.
+pub async fn reject_http_addresses(addresses: &[String]) -> Result<(), Error> {
+    let probes = addresses.iter().map(async |address| {
+        let is_http = tokio::time::timeout(HTTP_PROBE_TIMEOUT, serves_http(address)).await;
+        is_http.unwrap_or(false).then_some(address)
     });
-    match join_all(asked).await.into_iter().flatten().next() {
+    match join_all(probes).await.into_iter().flatten().next() {
         Some(address) => Err(Error::HttpAddress(address.clone())),
         None => Ok(()),
     }
 }
 
-async fn speaks_http(address: &str) -> bool {
+async fn serves_http(address: &str) -> bool {
     let Ok(mut socket) = TcpStream::connect(address).await else {
         return false;
     };
@@ -207,240 +222,241 @@ async fn speaks_http(address: &str) -> bool {
     if socket.write_all(request.as_bytes()).await.is_err() {
         return false;
     }
-    let mut answer = [0; 5];
-    socket.read_exact(&mut answer).await.is_ok() && answer == *b"HTTP/"
+    let mut prefix = [0; 5];
+    socket.read_exact(&mut prefix).await.is_ok() && prefix == *b"HTTP/"
 }
 
-/// Maximum time to wait for an answer from the member whose place a joining node would take. The joining node waits one
-/// second for its own reply.
-const TAKEOVER_PROBE_TIME_MAX: Duration = Duration::from_millis(600);
+/// Timeout for checking whether a member is still alive before a joining node replaces it. This timeout must be shorter
+/// than [`RPC_TIMEOUT`], after which the joining node stops waiting for the response.
+const LIVENESS_PROBE_TIMEOUT: Duration = Duration::from_millis(600);
 
-/// The result of a request to join.
+/// The result of a join request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Admission {
+pub enum JoinOutcome {
     /// The node is a member.
-    Joined(Joined),
-    /// This node does not lead.
+    Joined(AddMemberOutcome),
+    /// This node is not the leader. Contains the leader.
     Redirect(Peer),
     /// No leader is known.
     NoLeader,
-    /// The node may not join, for this reason.
-    Refused(String),
+    /// The join was rejected for this reason.
+    Rejected(String),
 }
 
-/// A node that may join.
+/// A node whose join request passed validation.
 #[derive(Debug)]
-pub struct Candidate {
+pub struct JoinCandidate {
     peer: Peer,
-    /// The member whose data directory this node has, if that had another name.
+    /// The member that previously used the joining node's data directory under a different name, if any.
     renamed: Option<Peer>,
 }
 
-/// Judges a request to join and, on the leader, carries it out.
+/// Validates a join request and, on the leader, adds the node to the cluster.
 ///
 /// ```text
-///  not leader ──► redirect
-///  other flags that change results ──► refused
-///  same name, address or directory, another incarnation ──► is the old one still there? ──yes──► refused
+///  not the leader ──► redirect
+///  different settings that affect results ──► reject
+///  same name, address or data directory as another incarnation ──► is that member alive? ──yes──► reject
 ///                                                                    └──no──► the store replaces it
-///  everything else ──► the store adds it as a learner
+///  otherwise ──► the store adds the node as a learner
 /// ```
 ///
-/// Invariant: a live node is never displaced by another that carries its name.
-pub async fn admit(node: &Node, client: &Client, join: Join) -> Admission {
-    let Candidate { peer, renamed } = match judge(node, client, &join).await {
+/// Invariant: a live node is never replaced by another node with the same name.
+pub async fn handle_join_request(node: &Node, client: &PeerClient, join: JoinRequest) -> JoinOutcome {
+    let JoinCandidate { peer, renamed } = match validate_join(node, client, &join).await {
         Ok(candidate) => candidate,
-        Err(answer) => return answer,
+        Err(outcome) => return outcome,
     };
-    // The store itself replaces members of the same name or address.
+    // The store replaces members with the same name or address, but a renamed member must be removed explicitly.
     if let Some(renamed) = renamed
-        && let Err(error) = node.remove(&renamed.name, Majority::Keep).await
+        && let Err(error) = node.remove_member(&renamed.name, RemovalPolicy::PreserveQuorum).await
     {
-        return failed(&peer, error);
+        return outcome_from_error(&peer, error);
     }
-    add(node, peer, join.voter).await
+    add_member(node, peer, join.voter).await
 }
 
-/// Judges `join`, and changes nothing.
+/// Validates a join request without changing the membership.
 ///
 /// # Errors
 ///
-/// The answer to a node that may not join, or not here.
-pub async fn judge(node: &Node, client: &Client, join: &Join) -> Result<Candidate, Admission> {
+/// Returns the rejection or redirect to send to the joining node.
+pub async fn validate_join(node: &Node, client: &PeerClient, join: &JoinRequest) -> Result<JoinCandidate, JoinOutcome> {
     let Some(record) = join.peer.as_ref().filter(|peer| peer.id != 0 && !peer.name.is_empty()) else {
-        return Err(Admission::Refused("a join without a node".to_owned()));
+        return Err(JoinOutcome::Rejected(
+            "join request does not identify a node".to_owned(),
+        ));
     };
     let peer = Peer::from(record);
     let Some(leader) = node.leader() else {
-        return Err(Admission::NoLeader);
+        return Err(JoinOutcome::NoLeader);
     };
     if leader.id != node.peer().id {
-        return Err(Admission::Redirect(leader));
+        return Err(JoinOutcome::Redirect(leader));
     }
-    if let Some(Err(refusal)) = join.settings.as_ref().map(|settings| node.check_joiner(settings)) {
-        warn!(name = %peer.name, address = %peer.address, %refusal, "join refused");
-        return Err(Admission::Refused(refusal.to_string()));
+    if let Some(Err(error)) = join.settings.as_ref().map(|settings| node.check_joiner(settings)) {
+        warn!(name = %peer.name, address = %peer.address, %error, "join rejected");
+        return Err(JoinOutcome::Rejected(error.to_string()));
     }
-    if let Err(refusal) = resolvable(&peer.address).await {
-        return Err(Admission::Refused(refusal));
+    if let Err(error) = check_resolvable(&peer.address).await {
+        return Err(JoinOutcome::Rejected(error));
     }
     let former = join.former.as_ref().map(|former| NodeId(former.id));
-    let rivals = rivals(node, &peer, former);
-    if let Some(live) = alive(node, client, &rivals).await {
-        warn!(name = %peer.name, address = %peer.address, live = %live.address, "join refused: it would displace a live node");
-        return Err(Admission::Refused(
+    let conflicts = conflicting_members(node, &peer, former);
+    if let Some(live) = find_live_member(node, client, &conflicts).await {
+        warn!(name = %peer.name, address = %peer.address, live = %live.address, "join rejected because it would replace a live node");
+        return Err(JoinOutcome::Rejected(
             if Some(live.id) == former && live.name != peer.name {
                 format!(
-                    "the data directory of {} is a copy of that of node {}, which runs at {}: start it with a new data directory",
+                    "the data directory of {} was copied from node {}, which is running at {}; start with a new \
+                     data directory",
                     peer.name, live.name, live.address
                 )
             } else {
                 format!(
-                    "node id {} is in use by a live node at {}: choose another -node-id, or remove that node first",
+                    "node ID {} is in use by a live node at {}; choose another -node-id, or remove that node first",
                     live.name, live.address
                 )
             },
         ));
     }
-    let mut renamed = rivals.into_iter();
+    let mut renamed = conflicts.into_iter();
     let renamed = renamed.find(|rival| Some(rival.id) == former && rival.name != peer.name);
-    Ok(Candidate { peer, renamed })
+    Ok(JoinCandidate { peer, renamed })
 }
 
-/// Checks that the host of `address` can be resolved here.
+/// Checks that this node can resolve the host in `address`.
 ///
 /// # Errors
 ///
-/// A text for the person who gave the address.
-pub async fn resolvable(address: &str) -> Result<(), String> {
+/// Returns a message for the operator who configured the address.
+pub async fn check_resolvable(address: &str) -> Result<(), String> {
     match tokio::net::lookup_host(address).await {
         Ok(mut found) => match found.next() {
             Some(_) => Ok(()),
-            None => Err(format!("cannot resolve {address}: no addresses")),
+            None => Err(format!("could not resolve {address}: no addresses found")),
         },
-        Err(error) => Err(format!("cannot resolve {address}: {error}")),
+        Err(error) => Err(format!("could not resolve {address}: {error}")),
     }
 }
 
-async fn add(node: &Node, peer: Peer, voter: bool) -> Admission {
-    match node.add(peer.clone(), voter).await {
+async fn add_member(node: &Node, peer: Peer, voter: bool) -> JoinOutcome {
+    match node.add_member(peer.clone(), voter).await {
         Ok(joined) => {
-            let replaced = joined == Joined::Replaced;
+            let replaced = joined == AddMemberOutcome::Replaced;
             info!(node = %peer, voter, replaced, "node joined");
-            Admission::Joined(joined)
+            JoinOutcome::Joined(joined)
         }
-        Err(error) => failed(&peer, error),
+        Err(error) => outcome_from_error(&peer, error),
     }
 }
 
-fn failed(peer: &Peer, error: store::Error) -> Admission {
+fn outcome_from_error(peer: &Peer, error: store::Error) -> JoinOutcome {
     match error {
-        store::Error::NotLeader { leader: Some(leader) } => Admission::Redirect(leader),
-        store::Error::NotLeader { leader: None } => Admission::NoLeader,
+        store::Error::NotLeader { leader: Some(leader) } => JoinOutcome::Redirect(leader),
+        store::Error::NotLeader { leader: None } => JoinOutcome::NoLeader,
         error => {
             warn!(name = %peer.name, address = %peer.address, %error, "join failed");
-            Admission::Refused(error.to_string())
+            JoinOutcome::Rejected(error.to_string())
         }
     }
 }
 
-/// Returns the members that `peer` would replace: those with its name or address, and the one whose data directory it
-/// has.
-fn rivals(node: &Node, peer: &Peer, former: Option<NodeId>) -> Vec<Peer> {
-    let is_rival = |rival: &Peer| {
+/// Returns the members that `peer` would replace because they have the same name, address or data directory.
+fn conflicting_members(node: &Node, peer: &Peer, former: Option<NodeId>) -> Vec<Peer> {
+    let is_conflicting = |rival: &Peer| {
         let is_same = rival.name == peer.name || rival.address == peer.address || Some(rival.id) == former;
         rival.id != peer.id && is_same
     };
     let members = node.members().into_iter().map(|member| member.peer);
-    members.filter(is_rival).collect()
+    members.filter(is_conflicting).collect()
 }
 
-/// Returns the first of `rivals` that is alive.
-async fn alive<'r>(node: &Node, client: &Client, rivals: &'r [Peer]) -> Option<&'r Peer> {
-    for rival in rivals {
-        if rival.id == node.peer().id || answers(client, rival).await {
-            return Some(rival);
+/// Returns the first of `members` that is alive, i.e. is this node or responds to a probe with the same incarnation.
+async fn find_live_member<'r>(node: &Node, client: &PeerClient, members: &'r [Peer]) -> Option<&'r Peer> {
+    for member in members {
+        if member.id == node.peer().id || is_alive(client, member).await {
+            return Some(member);
         }
     }
     None
 }
 
-async fn answers(client: &Client, rival: &Peer) -> bool {
-    let Ok(description) = client.probe(&rival.address, TAKEOVER_PROBE_TIME_MAX).await else {
+async fn is_alive(client: &PeerClient, member: &Peer) -> bool {
+    let Ok(description) = client.probe(&member.address, LIVENESS_PROBE_TIMEOUT).await else {
         return false;
     };
-    description.peer.is_some_and(|peer| peer.id == rival.id.0)
+    description.peer.is_some_and(|peer| peer.id == member.id.0)
 }
 
 /// Maximum time to wait for a leader before leaving.
-const LEADER_TIME_MAX: Duration = Duration::from_secs(5);
+const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Maximum time for all attempts to have this node removed.
-const REMOVE_TIME_MAX: Duration = Duration::from_secs(10);
+/// Overall timeout for removing this node, including retries.
+const REMOVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Maximum time to wait until this node has applied its own removal. The leader sends nothing more to a node once its
-/// removal is committed, so the entry may never come.
-const MEMBERSHIP_TIME_MAX: Duration = Duration::from_millis(250);
+/// Maximum time to wait for this node to apply its own removal. The leader stops replicating to a node once the removal
+/// is committed, so this node may never learn of the commit.
+const REMOVAL_APPLY_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Attempts to have this node removed.
-const TRIES_MAX: u32 = 5;
+/// Maximum number of attempts to remove this node.
+const REMOVE_ATTEMPTS_MAX: u32 = 5;
 
-/// The pause between two attempts.
-const TRY_INTERVAL: Duration = Duration::from_millis(250);
+/// Delay between removal attempts.
+const REMOVE_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Interval between two checks of a condition.
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Removes this node from its cluster during shutdown (`-raft-cluster-remove-shutdown`). The leader's word is enough: it
-/// answers once the removal is committed.
+/// Removes this node from its cluster during shutdown (`-raft-cluster-remove-shutdown`). The leader responds only after
+/// the removal is committed, so this node does not need to apply the entry.
 ///
 /// # Errors
 ///
-/// [`Error::NoLeader`], [`Error::NotLeft`] with the last refusal.
+/// Returns [`Error::NoLeader`], or [`Error::LeaveFailed`] with the last failure.
 pub async fn leave(node: &Node, service: &Service) -> Result<(), Error> {
     let me = node.peer();
-    if !until(LEADER_TIME_MAX, || node.leader().is_some()).await {
+    if !wait_until(LEADER_WAIT_TIMEOUT, || node.leader().is_some()).await {
         return Err(Error::NoLeader);
     }
-    remove(service, &me.name).await?;
+    remove_with_retries(service, &me.name).await?;
     let gone = || node.members().iter().all(|member| member.peer.id != me.id);
-    if !until(MEMBERSHIP_TIME_MAX, gone).await {
-        debug!("left the cluster without hearing of it");
+    if !wait_until(REMOVAL_APPLY_TIMEOUT, gone).await {
+        debug!("left the cluster, but timed out waiting for this node to apply the membership change");
     }
     Ok(())
 }
 
-async fn remove(service: &Service, name: &str) -> Result<(), Error> {
-    let deadline = Instant::now() + REMOVE_TIME_MAX;
-    let mut tries = 1;
+async fn remove_with_retries(service: &Service, name: &str) -> Result<(), Error> {
+    let deadline = Instant::now() + REMOVE_TIMEOUT;
+    let mut attempts = 1;
     loop {
         let caller = Caller {
-            identity: service.access().node(),
-            ..Caller::node(deadline.saturating_duration_since(Instant::now()))
+            identity: service.access().node_identity(),
+            ..Caller::internal(deadline.saturating_duration_since(Instant::now()))
         };
-        let remove = Operation::Remove(Remove {
+        let operation = Operation::Remove(RemoveNodeRequest {
             name: name.to_owned(),
             force: false,
         });
-        let error = match service.on_leader(&caller, remove).await {
+        let error = match service.run_on_leader(&caller, operation).await {
             Ok(_) => return Ok(()),
             Err(error) => error,
         };
-        if tries == TRIES_MAX || Instant::now() >= deadline {
-            return Err(Error::NotLeft(error.to_string()));
+        if attempts == REMOVE_ATTEMPTS_MAX || Instant::now() >= deadline {
+            return Err(Error::LeaveFailed(error.to_string()));
         }
-        tries += 1;
-        tokio::time::sleep(TRY_INTERVAL).await;
+        attempts += 1;
+        tokio::time::sleep(REMOVE_RETRY_INTERVAL).await;
     }
 }
 
-async fn until(limit: Duration, is_so: impl Fn() -> bool) -> bool {
-    let deadline = Instant::now() + limit;
-    while !is_so() {
+async fn wait_until(timeout: Duration, condition: impl Fn() -> bool) -> bool {
+    let deadline = Instant::now() + timeout;
+    while !condition() {
         if Instant::now() >= deadline {
             return false;
         }
-        tokio::time::sleep(LOOK_INTERVAL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     true
 }

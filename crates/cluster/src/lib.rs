@@ -1,20 +1,26 @@
-//! Finds other nodes, forms a cluster with them or joins theirs, and carries requests between nodes.
+//! Bootstraps, joins and leaves a cluster, and carries requests between nodes.
 //!
-//! Owns the protocol on the service channel. `store` changes the membership, and `service` runs forwarded operations.
-//! No SQL, and no HTTP but for one probe that guards against a wrong `-join`.
+//! This crate implements the RPC protocol on two kinds of connection: the service channel, which only cluster members
+//! may use, and the admission channel, which is open to nodes that are not members yet. Membership changes are
+//! performed by `store`, and forwarded operations are executed by `service`. There is no SQL here, and no HTTP except
+//! for a probe that detects an HTTP address in `-join`.
 //!
 //! ```text
-//!  Formation ─┬─► bootstrap ──► a cluster of this node alone
-//!             ├─► join ───────► server of the leader ──► join::admit ──► store
-//!             ├─► search ─────► servers of the others: join, or notify and promise
-//!             └─► registry ───► a key in Consul or etcd ──► a cluster of its own, or join
-//!  service ─────► client ═════► server of the leader ──► service
+//!  Formation ─┬─► bootstrap ──► single-node cluster
+//!             ├─► join ───────► leader's server ──► join::handle_join_request ──► store
+//!             ├─► search ─────► other nodes' servers: join, or notify and reserve
+//!             └─► registry ───► key in Consul or etcd ──► single-node cluster, or join
+//!  service ─────► client ═════► leader's server ──► service
 //! ```
 //!
+//! A node has a *name*, which the operator sets with `-node-id`, and an *incarnation*, a random ID that is generated
+//! when its data directory is created. For example, if the disk of `n2` is replaced, the node restarts as a new
+//! incarnation of `n2`.
+//!
 //! Invariants:
-//! * A live node is never displaced by another that carries its name.
-//! * A node knows the secret of its cluster before it is a member.
-//! * At most one set that contains a given incarnation is ever initialized, and by one node.
+//! * A live node is never replaced by another node with the same name.
+//! * A node stores the cluster secret before it becomes a member.
+//! * An incarnation is an initial voter of at most one cluster, and only one node initializes that cluster.
 
 pub mod bootstrap;
 pub mod client;
@@ -38,97 +44,105 @@ use store::environment::Random;
 use store::member::Peer;
 use tracing::warn;
 
-use crate::join::Attempts;
-use crate::registry::{Registration, Registry};
-use crate::search::{ClusterSearch, Targets};
+use crate::join::JoinOptions;
+use crate::registry::{Registry, RegistrySearch};
+use crate::search::{ClusterSearch, TargetSource};
 
 pub use crate::bootstrap::Bootstrap;
-pub use crate::client::Client;
+pub use crate::client::PeerClient;
 pub use crate::secret::SecretFile;
-pub use crate::server::{Counters, Server};
+pub use crate::server::{PeerServer, RpcCounters};
 
 #[cfg(test)]
 mod tests;
 
-/// Maximum time for another node to answer whether it is in a cluster.
-const DESCRIBE_TIME_MAX: Duration = Duration::from_secs(1);
+/// Timeout for a describe request, which returns whether another node belongs to a cluster and knows a leader.
+const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Brings a node into its cluster at start. One command line serves the first start, restarts and later growth.
+/// Brings a node into its cluster at startup. The same command line works for the first start, for restarts, and for
+/// nodes that are added later. The flags select a [`FormationPlan`]:
 ///
 /// ```text
-///  -join and -bootstrap-expect, or DNS ──► Plan::Bootstrap
-///  Consul or etcd                      ──► Plan::Register
-///  -join alone                         ──► Plan::Join
-///  neither, with state                 ──► Plan::Resume: goes on with it
-///  neither, without state              ──► Plan::Resume: a voter forms a cluster of its own, a read replica is refused
+///  -join and -bootstrap-expect, or DNS ──► Bootstrap
+///  Consul or etcd                      ──► DiscoverLeader
+///  -join only                          ──► Join
+///  none of these, existing state       ──► Resume: continue with that state
+///  none of these, no state             ──► Resume: a voter forms a single-node cluster, a read replica fails
 /// ```
 pub struct Formation {
-    /// The node.
+    /// The local node.
     pub node: Node,
-    /// The node's promises.
+    /// The node's bootstrap state, including any bootstrap attempt for which the node is reserved as an initial voter.
     pub bootstrap: Arc<Bootstrap>,
     /// Sends requests to the other nodes.
-    pub client: Client,
-    /// Publishes the reason why this node still waits.
+    pub client: PeerClient,
+    /// Publishes the reason why this node is still waiting for a cluster.
     pub service: Service,
-    /// Spreads the rounds of nodes that started together.
+    /// Provides jitter, so that nodes that started together do not retry in lockstep.
     pub random: Arc<dyn Random>,
     /// True for a voter, false for a read replica (`-raft-non-voter`).
-    pub voter: bool,
+    pub is_voter: bool,
 }
 
-/// The way in which a node gets into its cluster; see [`Formation`].
-pub enum Plan {
-    /// With its existing state; a voter that has none forms a cluster of its own.
+/// How a node finds or creates its cluster; see [`Formation`].
+pub enum FormationPlan {
+    /// Continue with the existing state. A voter without state forms a single-node cluster.
     Resume,
-    /// Through given addresses (`-join`).
-    Join(Attempts),
-    /// With others (`-bootstrap-expect`, DNS discovery).
+    /// Join an existing cluster through the given addresses (`-join`).
+    Join(JoinOptions),
+    /// Join an existing cluster, or form one with other nodes (`-bootstrap-expect`, DNS discovery).
     Bootstrap {
-        /// The source of the other nodes' addresses.
-        targets: Arc<dyn Targets>,
-        /// Give up after this (`-bootstrap-expect-timeout`).
+        /// Provides the other nodes' addresses.
+        targets: Arc<dyn TargetSource>,
+        /// Time limit for joining or forming a cluster (`-bootstrap-expect-timeout`).
         timeout: Duration,
     },
-    /// By a key that names the leader (Consul, etcd).
-    Register(Arc<dyn Registry>),
+    /// Find the leader through a key in Consul or etcd.
+    DiscoverLeader(Arc<dyn Registry>),
 }
 
 impl Formation {
-    /// Carries the plan out. Returns once the node is in a cluster, which may be before it is ready.
+    /// Executes the plan. Returns once the node belongs to a cluster, which may be before it is ready to serve
+    /// requests.
     ///
     /// # Errors
     ///
-    /// Each ends the process: [`Error::HttpAddress`], [`Error::Alone`], [`Error::ReplicaAlone`], [`Error::NotJoined`],
-    /// [`Error::NotFormed`], [`Error::Promised`], [`Error::Joining`], [`Error::Moved`].
-    pub async fn run(self, plan: Plan) -> Result<(), Error> {
-        self.bootstrap.complete_secret(&self.node)?;
-        if let Some(former) = self.node.former() {
-            warn!(reason = join::moved(former), "a leader has to take this node in");
+    /// All errors are fatal to the process: [`Error::HttpAddress`], [`Error::SingleNodeCluster`],
+    /// [`Error::ReplicaWithoutCluster`], [`Error::JoinFailed`], [`Error::FormationTimeout`], [`Error::Reserved`],
+    /// [`Error::JoinOutcomeUnknown`] and [`Error::AddressChanged`].
+    pub async fn run(self, plan: FormationPlan) -> Result<(), Error> {
+        self.bootstrap.ensure_secret(&self.node)?;
+        if let Some(former) = self.node.former_member() {
+            warn!(
+                reason = join::address_change_reason(former),
+                "node address changed; waiting for a leader to admit this node"
+            );
         }
         let service = self.service.clone();
-        let formed = self.follow(plan).await;
-        service.search().end();
-        formed
+        let result = self.execute_plan(plan).await;
+        service.cluster_search().clear_waiting_reason();
+        result
     }
 
-    async fn follow(self, plan: Plan) -> Result<(), Error> {
+    async fn execute_plan(self, plan: FormationPlan) -> Result<(), Error> {
         match plan {
-            Plan::Resume if self.node.is_initialized() => match self.node.former() {
-                Some(former) => Err(Error::Moved(former.clone())),
+            FormationPlan::Resume if self.node.is_initialized() => match self.node.former_member() {
+                Some(former) => Err(Error::AddressChanged(former.clone())),
                 None => Ok(()),
             },
-            Plan::Resume if self.voter => self.bootstrap.initialize_alone(&self.node).await,
-            Plan::Resume => Err(Error::ReplicaAlone),
-            Plan::Join(attempts) => {
-                let targets = attempts.targets.join(", ");
-                self.service.search().wait(format!("joining through {targets}"));
-                join::refuse_http(&attempts.targets).await?;
-                join::join(&self.node, &self.bootstrap, &self.client, self.voter, &attempts).await
+            FormationPlan::Resume if self.is_voter => self.bootstrap.initialize_single_node(&self.node).await,
+            FormationPlan::Resume => Err(Error::ReplicaWithoutCluster),
+            FormationPlan::Join(options) => {
+                let targets = options.targets.join(", ");
+                self.service
+                    .cluster_search()
+                    .set_waiting_reason(format!("joining through {targets}"));
+                join::reject_http_addresses(&options.targets).await?;
+                join::join(&self.node, &self.bootstrap, &self.client, self.is_voter, &options).await
             }
-            Plan::Bootstrap { targets, timeout } => {
-                let listed = targets.look_up().await.unwrap_or_default();
-                join::refuse_http(&listed).await?;
+            FormationPlan::Bootstrap { targets, timeout } => {
+                let addresses = targets.resolve_addresses().await.unwrap_or_default();
+                join::reject_http_addresses(&addresses).await?;
                 let search = ClusterSearch {
                     formation: &self,
                     targets,
@@ -136,145 +150,150 @@ impl Formation {
                 };
                 search.run().await
             }
-            Plan::Register(registry) => {
+            FormationPlan::DiscoverLeader(registry) => {
                 let formation = &self;
-                Registration { formation, registry }.run().await
+                RegistrySearch { formation, registry }.run().await
             }
         }
     }
 }
 
-impl Plan {
-    /// Returns the plan for these flags. `-bootstrap-expect` has no effect without addresses.
+impl FormationPlan {
+    /// Selects a plan from the command-line flags. `-bootstrap-expect` has no effect without addresses.
     ///
-    /// The `expect` of [`Bootstrap::open`] must be 0 unless this gives [`Plan::Bootstrap`].
-    pub fn from_flags(attempts: Attempts, expect: usize, timeout: Duration) -> Self {
-        if attempts.targets.is_empty() {
+    /// The `expect` argument of [`Bootstrap::open`] must be 0 unless this returns [`FormationPlan::Bootstrap`].
+    pub fn from_flags(options: JoinOptions, expect: usize, timeout: Duration) -> Self {
+        if options.targets.is_empty() {
             Self::Resume
         } else if expect == 0 {
-            Self::Join(attempts)
+            Self::Join(options)
         } else {
             Self::Bootstrap {
-                targets: Arc::new(attempts.targets),
+                targets: Arc::new(options.targets),
                 timeout,
             }
         }
     }
 
-    /// Returns the address of a node that is in a cluster with a leader, if this plan names one that answers so.
-    pub async fn find_cluster(&self, node: &Node, client: &Client) -> Option<String> {
+    /// Probes the plan's addresses, and returns the first address whose node belongs to a cluster that has a leader.
+    /// This node's own address is skipped.
+    pub async fn find_cluster(&self, node: &Node, client: &PeerClient) -> Option<String> {
         let mut addresses = match self {
             Self::Resume => Vec::new(),
-            Self::Join(attempts) => attempts.targets.clone(),
-            Self::Bootstrap { targets, .. } => targets.look_up().await.unwrap_or_default(),
-            Self::Register(registry) => {
+            Self::Join(options) => options.targets.clone(),
+            Self::Bootstrap { targets, .. } => targets.resolve_addresses().await.unwrap_or_default(),
+            Self::DiscoverLeader(registry) => {
                 let record = registry.read().await.ok().flatten();
                 record.map(|record| record.addr).into_iter().collect()
             }
         };
         addresses.retain(|address| *address != node.peer().address);
-        let asked = addresses.iter().map(async |address| {
-            let described = client.probe(address, DESCRIBE_TIME_MAX).await.ok()?;
-            (described.initialized && described.leader.is_some()).then(|| address.clone())
+        let probes = addresses.iter().map(async |address| {
+            let description = client.probe(address, DESCRIBE_TIMEOUT).await.ok()?;
+            (description.initialized && description.leader.is_some()).then(|| address.clone())
         });
-        join_all(asked).await.into_iter().flatten().next()
+        join_all(probes).await.into_iter().flatten().next()
     }
 }
 
-/// The reason why this node is not in a cluster, or has not left it.
+/// An error while forming, joining or leaving a cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// No leader is known.
     #[error("leader not found")]
     NoLeader,
-    /// Another node gave no answer, or refused.
+    /// A peer was unreachable or rejected the request.
     #[error(transparent)]
     Peer(#[from] PeerError),
     /// A `-join` address belongs to an HTTP API.
-    #[error("{0} is an HTTP address: -join takes the inter-node addresses of nodes (-raft-addr)")]
+    #[error("{0} is an HTTP address: -join takes the inter-node addresses (-raft-addr) of other nodes")]
     HttpAddress(String),
-    /// A one-node cluster cannot be merged into another.
+    /// This node is a single-node cluster, which cannot be merged into another cluster.
     #[error(
-        "this node holds data of its own: start it without -join to use them. The node at {target} belongs to another cluster, \
-         {cluster:016x}; to join that one, start with another data directory, and keep this one"
+        "this node already has its own data, and the node at {target} belongs to another cluster ({cluster:016x}); \
+         start without -join to use the existing data, or move this data directory aside and start with an empty \
+         one to join that cluster"
     )]
-    Alone {
-        /// The node that belongs to another cluster.
+    SingleNodeCluster {
+        /// The address of the node that belongs to another cluster.
         target: String,
-        /// The number of that node's cluster.
+        /// The other cluster's ID.
         cluster: u64,
     },
-    /// A read replica was given no nodes to join.
-    #[error("a read replica cannot form a cluster: give it nodes to join")]
-    ReplicaAlone,
-    /// A process on a member's directory, at another address.
+    /// A read replica was started without `-join` or discovery, so it has no cluster to join.
+    #[error("a read replica cannot form a cluster; use -join or -disco-mode to join an existing cluster")]
+    ReplicaWithoutCluster,
+    /// The data directory belongs to a member that had a different address. Contains that member.
     #[error(
-        "this data directory was that of node {} at {}: start it at that address, or, if it has moved here for good, \
-         with -join",
+        "this data directory belongs to node {} at {}; start the node at that address, or use -join if the node has \
+         moved permanently",
         .0.name, .0.address
     )]
-    Moved(Peer),
+    AddressChanged(Peer),
     /// All attempts to join failed.
-    #[error("failed to join through {targets}: {last}")]
-    NotJoined {
-        /// The addresses tried.
+    #[error("could not join cluster through {targets}: {last_error}")]
+    JoinFailed {
+        /// The addresses that were tried.
         targets: String,
         /// The last failure.
-        last: Box<Error>,
+        last_error: Box<Error>,
     },
-    /// This node is still in its cluster.
-    #[error("cannot leave the cluster: {0}")]
-    NotLeft(String),
-    /// No cluster was formed or joined in time.
-    #[error("no cluster within {seconds} s: {reason}")]
-    NotFormed {
-        /// The limit.
+    /// This node could not be removed from its cluster.
+    #[error("could not leave cluster: {0}")]
+    LeaveFailed(String),
+    /// No cluster was formed or joined before the timeout.
+    #[error("could not form or join a cluster within {seconds} s: {reason}")]
+    FormationTimeout {
+        /// The timeout, in seconds.
         seconds: u64,
-        /// The reason why the node still waited.
+        /// Why the node was still waiting.
         reason: String,
     },
-    /// This node has promised to found a cluster, and the coordinator did not release it.
+    /// This node is reserved as an initial voter of another node's bootstrap attempt. That node, the coordinator, did
+    /// not release the reservation, so this node must not form or join a different cluster.
     #[error(
-        "this node has promised to found a cluster with {coordinator}, which {why}; \
-         bring that node up, or, if it is gone for good, delete {path}"
+        "this node is reserved for a bootstrap attempt by {coordinator}: {reason}; start the node at {coordinator}, \
+         or delete {path} if that node is permanently gone"
     )]
-    Promised {
+    Reserved {
         /// The coordinator's address.
         coordinator: String,
-        /// The reason why the promise still stands.
-        why: String,
-        /// The promise file.
+        /// Why the reservation is still in effect.
+        reason: String,
+        /// The reservation file.
         path: PathBuf,
     },
-    /// This node may have joined a cluster.
+    /// An earlier join request may have succeeded, so this node must not form a new cluster. Contains the path of the
+    /// reservation file, which records the request.
     #[error(
-        "this node asked a cluster to take it in and does not know whether it did: join it again; \
-         if that cluster is gone for good, delete {0}"
+        "the outcome of an earlier join request is unknown; retry joining the same cluster, or delete {0} if that \
+         cluster is permanently gone"
     )]
-    Joining(PathBuf),
-    /// Another node named its cluster without the cluster's secret.
+    JoinOutcomeUnknown(PathBuf),
+    /// A peer did not provide the cluster secret.
     #[error(
-        "the other node told no secret of its cluster: it runs another release, or has lost the file \"secret\" of its data directory"
+        "peer did not provide a cluster secret: the peer runs a different release, or the file \"secret\" is \
+         missing from its data directory"
     )]
     NoSecret,
-    /// The promise file is damaged.
+    /// A state file, such as the bootstrap reservation file, is corrupt or was written by a newer release.
     #[error("{path} {what}; if no cluster was ever formed with this data directory, delete the file")]
-    Damaged {
+    Corrupt {
         /// The file.
         path: PathBuf,
-        /// The problem with the file.
+        /// What is wrong with the file.
         what: String,
     },
     /// A file operation failed.
     #[error("{what}")]
     Io {
-        /// Operation and object.
+        /// The operation and the file.
         what: String,
         /// The cause.
         #[source]
         source: io::Error,
     },
-    /// The node failed.
+    /// The store returned an error.
     #[error(transparent)]
     Store(#[from] store::Error),
 }
@@ -282,10 +301,13 @@ pub enum Error {
 impl From<statefile::Error> for Error {
     fn from(error: statefile::Error) -> Self {
         match error {
-            statefile::Error::Damaged { path, what } | statefile::Error::Newer { path, what } => {
-                Self::Damaged { path, what }
+            statefile::Error::Corrupt { path, what } | statefile::Error::NewerVersion { path, what } => {
+                Self::Corrupt { path, what }
             }
-            statefile::Error::Io { what, source } => Self::Io { what, source },
+            statefile::Error::Io { what, source } => Self::Io {
+                what: format!("could not {what}"),
+                source,
+            },
         }
     }
 }

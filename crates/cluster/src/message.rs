@@ -1,113 +1,124 @@
-//! Defines the messages between nodes: numbered requests that share a connection, and their answers.
+//! Defines the RPC messages between nodes.
 //!
-//! ```text
-//!  Describe, Join, Notify, Promise, Release ──► one reply
-//!  Join of a stranger ──► Admitted, with the cluster's secret ──► Join again, as one who knows it
-//!  Forward ──► Failed or NotLeader, or Answer, Piece…, then End or Broken; a short one is complete in Answer
-//!          ◄── More, as pieces are taken; Cancel when nobody wants the rest
-//! ```
+//! Many requests share one connection. Each request has an ID, which every frame of its response repeats.
+//!
+//! * `Describe`, `Join`, `Notify`, `Reserve` and `Release` each get a single response frame.
+//! * A join takes two requests. The first is unauthenticated, and its response, `Admitted`, contains the cluster
+//!   secret. The node then repeats the request on a connection that is authenticated with that secret.
+//! * The response to `Forward` is `Failed`, `NotLeader` or `Head`. A short result fits in the `Head` frame. A long
+//!   result continues in `Fragment` frames, and finishes with `End` or `Aborted`.
+//! * While it receives fragments, the requesting node sends `WindowUpdate` to allow more, or `Cancel` if it does not
+//!   need the rest.
+//!
+//! Long responses use credit-based flow control. For example, the leader streams a large query result as a head
+//! followed by up to [`WINDOW_FRAGMENTS`] fragments, and then waits for a window update. A slow client therefore stalls
+//! only its own response.
 //!
 //! Invariants:
-//! * Fields and variants are added, never renumbered; what is unknown is skipped, and an unknown request is refused by
-//!   name rather than ignored (D11).
-//! * Of an answer no more than [`WINDOW`] frames are under way that the asking side has not taken.
+//! * Fields and variants may be added but are never renumbered. Unknown fields are skipped, and an unknown request is
+//!   rejected explicitly instead of being ignored (D11).
+//! * At most [`WINDOW_FRAGMENTS`] unconsumed fragments of a response are in flight.
 
 use std::io;
 
 use bytes::Bytes;
-use command::entry::Settings;
+use command::entry::ClusterSettings;
 use prost::Message;
 use service::operation::ForwardedRequest;
-use service::route::{Description, PeerRecord};
+use service::route::{NodeDescription, PeerRecord};
 use service::{Credentials, Error, Permission};
 
 use crate::secret::SecretRecord;
 
-/// The version that this release writes into each request.
+/// The version of the RPC protocol, which this release writes into each request.
 pub const VERSION: u32 = 1;
 
-/// Number of frames of one answer that may wait to be taken. Further ones leave when the asking side sends
-/// [`Ask::More`].
-pub const WINDOW: u32 = 8;
+/// Flow control window: the maximum number of fragments of a response that may be sent but not yet consumed. When the
+/// window is full, the sender waits for a [`PeerRequestKind::WindowUpdate`].
+pub const WINDOW_FRAGMENTS: u32 = 8;
 
-/// Maximum bytes of an answer in one frame: other answers on the connection wait no longer than for this.
-pub const PIECE_BYTES: usize = 256 * 1024;
+/// Maximum response payload per frame. This bounds how long one response can delay the others on its connection.
+pub const FRAGMENT_BYTES_MAX: usize = 256 * 1024;
 
 /// A request to another node.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Request {
+pub struct PeerRequest {
     /// The sender's [`VERSION`]; never 0.
     #[prost(uint32, tag = "1")]
     pub version: u32,
-    /// The request itself; `None` when this release does not know it.
-    #[prost(oneof = "Ask", tags = "3, 4, 5, 6, 7, 8, 10, 11")]
-    pub ask: Option<Ask>,
-    /// Counts the requests of the sender; each reply repeats it.
+    /// The request, or `None` if this release does not recognize it.
+    #[prost(oneof = "PeerRequestKind", tags = "3, 4, 5, 6, 7, 8, 10, 11")]
+    pub kind: Option<PeerRequestKind>,
+    /// A sequence number assigned by the sender and repeated in each response frame.
     #[prost(uint64, tag = "9")]
-    pub number: u64,
-    /// The sender's credentials for requests of its own; those of a client are in [`ForwardedRequest`].
+    pub id: u64,
+    /// The sending node's own credentials. A client's credentials travel in [`ForwardedRequest`] instead.
     #[prost(message, optional, tag = "12")]
     pub credentials: Option<Credentials>,
 }
 
-/// The kinds of requests.
+/// The type and arguments of a [`PeerRequest`].
 #[derive(Clone, PartialEq, prost::Oneof)]
-pub enum Ask {
-    /// Describe yourself.
+pub enum PeerRequestKind {
+    /// Requests a description of the receiver, e.g. its identity, its cluster and its leader.
     #[prost(message, tag = "3")]
-    Describe(Describe),
-    /// Add me to your cluster.
+    Describe(DescribeRequest),
+    /// Requests that the sender be added to the receiver's cluster.
     #[prost(message, tag = "4")]
-    Join(Join),
-    /// I am here, and wait for a cluster to be formed.
+    Join(JoinRequest),
+    /// Announces that the sender is waiting to bootstrap a cluster.
     #[prost(message, tag = "5")]
-    Notify(Notify),
-    /// Promise that you will be a founding voter of this set and of no other.
+    Notify(NotifyRequest),
+    /// Reserves the receiver as an initial voter of this bootstrap attempt. A reserved node cannot take part in any
+    /// other attempt.
     #[prost(message, tag = "6")]
-    Promise(Attempt),
-    /// You coordinate this attempt: give it up.
+    Reserve(BootstrapAttempt),
+    /// Requests that the receiver abandon a bootstrap attempt that the receiver coordinates.
     #[prost(message, tag = "7")]
-    Release(Release),
-    /// Run this for my client.
+    Release(ReleaseRequest),
+    /// Requests that the receiver execute an operation on behalf of a client of the sender.
     #[prost(message, tag = "8")]
     Forward(ForwardedRequest),
-    /// So many frames of the answer with this number were taken: send as many more. Has no reply.
+    /// Reports how many more fragments of a streamed response the sender has consumed, so that the receiver may send
+    /// that many more. The request ID identifies the streamed response. A window update gets no response of its own.
     #[prost(uint32, tag = "10")]
-    More(u32),
-    /// The answer with this number is not wanted any more. Has no reply.
+    WindowUpdate(u32),
+    /// Cancels the request with the same ID. Has no response.
     #[prost(message, tag = "11")]
-    Cancel(Cancel),
+    Cancel(CancelRequest),
 }
 
-/// Asks for a [`Description`].
+/// Requests a [`NodeDescription`].
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct Describe {}
+pub struct DescribeRequest {}
 
-/// See [`Ask::Cancel`].
+/// A request to cancel an earlier request; see [`PeerRequestKind::Cancel`].
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct Cancel {}
+pub struct CancelRequest {}
 
-/// A wish to join.
+/// A request to join the receiver's cluster.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct Join {
-    /// The node that sends this message.
+pub struct JoinRequest {
+    /// The joining node.
     #[prost(message, optional, tag = "1")]
     pub peer: Option<PeerRecord>,
     /// True for a voter, false for a read replica.
     #[prost(bool, tag = "2")]
     pub voter: bool,
-    /// The node's flags that change results; absent from a node of an earlier release.
+    /// The node's settings that affect statement results, which must match the cluster's. Nodes that run an earlier
+    /// release omit this field.
     #[prost(message, optional, tag = "3")]
-    pub settings: Option<Settings>,
-    /// The member that the node's data directory last belonged to, if that was at another address.
+    pub settings: Option<ClusterSettings>,
+    /// The member that last used the node's data directory. Set only if that member had a different address, e.g.
+    /// because the directory was moved to another host.
     #[prost(message, optional, tag = "4")]
     pub former: Option<PeerRecord>,
 }
 
-/// A node that waits for a cluster to be formed.
+/// Announces a node that is waiting to bootstrap a cluster.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct Notify {
-    /// The node that sends this message.
+pub struct NotifyRequest {
+    /// The announcing node.
     #[prost(message, optional, tag = "1")]
     pub peer: Option<PeerRecord>,
     /// The node's `-bootstrap-expect`.
@@ -115,133 +126,136 @@ pub struct Notify {
     pub expect: u64,
 }
 
-/// A set of founding voters that one node tries to bring together.
+/// One coordinator's attempt to form a cluster from a set of initial voters.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct Attempt {
-    /// The incarnation that alone may initialize this set: the smallest in it.
+pub struct BootstrapAttempt {
+    /// The coordinator's incarnation, which is the smallest in `voters`. Only this node may initialize the cluster.
     #[prost(fixed64, tag = "1")]
     pub coordinator: u64,
-    /// Counts the coordinator's attempts, from 1; never used twice.
+    /// The attempt's sequence number. Each coordinator numbers its attempts from 1 and never reuses a number.
     #[prost(uint64, tag = "2")]
-    pub round: u64,
-    /// The set, in order of incarnation.
+    pub number: u64,
+    /// The initial voters, sorted by incarnation.
     #[prost(message, repeated, tag = "3")]
     pub voters: Vec<PeerRecord>,
-    /// The secret of the cluster that it may become.
+    /// The cluster secret to use if the attempt succeeds.
     #[prost(message, optional, tag = "4")]
     pub secret: Option<SecretRecord>,
 }
 
-/// Asks a coordinator to give up an attempt.
+/// Requests that a coordinator abandon an attempt, which releases the reservations of its voters.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct Release {
-    /// The attempt's coordinator.
+pub struct ReleaseRequest {
+    /// The incarnation of the attempt's coordinator.
     #[prost(fixed64, tag = "1")]
     pub coordinator: u64,
-    /// The attempt's round.
+    /// The attempt's sequence number.
     #[prost(uint64, tag = "2")]
-    pub round: u64,
-    /// The coordinator of the rival attempt; 0 = a cluster that already has a leader.
+    pub attempt_number: u64,
+    /// The incarnation of the coordinator whose competing attempt needs the sender's reservation. 0 if the sender
+    /// instead wants to join an existing cluster or form a single-node cluster.
     #[prost(fixed64, tag = "3")]
     pub rival: u64,
 }
 
-/// The answer to a [`Request`], or a part of it.
+/// One frame of the response to a [`PeerRequest`].
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Reply {
-    /// The answer; `None` when this release does not know it.
-    #[prost(oneof = "Tell", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13, 14")]
-    pub tell: Option<Tell>,
-    /// The number of the request that this answers.
+pub struct PeerResponse {
+    /// The response, or `None` if this release does not recognize it.
+    #[prost(oneof = "PeerResponseKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13, 14")]
+    pub kind: Option<PeerResponseKind>,
+    /// The ID of the corresponding request.
     #[prost(uint64, tag = "11")]
-    pub number: u64,
+    pub id: u64,
 }
 
-/// The kinds of answers.
+/// The type and content of a [`PeerResponse`].
 #[derive(Clone, PartialEq, prost::Oneof)]
-pub enum Tell {
-    /// The request is refused, and nothing was done.
+pub enum PeerResponseKind {
+    /// The request was rejected and had no effect.
     #[prost(message, tag = "1")]
-    Refused(Refused),
-    /// Ask the leader.
+    Rejected(Rejection),
+    /// The request must be sent to this leader instead.
     #[prost(message, tag = "2")]
     Redirect(PeerRecord),
-    /// The description of this node.
+    /// The responding node's description.
     #[prost(message, tag = "3")]
-    Description(Description),
-    /// Joined, noted or promised.
+    Description(NodeDescription),
+    /// The join, notification or reservation succeeded.
     #[prost(message, tag = "4")]
     Done(Done),
-    /// The result of a request to give up an attempt.
+    /// The response to a [`ReleaseRequest`].
     #[prost(message, tag = "5")]
-    Released(Released),
-    /// The answer to a forwarded operation begins.
+    Released(ReleaseResponse),
+    /// The first frame of the response to a forwarded operation.
     #[prost(message, tag = "6")]
-    Answer(Answer),
-    /// More of the answer to a forwarded operation.
+    Head(ResponseHead),
+    /// A subsequent frame of the response to a forwarded operation.
     #[prost(message, tag = "7")]
-    Piece(Piece),
-    /// The answer is complete.
+    Fragment(Fragment),
+    /// The streamed response is complete.
     #[prost(message, tag = "8")]
     End(Done),
-    /// The rest of the answer will not come, for this reason.
+    /// The streamed response ended early with this error.
     #[prost(string, tag = "9")]
-    Broken(String),
-    /// There is no leader to ask.
+    Aborted(String),
+    /// No leader is known.
     #[prost(message, tag = "10")]
     NoLeader(Done),
     /// The forwarded operation failed.
     #[prost(message, tag = "12")]
     Failed(Error),
-    /// This node does not lead, and has certainly done nothing; the leader, empty when none is known.
+    /// The responding node is not the leader and did not execute the operation. Contains the leader, or an empty record
+    /// if none is known.
     #[prost(message, tag = "13")]
     NotLeader(PeerRecord),
-    /// The asking node may join, with this secret of the cluster; nothing was done yet.
+    /// The sender is allowed to join and receives the cluster secret. The membership has not changed yet.
     #[prost(message, tag = "14")]
     Admitted(SecretRecord),
 }
 
-/// A refusal.
+/// The reason why a request was rejected.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct Refused {
-    /// The reason, for a person.
+pub struct Rejection {
+    /// A human-readable explanation.
     #[prost(string, tag = "1")]
     pub message: String,
 }
 
-/// An answer without content.
+/// An empty response.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct Done {}
 
-/// The answer to a [`Release`]: the node that answers, and whether the attempt was given up.
+/// The response to a [`ReleaseRequest`].
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct Released {
-    /// The incarnation that answers; another one than the attempt's coordinator means that that one is gone.
+pub struct ReleaseResponse {
+    /// The responding node's incarnation. If it differs from the attempt's coordinator, another incarnation has taken
+    /// over the coordinator's address, and the coordinator no longer exists.
     #[prost(fixed64, tag = "1")]
-    pub by: u64,
-    /// The coordinator has given it up, durably: it never will be initialized.
+    pub responder: u64,
+    /// True if the coordinator has durably abandoned the attempt, which will therefore never be initialized.
     #[prost(bool, tag = "2")]
     pub released: bool,
 }
 
-/// The beginning of the answer to a forwarded operation.
+/// The first frame of the response to a forwarded operation.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct Answer {
-    /// The kind of the answer's bytes.
-    #[prost(enumeration = "Content", tag = "1")]
-    pub content: i32,
-    /// The first of the bytes.
+pub struct ResponseHead {
+    /// How to decode the payload.
+    #[prost(enumeration = "PayloadKind", tag = "1")]
+    pub payload_kind: i32,
+    /// The first fragment of the payload.
     #[prost(message, optional, tag = "2")]
-    pub piece: Option<Piece>,
-    /// Set if there are no more.
+    pub fragment: Option<Fragment>,
+    /// True if no further frames follow.
     #[prost(bool, tag = "3")]
     pub is_complete: bool,
 }
 
-/// The kinds of bytes in an answer, by their numbers on the wire.
+/// The payload type of a forwarded response. The discriminants are part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
-pub enum Content {
+pub enum PayloadKind {
     /// A [`command::request::WriteReply`], as one chunk.
     Reply = 0,
     /// Chunks of rows, or of a backup.
@@ -250,70 +264,71 @@ pub enum Content {
     Transaction = 2,
 }
 
-/// Bytes of an answer.
+/// The part of a response chunk that fits in one frame. Chunks larger than [`FRAGMENT_BYTES_MAX`] are split into
+/// several fragments.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct Piece {
-    /// The bytes.
+pub struct Fragment {
+    /// Up to [`FRAGMENT_BYTES_MAX`] bytes of payload.
     #[prost(bytes = "bytes", tag = "1")]
     pub bytes: Bytes,
-    /// The next piece belongs to the same chunk.
+    /// True if the next fragment belongs to the same chunk.
     #[prost(bool, tag = "2")]
     pub continues: bool,
 }
 
-impl Ask {
-    /// Returns the permission that the sender needs. A node that asks for a client needs none of its own: the client's
-    /// credentials are checked instead.
-    pub fn permission(&self) -> Permission {
+impl PeerRequestKind {
+    /// Returns the permission that the sending node needs. Forwarding requires none, because the client's credentials
+    /// are checked instead.
+    pub fn required_permission(&self) -> Permission {
         match self {
             Self::Join(join) if !join.voter => Permission::JoinReadReplica,
-            Self::Join(_) | Self::Notify(_) | Self::Promise(_) | Self::Release(_) => Permission::Join,
-            Self::Describe(_) | Self::Forward(_) | Self::More(_) | Self::Cancel(_) => Permission::Public,
+            Self::Join(_) | Self::Notify(_) | Self::Reserve(_) | Self::Release(_) => Permission::Join,
+            Self::Describe(_) | Self::Forward(_) | Self::WindowUpdate(_) | Self::Cancel(_) => Permission::Public,
         }
     }
 }
 
-impl Request {
-    /// Encodes a request that needs no permission as a frame.
-    pub fn frame(number: u64, ask: Ask) -> Bytes {
-        Self::frame_as(None, number, ask)
+impl PeerRequest {
+    /// Encodes a request as a frame without credentials. Use it only for requests that need no permission.
+    pub fn encode_frame(id: u64, kind: PeerRequestKind) -> Bytes {
+        Self::encode_frame_with_credentials(None, id, kind)
     }
 
-    /// Encodes a request as a frame.
-    pub fn frame_as(credentials: Option<Credentials>, number: u64, ask: Ask) -> Bytes {
+    /// Encodes a request as a frame, with the sending node's credentials.
+    pub fn encode_frame_with_credentials(credentials: Option<Credentials>, id: u64, kind: PeerRequestKind) -> Bytes {
         let request = Self {
             version: VERSION,
-            ask: Some(ask),
-            number,
+            kind: Some(kind),
+            id,
             credentials,
         };
         request.encode_to_vec().into()
     }
 }
 
-impl Reply {
-    /// Encodes an answer to the request of this number as a frame.
-    pub fn frame(number: u64, tell: Tell) -> Bytes {
-        let tell = Some(tell);
-        Self { tell, number }.encode_to_vec().into()
+impl PeerResponse {
+    /// Encodes a response to request `id` as a frame.
+    pub fn encode_frame(id: u64, kind: PeerResponseKind) -> Bytes {
+        let kind = Some(kind);
+        Self { kind, id }.encode_to_vec().into()
     }
 
-    /// Decodes a frame into the number of the request that it answers, and the answer.
+    /// Decodes a frame into a request ID and a response.
     ///
     /// # Errors
     ///
-    /// The frame is no reply, or one that this release does not know.
-    pub fn read(frame: Bytes) -> io::Result<(u64, Tell)> {
-        let reply = Self::decode(frame).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
-        let unknown = || io::Error::new(io::ErrorKind::InvalidData, "a reply that this release does not know");
-        Ok((reply.number, reply.tell.ok_or_else(unknown)?))
+    /// Fails if the frame is malformed or this release does not recognize the response type.
+    pub fn decode_frame(frame: Bytes) -> io::Result<(u64, PeerResponseKind)> {
+        let response = Self::decode(frame).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+        let unknown = || io::Error::new(io::ErrorKind::InvalidData, "unknown response type");
+        Ok((response.id, response.kind.ok_or_else(unknown)?))
     }
 }
 
-impl Tell {
-    /// Creates a refusal.
-    pub fn refused(message: impl Into<String>) -> Self {
-        Self::Refused(Refused {
+impl PeerResponseKind {
+    /// Creates a [`Self::Rejected`] response.
+    pub fn rejected(message: impl Into<String>) -> Self {
+        Self::Rejected(Rejection {
             message: message.into(),
         })
     }

@@ -1,15 +1,18 @@
-//! Finds the cluster by a key in Consul or etcd that names its leader, and keeps that key up to date.
+//! Discovers the cluster through a key in Consul or etcd that identifies the leader, and keeps that key up to date.
+//!
+//! When several new nodes start together, they race to create the key. The winner forms a single-node cluster, and the
+//! others read the key and join that cluster.
 //!
 //! ```text
-//!  a leader is known? done ──► read the key ─┬─ names another node ──► join through it
-//!                                            ├─ names this one ──► it was about to form the cluster: form it
-//!                                            ├─ absent, a voter ──► create it; who succeeds forms a cluster of itself
-//!                                            └─ absent, a read replica; or no answer ──► wait
+//!  no leader known ──► read the key ─┬─ identifies another node ──► join through that node
+//!                                    ├─ identifies this node as forming ──► form the cluster
+//!                                    ├─ missing, and this is a voter ──► create it; the winner forms a cluster
+//!                                    └─ missing and this is a read replica, or unreadable ──► wait
 //! ```
 //!
-//! Invariant: a node forms a cluster only while the key says that its own incarnation is about to. Incarnations are
-//! drawn with the data directory, and the leader writes another record: a node that led and comes back with an empty
-//! directory never forms a second cluster.
+//! Invariant: a node forms a cluster only while the key contains that node's incarnation and has `is_forming` set. A
+//! new data directory has a new incarnation, and the leader clears `is_forming` when it rewrites the key. A former
+//! leader that restarts with an empty directory therefore never forms a second cluster.
 
 use std::io;
 use std::sync::Arc;
@@ -22,193 +25,204 @@ use store::member::Peer;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use crate::client::Client;
-use crate::join::{self, other_cluster};
+use crate::client::PeerClient;
+use crate::join::{self, probe_other_cluster};
 use crate::{Error, Formation};
 
-/// The longest pause between two readings of the key by a node that is in no cluster.
-pub const REGISTER_INTERVAL: Duration = Duration::from_secs(2);
+/// Maximum delay between reads of the leader key while a node is searching for its cluster.
+pub const KEY_READ_INTERVAL_MAX: Duration = Duration::from_secs(2);
 
-/// Interval at which the leader writes the key.
-pub const REPORT_INTERVAL: Duration = Duration::from_secs(10);
+/// How often the leader rewrites the leader key.
+pub const KEY_WRITE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Time that a node in a cluster waits for its leader before it reads the key.
-const RESUME_TIME: Duration = Duration::from_secs(3);
+/// How long a restarted member waits for a leader to contact it before it reads the leader key instead.
+const LEADER_WAIT_AFTER_RESTART: Duration = Duration::from_secs(3);
 
-/// Interval between checks whether a leader is known, which may be this node itself.
-const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+/// How often a waiting node checks whether it knows a leader.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Interval between checks whether this node leads, and the key is due to be written.
-const REPORT_LOOK_INTERVAL: Duration = Duration::from_millis(500);
+/// How often to check whether this node is the leader and the key is due to be rewritten.
+const KEY_WRITE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The content of the key: a description of the leader.
+/// The value of the leader key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaderRecord {
-    /// The leader's node id.
+    /// The leader's name (`-node-id`).
     pub id: String,
-    /// The URL of its API.
+    /// The URL of the leader's HTTP API.
     pub api_addr: String,
     /// The leader's inter-node address.
     pub addr: String,
-    /// The leader's incarnation; empty when another program wrote the key.
+    /// The leader's incarnation, or empty if another program wrote the key.
     pub incarnation: String,
-    /// Set while the node is about to form the cluster, and does not lead yet.
+    /// True if the node is about to form the cluster and is not the leader yet.
     pub is_forming: bool,
 }
 
-/// The key in Consul or etcd.
+/// The leader key in Consul or etcd.
 pub trait Registry: Send + Sync + 'static {
-    /// Returns the location of the key, for people: `key K in Consul at A`.
-    fn place(&self) -> String;
+    /// Returns the key's location for use in messages, e.g. `key K in Consul at A`.
+    fn location(&self) -> String;
 
-    /// Reads the key.
+    /// Reads the key. Returns `None` if it does not exist.
     fn read(&self) -> BoxFuture<'_, io::Result<Option<LeaderRecord>>>;
 
-    /// Creates the key; false if it was there. An error leaves open whether it was created.
+    /// Creates the key, or returns false if it already exists. After an error, the outcome is unknown.
     fn create<'a>(&'a self, record: &'a LeaderRecord) -> BoxFuture<'a, io::Result<bool>>;
 
-    /// Writes the key, whatever it was.
+    /// Writes the key unconditionally.
     fn write<'a>(&'a self, record: &'a LeaderRecord) -> BoxFuture<'a, io::Result<()>>;
 }
 
-/// The search of one node for its cluster by the key.
-pub(crate) struct Registration<'f> {
+/// One node's search for its cluster through the leader key.
+pub(crate) struct RegistrySearch<'f> {
     pub formation: &'f Formation,
     pub registry: Arc<dyn Registry>,
 }
 
-impl Registration<'_> {
-    /// Runs until a leader is known, however long that takes.
-    ///
-    /// # Errors
-    ///
-    /// Errors of the disk and the store.
+impl RegistrySearch<'_> {
+    /// Runs until a leader is known. There is no timeout, so only disk and store errors end the search.
     pub async fn run(&self) -> Result<(), Error> {
         let node = &self.formation.node;
         if node.is_initialized() {
-            self.pause(RESUME_TIME).await;
+            self.wait_for_leader(LEADER_WAIT_AFTER_RESTART).await;
         }
         while node.leader().is_none() {
             let reason = match self.registry.read().await {
-                Err(error) => format!("{} cannot be read: {error}", self.registry.place()),
-                Ok(None) => self.claim().await?,
-                Ok(Some(record)) => self.follow(&record).await?,
+                Err(error) => format!("could not read {}: {error}", self.registry.location()),
+                Ok(None) => self.claim_key().await?,
+                Ok(Some(record)) => self.join_or_form_from_record(&record).await?,
             };
             if node.leader().is_none() {
-                self.formation.service.search().wait(reason);
-                let spread = Duration::from_micros(self.formation.random.next() % 1_000_000);
-                self.pause(REGISTER_INTERVAL - spread).await;
+                self.formation.service.cluster_search().set_waiting_reason(reason);
+                let jitter = Duration::from_micros(self.formation.random.next() % 1_000_000);
+                self.wait_for_leader(KEY_READ_INTERVAL_MAX - jitter).await;
             }
         }
         Ok(())
     }
 
-    /// Creates the absent key and forms a cluster, if this node may. Returns the reason why it has to wait.
-    async fn claim(&self) -> Result<String, Error> {
-        let (formation, place) = (self.formation, self.registry.place());
+    /// Tries to create the missing leader key and form a cluster, if this node is eligible. Returns a message that
+    /// explains why this node is still waiting for a leader.
+    async fn claim_key(&self) -> Result<String, Error> {
+        let (formation, location) = (self.formation, self.registry.location());
         if formation.node.is_initialized() {
-            return Ok(format!("{place} is absent, and the other nodes do not answer"));
+            return Ok(format!(
+                "{location} does not exist, and the other nodes are not responding"
+            ));
         }
-        if !formation.voter {
-            return Ok(format!("{place} is absent, and a read replica forms no cluster"));
+        if !formation.is_voter {
+            return Ok(format!(
+                "{location} does not exist, and a read replica cannot form a cluster"
+            ));
         }
-        if let Err(error) = formation.bootstrap.check_free().await {
+        if let Err(error) = formation.bootstrap.check_can_form_cluster().await {
             return Ok(error.to_string());
         }
         let forming = LeaderRecord {
             is_forming: true,
-            ..record(&formation.node, &formation.service)
+            ..make_leader_record(&formation.node, &formation.service)
         };
         match self.registry.create(&forming).await {
-            Ok(true) => self.form().await,
-            Ok(false) => Ok("another node forms it".to_owned()),
-            Err(error) => Ok(format!("{place} cannot be created: {error}")),
+            Ok(true) => self.form_cluster().await,
+            Ok(false) => Ok("another node is forming the cluster".to_owned()),
+            Err(error) => Ok(format!("could not create {location}: {error}")),
         }
     }
 
-    /// Joins or forms a cluster, as the key says. Returns the reason why this node has to wait.
-    async fn follow(&self, record: &LeaderRecord) -> Result<String, Error> {
-        let (formation, place) = (self.formation, self.registry.place());
+    /// Joins or forms a cluster according to `record`. Returns a message that explains why this node is still waiting
+    /// for a leader.
+    async fn join_or_form_from_record(&self, record: &LeaderRecord) -> Result<String, Error> {
+        let (formation, location) = (self.formation, self.registry.location());
         let (node, me) = (&formation.node, formation.node.peer());
         let is_mine = record.incarnation == me.id.to_string();
-        if is_mine && record.is_forming && !node.is_initialized() && formation.voter {
-            return self.form().await;
+        // This node created the key but has not formed the cluster, because the response was lost or the node
+        // restarted.
+        if is_mine && record.is_forming && !node.is_initialized() && formation.is_voter {
+            return self.form_cluster().await;
         }
-        if node.is_initialized() && join::is_alone(node) {
-            return Ok("this node is a cluster of its own, and does not lead it yet".to_owned());
+        if node.is_initialized() && join::is_single_node(node) {
+            return Ok("this node is a single-node cluster and has not become leader yet".to_owned());
         }
         if is_mine {
             return Ok(format!(
-                "{place} names this node, and the other nodes of its cluster do not answer"
+                "{location} points to this node, and the other members are not responding"
             ));
         }
         if record.addr == me.address {
             return Ok(format!(
-                "{place} names this node, but with another data directory: the others have to elect a leader; \
-                 if there are none, delete that key to form a new cluster"
+                "{location} points to this node's address, but was written for a different data directory; waiting \
+                 for the other nodes to elect a leader; if no other nodes exist, delete the discovery key to form a \
+                 new cluster"
             ));
         }
-        let wish = join::wish(node, formation.voter);
-        match join::through(node, &formation.bootstrap, &formation.client, &record.addr, &wish).await {
+        let request = join::make_join_request(node, formation.is_voter);
+        match join::join_through(node, &formation.bootstrap, &formation.client, &record.addr, &request).await {
             Ok(leader) => {
                 info!(%leader, "joined cluster");
-                Ok("the leader has taken this node in and is about to call".to_owned())
+                Ok("joined the cluster; waiting for the leader to connect".to_owned())
             }
             Err(error @ Error::Io { .. }) => Err(error),
-            Err(error) => Ok(format!("{place} names {} at {}: {error}", record.id, record.addr)),
+            Err(error) => Ok(format!(
+                "{location} points to {} at {}: {error}",
+                record.id, record.addr
+            )),
         }
     }
 
-    async fn form(&self) -> Result<String, Error> {
-        self.formation.bootstrap.initialize_alone(&self.formation.node).await?;
+    async fn form_cluster(&self) -> Result<String, Error> {
+        self.formation
+            .bootstrap
+            .initialize_single_node(&self.formation.node)
+            .await?;
         info!("cluster formed");
-        Ok("this node has formed it and is about to lead".to_owned())
+        Ok("formed the cluster; waiting to become leader".to_owned())
     }
 
-    /// Waits until a leader is known, but no longer than `limit`.
-    async fn pause(&self, limit: Duration) {
-        let until = Instant::now() + limit;
+    /// Waits up to `timeout` for a leader to become known.
+    async fn wait_for_leader(&self, timeout: Duration) {
+        let until = Instant::now() + timeout;
         while Instant::now() < until && self.formation.node.leader().is_none() {
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
 
-/// Writes the key whenever this node begins to lead, and every [`REPORT_INTERVAL`] while it does. Warns if another cluster writes
-/// it too. Runs until it is aborted.
-pub async fn report(node: Node, client: Client, service: Service, registry: Arc<dyn Registry>) {
-    let mut last: Option<Instant> = None;
-    let mut rival = String::new();
+/// Writes the key when this node becomes the leader, and every [`KEY_WRITE_INTERVAL`] after that. Logs a warning if
+/// another cluster also writes the key. Runs until the task is aborted.
+pub async fn publish_leader(node: Node, client: PeerClient, service: Service, registry: Arc<dyn Registry>) {
+    let mut last_write: Option<Instant> = None;
+    let mut reported_conflict = String::new();
     let mut has_failed = false;
     loop {
-        tokio::time::sleep(REPORT_LOOK_INTERVAL).await;
+        tokio::time::sleep(KEY_WRITE_CHECK_INTERVAL).await;
         if !node.is_leader() {
-            last = None;
+            last_write = None;
             continue;
         }
-        if last.is_some_and(|last| last.elapsed() < REPORT_INTERVAL) {
+        if last_write.is_some_and(|last_write| last_write.elapsed() < KEY_WRITE_INTERVAL) {
             continue;
         }
         if let Ok(Some(found)) = registry.read().await
             && found.addr != node.peer().address
-            && found.addr != rival
-            && let Some(cluster) = other_cluster(&node, &client, &found.addr).await
+            && found.addr != reported_conflict
+            && let Some(cluster) = probe_other_cluster(&node, &client, &found.addr).await
         {
             warn!(
-                place = registry.place(),
+                place = registry.location(),
                 address = found.addr,
                 cluster = format!("{cluster:016x}"),
-                "another cluster uses the same key: give one of the two another -disco-key"
+                "another cluster uses the same discovery key; set a different -disco-key for one of the clusters"
             );
-            rival = found.addr;
+            reported_conflict = found.addr;
         }
-        match registry.write(&record(&node, &service)).await {
+        match registry.write(&make_leader_record(&node, &service)).await {
             Ok(()) => {
-                last = Some(Instant::now());
+                last_write = Some(Instant::now());
                 has_failed = false;
             }
             Err(error) if !has_failed => {
-                warn!(place = registry.place(), %error, "leader not registered, trying on");
+                warn!(place = registry.location(), %error, "could not publish the leader's address to the discovery service; retrying");
                 has_failed = true;
             }
             Err(_) => {}
@@ -216,7 +230,7 @@ pub async fn report(node: Node, client: Client, service: Service, registry: Arc<
     }
 }
 
-fn record(node: &Node, service: &Service) -> LeaderRecord {
+fn make_leader_record(node: &Node, service: &Service) -> LeaderRecord {
     let Peer { id, name, address } = node.peer();
     LeaderRecord {
         id: name.clone(),

@@ -1,14 +1,17 @@
-//! Searches for a cluster to join until this node is in one, and otherwise helps to form one.
+//! Searches for a cluster to join, and helps to bootstrap one if none exists.
 //!
-//! ```text
-//!  round:  leader known? done ──► does a target know a leader? join ──► notify all ──► gather ──► pause, 1 to 2 s
-//!                                                                                        (less when a node announces itself)
-//! ```
+//! The search runs in rounds until the node knows a leader. Its *targets* are the addresses from `-join` or DNS.
 //!
-//! Joining is always preferred to forming. A read replica only joins.
+//! 1. Probe all targets. If one of them knows a leader, join through that target.
+//! 2. Announce this node to all targets.
+//! 3. If this node is the coordinator, collect reservations and initialize the cluster (see [`crate::bootstrap`]).
+//! 4. Sleep for one to two seconds, or until a new node announces itself.
 //!
-//! Two watches run afterwards: [`watch_leader`] reports why there is no leader, and [`watch_other_clusters`] reports
-//! addresses that belong to other clusters.
+//! Joining always takes precedence over bootstrapping. For example, a fourth node with `-bootstrap-expect 3` joins the
+//! running cluster in step 1. Read replicas skip steps 2 and 3.
+//!
+//! Two monitors run after the search. [`watch_leader`] diagnoses why there is no leader, and [`watch_other_clusters`]
+//! reports addresses that belong to other clusters.
 
 use std::convert::Infallible;
 use std::io;
@@ -18,231 +21,247 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use net::BoxFuture;
 use service::Service;
-use service::route::{Description, PeerError};
+use service::route::{NodeDescription, PeerError};
 use store::Node;
-use store::member::{Member, Peer};
+use store::member::{ClusterMember, Peer};
 use tokio::time::Instant;
 use tracing::{debug, info, warn};
 
-use crate::bootstrap::{Action, Event};
-use crate::join::{self, other_cluster};
-use crate::message::{Attempt, Notify};
+use crate::bootstrap::{BootstrapAction, BootstrapEvent};
+use crate::join::{self, probe_other_cluster};
+use crate::message::{BootstrapAttempt, NotifyRequest};
 use crate::secret::SecretRecord;
-use crate::{Client, DESCRIBE_TIME_MAX, Error, Formation};
+use crate::{DESCRIBE_TIMEOUT, Error, Formation, PeerClient};
 
-/// Maximum time for a target to answer a notification or a request for its promise. The target may have to ask others
-/// first.
-const NOTIFY_TIME_MAX: Duration = Duration::from_secs(5);
+/// Timeout for notify and reservation requests. The timeout leaves the target enough time to query other nodes before
+/// it responds.
+const BOOTSTRAP_RPC_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Interval at which a pausing loop checks whether a leader is known.
+/// How often to check for a leader while sleeping between rounds.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The search of one node for its cluster.
+/// One node's search for its cluster.
 pub struct ClusterSearch<'a> {
-    /// The node, and the parts that form a cluster for it.
+    /// The node and the components that it needs to form a cluster.
     pub formation: &'a Formation,
-    /// The source of the other nodes' addresses.
-    pub targets: Arc<dyn Targets>,
-    /// Give up after this.
+    /// Provides the other nodes' addresses.
+    pub targets: Arc<dyn TargetSource>,
+    /// Time limit for the whole search.
     pub timeout: Duration,
 }
 
-/// A source of addresses at which other nodes may be found.
-pub trait Targets: Send + Sync + 'static {
-    /// Returns the current inter-node addresses of the other nodes.
-    fn look_up(&self) -> BoxFuture<'_, io::Result<Vec<String>>>;
+/// Provides the addresses of potential cluster members, e.g. from `-join` or DNS.
+pub trait TargetSource: Send + Sync + 'static {
+    /// Returns the current inter-node addresses of potential members. The list may include this node's own address.
+    fn resolve_addresses(&self) -> BoxFuture<'_, io::Result<Vec<String>>>;
 }
 
-impl Targets for Vec<String> {
-    fn look_up(&self) -> BoxFuture<'_, io::Result<Vec<String>>> {
+impl TargetSource for Vec<String> {
+    fn resolve_addresses(&self) -> BoxFuture<'_, io::Result<Vec<String>>> {
         Box::pin(async { Ok(self.clone()) })
     }
 }
 
-/// The result of the attempts to join.
-enum Tried {
-    /// A cluster has taken this node in.
+/// The result of trying to join through every target.
+enum JoinRound {
     Joined,
-    /// No cluster has, for these reasons.
-    InVain(Vec<String>),
+    /// Contains the reasons for the failure.
+    Failed(Vec<String>),
 }
 
 impl ClusterSearch<'_> {
-    /// Runs until this node is in a cluster.
+    /// Runs until this node belongs to a cluster.
     ///
     /// # Errors
     ///
-    /// [`Error::NotFormed`] after the time limit; errors of the disk and the store.
+    /// Returns [`Error::FormationTimeout`] after the timeout. Disk and store errors also end the search.
     pub async fn run(&self) -> Result<(), Error> {
-        if self.formation.bootstrap.expect > 1 && join::is_alone(&self.formation.node) {
+        if self.formation.bootstrap.expect > 1 && join::is_single_node(&self.formation.node) {
             warn!(
-                "this node is a cluster of its own: others can join it, each with a new data directory, but it joins none"
+                "this node is a single-node cluster and will not join another cluster; other nodes can join this \
+                 node if they start with empty data directories"
             );
         }
         let deadline = Instant::now() + self.timeout;
         while self.formation.node.leader().is_none() {
-            let looked_up = self.targets.look_up().await;
+            let looked_up = self.targets.resolve_addresses().await;
             let targets = looked_up.as_deref().unwrap_or_default();
-            let Tried::InVain(mut reasons) = self.join(targets).await? else {
+            let JoinRound::Failed(mut reasons) = self.try_join(targets).await? else {
                 return Ok(());
             };
-            if self.formation.voter && !targets.is_empty() && !self.formation.node.is_initialized() {
-                self.notify(targets).await;
-                reasons.extend(self.gather(targets.len()).await?);
+            if self.formation.is_voter && !targets.is_empty() && !self.formation.node.is_initialized() {
+                self.announce_to_targets(targets).await;
+                reasons.extend(self.run_bootstrap_round(targets.len()).await?);
             }
-            reasons.insert(0, self.stage(&looked_up));
+            reasons.insert(0, self.describe_progress(&looked_up));
             let reason = reasons.join("; ");
             if Instant::now() >= deadline {
                 let seconds = self.timeout.as_secs();
-                return Err(Error::NotFormed { seconds, reason });
+                return Err(Error::FormationTimeout { seconds, reason });
             }
             if self.formation.node.leader().is_none() {
-                self.formation.service.search().wait(reason);
+                self.formation.service.cluster_search().set_waiting_reason(reason);
             }
-            self.pause(deadline).await;
+            self.sleep_between_rounds(deadline).await;
         }
         Ok(())
     }
 
-    /// Describes how far this node has come in joining or forming a cluster.
-    fn stage(&self, looked_up: &io::Result<Vec<String>>) -> String {
+    /// Describes this node's progress in joining or forming a cluster.
+    fn describe_progress(&self, looked_up: &io::Result<Vec<String>>) -> String {
         match looked_up {
-            Err(error) => format!("look-up of nodes failed: {error}"),
-            Ok(targets) if targets.is_empty() => "no addresses of nodes are known yet".to_owned(),
-            Ok(_) if self.formation.node.is_initialized() => match self.formation.node.former() {
-                Some(former) => join::moved(former),
-                None => "the nodes of its cluster have elected no leader yet".to_owned(),
+            Err(error) => format!("could not look up nodes: {error}"),
+            Ok(targets) if targets.is_empty() => "no node addresses are known yet".to_owned(),
+            Ok(_) if self.formation.node.is_initialized() => match self.formation.node.former_member() {
+                Some(former) => join::address_change_reason(former),
+                None => "the cluster has not elected a leader yet".to_owned(),
             },
-            Ok(_) if !self.formation.voter => "no node leads one yet".to_owned(),
-            Ok(targets) => self.formation.bootstrap.gathering().stage(targets.len()),
+            Ok(_) if !self.formation.is_voter => "no leader is available yet".to_owned(),
+            Ok(targets) => self
+                .formation
+                .bootstrap
+                .lock_coordinator()
+                .describe_progress(targets.len()),
         }
     }
 
-    /// Joins through the first target that knows a leader. Targets that know none are not asked to take this node in.
-    async fn join(&self, targets: &[String]) -> Result<Tried, Error> {
-        let mut silent = Vec::new();
+    /// Joins through the first target that knows a leader and accepts the request. Targets without a leader are
+    /// skipped.
+    async fn try_join(&self, targets: &[String]) -> Result<JoinRound, Error> {
+        let mut unreachable = Vec::new();
         let mut reasons = Vec::new();
         let me = self.formation.node.peer();
         let others = targets.iter().filter(|target| **target != me.address);
-        let asked = others.map(async |target| {
-            let described = self.formation.client.probe(target, DESCRIBE_TIME_MAX).await;
-            match described {
+        let probe = others.map(async |target| {
+            let result = self.formation.client.probe(target, DESCRIBE_TIMEOUT).await;
+            match result {
                 Ok(description) => Ok((target, description.leader.is_some())),
                 Err(error) => {
-                    debug!(%target, %error, "target does not answer");
-                    Err((target, error.misfit()))
+                    debug!(%target, %error, "could not probe node at join address");
+                    Err((target, error.incompatibility_reason()))
                 }
             }
         });
-        let wish = join::wish(&self.formation.node, self.formation.voter);
-        for asked in join_all(asked).await {
-            let target = match asked {
+        let request = join::make_join_request(&self.formation.node, self.formation.is_voter);
+        for probe in join_all(probe).await {
+            let target = match probe {
                 Ok((target, true)) => target,
                 Ok((_, false)) => continue,
-                Err((target, misfit)) => {
-                    match misfit {
-                        Some(misfit) => reasons.push(misfit),
-                        None => silent.push(target.as_str()),
+                Err((target, incompatibility)) => {
+                    match incompatibility {
+                        Some(incompatibility) => reasons.push(incompatibility),
+                        None => unreachable.push(target.as_str()),
                     }
                     continue;
                 }
             };
-            match join::through(
+            match join::join_through(
                 &self.formation.node,
                 &self.formation.bootstrap,
                 &self.formation.client,
                 target,
-                &wish,
+                &request,
             )
             .await
             {
                 Ok(leader) => {
                     info!(%leader, "joined cluster");
-                    return Ok(Tried::Joined);
+                    return Ok(JoinRound::Joined);
                 }
                 Err(error @ Error::Io { .. }) => return Err(error),
-                // A founding voter need not join: its cluster's leader will call.
-                Err(error @ Error::Promised { .. }) => debug!(%target, %error, "waiting for the founded cluster"),
-                Err(error) => reasons.push(format!("{target} does not take this node in: {error}")),
+                // This node is reserved as an initial voter. It does not need to join, because the new cluster's leader
+                // will contact this node.
+                Err(error @ Error::Reserved { .. }) => {
+                    debug!(%target, %error, "this node is reserved as an initial voter; waiting for the new cluster's leader to connect")
+                }
+                Err(error) => reasons.push(format!("could not join through {target}: {error}")),
             }
         }
-        if !silent.is_empty() {
-            reasons.push(format!("no answer from {}", silent.join(", ")));
+        if !unreachable.is_empty() {
+            reasons.push(format!("no response from {}", unreachable.join(", ")));
         }
-        Ok(Tried::InVain(reasons))
+        Ok(JoinRound::Failed(reasons))
     }
 
-    async fn notify(&self, targets: &[String]) {
+    async fn announce_to_targets(&self, targets: &[String]) {
         let me = self.formation.node.peer();
-        let notify = Notify {
+        let notify = NotifyRequest {
             peer: Some(me.into()),
             expect: self.formation.bootstrap.expect as u64,
         };
         let others = targets.iter().filter(|target| **target != me.address);
-        let told = others.map(async |target| {
+        let requests = others.map(async |target| {
             if let Err(error) = self
                 .formation
                 .client
-                .notify(target, notify.clone(), NOTIFY_TIME_MAX)
+                .notify(target, notify.clone(), BOOTSTRAP_RPC_TIMEOUT)
                 .await
             {
-                debug!(%target, %error, "notification failed");
+                debug!(%target, %error, "could not send bootstrap announcement");
             }
         });
-        join_all(told).await;
+        join_all(requests).await;
     }
 
-    /// Runs one round of forming a cluster. Returns the reasons why voters did not promise themselves.
-    async fn gather(&self, targets: usize) -> Result<Vec<String>, Error> {
-        let mut refusals = Vec::new();
-        let attempt = self.formation.bootstrap.promised().round_next();
-        let mut actions = self.formation.bootstrap.gathering().on(Event::Round {
-            targets,
-            attempt,
-            secret: SecretRecord::draw()?,
+    /// Runs one round of the bootstrap protocol. Returns the errors of any failed reservation requests.
+    async fn run_bootstrap_round(&self, target_count: usize) -> Result<Vec<String>, Error> {
+        let mut errors = Vec::new();
+        let attempt = self.formation.bootstrap.lock_reservation().next_attempt_number();
+        let mut actions = self.formation.bootstrap.lock_coordinator().step(BootstrapEvent::Round {
+            target_count,
+            attempt_number: attempt,
+            secret: SecretRecord::generate()?,
         });
+        // Reservations trigger further actions within the same round: first this node is reserved, then the other
+        // voters, and then the cluster is initialized.
         while !actions.is_empty() {
             let mut events = Vec::new();
-            let mut asks = Vec::new();
+            let mut requests = Vec::new();
             for action in actions {
                 match action {
-                    Action::Ask(peer, attempt) => asks.push(self.ask(peer, attempt)),
-                    Action::Initialize(attempt) => events.extend(self.initialize(attempt).await?),
+                    BootstrapAction::RequestReservation(peer, attempt) => {
+                        requests.push(self.request_reservation(peer, attempt))
+                    }
+                    BootstrapAction::Initialize(attempt) => events.extend(self.initialize_cluster(attempt).await?),
                 }
             }
-            for asked in join_all(asks).await {
-                match asked {
+            for result in join_all(requests).await {
+                match result {
                     Ok(event) => events.push(event),
-                    Err(refusal) => refusals.push(refusal),
+                    Err(error) => errors.push(error),
                 }
             }
-            let mut gathering = self.formation.bootstrap.gathering();
-            actions = events.into_iter().flat_map(|event| gathering.on(event)).collect();
+            let mut coordinator = self.formation.bootstrap.lock_coordinator();
+            actions = events.into_iter().flat_map(|event| coordinator.step(event)).collect();
         }
-        Ok(refusals)
+        Ok(errors)
     }
 
-    async fn ask(&self, peer: Peer, attempt: Attempt) -> Result<Event, String> {
-        let round = attempt.round;
-        let promised = if peer.id == self.formation.node.peer().id {
-            self.formation.bootstrap.promise(&self.formation.node, attempt).await
+    async fn request_reservation(&self, peer: Peer, attempt: BootstrapAttempt) -> Result<BootstrapEvent, String> {
+        let number = attempt.number;
+        let outcome = if peer.id == self.formation.node.peer().id {
+            self.formation.bootstrap.reserve(&self.formation.node, attempt).await
         } else {
-            let asked = self.formation.client.promise(&peer, attempt, NOTIFY_TIME_MAX).await;
-            asked.map_err(|error| error.to_string())
+            let result = self
+                .formation
+                .client
+                .reserve(&peer, attempt, BOOTSTRAP_RPC_TIMEOUT)
+                .await;
+            result.map_err(|error| error.to_string())
         };
-        match promised {
-            Ok(()) => Ok(Event::Promised {
+        match outcome {
+            Ok(()) => Ok(BootstrapEvent::Reserved {
                 by: peer.id,
-                attempt: round,
+                attempt_number: number,
             }),
             Err(why) => Err(format!(
-                "{} at {} does not promise to form it: {why}",
+                "could not obtain a bootstrap reservation from {} at {}: {why}",
                 peer.name, peer.address
             )),
         }
     }
 
-    async fn initialize(&self, attempt: Attempt) -> Result<Option<Event>, Error> {
+    async fn initialize_cluster(&self, attempt: BootstrapAttempt) -> Result<Option<BootstrapEvent>, Error> {
         if self
             .formation
             .bootstrap
@@ -252,150 +271,153 @@ impl ClusterSearch<'_> {
             info!(voters = attempt.voters.len(), "cluster formed");
             return Ok(None);
         }
-        Ok(Some(Event::GivenUp))
+        Ok(Some(BootstrapEvent::Abandoned))
     }
 
-    /// Waits for one to two seconds, or until a node announces itself, a leader is known, or `deadline` has passed.
-    async fn pause(&self, deadline: Instant) {
-        let spread = Duration::from_micros(self.formation.random.next() % 1_000_000);
-        let until = deadline.min(Instant::now() + Duration::from_secs(1) + spread);
+    /// Sleeps for one to two seconds. Returns early if a new node announces itself, a leader becomes known, or
+    /// `deadline` passes.
+    async fn sleep_between_rounds(&self, deadline: Instant) {
+        let jitter = Duration::from_micros(self.formation.random.next() % 1_000_000);
+        let until = deadline.min(Instant::now() + Duration::from_secs(1) + jitter);
         while Instant::now() < until && self.formation.node.leader().is_none() {
-            let noted = self.formation.bootstrap.noted.notified();
-            if tokio::time::timeout(LEADER_CHECK_INTERVAL, noted).await.is_ok() {
+            let announced = self.formation.bootstrap.announcement_received.notified();
+            if tokio::time::timeout(LEADER_CHECK_INTERVAL, announced).await.is_ok() {
                 return;
             }
         }
     }
 }
 
-/// Interval between checks whether there is a leader.
+/// How often [`watch_leader`] checks for a leader.
 const LEADERLESS_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Time without a leader after which it is more than an election, and the interval at which the voters are asked from
-/// then on.
+/// How long a normal election may take. After this long without a leader, [`watch_leader`] queries the voters to find
+/// out why, and then repeats the query at the same interval.
 const ELECTION_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// Watches a node that is in a cluster, until this is dropped. Reports why there has been no leader for longer than an
-/// election takes: in the log, in `/readyz` and in `/status`.
+/// Diagnoses why a cluster member has had no leader for longer than an election takes, and reports the reason in the
+/// log, `/readyz` and `/status`. Runs until it is dropped.
 ///
 /// ```text
-///  no leader for a while ──► every voter is asked who it is ─┬─ one answers and is not understood ──► why: its release, …
-///                                                            ├─ too few answer ──► the majority is lost: who is missing
-///                                                            ├─ one has a leader, and this node is no member there ──► removed
-///                                                            └─ enough answer ──► nothing: one is about to be elected
+///  no leader ──► query every voter ─┬─ one has a leader but does not list this node ──► this node was removed
+///                                   ├─ one is incompatible ──► report the cause, e.g. its release
+///                                   ├─ too few respond ──► quorum is lost: list the unreachable voters
+///                                   └─ enough respond ──► report nothing: a leader is about to be elected
 /// ```
 ///
-/// A removed node does not join again by itself: somebody may have removed it on purpose.
+/// A removed node does not rejoin automatically, because an operator may have removed it on purpose.
 pub async fn watch_leader(service: &Service) -> Infallible {
-    let mut asked = Instant::now();
-    let mut is_told = false;
+    let mut last_check = Instant::now();
+    let mut is_reported = false;
     loop {
         tokio::time::sleep(LEADERLESS_CHECK_INTERVAL).await;
         if let Some(leader) = service.leader() {
-            if is_told {
-                service.search().end();
-                info!(%leader, "there is a leader again");
+            if is_reported {
+                service.cluster_search().clear_waiting_reason();
+                info!(%leader, "leader is available again");
             }
-            (asked, is_told) = (Instant::now(), false);
-        } else if asked.elapsed() >= ELECTION_TIME_MAX {
-            if let Some(reason) = reason(service).await {
-                service.search().wait(reason);
-                is_told = true;
+            (last_check, is_reported) = (Instant::now(), false);
+        } else if last_check.elapsed() >= ELECTION_TIME_MAX {
+            if let Some(reason) = diagnose_no_leader(service).await {
+                service.cluster_search().set_waiting_reason(reason);
+                is_reported = true;
             }
-            asked = Instant::now();
+            last_check = Instant::now();
         }
     }
 }
 
-/// Returns the reason why there is no leader, unless one is about to be elected.
-async fn reason(service: &Service) -> Option<String> {
+/// Returns the reason why there is no leader, or `None` if one is about to be elected.
+async fn diagnose_no_leader(service: &Service) -> Option<String> {
     let status = service.status().ok()?;
     let voters = status
         .members
         .into_iter()
         .filter(|member| member.voter && !member.catching_up);
-    let asked = join_all(voters.map(|voter| ask(service, voter))).await;
-    let others = asked.iter().filter_map(|(_, told)| told.as_ref()?.as_ref().ok());
+    let responses = join_all(voters.map(|voter| describe_voter(service, voter))).await;
+    let others = responses
+        .iter()
+        .filter_map(|(_, result)| result.as_ref()?.as_ref().ok());
     others
-        .filter_map(|other| removed(other, &status.peer))
+        .filter_map(|other| removal_reason(other, &status.peer))
         .next()
         .or_else(|| {
-            asked
+            responses
                 .iter()
-                .find_map(|(_, told)| told.as_ref()?.as_ref().err()?.misfit())
+                .find_map(|(_, result)| result.as_ref()?.as_ref().err()?.incompatibility_reason())
         })
-        .or_else(|| lost(&asked))
+        .or_else(|| quorum_loss_reason(&responses))
 }
 
-/// A voter's description of itself, or the reason why it gave none; `None` if it took too long.
-type Told = Option<Result<Description, PeerError>>;
+/// The result of querying a voter for its description, or `None` if the request timed out.
+type DescribeResult = Option<Result<NodeDescription, PeerError>>;
 
-async fn ask(service: &Service, voter: Member) -> (Peer, Told) {
-    let described = service.describe_peer(&voter.peer.address, DESCRIBE_TIME_MAX);
-    let answered = tokio::time::timeout(DESCRIBE_TIME_MAX, described).await;
-    (voter.peer, answered.ok())
+async fn describe_voter(service: &Service, voter: ClusterMember) -> (Peer, DescribeResult) {
+    let request = service.describe_peer(&voter.peer.address, DESCRIBE_TIMEOUT);
+    let result = tokio::time::timeout(DESCRIBE_TIMEOUT, request).await;
+    (voter.peer, result.ok())
 }
 
-/// Returns the text for `me` if `other` has a leader and does not count `me` among the members.
-fn removed(other: &Description, me: &Peer) -> Option<String> {
+/// Returns a message that this node was removed, if `other` has a leader but does not list `me` as a member.
+fn removal_reason(other: &NodeDescription, me: &Peer) -> Option<String> {
     let leader = Peer::from(other.leader.as_ref()?);
     let is_removed = !other.members.is_empty() && !other.members.contains(&me.id.0);
     is_removed.then(|| {
         format!(
-            "this node is no member of its cluster any more, since it was removed or another took its place; to bring it back, \
-             start it again with -join {}",
+            "this node was removed from its cluster or replaced by another node; to rejoin, restart it with -join {}",
             leader.address
         )
     })
 }
 
-fn lost(asked: &[(Peer, Told)]) -> Option<String> {
-    let names = |answers: bool| {
-        let side = asked.iter().filter(|(_, told)| matches!(told, Some(Ok(_))) == answers);
-        side.map(|(peer, _)| peer.to_string()).collect::<Vec<_>>()
+fn quorum_loss_reason(responses: &[(Peer, DescribeResult)]) -> Option<String> {
+    let names = |is_reachable: bool| {
+        let matching = responses
+            .iter()
+            .filter(|(_, result)| matches!(result, Some(Ok(_))) == is_reachable);
+        matching.map(|(peer, _)| peer.to_string()).collect::<Vec<_>>()
     };
-    let (answering, silent) = (names(true), names(false));
-    let needed = asked.len() / 2 + 1;
-    (answering.len() < needed && !asked.is_empty()).then(|| {
-        let answering = if answering.is_empty() {
+    let (reachable, unreachable) = (names(true), names(false));
+    let needed = responses.len() / 2 + 1;
+    (reachable.len() < needed && !responses.is_empty()).then(|| {
+        let reachable = if reachable.is_empty() {
             "none".to_owned()
         } else {
-            answering.join(", ")
+            reachable.join(", ")
         };
         format!(
-            "the majority is lost, and no write is taken until {needed} of {} voters answer; these do: {answering}; these do not: {}",
-            asked.len(),
-            silent.join(", ")
+            "quorum lost: writes are unavailable until {needed} of {} voters are reachable; reachable: {reachable}; \
+             unreachable: {}",
+            responses.len(),
+            unreachable.join(", ")
         )
     })
 }
 
-/// Interval at which the addresses are looked up again.
-const OTHERS_LOOKUP_INTERVAL: Duration = Duration::from_secs(60);
+/// How often [`watch_other_clusters`] repeats the address lookup.
+const OTHER_CLUSTER_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Reports which of `targets` belong to other clusters: in the log, and in `/status` beside the answers of discovery.
-/// An address may have been given away, or two clusters may have been given one configuration. Runs until it is
-/// aborted.
-pub async fn watch_other_clusters(node: Node, client: Client, service: Service, targets: Arc<dyn Targets>) {
-    let mut told = String::new();
+/// Reports any `targets` that belong to other clusters, in the log and in the discovery section of `/status`. This can
+/// happen when an address is reassigned or two clusters share a configuration. Runs until it is aborted.
+pub async fn watch_other_clusters(node: Node, client: PeerClient, service: Service, targets: Arc<dyn TargetSource>) {
+    let mut reported = String::new();
     loop {
-        // `targets` reports failures itself.
-        let found = targets.look_up().await.unwrap_or_default();
-        let asked = found.iter().map(async |target| {
-            let cluster = other_cluster(&node, &client, target).await?;
+        // The `TargetSource` implementation reports lookup failures itself.
+        let found = targets.resolve_addresses().await.unwrap_or_default();
+        let probes = found.iter().map(async |target| {
+            let cluster = probe_other_cluster(&node, &client, target).await?;
             Some(format!("{target} (cluster {cluster:016x})"))
         });
-        let others: Vec<String> = join_all(asked).await.into_iter().flatten().collect();
+        let others: Vec<String> = join_all(probes).await.into_iter().flatten().collect();
         let others = others.join(", ");
         if !others.is_empty() {
-            let text =
-                format!("these addresses belong to nodes of other clusters, which this node does not join: {others}");
-            if others != told {
+            let text = format!("ignoring addresses that belong to other clusters: {others}");
+            if others != reported {
                 warn!("{text}");
             }
-            service.search().failed(text);
+            service.cluster_search().record_error(text);
         }
-        told = others;
-        tokio::time::sleep(OTHERS_LOOKUP_INTERVAL).await;
+        reported = others;
+        tokio::time::sleep(OTHER_CLUSTER_CHECK_INTERVAL).await;
     }
 }

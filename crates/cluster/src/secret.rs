@@ -1,35 +1,34 @@
-//! Keeps the secret of the node's cluster in the file `secret` of the data directory, beside the identity.
+//! Stores the cluster secret in the file `secret` in the data directory, next to the node's identity.
 //!
-//! ```text
-//!  forms a cluster alone ──► draws it ─┐
-//!  promises to found one ──► is told ──┼──► flushed ──► used on connections ──► member
-//!  is admitted to one    ──► is told ──┘
-//! ```
+//! A node generates the secret when it forms a single-node cluster or coordinates a bootstrap attempt. Otherwise it
+//! receives the secret when it grants a bootstrap reservation or joins a cluster. In each case, the node fsyncs the
+//! file before it uses the secret on connections.
 //!
-//! The secret is in nothing else that leaves the node: not in the log, the database, a backup or `/status`.
+//! Nodes use the secret to authenticate each other. The secret never appears in the log, the database, a backup or
+//! `/status`.
 //!
-//! Invariant: a node knows the secret durably before it can become a member.
+//! Invariant: the secret is durable before the node can become a member.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 
 use net::{ClusterSecret, NodeSecrets};
-use statefile::Format;
+use statefile::StateFileFormat;
 use tracing::warn;
 
 use crate::Error;
 
-const FILE: &str = "secret";
-const FORMAT: Format = Format {
+const FILE_NAME: &str = "secret";
+const SECRET_FILE_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLSCR",
     version: 1,
 };
 
-/// A cluster's secret, in messages and files.
+/// The cluster secret as encoded in messages and files.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 #[prost(skip_debug)]
 pub struct SecretRecord {
-    /// The secret.
+    /// The raw secret.
     #[prost(bytes = "vec", tag = "1")]
     pub bytes: Vec<u8>,
 }
@@ -41,23 +40,23 @@ impl fmt::Debug for SecretRecord {
 }
 
 impl SecretRecord {
-    /// Draws a secret for a new cluster.
+    /// Generates a secret for a new cluster.
     ///
     /// # Errors
     ///
-    /// [`Error::Io`] if the machine gives no random numbers.
-    pub fn draw() -> Result<Self, Error> {
-        let drawn = ClusterSecret::draw().map_err(|source| Error::Io {
-            what: "draw a secret for the cluster".to_owned(),
+    /// Returns [`Error::Io`] if the system's random number generator fails.
+    pub fn generate() -> Result<Self, Error> {
+        let secret = ClusterSecret::generate().map_err(|source| Error::Io {
+            what: "could not generate cluster secret".to_owned(),
             source,
         })?;
         Ok(Self {
-            bytes: drawn.bytes().to_vec(),
+            bytes: secret.bytes().to_vec(),
         })
     }
 }
 
-/// The file, and the secrets that this node's connections use.
+/// The secret file, and the in-memory secrets that this node's connections use.
 #[derive(Debug)]
 pub struct SecretFile {
     path: PathBuf,
@@ -65,46 +64,47 @@ pub struct SecretFile {
 }
 
 impl SecretFile {
-    /// Reads the file in the data directory `dir`, and has connections use its secret. A damaged file counts as
-    /// missing: the other nodes have the secret too.
+    /// Loads the secret file from the data directory `dir` into `secrets`. A corrupt file is treated as missing,
+    /// because the secret can be fetched from the other nodes.
     ///
     /// # Errors
     ///
-    /// [`Error::Damaged`] for the file of a newer release, [`Error::Io`].
+    /// Returns [`Error::Corrupt`] if a newer release wrote the file, and [`Error::Io`] if it cannot be read.
     pub fn open(dir: &Path, secrets: NodeSecrets) -> Result<Self, Error> {
-        let path = dir.join(FILE);
-        let record: Option<SecretRecord> = match FORMAT.read(&path) {
-            Err(statefile::Error::Damaged { path, what }) => {
-                warn!(path = %path.display(), what, "secret of the cluster not read");
+        let path = dir.join(FILE_NAME);
+        let record: Option<SecretRecord> = match SECRET_FILE_FORMAT.read(&path) {
+            Err(statefile::Error::Corrupt { path, what }) => {
+                warn!(path = %path.display(), what, "could not read cluster secret");
                 None
             }
             read => read?,
         };
         if let Some(secret) = record.and_then(|record| ClusterSecret::new(&record.bytes)) {
-            secrets.set(secret);
+            secrets.set_generated(secret);
         }
         Ok(Self { path, secrets })
     }
 
-    /// Returns the secret of the node's cluster, if it knows one.
+    /// Returns the cluster secret, if this node has one.
     pub fn record(&self) -> Option<SecretRecord> {
-        let secret = self.secrets.cluster()?;
+        let secret = self.secrets.generated()?;
         Some(SecretRecord {
             bytes: secret.bytes().to_vec(),
         })
     }
 
-    /// Takes over the secret of a cluster that this node is about to belong to. Durable on return; blocks for two flushes.
+    /// Durably stores the secret of a cluster that this node is about to enter, and starts using it. Blocks on two
+    /// fsyncs.
     ///
     /// # Errors
     ///
-    /// [`Error::NoSecret`] if there is none in `record`; [`Error::Io`].
-    pub fn keep(&self, record: &SecretRecord) -> Result<(), Error> {
+    /// Returns [`Error::NoSecret`] if `record` does not contain a valid secret, and [`Error::Io`] if the write fails.
+    pub fn store(&self, record: &SecretRecord) -> Result<(), Error> {
         let secret = ClusterSecret::new(&record.bytes).ok_or(Error::NoSecret)?;
         if self.record().as_ref() != Some(record) {
-            FORMAT.write(&self.path, record)?;
+            SECRET_FILE_FORMAT.write(&self.path, record)?;
         }
-        self.secrets.set(secret);
+        self.secrets.set_generated(secret);
         Ok(())
     }
 }

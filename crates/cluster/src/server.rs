@@ -1,12 +1,13 @@
-//! Handles the requests of other nodes, all requests of a connection side by side.
+//! The RPC server for requests from other nodes.
 //!
 //! ```text
-//!  duplex ──Request──► describe │ join (admission) │ notify, promise, release (bootstrap) │ forward (service)
-//!         ◄──Reply───
+//!  duplex ──request───► describe │ join (admission) │ notify, reserve, release (bootstrap) │ forward (service)
+//!         ◄──response──
 //! ```
 //!
-//! An answer that streams is sent as far as its window allows, so that a slow reader holds up no other answer. An idle
-//! connection is dropped after half a minute, unless told otherwise.
+//! All requests on a connection run concurrently. Each streamed response has its own flow control window, so a client
+//! that reads a large backup slowly does not delay the writes that are forwarded on the same connection. Idle
+//! connections are closed after [`IDLE_TIMEOUT`].
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -18,62 +19,67 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use net::{Channel, Duplex, count, read};
+use net::{Channel, Duplex, increment_counter, read_counter};
 use prost::Message;
 use service::operation::{self, ForwardedRequest, Operation};
-use service::route::{Description, PeerRecord, RouteError};
-use service::{Body, Credentials, Error, FailureKind, Permission, Service, VERSION};
+use service::route::{NodeDescription, PeerRecord, RouteError};
+use service::{Credentials, Error, FailureKind, Permission, ResponseBody, Service, VERSION};
 use store::Node;
-use store::member::Joined;
+use store::member::AddMemberOutcome;
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tracing::{debug, warn};
 
 use crate::bootstrap::Bootstrap;
-use crate::client::Client;
-use crate::join::{self, Admission};
-use crate::message::{Answer, Ask, Content, Done, PIECE_BYTES, Piece, Reply, Request, Tell, WINDOW};
+use crate::client::PeerClient;
+use crate::join::{self, JoinOutcome};
+use crate::message::{
+    Done, FRAGMENT_BYTES_MAX, Fragment, PayloadKind, PeerRequest, PeerRequestKind, PeerResponse, PeerResponseKind,
+    ResponseHead, WINDOW_FRAGMENTS,
+};
 
-/// Time that a connection may stay without requests.
-const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
+/// How often a connection is checked for activity. The connection is closed if no request has arrived since the
+/// previous check and no request is running.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Requests of one connection that run side by side. Further ones are refused: frames must always be read, since they may
-/// make room for an answer.
-const REQUESTS_MAX: usize = 16 * 1024;
+/// Maximum number of concurrent requests per connection. Excess requests are rejected instead of applying backpressure,
+/// because the server must keep reading frames to receive window updates.
+const REQUESTS_PER_CONNECTION_MAX: usize = 16 * 1024;
 
-/// The refusal that a node gets if it has no permission to join.
-const UNAUTHORIZED: &str = "unauthorized: the users of the node that was asked do not let this one join; name one who may with \
-                            -join-as, which takes his password from this node's -auth file";
+/// The error message for a node that does not have permission to join.
+const UNAUTHORIZED_MESSAGE: &str = "unauthorized: this node does not have permission to join; set -join-as to a user that has the join permission \
+     and whose password is in this node's -auth file";
 
 /// Handles the requests of other nodes; cheap to clone.
 #[derive(Clone)]
-pub struct Server {
+pub struct PeerServer {
     node: Node,
     service: Service,
     bootstrap: Arc<Bootstrap>,
-    client: Client,
+    client: PeerClient,
 }
 
-/// The answering side of a connection.
+/// The server side of a connection.
 struct Connection {
-    /// Set if the other node has not proved that it belongs to the cluster.
-    is_open_to_strangers: bool,
+    /// True on the admission channel, where the peer may not be a cluster member.
+    is_unauthenticated: bool,
     tx: mpsc::Sender<Bytes>,
-    /// The answers that may stream, by the numbers of their requests.
-    streams: Mutex<HashMap<u64, Arc<Control>>>,
+    /// Control state of the responses that may be streamed, by request ID.
+    streams: Mutex<HashMap<u64, Arc<StreamControl>>>,
 }
 
-/// Flow control and cancellation of an answer, as the asking side requests them.
-struct Control {
-    /// Frames that may leave.
-    room: Semaphore,
-    cancelled: Notify,
+/// Flow control and cancellation state of one response. The requesting node changes it with window updates and
+/// cancellations.
+struct StreamControl {
+    /// One permit for each fragment that may be sent.
+    window: Semaphore,
+    canceled: Notify,
 }
 
-impl Server {
-    /// Creates a server for `node`, whose operations `service` runs.
-    pub fn new(node: Node, service: Service, bootstrap: Arc<Bootstrap>, client: Client) -> Self {
+impl PeerServer {
+    /// Creates a server for `node` that executes forwarded operations with `service`.
+    pub fn new(node: Node, service: Service, bootstrap: Arc<Bootstrap>, client: PeerClient) -> Self {
         Self {
             node,
             service,
@@ -82,329 +88,354 @@ impl Server {
         }
     }
 
-    /// Serves one connection of [`Channel::Service`] or [`Channel::Admission`]; returns when it breaks or has been idle for too long.
-    /// Requests that run then are dropped.
+    /// Serves one connection on [`Channel::Service`] or [`Channel::Admission`] until it closes or times out. Requests
+    /// that are still running are then dropped.
     pub async fn serve(&self, channel: Channel, duplex: Duplex, from: SocketAddr) {
         let Duplex { tx, mut rx } = duplex;
         let connection = Connection {
-            is_open_to_strangers: channel == Channel::Admission,
+            is_unauthenticated: channel == Channel::Admission,
             tx,
             streams: Mutex::default(),
         };
         let mut running = FuturesUnordered::new();
-        let mut idle = pin!(tokio::time::sleep(IDLE_TIME_MAX));
-        let mut has_asked = false;
+        let mut idle = pin!(tokio::time::sleep(IDLE_TIMEOUT));
+        let mut had_request = false;
         loop {
             tokio::select! {
                 biased;
                 Some(()) = running.next() => {}
                 frame = rx.recv() => {
                     let Some(frame) = frame else { return };
-                    let Some(request) = Request::decode(frame).ok().filter(|request| request.version > 0) else {
+                    let Some(request) = PeerRequest::decode(frame).ok().filter(|request| request.version > 0) else {
                         debug!(%from, "malformed request");
-                        connection.send(0, Tell::refused("malformed request")).await;
+                        connection.send(0, PeerResponseKind::rejected("malformed request")).await;
                         return;
                     };
-                    has_asked = true;
-                    match request.ask {
-                        Some(Ask::More(frames)) => connection.make_room(request.number, frames),
-                        Some(Ask::Cancel(_)) => connection.cancel(request.number),
-                        _ if running.len() >= REQUESTS_MAX => {
-                            let busy = Error::new(FailureKind::Busy, "too many requests of another node");
-                            connection.send(request.number, Tell::Failed(busy)).await;
+                    had_request = true;
+                    match request.kind {
+                        Some(PeerRequestKind::WindowUpdate(frames)) => connection.extend_window(request.id, frames),
+                        Some(PeerRequestKind::Cancel(_)) => connection.cancel(request.id),
+                        _ if running.len() >= REQUESTS_PER_CONNECTION_MAX => {
+                            let busy = Error::new(FailureKind::Busy, "too many concurrent requests from one node");
+                            connection.send(request.id, PeerResponseKind::Failed(busy)).await;
                         }
-                        ask => running.push(self.answer(&connection, request.number, (ask, request.credentials), from)),
+                        kind => running.push(self.handle_request(&connection, request.id, (kind, request.credentials), from)),
                     }
                 }
                 () = &mut idle => {
-                    if !has_asked && running.is_empty() {
+                    // Checking a flag once per period is cheaper than resetting the timer for every request.
+                    if !had_request && running.is_empty() {
                         return;
                     }
-                    has_asked = false;
-                    idle.as_mut().reset(Instant::now() + IDLE_TIME_MAX);
+                    had_request = false;
+                    idle.as_mut().reset(Instant::now() + IDLE_TIMEOUT);
                 }
             }
         }
     }
 
-    async fn answer(
+    async fn handle_request(
         &self,
         connection: &Connection,
-        number: u64,
-        (ask, credentials): (Option<Ask>, Option<Credentials>),
+        id: u64,
+        (kind, credentials): (Option<PeerRequestKind>, Option<Credentials>),
         from: SocketAddr,
     ) {
-        match ask {
-            Some(Ask::Forward(_)) if connection.is_open_to_strangers => {
+        match kind {
+            Some(PeerRequestKind::Forward(_)) if connection.is_unauthenticated => {
                 connection
-                    .send(number, Tell::refused("this is for the nodes of the cluster alone"))
+                    .send(
+                        id,
+                        PeerResponseKind::rejected("only cluster members may forward requests"),
+                    )
                     .await;
             }
-            Some(Ask::Forward(forwarded)) => self.forward(connection, number, forwarded).await,
-            ask => {
-                // Boxed to keep the future of forwarded operations small.
-                let is_open = connection.is_open_to_strangers;
-                let tell = Box::pin(self.tell_if_admitted(ask, credentials, from, is_open)).await;
-                connection.send(number, tell).await;
+            Some(PeerRequestKind::Forward(forwarded)) => self.handle_forwarded(connection, id, forwarded).await,
+            kind => {
+                // Box this future, so that it does not enlarge the future of `handle_request` for every forwarded
+                // operation.
+                let is_unauthenticated = connection.is_unauthenticated;
+                let response = Box::pin(self.authorize_and_handle(kind, credentials, from, is_unauthenticated)).await;
+                connection.send(id, response).await;
             }
         }
     }
 
-    /// Answers a node that may ask so; `is_stranger` unless it has proved that it belongs to the cluster.
-    async fn tell_if_admitted(
+    /// Authorizes and handles a request, and writes joins to the audit log. `is_unauthenticated` is true unless the
+    /// peer has proven that it belongs to the cluster.
+    async fn authorize_and_handle(
         &self,
-        ask: Option<Ask>,
+        kind: Option<PeerRequestKind>,
         credentials: Option<Credentials>,
         from: SocketAddr,
-        is_stranger: bool,
-    ) -> Tell {
+        is_unauthenticated: bool,
+    ) -> PeerResponseKind {
         let access = self.service.access();
-        let permission = ask.as_ref().map_or(Permission::Public, Ask::permission);
-        let Ok(identity) = access.admit(credentials, permission, None).await else {
-            warn!(%from, permission = permission.name(), "node refused: unauthorized");
-            return Tell::refused(UNAUTHORIZED);
+        let permission = kind
+            .as_ref()
+            .map_or(Permission::Public, PeerRequestKind::required_permission);
+        let Ok(identity) = access.authorize(credentials, permission, None).await else {
+            warn!(%from, permission = permission.name(), "rejected unauthorized node");
+            return PeerResponseKind::rejected(UNAUTHORIZED_MESSAGE);
         };
-        let joining = match &ask {
-            Some(Ask::Join(join)) => join.peer.clone(),
+        let joiner = match &kind {
+            Some(PeerRequestKind::Join(join)) => join.peer.clone(),
             _ => None,
         };
-        let tell = if is_stranger {
-            self.tell_stranger(ask, from).await
+        let response = if is_unauthenticated {
+            self.handle_unauthenticated(kind, from).await
         } else {
-            self.tell(ask, from).await
+            self.handle_cluster_request(kind, from).await
         };
-        if let (Some(log), Some(peer)) = (access.audit_log(), joining) {
-            let outcome = match &tell {
-                Tell::Done(_) => Ok(()),
-                Tell::Refused(refused) => Err(refused.message.clone()),
-                // The node asks on elsewhere.
-                _ => return tell,
+        if let (Some(log), Some(peer)) = (access.audit_log(), joiner) {
+            let outcome = match &response {
+                PeerResponseKind::Done(_) => Ok(()),
+                PeerResponseKind::Rejected(rejection) => Err(rejection.message.clone()),
+                // The join is not final yet: the node will send another request.
+                _ => return response,
             };
             let action = format!("join node {} at {}", peer.name, peer.address);
-            log.note(identity.name(), Some(from), &action, outcome);
+            log.log_action(identity.name(), Some(from), &action, outcome);
         }
-        tell
+        response
     }
 
-    /// Runs an operation for a client of another node.
-    async fn forward(&self, connection: &Connection, number: u64, forwarded: ForwardedRequest) {
+    /// Executes an operation on behalf of another node's client.
+    async fn handle_forwarded(&self, connection: &Connection, id: u64, forwarded: ForwardedRequest) {
         if let Some(operation) = &forwarded.operation {
-            self.client.counters().received(operation);
+            self.client.counters().count_received(operation);
         }
         if matches!(forwarded.operation, Some(Operation::Execute(_))) {
-            // Writes that come together are proposed together. They are brief here, and a proposal cannot be cancelled.
-            let answer = self.service.answer_peer(forwarded).await;
-            return connection.answer(number, answer).await;
+            // Handle writes in this task instead of spawning one, so that writes that arrive together are proposed in
+            // one batch. Writes use little CPU here, and a proposal cannot be canceled anyway.
+            let result = self.service.handle_forwarded(forwarded).await;
+            return connection.send_result(id, result).await;
         }
-        let control = connection.control(number);
-        // On a task of its own, since it may take a processor for long.
+        let control = connection.register_stream(id);
+        // Use a separate task because the operation may be CPU-intensive. Dropping the `JoinSet` aborts it.
         let mut task = JoinSet::new();
         let service = self.service.clone();
-        task.spawn(async move { service.answer_peer(forwarded).await });
-        let answering = async {
-            if let Some(Ok(answer)) = task.join_next().await {
-                connection.answer(number, answer).await;
+        task.spawn(async move { service.handle_forwarded(forwarded).await });
+        let respond = async {
+            if let Some(Ok(result)) = task.join_next().await {
+                connection.send_result(id, result).await;
             } else {
-                let lost = Error::new(FailureKind::Unknown, "the operation broke off");
-                connection.send(number, Tell::Failed(lost)).await;
+                let error = Error::new(FailureKind::Unknown, "the forwarded operation was aborted unexpectedly");
+                connection.send(id, PeerResponseKind::Failed(error)).await;
             }
         };
         tokio::select! {
-            () = answering => {}
-            () = control.cancelled.notified() => {}
+            () = respond => {}
+            () = control.canceled.notified() => {}
         }
-        connection.streams().remove(&number);
+        connection.lock_streams().remove(&id);
     }
 
-    /// Answers a node that may not belong to the cluster: a short description, and the secret if the node may join.
-    async fn tell_stranger(&self, ask: Option<Ask>, from: SocketAddr) -> Tell {
-        let Some(Ask::Join(join)) = ask else {
-            return match self.tell(ask, from).await {
-                Tell::Description(description) => Tell::Description(Description {
+    /// Handles a request from a node that may not be a cluster member. Descriptions are redacted. A valid join request
+    /// returns the cluster secret but does not change the membership.
+    async fn handle_unauthenticated(&self, kind: Option<PeerRequestKind>, from: SocketAddr) -> PeerResponseKind {
+        let Some(PeerRequestKind::Join(join)) = kind else {
+            return match self.handle_cluster_request(kind, from).await {
+                PeerResponseKind::Description(description) => PeerResponseKind::Description(NodeDescription {
                     peer: description.peer,
                     leader: description.leader.map(|_| PeerRecord::default()),
                     initialized: description.initialized,
                     cluster: description.cluster,
-                    ..Description::default()
+                    ..NodeDescription::default()
                 }),
-                answer => answer,
+                response => response,
             };
         };
-        count(&self.client.counters().join_req);
-        match join::judge(&self.node, &self.client, &join).await {
+        increment_counter(&self.client.counters().join_req);
+        match join::validate_join(&self.node, &self.client, &join).await {
             Ok(_) => match self.bootstrap.secret() {
-                Some(secret) => Tell::Admitted(secret),
-                None => Tell::refused(crate::Error::NoSecret.to_string()),
+                Some(secret) => PeerResponseKind::Admitted(secret),
+                None => PeerResponseKind::rejected(crate::Error::NoSecret.to_string()),
             },
-            Err(answer) => answer.into(),
+            Err(response) => response.into(),
         }
     }
 
-    /// Answers any request that is no forwarded operation.
-    async fn tell(&self, ask: Option<Ask>, from: SocketAddr) -> Tell {
+    /// Handles any request other than a forwarded operation.
+    async fn handle_cluster_request(&self, kind: Option<PeerRequestKind>, from: SocketAddr) -> PeerResponseKind {
         let counters = self.client.counters();
-        match ask {
-            Some(Ask::Describe(_)) => {
-                count(&counters.describe_req);
+        match kind {
+            Some(PeerRequestKind::Describe(_)) => {
+                increment_counter(&counters.describe_req);
                 match self.service.describe() {
                     Ok(description) => {
-                        count(&counters.describe_resp);
-                        Tell::Description(description)
+                        increment_counter(&counters.describe_resp);
+                        PeerResponseKind::Description(description)
                     }
-                    Err(error) => Tell::refused(error.to_string()),
+                    Err(error) => PeerResponseKind::rejected(error.to_string()),
                 }
             }
-            Some(Ask::Join(join)) => {
-                let admission = join::admit(&self.node, &self.client, join).await;
-                if let Admission::Joined(joined) = &admission {
-                    count(match joined {
-                        Joined::Added => &counters.joins,
-                        Joined::Unchanged => &counters.ignored_joins,
-                        Joined::Replaced => &counters.removed_before_joins,
+            Some(PeerRequestKind::Join(join)) => {
+                let outcome = join::handle_join_request(&self.node, &self.client, join).await;
+                if let JoinOutcome::Joined(joined) = &outcome {
+                    increment_counter(match joined {
+                        AddMemberOutcome::Added => &counters.joins,
+                        AddMemberOutcome::Unchanged => &counters.ignored_joins,
+                        AddMemberOutcome::Replaced => &counters.removed_before_joins,
                     });
                 }
-                admission.into()
+                outcome.into()
             }
-            Some(Ask::Notify(notify)) => {
-                count(&counters.notify_req);
-                told(self.bootstrap.note(&self.node, notify).await)
+            Some(PeerRequestKind::Notify(notify)) => {
+                increment_counter(&counters.notify_req);
+                result_to_response(self.bootstrap.handle_notify(&self.node, notify).await)
             }
-            Some(Ask::Promise(attempt)) => told(self.bootstrap.promise(&self.node, attempt).await),
-            Some(Ask::Release(release)) => Tell::Released(self.bootstrap.release(&self.node, release)),
-            Some(Ask::Forward(_) | Ask::More(_) | Ask::Cancel(_)) | None => {
+            Some(PeerRequestKind::Reserve(attempt)) => {
+                result_to_response(self.bootstrap.reserve(&self.node, attempt).await)
+            }
+            Some(PeerRequestKind::Release(release)) => {
+                PeerResponseKind::Released(self.bootstrap.handle_release(&self.node, release))
+            }
+            Some(PeerRequestKind::Forward(_) | PeerRequestKind::WindowUpdate(_) | PeerRequestKind::Cancel(_))
+            | None => {
                 debug!(%from, "unknown request");
-                Tell::refused(format!("unknown request: this node runs {VERSION}"))
+                PeerResponseKind::rejected(format!(
+                    "unknown request: this node runs {VERSION}, and the sender may be running a newer version"
+                ))
             }
         }
     }
 }
 
 impl Connection {
-    /// Sends an answer. If the connection has ended, its server ends as well.
-    async fn send(&self, number: u64, tell: Tell) {
-        self.tx.send(Reply::frame(number, tell)).await.ok();
+    /// Sends a response frame. Sending fails only if the connection has closed, which also ends `serve`, so the error
+    /// is ignored.
+    async fn send(&self, id: u64, response: PeerResponseKind) {
+        self.tx.send(PeerResponse::encode_frame(id, response)).await.ok();
     }
 
-    /// Locks the streams. Nothing panics under this lock, so a poisoned one still holds good data.
-    fn streams(&self) -> MutexGuard<'_, HashMap<u64, Arc<Control>>> {
+    /// Locks the stream table. Poisoning is ignored because no code panics while holding this lock.
+    fn lock_streams(&self) -> MutexGuard<'_, HashMap<u64, Arc<StreamControl>>> {
         self.streams.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn control(&self, number: u64) -> Arc<Control> {
+    fn register_stream(&self, id: u64) -> Arc<StreamControl> {
         let control = || {
-            Arc::new(Control {
-                room: Semaphore::new(WINDOW as usize),
-                cancelled: Notify::new(),
+            Arc::new(StreamControl {
+                window: Semaphore::new(WINDOW_FRAGMENTS as usize),
+                canceled: Notify::new(),
             })
         };
-        Arc::clone(self.streams().entry(number).or_insert_with(control))
+        Arc::clone(self.lock_streams().entry(id).or_insert_with(control))
     }
 
-    fn make_room(&self, number: u64, frames: u32) {
-        if let Some(control) = self.streams().get(&number) {
-            control.room.add_permits(frames.min(WINDOW) as usize);
+    fn extend_window(&self, id: u64, frames: u32) {
+        if let Some(control) = self.lock_streams().get(&id) {
+            control.window.add_permits(frames.min(WINDOW_FRAGMENTS) as usize);
         }
     }
 
-    fn cancel(&self, number: u64) {
-        if let Some(control) = self.streams().remove(&number) {
-            control.cancelled.notify_one();
-            control.room.close();
+    fn cancel(&self, id: u64) {
+        if let Some(control) = self.lock_streams().remove(&id) {
+            control.canceled.notify_one();
+            control.window.close();
         }
     }
 
-    async fn answer(&self, number: u64, answer: Result<operation::Answer, RouteError>) {
-        match answer {
-            Ok(operation::Answer::Reply(mut reply)) => {
-                // Apply does not wait until long replies are sent, so their number must be limited here.
-                if service::HeldMemory::default()
+    /// Sends the result of a forwarded operation as the response to request `id`.
+    async fn send_result(&self, id: u64, result: Result<operation::OperationResponse, RouteError>) {
+        match result {
+            Ok(operation::OperationResponse::Reply(mut reply)) => {
+                // The apply thread continues without waiting for replies to be sent, so large replies can pile up here.
+                // If this reply does not fit within the memory limit, send it without its statement results.
+                if service::MemoryReservation::default()
                     .try_set(service::reply_bytes(&reply))
                     .is_err()
                 {
-                    reply = service::sql::without_results(reply.index);
+                    reply = service::sql::reply_without_results(reply.index);
                 }
-                self.whole(number, Content::Reply, encoded(reply)).await;
+                self.send_buffered(id, PayloadKind::Reply, encode_reply(reply)).await;
             }
-            Ok(operation::Answer::Transaction(reply)) => self.whole(number, Content::Transaction, encoded(reply)).await,
-            Ok(operation::Answer::Body(Body::Whole(bytes))) => self.whole(number, Content::Body, bytes).await,
-            Ok(operation::Answer::Body(Body::Stream(mut chunks))) => {
-                let mut frames = Frames::new(self, number, Content::Body);
+            Ok(operation::OperationResponse::Transaction(reply)) => {
+                self.send_buffered(id, PayloadKind::Transaction, encode_reply(reply))
+                    .await
+            }
+            Ok(operation::OperationResponse::Body(ResponseBody::Complete(bytes))) => {
+                self.send_buffered(id, PayloadKind::Body, bytes).await
+            }
+            Ok(operation::OperationResponse::Body(ResponseBody::Stream(mut chunks))) => {
+                let mut stream = ResponseStream::new(self, id, PayloadKind::Body);
                 while let Some(chunk) = chunks.next().await {
                     let sent = match chunk {
-                        Ok(chunk) => frames.chunk(chunk).await,
-                        Err(broken) => return frames.end(Tell::Broken(broken.0)).await,
+                        Ok(chunk) => stream.send_chunk(chunk).await,
+                        Err(broken) => return stream.finish(PeerResponseKind::Aborted(broken.0)).await,
                     };
                     if !sent {
                         return;
                     }
                 }
-                frames.end(Tell::End(Done {})).await;
+                stream.finish(PeerResponseKind::End(Done {})).await;
             }
-            Err(RouteError::Failed(error)) => self.send(number, Tell::Failed(error)).await,
+            Err(RouteError::Failed(error)) => self.send(id, PeerResponseKind::Failed(error)).await,
             Err(RouteError::NotLeader(leader)) => {
                 let leader = leader.as_ref().map(Into::into).unwrap_or_default();
-                self.send(number, Tell::NotLeader(leader)).await;
+                self.send(id, PeerResponseKind::NotLeader(leader)).await;
             }
-            Err(RouteError::Transferring) => self.send(number, Tell::NotLeader(PeerRecord::default())).await,
+            Err(RouteError::Transferring) => self.send(id, PeerResponseKind::NotLeader(PeerRecord::default())).await,
         }
     }
 
-    /// Sends a complete answer; in one frame if it is short.
-    async fn whole(&self, number: u64, content: Content, bytes: Bytes) {
-        if bytes.len() <= PIECE_BYTES {
-            let answer = Answer {
-                content: content.into(),
-                piece: Some(Piece {
+    /// Sends a fully buffered response, in a single frame if it fits.
+    async fn send_buffered(&self, id: u64, payload_kind: PayloadKind, bytes: Bytes) {
+        if bytes.len() <= FRAGMENT_BYTES_MAX {
+            let head = ResponseHead {
+                payload_kind: payload_kind.into(),
+                fragment: Some(Fragment {
                     bytes,
                     continues: false,
                 }),
                 is_complete: true,
             };
-            return self.send(number, Tell::Answer(answer)).await;
+            return self.send(id, PeerResponseKind::Head(head)).await;
         }
-        let mut frames = Frames::new(self, number, content);
-        if frames.chunk(bytes).await {
-            frames.end(Tell::End(Done {})).await;
+        let mut stream = ResponseStream::new(self, id, payload_kind);
+        if stream.send_chunk(bytes).await {
+            stream.finish(PeerResponseKind::End(Done {})).await;
         }
-        self.streams().remove(&number);
+        self.lock_streams().remove(&id);
     }
 }
 
-/// Encodes a reply, which counts among the memory for reads until it is sent.
+/// Encodes a reply. The buffer counts toward the read memory limit until it has been sent.
 #[expect(
     clippy::needless_pass_by_value,
-    reason = "the reply must not stay in memory beside its encoding"
+    reason = "the reply must be freed as soon as it is encoded"
 )]
-fn encoded(reply: impl Message) -> Bytes {
-    service::held(reply.encode_to_vec())
+fn encode_reply(reply: impl Message) -> Bytes {
+    service::into_reserved_bytes(reply.encode_to_vec())
 }
 
-/// The frames of an answer that streams.
-struct Frames<'c> {
+/// Sends a streamed response as a sequence of frames, subject to flow control.
+struct ResponseStream<'c> {
     connection: &'c Connection,
-    control: Arc<Control>,
-    number: u64,
-    content: Content,
-    has_begun: bool,
+    control: Arc<StreamControl>,
+    id: u64,
+    payload_kind: PayloadKind,
+    has_sent_head: bool,
 }
 
-impl<'c> Frames<'c> {
-    fn new(connection: &'c Connection, number: u64, content: Content) -> Self {
+impl<'c> ResponseStream<'c> {
+    fn new(connection: &'c Connection, id: u64, payload_kind: PayloadKind) -> Self {
         Self {
             connection,
-            control: connection.control(number),
-            number,
-            content,
-            has_begun: false,
+            control: connection.register_stream(id),
+            id,
+            payload_kind,
+            has_sent_head: false,
         }
     }
 
-    /// Sends a chunk, in pieces if it is long; false when the answer was cancelled.
-    async fn chunk(&mut self, mut chunk: Bytes) -> bool {
+    /// Sends a chunk as one or more fragments. Returns false if the request was canceled.
+    async fn send_chunk(&mut self, mut chunk: Bytes) -> bool {
         loop {
-            let bytes = chunk.split_to(chunk.len().min(PIECE_BYTES));
+            let bytes = chunk.split_to(chunk.len().min(FRAGMENT_BYTES_MAX));
             let continues = !chunk.is_empty();
-            if !self.piece(Piece { bytes, continues }).await {
+            if !self.send_fragment(Fragment { bytes, continues }).await {
                 return false;
             }
             if !continues {
@@ -413,156 +444,160 @@ impl<'c> Frames<'c> {
         }
     }
 
-    async fn piece(&mut self, piece: Piece) -> bool {
-        if !self.has_begun {
-            self.begin(piece).await;
+    /// Sends one fragment, waiting for flow control if necessary. Returns false if the request was canceled.
+    async fn send_fragment(&mut self, fragment: Fragment) -> bool {
+        if !self.has_sent_head {
+            self.send_head(fragment).await;
             return true;
         }
-        let Ok(room) = self.control.room.acquire().await else {
+        let Ok(permit) = self.control.window.acquire().await else {
             return false;
         };
-        room.forget();
-        self.connection.send(self.number, Tell::Piece(piece)).await;
+        permit.forget();
+        self.connection
+            .send(self.id, PeerResponseKind::Fragment(fragment))
+            .await;
         true
     }
 
-    async fn begin(&mut self, piece: Piece) {
-        self.has_begun = true;
-        let answer = Answer {
-            content: self.content.into(),
-            piece: Some(piece),
+    async fn send_head(&mut self, fragment: Fragment) {
+        self.has_sent_head = true;
+        let head = ResponseHead {
+            payload_kind: self.payload_kind.into(),
+            fragment: Some(fragment),
             is_complete: false,
         };
-        self.connection.send(self.number, Tell::Answer(answer)).await;
+        self.connection.send(self.id, PeerResponseKind::Head(head)).await;
     }
 
-    async fn end(mut self, tell: Tell) {
-        if !self.has_begun {
-            self.begin(Piece::default()).await;
+    async fn finish(mut self, response: PeerResponseKind) {
+        if !self.has_sent_head {
+            self.send_head(Fragment::default()).await;
         }
-        self.connection.send(self.number, tell).await;
+        self.connection.send(self.id, response).await;
     }
 }
 
-impl From<Admission> for Tell {
-    fn from(admission: Admission) -> Self {
-        match admission {
-            Admission::Joined(_) => Self::Done(Done {}),
-            Admission::Redirect(leader) => Self::Redirect((&leader).into()),
-            Admission::NoLeader => Self::NoLeader(Done {}),
-            Admission::Refused(message) => Self::refused(message),
+impl From<JoinOutcome> for PeerResponseKind {
+    fn from(outcome: JoinOutcome) -> Self {
+        match outcome {
+            JoinOutcome::Joined(_) => Self::Done(Done {}),
+            JoinOutcome::Redirect(leader) => Self::Redirect((&leader).into()),
+            JoinOutcome::NoLeader => Self::NoLeader(Done {}),
+            JoinOutcome::Rejected(message) => Self::rejected(message),
         }
     }
 }
 
-fn told(result: Result<(), String>) -> Tell {
+fn result_to_response(result: Result<(), String>) -> PeerResponseKind {
     match result {
-        Ok(()) => Tell::Done(Done {}),
-        Err(message) => Tell::refused(message),
+        Ok(()) => PeerResponseKind::Done(Done {}),
+        Err(message) => PeerResponseKind::rejected(message),
     }
 }
 
-/// Counters of the requests between nodes, for the server and the client, under the names that users know. All start at
-/// zero with the process.
+/// RPC counters for both the server and the client, exposed in `/debug/vars`. They start at zero when the process
+/// starts.
 #[derive(Debug, Default)]
-pub struct Counters {
-    /// The port's own counters.
-    pub net: Arc<net::Counters>,
-    /// Requests to describe this node.
+pub struct RpcCounters {
+    /// Counters of the inter-node listener.
+    pub net: Arc<net::ListenerCounters>,
+    /// Describe requests received.
     pub describe_req: AtomicU64,
-    /// Answers to them.
+    /// Describe responses sent.
     pub describe_resp: AtomicU64,
-    /// Forwarded `/db/execute` requests that came here.
+    /// Forwarded `/db/execute` requests received.
     pub execute_req: AtomicU64,
-    /// Forwarded `/db/query` requests that came here.
+    /// Forwarded `/db/query` requests received.
     pub query_req: AtomicU64,
-    /// Forwarded `/db/request` requests that came here.
+    /// Forwarded `/db/request` requests received.
     pub request_req: AtomicU64,
-    /// Forwarded backups that came here.
+    /// Forwarded backup requests received.
     pub backup_req: AtomicU64,
-    /// Forwarded loads whose end came here.
+    /// Forwarded loads received. A load consists of several requests, and only the final one is counted.
     pub load_req: AtomicU64,
-    /// Forwarded removals that came here.
+    /// Forwarded node removals received.
     pub remove_node_req: AtomicU64,
-    /// Notifications of the bootstrap loop that came here.
+    /// Bootstrap announcements received.
     pub notify_req: AtomicU64,
-    /// Join requests that came here.
+    /// Join requests received.
     pub join_req: AtomicU64,
-    /// Forwarded hand-overs that came here.
+    /// Forwarded leadership transfers received.
     pub stepdown_req: AtomicU64,
-    /// Nodes that joined through this one.
+    /// Nodes that this node added to the cluster.
     pub joins: AtomicU64,
-    /// Joins of nodes that were members already.
+    /// Joins by nodes that were already members.
     pub ignored_joins: AtomicU64,
-    /// Members that made way for one that joined under their name or address.
+    /// Members that were replaced by a joining node with the same name or address.
     pub removed_before_joins: AtomicU64,
-    /// Requests sent again by this node.
+    /// Requests that this node retried.
     pub client_retries: AtomicU64,
-    /// Requests for a description that were sent again; `client_retries` includes them.
+    /// Retried describe requests; included in `client_retries`.
     pub describe_req_retries: AtomicU64,
-    /// Forwarded `/db/execute` requests that were sent again; `client_retries` includes them.
+    /// Retried `/db/execute` requests; included in `client_retries`.
     pub client_execute_retries: AtomicU64,
-    /// Forwarded `/db/query` requests that were sent again; `client_retries` includes them.
+    /// Retried `/db/query` requests; included in `client_retries`.
     pub client_query_retries: AtomicU64,
-    /// Ends of loads that were sent again; `client_retries` includes them.
+    /// Retries of the final request of a load; included in `client_retries`.
     pub client_load_retries: AtomicU64,
-    /// Forwarded `/db/request` requests that were sent again; `client_retries` includes them.
+    /// Retried `/db/request` requests; included in `client_retries`.
     pub client_request_retries: AtomicU64,
-    /// Requests whose answer did not come in time.
+    /// Requests that timed out waiting for a response.
     pub client_read_timeouts: AtomicU64,
-    /// Requests that could not be sent in time.
+    /// Requests that timed out before they were sent.
     pub client_write_timeouts: AtomicU64,
-    /// Requests that needed a new connection because the pooled one was stale.
+    /// Requests that needed a new connection because the pooled connection was closed or stale.
     pub client_force_new_conn: AtomicU64,
 }
 
-impl Counters {
-    /// Creates counters beside those of the port.
-    pub fn new(net: Arc<net::Counters>) -> Self {
+impl RpcCounters {
+    /// Creates zeroed counters that include the listener's counters `net`.
+    pub fn new(net: Arc<net::ListenerCounters>) -> Self {
         Self { net, ..Self::default() }
     }
 
-    /// Returns the `cluster` map of `/debug/vars`. Counters of features that do not exist here stay at zero.
-    pub fn cluster(&self) -> [(&'static str, u64); 23] {
+    /// Returns the `cluster` map of `/debug/vars`. The names match rqlite's, and counters for rqlite features that
+    /// Quorlite does not have are always zero.
+    pub fn cluster_counters(&self) -> [(&'static str, u64); 23] {
         [
-            ("num_get_node_api_req", read(&self.describe_req)),
-            ("num_get_node_api_resp", read(&self.describe_resp)),
-            ("num_execute_req", read(&self.execute_req)),
-            ("num_query_req", read(&self.query_req)),
-            ("num_request_req", read(&self.request_req)),
-            ("num_backup_req", read(&self.backup_req)),
-            ("num_load_req", read(&self.load_req)),
-            ("num_remove_node_req", read(&self.remove_node_req)),
-            ("num_notify_req", read(&self.notify_req)),
-            ("num_join_req", read(&self.join_req)),
-            ("num_stepdown_req", read(&self.stepdown_req)),
+            ("num_get_node_api_req", read_counter(&self.describe_req)),
+            ("num_get_node_api_resp", read_counter(&self.describe_resp)),
+            ("num_execute_req", read_counter(&self.execute_req)),
+            ("num_query_req", read_counter(&self.query_req)),
+            ("num_request_req", read_counter(&self.request_req)),
+            ("num_backup_req", read_counter(&self.backup_req)),
+            ("num_load_req", read_counter(&self.load_req)),
+            ("num_remove_node_req", read_counter(&self.remove_node_req)),
+            ("num_notify_req", read_counter(&self.notify_req)),
+            ("num_join_req", read_counter(&self.join_req)),
+            ("num_stepdown_req", read_counter(&self.stepdown_req)),
             ("num_broadcast_hwm_req", 0),
             ("num_hwm_update_dropped", 0),
-            ("num_conn_rejected", read(&self.net.conn_rejected)),
-            ("num_client_retries", read(&self.client_retries)),
-            ("num_get_node_api_req_retries", read(&self.describe_req_retries)),
-            ("num_client_load_retries", read(&self.client_load_retries)),
-            ("num_client_execute_retries", read(&self.client_execute_retries)),
-            ("num_client_query_retries", read(&self.client_query_retries)),
-            ("num_client_request_retries", read(&self.client_request_retries)),
-            ("num_client_read_timeouts", read(&self.client_read_timeouts)),
-            ("num_client_write_timeouts", read(&self.client_write_timeouts)),
-            ("num_client_force_new_conn", read(&self.client_force_new_conn)),
+            ("num_conn_rejected", read_counter(&self.net.conn_rejected)),
+            ("num_client_retries", read_counter(&self.client_retries)),
+            ("num_get_node_api_req_retries", read_counter(&self.describe_req_retries)),
+            ("num_client_load_retries", read_counter(&self.client_load_retries)),
+            ("num_client_execute_retries", read_counter(&self.client_execute_retries)),
+            ("num_client_query_retries", read_counter(&self.client_query_retries)),
+            ("num_client_request_retries", read_counter(&self.client_request_retries)),
+            ("num_client_read_timeouts", read_counter(&self.client_read_timeouts)),
+            ("num_client_write_timeouts", read_counter(&self.client_write_timeouts)),
+            ("num_client_force_new_conn", read_counter(&self.client_force_new_conn)),
         ]
     }
 
-    /// Returns the counters of joins in the `store` map of `/debug/vars`.
-    pub fn joining(&self) -> [(&'static str, u64); 3] {
+    /// Returns the join counters for the `store` map of `/debug/vars`.
+    pub fn join_counters(&self) -> [(&'static str, u64); 3] {
         [
-            ("num_joins", read(&self.joins)),
-            ("num_ignored_joins", read(&self.ignored_joins)),
-            ("num_removed_before_joins", read(&self.removed_before_joins)),
+            ("num_joins", read_counter(&self.joins)),
+            ("num_ignored_joins", read_counter(&self.ignored_joins)),
+            ("num_removed_before_joins", read_counter(&self.removed_before_joins)),
         ]
     }
 
-    /// Counts an operation that came from another node. Users know no names for the others.
-    pub fn received(&self, operation: &Operation) {
-        count(match operation {
+    /// Counts an operation received from another node. Operations without a counter in `/debug/vars` are ignored.
+    pub fn count_received(&self, operation: &Operation) {
+        increment_counter(match operation {
             Operation::Execute(_) => &self.execute_req,
             Operation::Query(_) => &self.query_req,
             Operation::Request(_) => &self.request_req,
@@ -574,10 +609,10 @@ impl Counters {
         });
     }
 
-    /// Counts an operation that is sent again.
-    pub fn retried(&self, operation: &Operation) {
-        count(&self.client_retries);
-        count(match operation {
+    /// Counts a retry of a forwarded operation.
+    pub fn count_retry(&self, operation: &Operation) {
+        increment_counter(&self.client_retries);
+        increment_counter(match operation {
             Operation::Execute(_) => &self.client_execute_retries,
             Operation::Query(_) => &self.client_query_retries,
             Operation::Request(_) => &self.client_request_retries,

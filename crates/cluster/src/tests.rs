@@ -1,4 +1,4 @@
-//! Real nodes over loopback: joining, forming, forwarding, and connections that lose answers.
+//! Tests joining, bootstrapping, forwarding and lost responses, with real nodes over loopback.
 
 mod bootstrap;
 mod connection;
@@ -11,10 +11,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use command::request::{Statement, WriteReply};
-use command::rows::{CellRef, Columns, End, Replayed, RowEncoder, RowSink, replay};
-use net::{BoxFuture, Channel, Dial, Duplex, Listener, NodeSecrets, TcpTransport};
-use service::testing::{PATIENCE, open_node, options};
-use service::{Body, Caller, Error, Served, Service, Sql};
+use command::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowEncoder, RowSink, replay};
+use net::{BoxFuture, Channel, Dial, Duplex, NodeSecrets, PeerListener, TcpTransport};
+use service::testing::{TEST_TIMEOUT, open_node, test_options};
+use service::{Caller, Error, ResponseBody, Served, Service, SqlRequest};
 use store::Node;
 use store::environment::Random;
 use store::member::{NodeId, Peer};
@@ -23,10 +23,10 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use crate::server::Counters;
-use crate::{Bootstrap, Client, Formation, SecretFile, Server};
+use crate::server::RpcCounters;
+use crate::{Bootstrap, Formation, PeerClient, PeerServer, SecretFile};
 
-pub fn peer(id: u64, name: &str, address: &str) -> Peer {
+pub fn make_peer(id: u64, name: &str, address: &str) -> Peer {
     Peer {
         id: NodeId(id),
         name: name.to_owned(),
@@ -34,39 +34,39 @@ pub fn peer(id: u64, name: &str, address: &str) -> Peer {
     }
 }
 
-async fn soon<F: Future>(future: F) -> F::Output {
-    tokio::time::timeout(PATIENCE, future).await.expect("in time")
+async fn with_timeout<F: Future>(future: F) -> F::Output {
+    tokio::time::timeout(TEST_TIMEOUT, future).await.expect("timed out")
 }
 
-async fn until(is_so: impl Fn() -> bool) {
+async fn wait_until(condition: impl Fn() -> bool) {
     let waiting = async {
-        while !is_so() {
+        while !condition() {
             tokio::task::yield_now().await;
         }
     };
-    soon(waiting).await;
+    with_timeout(waiting).await;
 }
 
-/// TCP, but for answers to requests that are lost when a test says so: their connection breaks instead.
+/// A TCP transport that can drop the next response and close its connection instead.
 #[derive(Clone, Debug)]
-struct Lossy {
+struct LossyTransport {
     tcp: TcpTransport,
-    loses_next: Arc<AtomicBool>,
+    drop_next_response: Arc<AtomicBool>,
 }
 
-impl Dial for Lossy {
+impl Dial for LossyTransport {
     fn dial(&self, address: &str, channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
-        let (dialling, loses_next) = (self.tcp.dial(address, channel), Arc::clone(&self.loses_next));
+        let (dialing, drop_next_response) = (self.tcp.dial(address, channel), Arc::clone(&self.drop_next_response));
         Box::pin(async move {
-            let duplex = dialling.await?;
+            let duplex = dialing.await?;
             if channel != Channel::Service {
                 return Ok(duplex);
             }
             let Duplex { tx, rx: mut replies } = duplex;
-            let (handed_on, rx) = mpsc::channel(64);
+            let (relay, rx) = mpsc::channel(64);
             tokio::spawn(async move {
                 while let Some(reply) = replies.recv().await {
-                    if loses_next.swap(false, Ordering::Relaxed) || handed_on.send(reply).await.is_err() {
+                    if drop_next_response.swap(false, Ordering::Relaxed) || relay.send(reply).await.is_err() {
                         return;
                     }
                 }
@@ -76,72 +76,72 @@ impl Dial for Lossy {
     }
 }
 
-/// A node with all that stands between it and the others.
+/// A node with its service, RPC client and RPC server.
 struct TestNode {
     node: Node,
     service: Service,
     bootstrap: Arc<Bootstrap>,
-    client: Client,
-    loses_next: Arc<AtomicBool>,
+    client: PeerClient,
+    drop_next_response: Arc<AtomicBool>,
     serving: JoinHandle<()>,
     dir: TempDir,
 }
 
 impl TestNode {
-    /// Starts a node that is in no cluster yet.
+    /// Starts a node that does not belong to a cluster yet.
     async fn start(name: &str) -> Self {
-        Self::start_with(name, 0).await
+        Self::start_with_bootstrap_expect(name, 0).await
     }
 
-    /// The same; it forms a cluster with others, `expect` in all.
-    async fn start_with(name: &str, expect: usize) -> Self {
-        let net = Arc::new(net::Counters::default());
+    /// Starts a node with `-bootstrap-expect` set to `expect`.
+    async fn start_with_bootstrap_expect(name: &str, expect: usize) -> Self {
+        let net = Arc::new(net::ListenerCounters::default());
         let (dir, secrets) = (tempfile::tempdir().unwrap(), NodeSecrets::default());
         let secret = SecretFile::open(dir.path(), secrets.clone()).unwrap();
-        let listener = Listener::bind("127.0.0.1:0", Handle::current, Arc::clone(&net), secrets.clone())
+        let listener = PeerListener::bind("127.0.0.1:0", Handle::current, Arc::clone(&net), secrets.clone())
             .await
             .unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let transport = Lossy {
+        let transport = LossyTransport {
             tcp: TcpTransport::new(Duration::from_secs(5), Handle::current, secrets),
-            loses_next: Arc::default(),
+            drop_next_response: Arc::default(),
         };
-        let loses_next = Arc::clone(&transport.loses_next);
+        let drop_next_response = Arc::clone(&transport.drop_next_response);
         let node = open_node(&dir, name, &address, transport.clone()).await;
-        let client = Client::new(transport, Arc::new(Counters::new(net)));
-        let service = Service::new(options());
+        let client = PeerClient::new(transport, Arc::new(RpcCounters::new(net)));
+        let service = Service::new(test_options());
         service.open(node.clone(), Arc::new(client.clone()), node.peer().id.0);
         let bootstrap = Bootstrap::open(dir.path(), node.peer().clone(), expect, client.clone(), secret).unwrap();
         let bootstrap = Arc::new(bootstrap);
-        let server = Server::new(node.clone(), service.clone(), Arc::clone(&bootstrap), client.clone());
-        let serving = tokio::spawn(serve(listener, node.clone(), server));
+        let server = PeerServer::new(node.clone(), service.clone(), Arc::clone(&bootstrap), client.clone());
+        let serving = tokio::spawn(serve_connections(listener, node.clone(), server));
         Self {
             node,
             service,
             bootstrap,
             client,
-            loses_next,
+            drop_next_response,
             serving,
             dir,
         }
     }
 
-    /// Starts a node that leads a cluster of its own.
-    async fn lead(name: &str) -> Self {
-        let lone = Self::start(name).await;
-        lone.bootstrap.initialize_alone(&lone.node).await.unwrap();
-        lone.node.ready(PATIENCE).await.unwrap();
-        lone
+    /// Starts a single-node cluster and waits until it is ready.
+    async fn start_leader(name: &str) -> Self {
+        let leader = Self::start(name).await;
+        leader.bootstrap.initialize_single_node(&leader.node).await.unwrap();
+        leader.node.wait_ready(TEST_TIMEOUT).await.unwrap();
+        leader
     }
 
-    fn formation(&self, voter: bool) -> Formation {
+    fn make_formation(&self, voter: bool) -> Formation {
         Formation {
             node: self.node.clone(),
             bootstrap: self.bootstrap.clone(),
             client: self.client.clone(),
             service: self.service.clone(),
-            random: random(),
-            voter,
+            random: sequential_random(),
+            is_voter: voter,
         }
     }
 
@@ -153,32 +153,36 @@ impl TestNode {
         &self.peer().address
     }
 
-    fn counter(&self, name: &str) -> u64 {
-        let all = self.client.counters().cluster();
+    fn cluster_counter(&self, name: &str) -> u64 {
+        let all = self.client.counters().cluster_counters();
         all.iter().find(|(key, _)| *key == name).expect("a known counter").1
     }
 
     async fn execute(&self, sql: &str) -> Result<Served<WriteReply>, Error> {
-        soon(self.service.execute(&Caller::node(PATIENCE), statement(sql))).await
+        with_timeout(
+            self.service
+                .execute(&Caller::internal(TEST_TIMEOUT), make_sql_request(sql)),
+        )
+        .await
     }
 
-    async fn query(&self, sql: &str) -> Body {
-        let caller = Caller::node(PATIENCE);
-        let asked = self.service.query(&caller, statement(sql), RowEncoder::default);
-        soon(asked).await.unwrap().answer
+    async fn query(&self, sql: &str) -> ResponseBody {
+        let caller = Caller::internal(TEST_TIMEOUT);
+        let response = self.service.query(&caller, make_sql_request(sql), RowEncoder::default);
+        with_timeout(response).await.unwrap().response
     }
 
-    /// The only value that a text answers.
-    async fn value(&self, sql: &str) -> i64 {
-        let Body::Whole(rows) = self.query(sql).await else {
-            panic!("a short answer");
+    /// Runs a query and returns its single integer result.
+    async fn query_integer(&self, sql: &str) -> i64 {
+        let ResponseBody::Complete(rows) = self.query(sql).await else {
+            panic!("expected a buffered response");
         };
-        let mut value = Value(None);
-        assert!(matches!(replay(&rows, &mut value), Ok(Replayed::Ended(_))));
+        let mut value = IntegerSink(None);
+        assert!(matches!(replay(&rows, &mut value), Ok(ReplayProgress::Ended(_))));
         value.0.expect("an integer")
     }
 
-    /// Ends it, as a crash would.
+    /// Stops the node abruptly, as if it had crashed.
     async fn stop(self) {
         self.serving.abort();
         self.serving.await.ok();
@@ -186,31 +190,31 @@ impl TestNode {
     }
 }
 
-async fn serve(listener: Listener, node: Node, server: Server) {
+async fn serve_connections(listener: PeerListener, node: Node, server: PeerServer) {
     let accept = move |channel, duplex, from| {
         let (node, server) = (node.clone(), server.clone());
         tokio::spawn(async move {
             match channel {
                 Channel::Service | Channel::Admission => server.serve(channel, duplex, from).await,
-                Channel::Control | Channel::Append | Channel::Bulk => node.accept(channel, duplex).await,
+                Channel::Control | Channel::Append | Channel::Bulk => node.serve_peer_stream(channel, duplex).await,
             }
         });
     };
     listener.serve(accept).await;
 }
 
-fn statement(sql: &str) -> Sql {
-    Sql {
+fn make_sql_request(sql: &str) -> SqlRequest {
+    SqlRequest {
         statements: vec![Statement::new(sql)],
         atomic: true,
-        ..Sql::default()
+        ..SqlRequest::default()
     }
 }
 
-/// Keeps the integer that it is shown.
-struct Value(Option<i64>);
+/// Captures an integer from a single-column result.
+struct IntegerSink(Option<i64>);
 
-impl RowSink for Value {
+impl RowSink for IntegerSink {
     fn columns(&mut self, _: &Columns) -> std::ops::ControlFlow<()> {
         std::ops::ControlFlow::Continue(())
     }
@@ -222,37 +226,37 @@ impl RowSink for Value {
         std::ops::ControlFlow::Continue(())
     }
 
-    fn end(&mut self, end: End, _: Duration) -> std::ops::ControlFlow<()> {
-        assert_eq!(end, End::Complete);
+    fn end(&mut self, end: ResultEnd, _: Duration) -> std::ops::ControlFlow<()> {
+        assert_eq!(end, ResultEnd::Complete);
         std::ops::ControlFlow::Continue(())
     }
 }
 
-/// A leader and so many followers, which vote.
-async fn cluster(followers: usize) -> (TestNode, Vec<TestNode>) {
-    let leader = TestNode::lead("n1").await;
+/// Starts a leader and the given number of voting followers.
+async fn start_cluster(followers: usize) -> (TestNode, Vec<TestNode>) {
+    let leader = TestNode::start_leader("n1").await;
     let mut others = Vec::new();
     for n in 0..followers {
         let other = TestNode::start(&format!("n{}", n + 2)).await;
         let secret = leader.bootstrap.secret().unwrap();
-        other.bootstrap.keep_secret(&other.node, &secret).unwrap();
-        leader.node.add(other.peer().clone(), true).await.unwrap();
-        until(|| other.node.leader().is_some() && other.node.is_ready()).await;
-        until(|| leader.node.members().iter().all(|member| !member.catching_up)).await;
+        other.bootstrap.store_secret(&other.node, &secret).unwrap();
+        leader.node.add_member(other.peer().clone(), true).await.unwrap();
+        wait_until(|| other.node.leader().is_some() && other.node.is_ready()).await;
+        wait_until(|| leader.node.members().iter().all(|member| !member.catching_up)).await;
         others.push(other);
     }
     (leader, others)
 }
 
-/// Counts up; which numbers come does not matter here.
-struct Counting(std::sync::atomic::AtomicU64);
+/// A fake random number generator that yields consecutive numbers. These tests do not depend on the values.
+struct SequentialRandom(std::sync::atomic::AtomicU64);
 
-impl Random for Counting {
+impl Random for SequentialRandom {
     fn next(&self) -> u64 {
         self.0.fetch_add(1, Ordering::Relaxed)
     }
 }
 
-fn random() -> Arc<dyn Random> {
-    Arc::new(Counting(0.into()))
+fn sequential_random() -> Arc<dyn Random> {
+    Arc::new(SequentialRandom(0.into()))
 }

@@ -1,11 +1,12 @@
-//! Defines the row changes of a log entry, which change data capture and the change feed show to clients.
+//! The row changes made by a log entry, as delivered by change data capture (CDC) and the change feed.
 //!
 //! ```text
-//!  sqlite: row changes ──► ChangeGroup, one for each entry ──► file ──► webhook, change feed, live queries
+//!  sqlite: row changes ──► ChangeGroup (one per entry) ──► file ──► webhook, change feed, live queries
 //! ```
 //!
-//! A row may have 64 MiB. So it is encoded piece by piece from SQLite's own memory ([`ChangeRef`]), and decoded only as far as its
-//! reader needs it and has the memory ([`ChangeGroup::decode_changes`]).
+//! A single row can be 64 MiB, so this module avoids copies. [`ChangeRef`] encodes a change incrementally, directly
+//! from SQLite's memory. [`ChangeGroup::decode_changes`] decodes only the values that the reader needs, and reserves
+//! memory for each part first.
 
 use bytes::Buf;
 use bytes::buf::Take;
@@ -18,22 +19,23 @@ use crate::rows::CellRef;
 #[cfg(test)]
 mod tests;
 
-/// The changes of one entry. A large entry has several groups with the same index.
+/// The changes made by one log entry. If the entry makes many changes, they are split into several groups with the same
+/// index.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct ChangeGroup {
-    /// The log index of the entry.
+    /// The log index of the entry that made the changes.
     #[prost(uint64, tag = "1")]
     pub index: u64,
-    /// The time of the entry, in microseconds since 1970 UTC; 0 when it has none.
+    /// The entry's timestamp, in microseconds since the Unix epoch; 0 if it has none.
     #[prost(sint64, tag = "2")]
     pub clock_us: i64,
     /// Whether another group of the same entry follows.
     #[prost(bool, tag = "3")]
     pub has_more: bool,
-    /// Whether the entry has replaced the whole database. The group has no changes then.
+    /// Whether the entry replaced the whole database. If so, the group contains no changes.
     #[prost(bool, tag = "4")]
     pub is_reset: bool,
-    /// The tables that the changes name.
+    /// The tables that the changes refer to.
     #[prost(message, repeated, tag = "5")]
     pub tables: Vec<ChangedTable>,
     /// The changes, in the order in which they were made.
@@ -41,57 +43,58 @@ pub struct ChangeGroup {
     pub changes: Vec<Change>,
 }
 
-/// A table, as it was when its rows changed.
+/// A table's name and columns at the time of the change.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct ChangedTable {
-    /// The name.
+    /// Table name.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// Names of the columns that are stored, in their order.
+    /// Names of the stored columns, in order.
     #[prost(string, repeated, tag = "2")]
     pub columns: Vec<String>,
 }
 
-/// A change of one row, or of the schema.
+/// A change to one row or to the schema.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Change {
     /// The kind of the change.
     #[prost(enumeration = "ChangeKind", tag = "1")]
     pub kind: i32,
-    /// The place of the row's table in [`ChangeGroup::tables`].
+    /// Index of the row's table in [`ChangeGroup::tables`].
     #[prost(uint32, tag = "2")]
     pub table: u32,
-    /// The rowid before the change; 0 where there is none.
+    /// The rowid before the change; 0 if there is none.
     #[prost(sint64, tag = "3")]
     pub old_row_id: i64,
-    /// The rowid after the change; 0 where there is none.
+    /// The rowid after the change; 0 if there is none.
     #[prost(sint64, tag = "4")]
     pub new_row_id: i64,
-    /// The values before the change; none for an INSERT.
+    /// The values before the change; empty for an INSERT.
     #[prost(message, repeated, tag = "5")]
     pub before: Vec<Cell>,
-    /// The values after the change; none for a DELETE.
+    /// The values after the change; empty for a DELETE.
     #[prost(message, repeated, tag = "6")]
     pub after: Vec<Cell>,
-    /// The statement that changed the schema.
+    /// For a schema change, the SQL statement that made it; otherwise empty.
     #[prost(string, tag = "7")]
     pub sql: String,
 }
 
-/// The kind of a [`Change`]. The numbers are those in files.
+/// The kind of a [`Change`]. The discriminants are part of the on-disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
 pub enum ChangeKind {
-    /// A new row.
+    /// A row was inserted.
     Insert = 0,
-    /// Another content of a row.
+    /// A row was updated.
     Update = 1,
-    /// A row that is gone.
+    /// A row was deleted.
     Delete = 2,
-    /// Another schema.
+    /// The schema changed.
     Schema = 3,
 }
 
+// Protobuf field numbers in `ChangeGroup`, `Change` and `Cell`. They must match the `prost` attributes of those types.
 const TABLES_TAG: u32 = 5;
 const CHANGES_TAG: u32 = 6;
 const BEFORE_TAG: u32 = 5;
@@ -100,39 +103,39 @@ const SQL_TAG: u32 = 7;
 const TEXT_TAG: u32 = 3;
 const BLOB_TAG: u32 = 4;
 
-/// Bytes of the fields of a [`Change`] that are numbers, or of a [`Cell`] with a number, at most.
-const NUMBERS_BYTES_MAX: usize = 48;
+/// Maximum encoded size of the numeric fields of a [`Change`], or of a numeric [`Cell`].
+const NUMERIC_FIELDS_BYTES_MAX: usize = 48;
 
-/// The reason why a group was not decoded.
+/// An error from decoding a [`ChangeGroup`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Undecoded {
-    /// The bytes are no group.
-    Damaged,
-    /// The memory for it was refused.
+pub enum ChangeDecodeError {
+    /// The bytes are not a valid encoding.
+    Corrupt,
+    /// The decoded changes would need more memory than the caller could reserve.
     TooLarge,
 }
 
-impl From<DecodeError> for Undecoded {
+impl From<DecodeError> for ChangeDecodeError {
     fn from(_: DecodeError) -> Self {
-        Self::Damaged
+        Self::Corrupt
     }
 }
 
 impl ChangeGroup {
-    /// Returns the bytes which, after those of a group, add `table` to it.
+    /// Encodes `table` as a protobuf field of a [`ChangeGroup`]. Appending the result to an encoded group adds the
+    /// table to that group.
     pub fn encode_table(table: &ChangedTable) -> Vec<u8> {
         let mut encoded = Vec::new();
         message::encode(TABLES_TAG, table, &mut encoded);
         encoded
     }
 
-    /// Decodes the fields before the tables and the changes. Those stay in `encoded`, which is empty if there are none.
-    ///
-    /// # Errors
-    ///
-    /// [`Undecoded::Damaged`]
-    pub fn decode_head(encoded: &mut impl Buf) -> Result<Self, Undecoded> {
+    /// Decodes the fields that precede the tables and changes, and leaves the rest in `encoded`. If the group has no
+    /// tables or changes, `encoded` is empty afterward.
+    pub fn decode_header(encoded: &mut impl Buf) -> Result<Self, ChangeDecodeError> {
         let mut group = Self::default();
+        // A protobuf key is `tag << 3 | wire type`. Peek at the tag without consuming the key, so that the first table
+        // remains in `encoded`.
         while (encoded.chunk().first()).is_some_and(|key| u32::from(key >> 3) < TABLES_TAG) {
             let (tag, wire_type) = encoding::decode_key(encoded)?;
             group.merge_field(tag, wire_type, encoded, DecodeContext::default())?;
@@ -140,30 +143,32 @@ impl ChangeGroup {
         Ok(group)
     }
 
-    /// Decodes what [`Self::decode_head`] has left. Rows have values only in the tables that `has_values` selects.
+    /// Decodes the tables and changes that remain in `encoded` after [`Self::decode_header`]. `needs_values` is called
+    /// with each table's name. If it returns false, the row values of that table are skipped.
     ///
-    /// Calls `reserve` with the bytes of memory that each part takes, before it decodes that part.
+    /// Before decoding each table, change or value, calls `reserve` with the number of bytes of memory that the decoded
+    /// item needs.
     ///
     /// # Errors
     ///
-    /// [`Undecoded::TooLarge`] as soon as `reserve` returns false; [`Undecoded::Damaged`].
+    /// Returns [`ChangeDecodeError::TooLarge`] as soon as `reserve` returns false.
     pub fn decode_changes(
         &mut self,
         encoded: &mut impl Buf,
-        has_values: impl Fn(&str) -> bool,
+        needs_values: impl Fn(&str) -> bool,
         mut reserve: impl FnMut(usize) -> bool,
-    ) -> Result<(), Undecoded> {
-        let mut reserve = |bytes| reserve(bytes).then_some(()).ok_or(Undecoded::TooLarge);
+    ) -> Result<(), ChangeDecodeError> {
+        let mut reserve = |bytes| reserve(bytes).then_some(()).ok_or(ChangeDecodeError::TooLarge);
         let mut selected = Vec::new();
         while encoded.has_remaining() {
             let (tag, _) = encoding::decode_key(encoded)?;
-            let mut field = delimited(encoded)?;
+            let mut field = take_length_delimited(encoded)?;
             match tag {
                 TABLES_TAG => {
                     reserve(field.remaining())?;
                     let table = ChangedTable::decode(field)?;
                     reserve(table.columns.capacity() * size_of::<String>())?;
-                    selected.push(has_values(&table.name));
+                    selected.push(needs_values(&table.name));
                     self.tables.push(table);
                 }
                 CHANGES_TAG => self.changes.push(decode_change(&mut field, &selected, &mut reserve)?),
@@ -174,13 +179,14 @@ impl ChangeGroup {
     }
 }
 
-/// Decodes a change, with its values if its table is among the `selected` ones.
+/// Decodes one change. `selected` has one flag for each table of the group. The row values are decoded only if the flag
+/// for the change's table is true.
 fn decode_change(
     encoded: &mut impl Buf,
     selected: &[bool],
-    reserve: &mut impl FnMut(usize) -> Result<(), Undecoded>,
-) -> Result<Change, Undecoded> {
-    // A vector may have room for twice its elements.
+    reserve: &mut impl FnMut(usize) -> Result<(), ChangeDecodeError>,
+) -> Result<Change, ChangeDecodeError> {
+    // Reserve twice the size, because a growing `Vec` may allocate twice the capacity that it uses.
     reserve(2 * size_of::<Change>())?;
     let mut change = Change::default();
     while encoded.has_remaining() {
@@ -196,7 +202,7 @@ fn decode_change(
                 continue;
             }
         };
-        let mut cell = delimited(encoded)?;
+        let mut cell = take_length_delimited(encoded)?;
         if selected.get(change.table as usize) == Some(&true) {
             reserve(2 * size_of::<Cell>() + cell.remaining())?;
             cells.push(Cell::decode(cell)?);
@@ -207,12 +213,12 @@ fn decode_change(
     Ok(change)
 }
 
-/// Reads the length of a field, and returns the bytes of that field.
-fn delimited<B: Buf>(encoded: &mut B) -> Result<Take<&mut B>, Undecoded> {
+/// Reads a length prefix and returns the field that follows it.
+fn take_length_delimited<B: Buf>(encoded: &mut B) -> Result<Take<&mut B>, ChangeDecodeError> {
     let length = prost::decode_length_delimiter(&mut *encoded)?;
     match length <= encoded.remaining() {
         true => Ok(encoded.take(length)),
-        false => Err(Undecoded::Damaged),
+        false => Err(ChangeDecodeError::Corrupt),
     }
 }
 
@@ -223,25 +229,27 @@ pub struct ChangeRef<'a> {
     pub kind: ChangeKind,
     /// See [`Change::table`].
     pub table: u32,
-    /// The rowid before the change; 0 where there is none.
+    /// The rowid before the change; 0 if there is none.
     pub old_row_id: i64,
-    /// The rowid after the change; 0 where there is none.
+    /// The rowid after the change; 0 if there is none.
     pub new_row_id: i64,
-    /// The values before the change; none for an INSERT.
+    /// The values before the change; empty for an INSERT.
     pub before: &'a [CellRef<'a>],
-    /// The values after the change; none for a DELETE.
+    /// The values after the change; empty for a DELETE.
     pub after: &'a [CellRef<'a>],
-    /// The statement that changed the schema.
+    /// For a schema change, the SQL statement that made it; otherwise empty.
     pub sql: &'a str,
 }
 
 impl ChangeRef<'_> {
-    /// Passes to `put`, piece by piece, the bytes which add this change to a group if they follow those of the group. Copies no
-    /// value. In a text, U+FFFD replaces what is not UTF-8.
+    /// Encodes this change and passes the output to `put` in several slices, without copying any value. Appending the
+    /// output to an encoded [`ChangeGroup`] adds the change to that group. Invalid UTF-8 in text values is replaced
+    /// with U+FFFD.
     pub fn encode(&self, put: &mut impl FnMut(&[u8])) {
+        // The length prefix comes first, so encode twice: once to measure and once to write.
         let mut length = 0;
-        self.encode_fields(&mut |piece| length += piece.len());
-        put_length(CHANGES_TAG, length, put);
+        self.encode_fields(&mut |part| length += part.len());
+        put_key_and_length(CHANGES_TAG, length, put);
         self.encode_fields(put);
     }
 
@@ -253,12 +261,12 @@ impl ChangeRef<'_> {
             new_row_id: self.new_row_id,
             ..Change::default()
         };
-        put_numbers(put, |out| numbers.encode_raw(out));
+        put_buffered(put, |out| numbers.encode_raw(out));
         for (tag, cells) in [(BEFORE_TAG, self.before), (AFTER_TAG, self.after)] {
             cells.iter().for_each(|cell| put_cell(tag, *cell, put));
         }
         if !self.sql.is_empty() {
-            put_length(SQL_TAG, self.sql.len(), put);
+            put_key_and_length(SQL_TAG, self.sql.len(), put);
             put(self.sql.as_bytes());
         }
     }
@@ -271,44 +279,45 @@ fn put_cell(tag: u32, cell: CellRef<'_>, put: &mut impl FnMut(&[u8])) {
         CellRef::Real(value) => Some(Value::Real(value)),
         CellRef::Text(text) => {
             let mut length = 0;
-            put_utf8(text, &mut |piece| length += piece.len());
-            put_cell_length(tag, TEXT_TAG, length, put);
-            return put_utf8(text, put);
+            put_utf8_lossy(text, &mut |part| length += part.len());
+            put_cell_header(tag, TEXT_TAG, length, put);
+            return put_utf8_lossy(text, put);
         }
         CellRef::Blob(bytes) => {
-            put_cell_length(tag, BLOB_TAG, bytes.len(), put);
+            put_cell_header(tag, BLOB_TAG, bytes.len(), put);
             return put(bytes);
         }
     };
-    put_numbers(put, |out| message::encode(tag, &Cell { value }, out));
+    put_buffered(put, |out| message::encode(tag, &Cell { value }, out));
 }
 
-/// Passes what stands before a text or a BLOB of `length` bytes.
-fn put_cell_length(cell_tag: u32, value_tag: u32, length: usize, put: &mut impl FnMut(&[u8])) {
+/// Writes the protobuf keys and length prefixes that precede a text or BLOB value of `length` bytes.
+fn put_cell_header(cell_tag: u32, value_tag: u32, length: usize, put: &mut impl FnMut(&[u8])) {
     let cell_length = encoding::key_len(value_tag) + prost::length_delimiter_len(length) + length;
-    put_length(cell_tag, cell_length, put);
-    put_length(value_tag, length, put);
+    put_key_and_length(cell_tag, cell_length, put);
+    put_key_and_length(value_tag, length, put);
 }
 
-/// Passes what stands before a field of `length` bytes.
-fn put_length(tag: u32, length: usize, put: &mut impl FnMut(&[u8])) {
-    put_numbers(put, |out| {
+/// Writes the key and length prefix of a field of `length` bytes.
+fn put_key_and_length(tag: u32, length: usize, put: &mut impl FnMut(&[u8])) {
+    put_buffered(put, |out| {
         encoding::encode_key(tag, WireType::LengthDelimited, out);
         encoding::encode_varint(length as u64, out);
     });
 }
 
-/// Passes the few bytes that `encode` writes.
-fn put_numbers(put: &mut impl FnMut(&[u8]), encode: impl FnOnce(&mut &mut [u8])) {
-    let mut buffer = [0; NUMBERS_BYTES_MAX];
+/// Runs `encode` on a small stack buffer and passes the output to `put`.
+fn put_buffered(put: &mut impl FnMut(&[u8]), encode: impl FnOnce(&mut &mut [u8])) {
+    let mut buffer = [0; NUMERIC_FIELDS_BYTES_MAX];
     let mut rest = &mut buffer[..];
     encode(&mut rest);
-    let length = NUMBERS_BYTES_MAX - rest.len();
+    let length = NUMERIC_FIELDS_BYTES_MAX - rest.len();
     put(&buffer[..length]);
 }
 
-/// Passes the pieces of what [`String::from_utf8_lossy`] would return.
-fn put_utf8(text: &[u8], put: &mut impl FnMut(&[u8])) {
+/// Passes `text` to `put` in slices, replacing invalid UTF-8 as [`String::from_utf8_lossy`] does, but without
+/// allocating.
+fn put_utf8_lossy(text: &[u8], put: &mut impl FnMut(&[u8])) {
     if std::str::from_utf8(text).is_ok() {
         return put(text);
     }

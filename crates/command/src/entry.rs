@@ -1,15 +1,16 @@
-//! Defines the content of a log entry, a [`Command`], and encodes it.
+//! Defines and encodes [`Command`], the payload of a log entry.
 //!
-//! Consensus adds entries of its own, blank ones and memberships; see `store::raft`.
+//! Raft also appends blank entries and membership entries; see `store::raft`.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use prost::Message;
 
-use crate::request::{Key, Kind, Statement, WriteRequest};
+use crate::request::{IdempotencyKey, RequestKind, Statement, WriteRequest};
 
-/// The version that this release writes; a newer one in a log is refused by name (D11).
+/// The command format version that this release writes. A command with a higher version is rejected, and the error
+/// states that version (D11).
 pub const VERSION: u32 = 2;
 
 /// A replicated command: the content of a log entry.
@@ -18,14 +19,14 @@ pub struct Command {
     /// Format version of the command, [`VERSION`].
     #[prost(uint32, tag = "1")]
     pub version: u32,
-    /// The change to make; `None` changes nothing (the empty entry of a strong read).
-    #[prost(oneof = "Action", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
-    pub action: Option<Action>,
+    /// The action to apply. `None` is a no-op entry, which a `strong` read commits to confirm leadership.
+    #[prost(oneof = "CommandAction", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    pub action: Option<CommandAction>,
 }
 
 impl Command {
     /// Creates a command of this release's version.
-    pub fn new(action: Option<Action>) -> Self {
+    pub fn new(action: Option<CommandAction>) -> Self {
         Self {
             version: VERSION,
             action,
@@ -35,8 +36,8 @@ impl Command {
     /// Returns the sum of [`Statement::overhead_bytes`] over all statements.
     pub fn overhead_bytes(&self) -> usize {
         match &self.action {
-            Some(Action::Write(write)) => write.statements.iter().map(Statement::overhead_bytes).sum(),
-            Some(Action::Transaction(transaction)) => {
+            Some(CommandAction::Write(write)) => write.statements.iter().map(Statement::overhead_bytes).sum(),
+            Some(CommandAction::Transaction(transaction)) => {
                 let statements = transaction.statements.iter().flat_map(|stamped| &stamped.statement);
                 statements.map(Statement::overhead_bytes).sum()
             }
@@ -44,37 +45,38 @@ impl Command {
         }
     }
 
-    /// Returns the time of the proposal, in microseconds since 1970 UTC, if the result depends on it.
+    /// Returns the time at which the command was proposed, in microseconds since the Unix epoch. Returns `None` for
+    /// commands that run no SQL and therefore carry no timestamp.
     pub fn clock_us(&self) -> Option<i64> {
         match &self.action {
-            Some(Action::Write(write)) => Some(write.clock_us),
-            Some(Action::Load(load)) => Some(load.clock_us),
-            Some(Action::Transaction(transaction)) => Some(transaction.clock_us),
+            Some(CommandAction::Write(write)) => Some(write.clock_us),
+            Some(CommandAction::Load(load)) => Some(load.clock_us),
+            Some(CommandAction::Transaction(transaction)) => Some(transaction.clock_us),
             Some(
-                Action::Skip(_)
-                | Action::Settings(_)
-                | Action::Chunk(_)
-                | Action::Verify(_)
-                | Action::Change(_)
-                | Action::Abort(_),
+                CommandAction::Skip(_)
+                | CommandAction::Settings(_)
+                | CommandAction::Chunk(_)
+                | CommandAction::Verify(_)
+                | CommandAction::ChangeSettings(_)
+                | CommandAction::Abort(_),
             )
             | None => None,
         }
     }
 
     /// Sets the time that [`Self::clock_us`] returns.
-    pub fn set_clock(&mut self, clock_us: i64) {
+    pub fn set_clock_us(&mut self, clock_us: i64) {
         match &mut self.action {
-            Some(Action::Write(write)) => write.clock_us = clock_us,
-            Some(Action::Load(load)) => load.clock_us = clock_us,
-            Some(Action::Transaction(transaction)) => transaction.clock_us = clock_us,
+            Some(CommandAction::Write(write)) => write.clock_us = clock_us,
+            Some(CommandAction::Load(load)) => load.clock_us = clock_us,
+            Some(CommandAction::Transaction(transaction)) => transaction.clock_us = clock_us,
             Some(
-                Action::Skip(_)
-                | Action::Settings(_)
-                | Action::Chunk(_)
-                | Action::Verify(_)
-                | Action::Change(_)
-                | Action::Abort(_),
+                CommandAction::Skip(_)
+                | CommandAction::Settings(_)
+                | CommandAction::Chunk(_)
+                | CommandAction::Verify(_)
+                | CommandAction::ChangeSettings(_)
+                | CommandAction::Abort(_),
             )
             | None => {}
         }
@@ -85,11 +87,7 @@ impl Command {
         self.encode_to_vec().into()
     }
 
-    /// Decodes the bytes of [`Self::to_bytes`], without copying blobs.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Malformed`] and [`Error::Version`].
+    /// Decodes the output of [`Self::to_bytes`] without copying BLOBs.
     pub fn from_bytes(bytes: Bytes) -> Result<Self, Error> {
         let command = Self::decode(bytes)?;
         if command.version > VERSION {
@@ -102,69 +100,75 @@ impl Command {
 /// An error while decoding a command.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The bytes are no protobuf message of this shape.
-    #[error("decode command: {0}")]
+    /// The bytes are not a valid protobuf encoding of a command.
+    #[error("could not decode command: {0}")]
     Malformed(#[from] prost::DecodeError),
-    /// Written by a newer release.
-    #[error("command has version {found}, this release reads up to {VERSION}: upgrade this node")]
+    /// The command was written by a newer release.
+    #[error("unsupported command version {found}: this release supports up to version {VERSION}; upgrade this node")]
     Version {
-        /// The version found.
+        /// The command's version.
         found: u32,
     },
 }
 
 /// An operation on the database.
 #[derive(Clone, PartialEq, prost::Oneof)]
-pub enum Action {
-    /// Run a write request.
+pub enum CommandAction {
+    /// Executes a write request.
     #[prost(message, tag = "2")]
     Write(WriteRequest),
-    /// Skip the entry at this index when it is due to be applied. Operators get past an entry that blocks the nodes with this.
+    /// Skips the entry at the given index instead of applying it. Operators use this to get past an entry that blocks
+    /// apply.
     #[prost(message, tag = "3")]
-    Skip(Skip),
-    /// Fix the cluster's settings.
+    Skip(SkipEntry),
+    /// Initializes the cluster settings.
     #[prost(message, tag = "4")]
-    Settings(Settings),
-    /// Store a piece of the data to load.
+    Settings(ClusterSettings),
+    /// Stores one chunk of the data uploaded for a load (a database import).
     #[prost(message, tag = "5")]
-    Chunk(Chunk),
-    /// Load the collected pieces, or discard them.
+    Chunk(LoadChunk),
+    /// Finishes a load: imports the stored chunks into the database, or discards them.
     #[prost(message, tag = "6")]
-    Load(Load),
-    /// Hash the content after this entry, for comparison with the other nodes. Changes nothing.
+    Load(LoadEntry),
+    /// Makes every replica hash its database content at this log index, so that a consistency check can compare the
+    /// hashes. Does not modify the database.
     #[prost(message, tag = "7")]
-    Verify(Verify),
-    /// Change some of the cluster's settings, from the next entry on.
+    Verify(VerifyEntry),
+    /// Changes cluster settings, effective from the next entry.
     #[prost(message, tag = "8")]
-    Change(SettingsChange),
-    /// Run a transaction again that a client has run in a private fork, and commit it if the results are the same.
+    ChangeSettings(SettingsChange),
+    /// Replays an interactive transaction, and commits the transaction if every statement has the same result that the
+    /// client received.
     #[prost(message, tag = "9")]
-    Transaction(Transaction),
-    /// Keep a transaction from committing, unless it has committed before.
+    Transaction(TransactionCommit),
+    /// Prevents an interactive transaction from committing. Has no effect if the transaction has already committed.
     #[prost(message, tag = "10")]
     Abort(AbortTransaction),
 }
 
-/// The COMMIT of a transaction that its client ran over several requests, in a private fork of one node.
+/// The COMMIT of an interactive transaction. The client has already run the statements, over several requests, in a
+/// fork (a private copy-on-write view of the database) on one node.
 ///
-/// Each replica runs the statements again, and commits them if each result equals its digest. Otherwise the transaction ends
-/// in a conflict, and has no effect.
+/// Each replica replays the statements, and commits them if every result matches the digest of the result that the
+/// client received. Otherwise the transaction fails with a conflict and has no effect.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Transaction {
-    /// The statements in order, those that failed included.
+pub struct TransactionCommit {
+    /// The statements in execution order, including failed statements.
     #[prost(message, repeated, tag = "1")]
     pub statements: Vec<TransactionStatement>,
-    /// Identity of the content from which the fork was made. Each write and each load gives the content another one.
+    /// Identifies the version of the database content that the fork was created from. Every write and every load
+    /// produces a new version.
     #[prost(uint64, tag = "2")]
     pub base: u64,
-    /// Whether the transaction may only commit if no content has changed since `base`: a result may differ between nodes, or the
-    /// reads took too many steps to run again.
+    /// Whether the transaction may commit only if the database content is unchanged since `base`. This is set when a
+    /// replay cannot validate the results, either because a result could differ between nodes or because the reads took
+    /// too many SQLite VM steps to repeat.
     #[prost(bool, tag = "3")]
-    pub is_once: bool,
+    pub requires_unchanged_base: bool,
     /// Whether foreign keys were enforced in the fork.
     #[prost(bool, tag = "4")]
     pub foreign_keys: bool,
-    /// Virtual-machine steps that all statements together may take; 0 means the usual number.
+    /// Maximum number of SQLite VM steps for all statements combined; 0 selects the default.
     #[prost(uint64, tag = "5")]
     pub steps_max: u64,
     /// `last_insert_rowid()` of the session at BEGIN.
@@ -176,155 +180,162 @@ pub struct Transaction {
     /// `total_changes()` of the session at BEGIN.
     #[prost(sint64, tag = "8")]
     pub total_changes: i64,
-    /// Time of the COMMIT, in microseconds since 1970 UTC. Each statement runs at its own time.
+    /// Time of the COMMIT, in microseconds since the Unix epoch. Each statement has its own timestamp.
     #[prost(sint64, tag = "9")]
     pub clock_us: i64,
-    /// Decides between this entry, its repetitions and an [`AbortTransaction`].
+    /// The idempotency key, which this entry shares with its retries and with any [`AbortTransaction`] for the same
+    /// transaction. The first of these entries in the log determines the outcome.
     #[prost(message, optional, tag = "10")]
-    pub key: Option<Key>,
+    pub key: Option<IdempotencyKey>,
 }
 
-/// A statement of a [`Transaction`], and what its client was shown.
+/// A statement of a [`TransactionCommit`], with a digest of the result that the client received.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct TransactionStatement {
     /// The statement.
     #[prost(message, optional, tag = "1")]
     pub statement: Option<Statement>,
-    /// The endpoint's rules.
-    #[prost(enumeration = "Kind", tag = "2")]
+    /// A [`RequestKind`] that selects whether the statement follows the rules of `/db/execute` or `/db/request`.
+    #[prost(enumeration = "RequestKind", tag = "2")]
     pub kind: i32,
-    /// Time at which the statement ran in the fork, in microseconds since 1970 UTC. It runs again at exactly this time.
+    /// The time at which the statement ran in the fork, in microseconds since the Unix epoch. Replay uses the same
+    /// time, so that date and time functions return the same values.
     #[prost(sint64, tag = "3")]
     pub clock_us: i64,
-    /// Seed of `random()` and `randomblob()`.
+    /// Seed for `random()` and `randomblob()`.
     #[prost(fixed64, tag = "4")]
     pub seed: u64,
-    /// Whether the statement only reads, and may be left out if no content has changed since [`Transaction::base`].
+    /// Whether the statement is read-only, so that replay may skip it if the database content is unchanged since
+    /// [`TransactionCommit::base`].
     #[prost(bool, tag = "5")]
     pub can_skip: bool,
-    /// Hash of the result that the client was shown, 16 bytes.
+    /// A 16-byte hash of the result that the client received.
     #[prost(bytes = "bytes", tag = "6")]
     pub digest: Bytes,
 }
 
-/// The end of a transaction whose outcome is unknown to its client or its node.
+/// Aborts a transaction whose COMMIT has an unknown outcome, unless that COMMIT is already in the log.
 ///
-/// Either this entry or the [`Transaction`] with the same key stands first in the log, and decides.
+/// This entry has the same idempotency key as the [`TransactionCommit`]. Whichever of the two comes first in the log
+/// determines the outcome.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct AbortTransaction {
-    /// The key of the COMMIT.
+    /// The idempotency key of the transaction's COMMIT.
     #[prost(message, optional, tag = "1")]
-    pub key: Option<Key>,
+    pub key: Option<IdempotencyKey>,
 }
 
-/// See [`Action::Verify`].
+/// The empty payload of [`CommandAction::Verify`], which starts a consistency check.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct Verify {}
+pub struct VerifyEntry {}
 
-/// A piece of the data to load. A piece that was stored before changes nothing.
+/// One chunk of the data for a load (a database import). Storing the same chunk again has no effect.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct Chunk {
-    /// The load that the piece belongs to: a random number, drawn by the node that received the load.
+pub struct LoadChunk {
+    /// The load's ID: a random number generated by the node that received the load request.
     #[prost(fixed64, tag = "1")]
-    pub load: u64,
-    /// Offset of the first byte within the load.
+    pub load_id: u64,
+    /// Offset of this chunk's first byte within the uploaded data.
     #[prost(uint64, tag = "2")]
     pub offset: u64,
-    /// The bytes.
+    /// The chunk's data.
     #[prost(bytes = "bytes", tag = "3")]
     pub bytes: Bytes,
 }
 
-/// The end of a load.
+/// Finishes a load (a database import) by importing or discarding the [`LoadChunk`]s that earlier entries stored.
 ///
-/// `clock_us` and `seed` serve as in a [`WriteRequest`].
+/// `clock_us` and `seed` have the same meaning as in [`WriteRequest`].
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Load {
-    /// The load.
+pub struct LoadEntry {
+    /// The ID of the load to finish; see [`LoadChunk::load_id`].
     #[prost(fixed64, tag = "1")]
-    pub load: u64,
-    /// Size of the whole load in bytes; a load of another size is refused.
+    pub load_id: u64,
+    /// Total size of the uploaded data in bytes. The load is rejected if the stored chunks add up to a different size.
     #[prost(uint64, tag = "2")]
     pub bytes: u64,
-    /// Kind of the collected bytes, a [`Form`].
-    #[prost(enumeration = "Form", tag = "3")]
+    /// Format of the stored data, a [`LoadFormat`].
+    #[prost(enumeration = "LoadFormat", tag = "3")]
     pub form: i32,
-    /// Time of the proposal, in microseconds since 1970 UTC.
+    /// Proposal time, in microseconds since the Unix epoch.
     #[prost(sint64, tag = "4")]
     pub clock_us: i64,
-    /// Seed of `random()` and `randomblob()` in SQL text.
+    /// Seed for `random()` and `randomblob()` in SQL text.
     #[prost(fixed64, tag = "5")]
     pub seed: u64,
-    /// Makes a retry harmless.
+    /// Idempotency key, which makes the load safe to retry.
     #[prost(message, optional, tag = "6")]
-    pub key: Option<Key>,
+    pub key: Option<IdempotencyKey>,
 }
 
-/// The kind of data that a load has collected.
+/// The format of a load's data, which determines how the data is imported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
-pub enum Form {
-    /// No data: the load is cancelled.
-    Nothing = 0,
-    /// A SQLite file, validated by the proposer: it replaces the database.
+pub enum LoadFormat {
+    /// No data: the load is canceled.
+    Cancel = 0,
+    /// A SQLite file, validated by the proposer, that replaces the database.
     File = 1,
-    /// SQL text: it runs as one unit.
-    Text = 2,
-    /// A SQLite file that only the one node of the cluster has, validated: it replaces the database (`/boot`).
+    /// SQL text that runs as one unit.
+    Sql = 2,
+    /// A validated SQLite file that replaces the database of a single-node cluster (`/boot`). The file is stored on
+    /// that node only, and is not in the log.
     Boot = 3,
-    /// A SQLite file, validated by the proposer: it replaces the database if nothing was ever written to that. A new cluster is
-    /// restored from a backup in this way.
+    /// A SQLite file, validated by the proposer, that replaces the database only if it has never been written to. Used
+    /// to restore a new cluster from a backup.
     Restore = 4,
 }
 
-/// See [`Action::Skip`].
+/// The payload of [`CommandAction::Skip`], which skips an entry that cannot be applied.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct Skip {
-    /// The log index to pass over.
+pub struct SkipEntry {
+    /// Log index of the entry to skip.
     #[prost(uint64, tag = "1")]
     pub index: u64,
 }
 
-/// See [`Action::Change`]. Settings that are `None` stay as they are.
+/// See [`CommandAction::ChangeSettings`]. A field that is `None` leaves its setting unchanged.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct SettingsChange {
-    /// Foreign keys are enforced.
+    /// Whether foreign keys are enforced.
     #[prost(bool, optional, tag = "1")]
     pub foreign_keys: Option<bool>,
-    /// The extensions in force.
+    /// The enabled extensions.
     #[prost(message, optional, tag = "2")]
     pub extensions: Option<ExtensionSet>,
-    /// Leaders make automatic backups.
+    /// Whether the leader takes automatic backups.
     #[prost(bool, optional, tag = "3")]
     pub auto_backups: Option<bool>,
-    /// Row changes are captured.
+    /// Whether row changes are captured.
     #[prost(bool, optional, tag = "4")]
     pub captures_changes: Option<bool>,
 }
 
-/// Extensions of SQLite, sorted by name.
+/// A set of SQLite extensions. The wrapper lets [`SettingsChange`] distinguish an empty set from an unchanged setting.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct ExtensionSet {
-    /// All of them.
+    /// The extensions, sorted by name.
     #[prost(message, repeated, tag = "1")]
-    pub extensions: Vec<Extension>,
+    pub extensions: Vec<ExtensionId>,
 }
 
-/// An extension of SQLite.
+/// Identifies a SQLite extension.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
-pub struct Extension {
+pub struct ExtensionId {
     /// Name of a built-in extension, such as `vec`, or file name of a shared library, such as `rot13.so`.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// The hash of the library's bytes, by platform; none for one that is compiled in.
+    /// The hash of the shared library, keyed by platform; empty for a built-in extension.
     #[prost(btree_map = "string, string", tag = "2")]
     pub hashes: BTreeMap<String, String>,
 }
 
-/// Settings that change results: cluster state. The flags of the node that leads first fix them; an entry may change them.
+/// Cluster-wide settings. They are replicated because they affect the results of SQL statements, and so must be
+/// identical on all nodes. The first leader initializes the settings from its command-line flags, and later entries may
+/// change them.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct Settings {
-    /// Foreign keys are enforced (`-fk`).
+pub struct ClusterSettings {
+    /// Whether foreign keys are enforced (`-fk`).
     #[prost(bool, tag = "1")]
     pub foreign_keys: bool,
     /// The SQLite version that the cluster runs.
@@ -332,19 +343,20 @@ pub struct Settings {
     pub sqlite: String,
     /// The extensions that every connection loads, sorted by name.
     #[prost(message, repeated, tag = "4")]
-    pub extensions: Vec<Extension>,
-    /// No leader makes automatic backups.
+    pub extensions: Vec<ExtensionId>,
+    /// Whether automatic backups are disabled.
     #[prost(bool, tag = "5")]
     pub auto_backups_off: bool,
-    /// Row changes are captured: SQLite then deletes row by row where it otherwise empties a table, which takes more steps.
+    /// Whether row changes are captured for CDC and the change feed. Capture disables SQLite's truncate optimization,
+    /// so a `DELETE` without `WHERE` deletes row by row and takes more VM steps.
     #[prost(bool, tag = "6")]
     pub captures_changes: bool,
 }
 
-impl Settings {
-    /// Decodes the settings that a database keeps; `None` before they are fixed.
-    pub fn stored(bytes: &Bytes) -> Option<Self> {
-        // Written by this program and read back from a table that users cannot write.
+impl ClusterSettings {
+    /// Decodes the settings stored in a database. Returns `None` if they have not been initialized.
+    pub fn decode_stored(bytes: &Bytes) -> Option<Self> {
+        // Decoding should not fail: Quorlite wrote these bytes to a table that users cannot modify.
         (!bytes.is_empty()).then(|| Self::decode(bytes.clone()).unwrap_or_default())
     }
 }

@@ -1,11 +1,12 @@
-//! Defines statements, requests, replies, rows and log entries, and encodes them.
+//! Defines and encodes statements, requests, replies, rows and log entries.
 //!
-//! The other crates exchange SQL and its results in these types. This crate works in memory only: it knows no SQLite, no disk, no
-//! socket and no JSON.
+//! The other crates use these types to exchange SQL and its results. This crate performs no I/O and does not depend on
+//! SQLite or JSON.
 //!
 //! Invariants:
-//! * The next release reads what this one encodes: fields are added, never renumbered (D11).
-//! * NULL is the absence of a `Value`, on the wire as in memory.
+//! * The next release can decode everything that this release encodes. Fields may be added but are never renumbered
+//!   (D11).
+//! * NULL is represented by the absence of a `Value`, both in memory and on the wire.
 
 pub mod changes;
 pub mod entry;
@@ -15,13 +16,14 @@ pub mod sql;
 
 use std::fmt;
 
-/// The position of an entry in the replicated log. Ordered by term, then by index, as consensus compares logs.
+/// The position of an entry in the replicated log. Positions are ordered by term and then by index, which is how Raft
+/// compares logs.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, prost::Message)]
 pub struct Position {
     /// Term of the leader that proposed the entry.
     #[prost(uint64, tag = "1")]
     pub term: u64,
-    /// Index in the log; neighbours differ by one.
+    /// Log index. Consecutive entries have consecutive indexes.
     #[prost(uint64, tag = "2")]
     pub index: u64,
 }
@@ -32,15 +34,17 @@ impl fmt::Display for Position {
     }
 }
 
-/// Injects a fault into production code: runs other code in this place while the simulator has removed a guard.
+/// Marks a fault injection point: runs the given code when the simulator has disabled the named safeguard. Tests use
+/// this to confirm that the simulator detects the resulting bug.
 ///
-/// Expands to nothing in a build without debug assertions, which every released server is (`scripts/nomutations`). One set of
-/// features serves the simulator and all tests, so that nothing is compiled twice.
+/// The macro expands to nothing without debug assertions, so release builds contain no injected faults
+/// (`scripts/nomutations` checks this). Using debug assertions instead of a Cargo feature lets the simulator and the
+/// tests share one build.
 ///
 /// ```ignore
-/// fault!(NoComparison, return); // without that guard
-/// fault!(LocalRandom, let seed = seed ^ local_random()); // otherwise `seed` stays what it was
-/// fault!(is_next(&folder), let proposal = proposal.of_next_release()); // where that is true of a folder
+/// fault!(NoComparison, return); // returns early if the safeguard is disabled
+/// fault!(LocalRandom, let seed = seed ^ local_random()); // rebinds `seed` only if the safeguard is disabled
+/// fault!(is_next(&dir), let proposal = proposal.of_next_release()); // only if the predicate is true for `dir`
 /// ```
 #[macro_export]
 macro_rules! fault {
@@ -48,16 +52,16 @@ macro_rules! fault {
         #[cfg(debug_assertions)]
         let $value = if $when { $other } else { $value };
     };
-    (@ $when:expr, $does:expr) => {
+    (@ $when:expr, $action:expr) => {
         #[cfg(debug_assertions)]
         if $when {
-            $does;
+            $action;
         }
     };
-    ($guard:ident, $($does:tt)+) => {
-        $crate::fault!(@ mutation::is(mutation::Mutation::$guard), $($does)+);
+    ($guard:ident, $($action:tt)+) => {
+        $crate::fault!(@ mutation::is_active(mutation::Mutation::$guard), $($action)+);
     };
-    ($is_so:ident($folder:expr), $($does:tt)+) => {
-        $crate::fault!(@ mutation::$is_so($folder), $($does)+);
+    ($predicate:ident($dir:expr), $($action:tt)+) => {
+        $crate::fault!(@ mutation::$predicate($dir), $($action)+);
     };
 }

@@ -1,68 +1,74 @@
-//! Defines write requests and their replies.
+//! Write requests and their replies.
 //!
 //! ```text
-//!  Statement ─┐
-//!  Key ───────┴► WriteRequest ──► log ──► each replica runs it ──► WriteReply ──► one StatementResult for each statement
+//!  Statement ──────┐
+//!  IdempotencyKey ─┴► WriteRequest ──► log ──► each replica executes it ──► WriteReply (one StatementResult per statement)
 //! ```
 //!
-//! Reads use [`Statement`] too; their results are streamed, see [`crate::rows`].
+//! Reads also use [`Statement`], but their results are streamed; see [`crate::rows`].
 
 use std::time::Duration;
 
 use bytes::Bytes;
 
-/// Steps of SQLite's virtual machine for each microsecond of a write's `db_timeout`: as many as a fast core runs in that time, so
-/// that few writes end earlier than requested. Steps are counted, since every replica must stop at the same one.
+/// SQLite VM steps allowed per microsecond of a write's `db_timeout`.
+///
+/// A write's timeout is converted to a number of steps because every replica must stop the write at the same point. The
+/// value is about the speed of a fast CPU core, so a write is rarely stopped before its timeout has actually elapsed.
 pub const STEPS_PER_US: u64 = 100;
 
-/// A write, as it is proposed and stored in the log.
+/// A write request, as it is proposed and stored in the log.
 ///
-/// The node that proposes the write sets `clock_us` and `seed`, once; every replica computes from them (D3).
+/// The proposing node sets `clock_us` and `seed` once. Every replica evaluates SQL's time and random functions from
+/// these two fields, so all replicas compute the same values (D3).
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct WriteRequest {
     /// The statements, in order.
     #[prost(message, repeated, tag = "1")]
     pub statements: Vec<Statement>,
-    /// All statements succeed or fail together.
+    /// Whether all statements succeed or fail together.
     #[prost(bool, tag = "2")]
     pub atomic: bool,
-    /// The endpoint's rules.
-    #[prost(enumeration = "Kind", tag = "3")]
+    /// A [`RequestKind`] that selects whether the statements follow the rules of `/db/execute` or `/db/request`.
+    #[prost(enumeration = "RequestKind", tag = "3")]
     pub kind: i32,
-    /// Time of the proposal, in microseconds since 1970 UTC; apply never lets the entry clock run backwards.
+    /// Proposal time, in microseconds since the Unix epoch. If this is earlier than the previous entry's time, replicas
+    /// use the previous entry's time instead, so that SQL never sees the clock go backward.
     #[prost(sint64, tag = "4")]
     pub clock_us: i64,
-    /// Seed of `random()` and `randomblob()`.
+    /// Seed for `random()` and `randomblob()`.
     #[prost(fixed64, tag = "5")]
     pub seed: u64,
-    /// Virtual-machine steps that the request may take, if its client limits them ([`steps_in`]); 0 means the usual number.
+    /// Maximum number of VM steps, if the client set a timeout (see [`steps_for_timeout`]). 0 selects the default
+    /// budget.
     #[prost(uint64, tag = "6")]
     pub steps_max: u64,
-    /// Makes a retry harmless.
+    /// Idempotency key, which makes the request safe to retry.
     #[prost(message, optional, tag = "7")]
-    pub key: Option<Key>,
-    /// The statements may use the tables in which `quorlite run` keeps the files of applications.
+    pub key: Option<IdempotencyKey>,
+    /// Whether the statements may access the tables in which `quorlite run` stores application files.
     #[prost(bool, tag = "8")]
     pub application_tables: bool,
 }
 
-/// The endpoint whose rules the statements follow.
+/// The HTTP endpoint whose rules a request's statements follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
-pub enum Kind {
-    /// `/db/execute`: a write result per statement, rows only for RETURNING.
+pub enum RequestKind {
+    /// `/db/execute`: each statement returns a write result, or rows if it has a RETURNING clause.
     Execute = 0,
-    /// `/db/request`: reads answer rows and take part in the unit.
+    /// `/db/request`: reads return rows and run in the same transaction as the writes.
     Request = 1,
 }
 
-/// Returns the virtual-machine steps that a write with this `db_timeout` may take; at least one.
-pub fn steps_in(db_timeout: Duration) -> u64 {
+/// Converts a write's `db_timeout` to a VM step budget of at least one step.
+pub fn steps_for_timeout(db_timeout: Duration) -> u64 {
     let us = u64::try_from(db_timeout.as_micros()).unwrap_or(u64::MAX);
     us.saturating_mul(STEPS_PER_US).max(1)
 }
 
-/// The counters that SQLite keeps for a connection. A session passes them on from one transaction to the next.
+/// SQLite's per-connection counters. A client session preserves them from one transaction to the next, as a SQLite
+/// connection would.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct SessionCounters {
     /// `last_insert_rowid()`.
@@ -76,54 +82,59 @@ pub struct SessionCounters {
     pub total_changes: i64,
 }
 
-/// SQL text (possibly several statements, run as one unit) and its parameters, in the order in which they were given.
+/// SQL text and its parameters. The text may contain several statements, which run as one unit.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Statement {
-    /// The text as the client sent it.
+    /// The SQL text as sent by the client.
     #[prost(string, tag = "1")]
     pub sql: String,
-    /// The values; each member of a named-parameter object takes one place.
+    /// The parameters, in the order in which the client sent them. A JSON object of named parameters contributes one
+    /// element per key.
     #[prost(message, repeated, tag = "2")]
     pub parameters: Vec<Parameter>,
-    /// The number of rows that the text must change; otherwise the whole request is undone.
+    /// The expected number of changed rows. If the condition is violated, the whole request is rolled back.
     #[prost(message, optional, tag = "3")]
     pub condition: Option<RowCondition>,
 }
 
 impl Statement {
-    /// Bytes that a statement counts with beyond its encoding. With its result it takes about twice as much in memory.
+    /// Bytes counted against request size limits for each statement, in addition to its encoded size. The actual memory
+    /// overhead of a statement and its result is about twice this value.
     pub const OVERHEAD_BYTES: usize = 128;
 
-    /// Bytes that a parameter counts with beyond its encoding. It takes about twice as much in memory.
+    /// Bytes counted against request size limits for each parameter, in addition to its encoded size. The actual memory
+    /// overhead of a parameter is about twice this value.
     pub const PARAMETER_OVERHEAD_BYTES: usize = 32;
 
-    /// Returns the bytes that this statement and its parameters count with beyond their encoding.
+    /// Returns the bytes that this statement and its parameters count against request size limits, in addition to their
+    /// encoded size.
     pub fn overhead_bytes(&self) -> usize {
         Self::OVERHEAD_BYTES + self.parameters.len() * Self::PARAMETER_OVERHEAD_BYTES
     }
 }
 
-/// A condition on the number of rows that a statement changes, as SQLite's `changes()` counts them.
+/// The expected number of rows changed by a statement, as counted by SQLite's `changes()`.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct RowCondition {
-    /// The smallest number.
+    /// Minimum number of rows, inclusive.
     #[prost(uint64, tag = "1")]
     pub min: u64,
-    /// The largest number, if there is one.
+    /// Maximum number of rows, inclusive; `None` for no limit.
     #[prost(uint64, optional, tag = "2")]
     pub max: Option<u64>,
 }
 
 impl RowCondition {
-    /// Returns the error for a request whose `statement`, counted from 1, has changed `rows` rows, if it may not.
-    pub fn objection(&self, statement: usize, rows: u64) -> Option<String> {
+    /// Returns an error message if a statement that changed `rows` rows violates the condition, or `None` if the
+    /// condition is met. `statement` is the statement's position in the request, counting from 1.
+    pub fn violation_message(&self, statement: usize, rows: u64) -> Option<String> {
         if rows >= self.min && self.max.is_none_or(|max| rows <= max) {
             return None;
         }
-        let least = if self.max.is_none() { "at least " } else { "" };
-        let wanted = self.min;
+        let qualifier = if self.max.is_none() { "at least " } else { "" };
+        let expected = self.min;
         Some(format!(
-            "statement {statement} changed {rows} rows instead of {least}{wanted}: nothing of this request was done"
+            "statement {statement} changed {rows} rows instead of {qualifier}{expected}; the request was rolled back"
         ))
     }
 }
@@ -138,10 +149,10 @@ impl Statement {
     }
 }
 
-/// A parameter of a statement; positional if `name` is empty.
+/// A statement parameter. It is positional if `name` is empty.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Parameter {
-    /// The name without its prefix character; empty for a positional value.
+    /// The name without its `:`, `@` or `$` prefix; empty for a positional parameter.
     #[prost(string, tag = "5")]
     pub name: String,
     /// The value; `None` is NULL.
@@ -173,32 +184,32 @@ pub enum Value {
     /// A 64-bit signed integer.
     #[prost(sint64, tag = "1")]
     Integer(i64),
-    /// An IEEE 754 double, bit for bit.
+    /// An IEEE 754 double, preserved bit for bit.
     #[prost(double, tag = "2")]
     Real(f64),
     /// Text, always valid UTF-8.
     #[prost(string, tag = "3")]
     Text(String),
-    /// Bytes.
+    /// A BLOB.
     #[prost(bytes = "bytes", tag = "4")]
     Blob(Bytes),
 }
 
-/// The identity of a write among its retries.
+/// An idempotency key. All retries of a write carry the same key, so the write is applied at most once.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Key {
+pub struct IdempotencyKey {
     /// The issuer of the key: the client, or the node that forwarded the write.
     #[prost(oneof = "KeyOrigin", tags = "1, 2")]
     pub origin: Option<KeyOrigin>,
 }
 
-/// The issuer of a [`Key`].
+/// The issuer of an [`IdempotencyKey`].
 #[derive(Clone, PartialEq, prost::Oneof)]
 pub enum KeyOrigin {
-    /// The client, by `Idempotency-Key`.
+    /// The client, through the `Idempotency-Key` header.
     #[prost(message, tag = "1")]
     Client(ClientKey),
-    /// A node that forwards to the leader.
+    /// A node that forwards the write to the leader.
     #[prost(message, tag = "2")]
     Forward(ForwardKey),
 }
@@ -209,50 +220,58 @@ pub struct ClientKey {
     /// The header's value.
     #[prost(string, tag = "1")]
     pub key: String,
-    /// XXH3 of the request body: the same key with another body is refused.
+    /// XXH3 hash of the request body. Reusing the key with a different body is rejected.
     #[prost(fixed64, tag = "2")]
     pub body_hash: u64,
-    /// The write was first sent after this log index was applied; 0 when its client does not say.
+    /// A log index that the client knows was applied before it first sent the write; 0 if the client did not provide
+    /// one. Replicas use this index to detect a retry that arrives so late that its key may already have expired.
     #[prost(uint64, tag = "3")]
     pub since_index: u64,
-    /// Microseconds since 1970 UTC when the write was first sent, by its client's clock; 0 when it does not say.
+    /// Time of the first attempt by the client's clock, in microseconds since the Unix epoch; 0 if not provided.
     #[prost(sint64, tag = "4")]
     pub sent_us: i64,
-    /// Microseconds for which keys are remembered, by the proposer's flag; 0 selects the default.
+    /// How long keys are retained, in microseconds; 0 selects the default. Copied from the proposing node's flags, so
+    /// that all replicas expire the same keys.
     #[prost(uint64, tag = "5")]
     pub age_max_us: u64,
-    /// Bytes that keys and their replies may take in the database, by the proposer's flag; 0 means the usual number.
+    /// Maximum database space for stored keys and replies, in bytes; 0 selects the default. Copied from the proposing
+    /// node's flags.
     #[prost(uint64, tag = "6")]
     pub bytes_max: u64,
 }
 
-/// The automatic key of a forwarded write, remembered as a window per forwarding node.
+/// The idempotency key that a node generates when it forwards a write to the leader, so that the node can safely resend
+/// the write. Replicas keep a window of recent keys for each forwarding node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, prost::Message)]
 pub struct ForwardKey {
-    /// The forwarding node's incarnation.
+    /// The forwarding node's incarnation: its internal Raft node ID.
     #[prost(fixed64, tag = "1")]
     pub incarnation: u64,
-    /// Random number of a series of keys. A process has one for forwarded writes, and one for queued writes.
+    /// Random ID of the series of sequence numbers that this key belongs to. Each process has one series for forwarded
+    /// writes and one for queued writes.
     #[prost(fixed64, tag = "2")]
-    pub boot: u64,
-    /// Counts from 1 within a series.
+    pub series_id: u64,
+    /// Sequence number within the series, starting at 1.
     #[prost(uint64, tag = "3")]
     pub sequence: u64,
-    /// The highest log index that the forwarding node knew to be committed when it issued the key: the write runs after it.
+    /// The forwarding node's commit index when the node issued the key. The write's own log index is always higher, so
+    /// replicas can tell from this index how old the key can be at most.
     #[prost(uint64, tag = "4")]
     pub issued_at: u64,
 }
 
-/// The reply to a write request: the same on every replica, and stored for retries.
+/// The outcome of a write request. The reply is identical on every replica, and is stored so that a retry with the same
+/// idempotency key receives the same reply.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct WriteReply {
-    /// Results of the statements in order, without those of empty texts.
+    /// One result per statement, in order. Empty statements have no result.
     #[prost(message, repeated, tag = "1")]
     pub outcomes: Vec<StatementResult>,
-    /// Failure of the request as a whole; then nothing took effect.
+    /// A request-level failure. If set, the request had no effect, unless the code is `reply_not_kept` (the request was
+    /// applied) or `outcome_unknown`.
     #[prost(message, optional, tag = "2")]
-    pub error: Option<Failure>,
-    /// The log index at which the request was applied; 0 when it never reached the log.
+    pub error: Option<RequestFailure>,
+    /// The log index at which the request was applied; 0 if it never reached the log.
     #[prost(uint64, tag = "3")]
     pub index: u64,
 }
@@ -262,7 +281,7 @@ impl WriteReply {
     pub fn failed(message: impl Into<String>, code: impl Into<String>) -> Self {
         Self {
             outcomes: Vec::new(),
-            error: Some(Failure {
+            error: Some(RequestFailure {
                 message: message.into(),
                 code: code.into(),
             }),
@@ -273,11 +292,11 @@ impl WriteReply {
 
 /// A request-level failure.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Failure {
-    /// The text that the user sees.
+pub struct RequestFailure {
+    /// Human-readable message.
     #[prost(string, tag = "1")]
     pub message: String,
-    /// A stable machine-readable word, such as `key_reused`; empty when there is none.
+    /// A stable, machine-readable error code such as `key_reused`; empty if there is none.
     #[prost(string, tag = "2")]
     pub code: String,
 }
@@ -288,13 +307,13 @@ pub struct StatementResult {
     /// Counters, rows or an error.
     #[prost(oneof = "OutcomeKind", tags = "1, 2, 3")]
     pub kind: Option<OutcomeKind>,
-    /// Time spent in SQLite on the answering node, in nanoseconds; never part of replicated state.
+    /// Execution time in SQLite on the responding node, in nanoseconds. It is never part of the replicated state.
     #[prost(uint64, tag = "4")]
     pub elapsed_ns: u64,
 }
 
 impl StatementResult {
-    /// Creates a result whose time is not yet known.
+    /// Creates a result with no execution time recorded.
     pub fn new(kind: OutcomeKind) -> Self {
         Self {
             kind: Some(kind),
@@ -303,23 +322,24 @@ impl StatementResult {
     }
 }
 
-/// The forms of a [`StatementResult`].
+/// The content of a [`StatementResult`].
 #[derive(Clone, PartialEq, prost::Oneof)]
 pub enum OutcomeKind {
-    /// A write's counters; those of an earlier write where this is no INSERT, UPDATE or DELETE, as with rqlite.
+    /// The counters of a write. As in rqlite, a statement other than INSERT, UPDATE or DELETE (e.g. CREATE TABLE)
+    /// reports the counters that an earlier write left behind.
     #[prost(message, tag = "1")]
-    Changes(Changes),
-    /// Rows of a read or of RETURNING.
+    Changes(WriteCounters),
+    /// The rows returned by a read or a RETURNING clause.
     #[prost(message, tag = "2")]
-    Rows(Rows),
-    /// The statement failed before it could answer rows: SQLite's text, unchanged.
+    Rows(ResultSet),
+    /// The statement failed before returning any rows. Contains SQLite's error message, unchanged.
     #[prost(string, tag = "3")]
     Error(String),
 }
 
-/// A write's counters.
+/// The values of SQLite's `last_insert_rowid()` and `changes()` after a write statement.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct Changes {
+pub struct WriteCounters {
     /// `last_insert_rowid()` after the statement.
     #[prost(sint64, tag = "1")]
     pub last_insert_id: i64,
@@ -328,24 +348,25 @@ pub struct Changes {
     pub rows_affected: i64,
 }
 
-/// Rows, held in memory; only for what runs in apply.
+/// A fully buffered result set. Used for statements that run as part of a log entry or in an interactive transaction.
+/// Other reads stream their rows.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Rows {
+pub struct ResultSet {
     /// SQLite's result-column names.
     #[prost(string, repeated, tag = "1")]
     pub names: Vec<String>,
-    /// Declared types, lower-cased; empty where there is none.
+    /// Declared column types in lower case; empty for a column without one.
     #[prost(string, repeated, tag = "2")]
     pub types: Vec<String>,
     /// The rows.
     #[prost(message, repeated, tag = "3")]
     pub rows: Vec<Row>,
-    /// The statement failed while it ran; the rows before it stand in `rows`.
+    /// The error, if the statement failed partway. `rows` contains the rows returned before the failure.
     #[prost(string, optional, tag = "4")]
     pub error: Option<String>,
 }
 
-/// A row, with as many cells as the result has columns.
+/// A result row, with one cell per column.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Row {
     /// The cells.
@@ -353,7 +374,7 @@ pub struct Row {
     pub cells: Vec<Cell>,
 }
 
-/// A cell of a row.
+/// A single value in a row.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Cell {
     /// The value; `None` is NULL.
@@ -361,19 +382,20 @@ pub struct Cell {
     pub value: Option<Value>,
 }
 
-/// The consistency level of a read: what must be confirmed before a node may answer it. The numbers are those in
-/// messages.
+/// The consistency level of a read, which determines what a node must confirm before serving it. The discriminants are
+/// part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
 pub enum ReadLevel {
-    /// The data of the node that believes that it leads. The default.
+    /// Reads from the node that considers itself the leader, without confirming its leadership with a quorum. This is
+    /// the default.
     Weak = 0,
-    /// The data of the node that is asked, however old.
+    /// Reads from the node that received the request, however stale its data is.
     None = 1,
-    /// Every write that was acknowledged before the read began (D8).
+    /// Reflects every write that was acknowledged before the read began (D8).
     Linearizable = 2,
-    /// The same as linearizable, but confirmed by an empty log entry.
+    /// The same guarantee as `Linearizable`, confirmed by committing an empty log entry.
     Strong = 3,
-    /// Weak on a voter, none on a read replica.
+    /// `Weak` on a voter and `None` on a read replica.
     Auto = 4,
 }

@@ -1,16 +1,19 @@
-//! Streams rows: from SQLite into a [`RowSink`], and as bytes to another node.
+//! Streams query results from SQLite to a [`RowSink`], and encodes them for transfer between nodes.
 //!
 //! ```text
 //!  SQLite ──► RowSink: JSON, …
 //!        └──► RowEncoder ──chunks──► another node ──replay──► RowSink
 //! ```
 //!
-//! Invariants:
-//! * A result is never collected in memory: a sink receives SQLite's cells one row at a time (D12).
-//! * [`replay`] shows exactly what the encoder was shown, text that is not UTF-8 included.
-//! * Memory follows the bytes received, never a length that they claim (D12).
+//! For example, when a follower forwards a query, the leader writes the rows to a [`RowEncoder`]. The follower passes
+//! each chunk to [`replay`], which makes the same calls on the follower's JSON sink.
 //!
-//! The bytes are drawn in `docs/internals/formats.md`, section "Rows".
+//! Invariants:
+//! * A result is never buffered in full. A sink receives one row at a time (D12).
+//! * [`replay`] reproduces exactly what the encoder received, including text that is not valid UTF-8.
+//! * Allocations depend on the bytes actually received, never on a length prefix (D12).
+//!
+//! The encoding is described in docs/internals/formats.md#row-stream.
 
 use std::ops::ControlFlow;
 use std::time::Duration;
@@ -22,17 +25,17 @@ use crate::request::{Cell, Value};
 #[cfg(test)]
 mod tests;
 
-/// Receives the results of a query, statement after statement.
+/// Receives the results of a query, one statement at a time.
 ///
-/// Calls come as `columns (row)* end` for a statement that could be prepared, and as a lone `end` for one that could
-/// not. [`ControlFlow::Break`] stops the whole query: the client has gone, or a limit is reached.
+/// The call sequence for each statement is `columns (row)* end`, or only `end` if the statement could not be prepared.
+/// Returning [`ControlFlow::Break`] stops the whole query, e.g. because the client disconnected or a limit was reached.
 pub trait RowSink: Send {
-    /// Begins a result.
+    /// Begins the result of a statement by receiving its columns.
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()>;
-    /// Receives the next row; `cells` has as many items as there are columns.
+    /// Receives the next row, with one cell per column.
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()>;
-    /// Ends the result, which took `elapsed` inside SQLite.
-    fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()>;
+    /// Ends the result of a statement. `elapsed` is the execution time in SQLite.
+    fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()>;
 }
 
 /// A cell, borrowed from SQLite or from a stored reply.
@@ -44,14 +47,14 @@ pub enum CellRef<'a> {
     Integer(i64),
     /// A double.
     Real(f64),
-    /// Text as stored; SQLite does not promise UTF-8.
+    /// Text as stored. SQLite does not guarantee valid UTF-8.
     Text(&'a [u8]),
-    /// Bytes.
+    /// A BLOB.
     Blob(&'a [u8]),
 }
 
 impl CellRef<'_> {
-    /// Returns the length of a text or BLOB; 0 for other values.
+    /// Returns the length in bytes of a text or BLOB value, or 0 for other values.
     pub fn bytes(&self) -> usize {
         match self {
             Self::Null | Self::Integer(_) | Self::Real(_) => 0,
@@ -77,111 +80,116 @@ impl<'a> From<&'a Cell> for CellRef<'a> {
 pub struct Columns {
     /// SQLite's result-column names.
     pub names: Vec<String>,
-    /// Declared types, lower-cased, inner blanks kept; empty where there is none.
+    /// Declared types in lower case, with inner whitespace preserved; empty for a column without one.
     pub types: Vec<String>,
-    /// The table that a column comes from unchanged; empty for an expression. Filled only when asked for.
+    /// The source table of each column; empty for an expression. Only populated if the query requested qualified column
+    /// names.
     pub tables: Vec<String>,
 }
 
 impl Columns {
-    /// Returns the length of all names, types and tables.
+    /// Returns the total length in bytes of all column, type and table names.
     pub fn bytes(&self) -> usize {
-        let texts = self.names.iter().chain(&self.types).chain(&self.tables);
-        texts.map(String::len).sum()
+        let strings = self.names.iter().chain(&self.types).chain(&self.tables);
+        strings.map(String::len).sum()
     }
 }
 
-/// The end of a result.
+/// How a statement's result ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum End {
-    /// All rows were shown.
+pub enum ResultEnd {
+    /// All rows were returned.
     Complete,
-    /// The statement failed: before its columns were known, or in the middle of its rows. The text is SQLite's.
+    /// The statement failed, either before its columns were known or partway through its rows. Contains SQLite's error
+    /// message.
     Failed(String),
 }
 
-/// The end of a read, after all of its results.
+/// The final event of a read request, sent after the results of all its statements.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReadEnd {
-    /// The read failed as a whole, after results were shown.
+    /// The error, if the whole read failed after it had started to return results.
     pub error: Option<String>,
-    /// The log index of a strong read; 0 otherwise.
+    /// For a `strong` read, the index of the empty log entry that was committed to confirm leadership; 0 for other
+    /// consistency levels.
     pub index: u64,
 }
 
-// Tags of events.
-const COLUMNS: u8 = 1;
-const ROW: u8 = 2;
-const COMPLETE: u8 = 3;
-const FAILED: u8 = 4;
-const READ_END: u8 = 5;
+// The first byte of each encoded event, which identifies the kind of event.
+const EVENT_COLUMNS: u8 = 1;
+const EVENT_ROW: u8 = 2;
+const EVENT_COMPLETE: u8 = 3;
+const EVENT_FAILED: u8 = 4;
+const EVENT_READ_END: u8 = 5;
 
-// Tags of cells.
-const NULL: u8 = 0;
-const INTEGER: u8 = 1;
-const REAL: u8 = 2;
-const TEXT: u8 = 3;
-const BLOB: u8 = 4;
+// The first byte of each encoded cell, which identifies the type of the value.
+const CELL_NULL: u8 = 0;
+const CELL_INTEGER: u8 = 1;
+const CELL_REAL: u8 = 2;
+const CELL_TEXT: u8 = 3;
+const CELL_BLOB: u8 = 4;
 
-/// The error for bytes that are no rows.
+/// The error that [`replay`] returns if a chunk is not a valid encoding of row events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("malformed rows")]
-pub struct Malformed;
+#[error("malformed query results received from another node")]
+pub struct MalformedRows;
 
-/// The state of a replay after a chunk.
+/// The state of a read after [`replay`] has processed one chunk.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Replayed {
-    /// More chunks follow.
+pub enum ReplayProgress {
+    /// The chunk was fully processed, and more chunks follow.
     More,
-    /// The sink has stopped the read.
+    /// The sink stopped the read by returning [`ControlFlow::Break`].
     Stopped,
     /// The read has ended.
     Ended(ReadEnd),
 }
 
-/// Encodes results into a buffer, which its owner may take at any time: any number of whole events makes a chunk.
+/// Encodes results into a buffer as a sequence of events, one for each [`RowSink`] call. The caller may take the buffer
+/// between any two events and send it as a chunk.
 #[derive(Debug, Default)]
 pub struct RowEncoder {
-    /// Encoded events that the owner has not taken yet.
+    /// Encoded events that the caller has not taken yet.
     pub bytes: Vec<u8>,
-    /// Encodes the time that each result took. Without it, equal results have equal bytes.
+    /// Whether to encode execution times. Without them, equal results have identical encodings.
     pub is_timed: bool,
 }
 
 impl RowEncoder {
     /// Encodes the end of the read, after all results.
-    pub fn read_end(&mut self, end: &ReadEnd) {
-        self.bytes.push(READ_END);
+    pub fn encode_read_end(&mut self, end: &ReadEnd) {
+        self.bytes.push(EVENT_READ_END);
         encode_varint(end.index, &mut self.bytes);
         self.bytes.push(end.error.is_some().into());
         if let Some(error) = &end.error {
-            self.text(error.as_bytes());
+            self.put_bytes(error.as_bytes());
         }
     }
 
-    fn text(&mut self, text: &[u8]) {
-        encode_varint(text.len() as u64, &mut self.bytes);
-        self.bytes.extend_from_slice(text);
+    fn put_bytes(&mut self, bytes: &[u8]) {
+        encode_varint(bytes.len() as u64, &mut self.bytes);
+        self.bytes.extend_from_slice(bytes);
     }
 
-    fn cell(&mut self, cell: CellRef<'_>) {
+    fn put_cell(&mut self, cell: CellRef<'_>) {
         match cell {
-            CellRef::Null => self.bytes.push(NULL),
+            CellRef::Null => self.bytes.push(CELL_NULL),
             CellRef::Integer(value) => {
-                self.bytes.push(INTEGER);
+                self.bytes.push(CELL_INTEGER);
+                // Zigzag encoding keeps small negative integers short.
                 encode_varint(((value << 1) ^ (value >> 63)) as u64, &mut self.bytes);
             }
             CellRef::Real(value) => {
-                self.bytes.push(REAL);
+                self.bytes.push(CELL_REAL);
                 self.bytes.extend_from_slice(&value.to_le_bytes());
             }
             CellRef::Text(text) => {
-                self.bytes.push(TEXT);
-                self.text(text);
+                self.bytes.push(CELL_TEXT);
+                self.put_bytes(text);
             }
             CellRef::Blob(bytes) => {
-                self.bytes.push(BLOB);
-                self.text(bytes);
+                self.bytes.push(CELL_BLOB);
+                self.put_bytes(bytes);
             }
         }
     }
@@ -189,141 +197,138 @@ impl RowEncoder {
 
 impl RowSink for RowEncoder {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
-        self.bytes.push(COLUMNS);
-        for texts in [&columns.names, &columns.types, &columns.tables] {
-            encode_varint(texts.len() as u64, &mut self.bytes);
-            texts.iter().for_each(|text| self.text(text.as_bytes()));
+        self.bytes.push(EVENT_COLUMNS);
+        for strings in [&columns.names, &columns.types, &columns.tables] {
+            encode_varint(strings.len() as u64, &mut self.bytes);
+            strings.iter().for_each(|text| self.put_bytes(text.as_bytes()));
         }
         ControlFlow::Continue(())
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        self.bytes.push(ROW);
+        self.bytes.push(EVENT_ROW);
         encode_varint(cells.len() as u64, &mut self.bytes);
-        cells.iter().for_each(|cell| self.cell(*cell));
+        cells.iter().for_each(|cell| self.put_cell(*cell));
         ControlFlow::Continue(())
     }
 
-    fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()> {
+    fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         let error = match &end {
-            End::Complete => None,
-            End::Failed(error) => Some(error),
+            ResultEnd::Complete => None,
+            ResultEnd::Failed(error) => Some(error),
         };
-        self.bytes.push(if error.is_some() { FAILED } else { COMPLETE });
+        self.bytes
+            .push(if error.is_some() { EVENT_FAILED } else { EVENT_COMPLETE });
         let elapsed = if self.is_timed { elapsed } else { Duration::ZERO };
         encode_varint(u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX), &mut self.bytes);
         if let Some(error) = error {
-            self.text(error.as_bytes());
+            self.put_bytes(error.as_bytes());
         }
         ControlFlow::Continue(())
     }
 }
 
-/// Decodes a chunk and shows its events to `sink`, which may stop the replay.
+/// Decodes a chunk and passes its events to `sink`, which may stop the replay.
 ///
 /// # Errors
 ///
-/// [`Malformed`]: the events before the malformed one were shown.
-pub fn replay(mut chunk: &[u8], sink: &mut dyn RowSink) -> Result<Replayed, Malformed> {
-    replay_part(&mut chunk, sink)
+/// Returns [`MalformedRows`] for an invalid event. The sink has already received the preceding events.
+pub fn replay(mut chunk: &[u8], sink: &mut dyn RowSink) -> Result<ReplayProgress, MalformedRows> {
+    replay_resumable(&mut chunk, sink)
 }
 
-/// Replays like [`replay`]. If `sink` stops the replay, `chunk` is left with the events that were not shown.
-///
-/// # Errors
-///
-/// See [`replay`].
-pub fn replay_part(chunk: &mut &[u8], sink: &mut dyn RowSink) -> Result<Replayed, Malformed> {
-    let mut reader = Reader(chunk);
+/// Like [`replay`], but resumable: if `sink` stops the replay, `chunk` is advanced to the first undelivered event.
+pub fn replay_resumable(chunk: &mut &[u8], sink: &mut dyn RowSink) -> Result<ReplayProgress, MalformedRows> {
+    let mut reader = ChunkReader(chunk);
     let mut cells = Vec::new();
     while let Some((event, rest)) = reader.0.split_first() {
         reader.0 = rest;
         let flow = match *event {
-            COLUMNS => sink.columns(&Columns {
-                names: reader.texts()?,
-                types: reader.texts()?,
-                tables: reader.texts()?,
+            EVENT_COLUMNS => sink.columns(&Columns {
+                names: reader.read_strings()?,
+                types: reader.read_strings()?,
+                tables: reader.read_strings()?,
             }),
-            ROW => {
+            EVENT_ROW => {
                 cells.clear();
-                for _ in 0..reader.number()? {
-                    cells.push(reader.cell()?);
+                for _ in 0..reader.read_varint()? {
+                    cells.push(reader.read_cell()?);
                 }
                 sink.row(&cells)
             }
-            COMPLETE => {
-                let elapsed = Duration::from_nanos(reader.number()?);
-                sink.end(End::Complete, elapsed)
+            EVENT_COMPLETE => {
+                let elapsed = Duration::from_nanos(reader.read_varint()?);
+                sink.end(ResultEnd::Complete, elapsed)
             }
-            FAILED => {
-                let elapsed = Duration::from_nanos(reader.number()?);
-                sink.end(End::Failed(reader.string()?), elapsed)
+            EVENT_FAILED => {
+                let elapsed = Duration::from_nanos(reader.read_varint()?);
+                sink.end(ResultEnd::Failed(reader.read_string()?), elapsed)
             }
-            READ_END => {
-                let index = reader.number()?;
-                let error = (reader.byte()? != 0).then(|| reader.string()).transpose()?;
-                return Ok(Replayed::Ended(ReadEnd { error, index }));
+            EVENT_READ_END => {
+                let index = reader.read_varint()?;
+                let error = (reader.read_byte()? != 0).then(|| reader.read_string()).transpose()?;
+                return Ok(ReplayProgress::Ended(ReadEnd { error, index }));
             }
-            _ => return Err(Malformed),
+            _ => return Err(MalformedRows),
         };
         if flow.is_break() {
             *chunk = reader.0;
-            return Ok(Replayed::Stopped);
+            return Ok(ReplayProgress::Stopped);
         }
     }
-    Ok(Replayed::More)
+    Ok(ReplayProgress::More)
 }
 
-/// The unread rest of a chunk.
-struct Reader<'c>(&'c [u8]);
+/// A cursor over the unread part of a chunk.
+struct ChunkReader<'c>(&'c [u8]);
 
-impl<'c> Reader<'c> {
-    fn byte(&mut self) -> Result<u8, Malformed> {
-        let (byte, rest) = self.0.split_first().ok_or(Malformed)?;
+impl<'c> ChunkReader<'c> {
+    fn read_byte(&mut self) -> Result<u8, MalformedRows> {
+        let (byte, rest) = self.0.split_first().ok_or(MalformedRows)?;
         self.0 = rest;
         Ok(*byte)
     }
 
-    fn number(&mut self) -> Result<u64, Malformed> {
-        decode_varint(&mut self.0).map_err(|_| Malformed)
+    fn read_varint(&mut self) -> Result<u64, MalformedRows> {
+        decode_varint(&mut self.0).map_err(|_| MalformedRows)
     }
 
-    fn bytes(&mut self) -> Result<&'c [u8], Malformed> {
-        let length = usize::try_from(self.number()?).map_err(|_| Malformed)?;
-        let (bytes, rest) = self.0.split_at_checked(length).ok_or(Malformed)?;
+    fn read_bytes(&mut self) -> Result<&'c [u8], MalformedRows> {
+        let length = usize::try_from(self.read_varint()?).map_err(|_| MalformedRows)?;
+        let (bytes, rest) = self.0.split_at_checked(length).ok_or(MalformedRows)?;
         self.0 = rest;
         Ok(bytes)
     }
 
-    fn string(&mut self) -> Result<String, Malformed> {
-        let text = str::from_utf8(self.bytes()?).map_err(|_| Malformed)?;
+    fn read_string(&mut self) -> Result<String, MalformedRows> {
+        let text = str::from_utf8(self.read_bytes()?).map_err(|_| MalformedRows)?;
         Ok(text.to_owned())
     }
 
-    fn texts(&mut self) -> Result<Vec<String>, Malformed> {
-        // Not collected by its count, which may lie.
-        let mut texts = Vec::new();
-        for _ in 0..self.number()? {
-            texts.push(self.string()?);
+    fn read_strings(&mut self) -> Result<Vec<String>, MalformedRows> {
+        // The count is untrusted, so do not preallocate from it.
+        let mut strings = Vec::new();
+        for _ in 0..self.read_varint()? {
+            strings.push(self.read_string()?);
         }
-        Ok(texts)
+        Ok(strings)
     }
 
-    fn cell(&mut self) -> Result<CellRef<'c>, Malformed> {
-        Ok(match self.byte()? {
-            NULL => CellRef::Null,
-            INTEGER => {
-                let folded = self.number()?;
-                CellRef::Integer((folded >> 1) as i64 ^ -((folded & 1) as i64))
+    fn read_cell(&mut self) -> Result<CellRef<'c>, MalformedRows> {
+        Ok(match self.read_byte()? {
+            CELL_NULL => CellRef::Null,
+            CELL_INTEGER => {
+                let zigzag = self.read_varint()?;
+                CellRef::Integer((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64))
             }
-            REAL => {
-                let (bytes, rest) = self.0.split_first_chunk().ok_or(Malformed)?;
+            CELL_REAL => {
+                let (bytes, rest) = self.0.split_first_chunk().ok_or(MalformedRows)?;
                 self.0 = rest;
                 CellRef::Real(f64::from_le_bytes(*bytes))
             }
-            TEXT => CellRef::Text(self.bytes()?),
-            BLOB => CellRef::Blob(self.bytes()?),
-            _ => return Err(Malformed),
+            CELL_TEXT => CellRef::Text(self.read_bytes()?),
+            CELL_BLOB => CellRef::Blob(self.read_bytes()?),
+            _ => return Err(MalformedRows),
         })
     }
 }

@@ -1,72 +1,77 @@
-//! Splits SQL text into words, for guesses that need no database.
+//! A minimal SQL tokenizer for quick checks of SQL text that do not need a database connection, e.g. whether a
+//! statement starts with `PRAGMA`.
 //!
-//! A guess only selects the faster way, or refuses a text early. SQLite alone decides what a text does.
+//! Such checks are heuristics, which only select a fast path or reject a statement early. SQLite always decides what a
+//! statement actually does.
 //!
-//! Source: blanks, comments, quotes and letters are those of SQLite's tokenizer. A doubled quote counts as two strings
-//! side by side.
+//! Whitespace, comments, quoting and identifier characters follow SQLite's tokenizer, except that a doubled quote
+//! (`'it''s'`) yields two adjacent strings.
 
-/// The words and signs of a text, without blanks, comments, and leading semicolons. Quoted words keep their quotes.
+/// An iterator over the words and punctuation in SQL text. It skips whitespace, comments and leading semicolons. Quoted
+/// tokens keep their quotes.
 #[derive(Clone, Debug)]
-pub struct Words<'q>(&'q str);
+pub struct Tokens<'q>(&'q str);
 
-/// Splits `sql` into words.
-pub fn words(sql: &str) -> Words<'_> {
-    let mut words = Words(sql);
-    while let Some(behind) = words.rest().strip_prefix(';') {
-        words = Words(behind);
+/// Splits `sql` into tokens.
+pub fn tokenize(sql: &str) -> Tokens<'_> {
+    let mut tokens = Tokens(sql);
+    while let Some(tail) = tokens.rest().strip_prefix(';') {
+        tokens = Tokens(tail);
     }
-    words
+    tokens
 }
 
-/// Checks whether the first word of `sql` is one of `verbs`.
-pub fn begins_with(sql: &str, verbs: &[&str]) -> bool {
-    let first = words(sql).next();
-    first.is_some_and(|first| verbs.iter().any(|verb| first.eq_ignore_ascii_case(verb)))
+/// Returns whether the first token of `sql` is one of `keywords`, ignoring case.
+pub fn begins_with(sql: &str, keywords: &[&str]) -> bool {
+    let first = tokenize(sql).next();
+    first.is_some_and(|first| keywords.iter().any(|keyword| first.eq_ignore_ascii_case(keyword)))
 }
 
-/// Checks whether `word` occurs in `sql`, outside comments and quotes.
-pub fn mentions(sql: &str, word: &str) -> bool {
-    words(sql).any(|found| found.eq_ignore_ascii_case(word))
+/// Returns whether `word` occurs in `sql` outside comments and quotes, ignoring case.
+pub fn contains_word(sql: &str, word: &str) -> bool {
+    tokenize(sql).any(|found| found.eq_ignore_ascii_case(word))
 }
 
-/// Prefix of the names of tables that hold the files of applications. Only `quorlite run` uses them.
-pub const APPLICATION_TABLES: &str = "quorlite_run_";
+/// Name prefix of the tables in which `quorlite run` stores an application's files. Clients other than `quorlite run`
+/// cannot access these tables.
+pub const APPLICATION_TABLE_PREFIX: &str = "quorlite_run_";
 
-/// Removes the quotes around a word.
+/// Removes the quotes around a token.
 pub fn unquoted(word: &str) -> &str {
     word.trim_matches(['"', '\'', '`', '[', ']'])
 }
 
-impl<'q> Words<'q> {
-    /// Returns the text from the next word on.
+impl<'q> Tokens<'q> {
+    /// Returns the remaining text, starting at the next token.
     pub fn rest(&self) -> &'q str {
         let mut text = self.0;
         loop {
             text = text.trim_start_matches([' ', '\t', '\n', '\r', '\u{c}', '\u{feff}']);
             text = if let Some(comment) = text.strip_prefix("--") {
-                comment.split_once('\n').map_or("", |(_, behind)| behind)
+                comment.split_once('\n').map_or("", |(_, tail)| tail)
             } else if let Some(comment) = text.strip_prefix("/*") {
-                comment.split_once("*/").map_or("", |(_, behind)| behind)
+                comment.split_once("*/").map_or("", |(_, tail)| tail)
             } else {
                 return text;
             };
         }
     }
 
-    /// Skips the next word if it is `word`, quoted or not. Returns whether it was.
+    /// Consumes the next token if it equals `word`, ignoring case and any quotes. Returns whether the token was
+    /// consumed.
     pub fn accept(&mut self, word: &str) -> bool {
-        let mut ahead = self.clone();
-        let is_next = ahead
+        let mut lookahead = self.clone();
+        let is_next = lookahead
             .next()
             .is_some_and(|next| unquoted(next).eq_ignore_ascii_case(word));
         if is_next {
-            *self = ahead;
+            *self = lookahead;
         }
         is_next
     }
 }
 
-impl<'q> Iterator for Words<'q> {
+impl<'q> Iterator for Tokens<'q> {
     type Item = &'q str;
 
     fn next(&mut self) -> Option<&'q str> {
@@ -75,16 +80,18 @@ impl<'q> Iterator for Words<'q> {
         let length = match first {
             '"' | '\'' | '`' => text[1..].find(first).map_or(text.len(), |end| end + 2),
             '[' => text.find(']').map_or(text.len(), |end| end + 1),
-            _ if is_letter(first) => text.find(|letter| !is_letter(letter)).unwrap_or(text.len()),
-            sign => sign.len_utf8(),
+            _ if is_identifier_char(first) => text
+                .find(|character| !is_identifier_char(character))
+                .unwrap_or(text.len()),
+            punctuation => punctuation.len_utf8(),
         };
-        let (word, behind) = text.split_at(length);
-        self.0 = behind;
+        let (word, tail) = text.split_at(length);
+        self.0 = tail;
         Some(word)
     }
 }
 
-fn is_letter(character: char) -> bool {
+fn is_identifier_char(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '_' | '$') || !character.is_ascii()
 }
 

@@ -1,36 +1,38 @@
-//! Puts environment variables into the text of configuration files, so that no file needs keys and passwords in it.
+//! Expands environment variables in configuration files, so that the files do not need to contain keys or passwords.
 
-/// Replaces `$NAME` and `${NAME}` by variables of the environment, unset ones by nothing. Any other `$` stays, and `$$` becomes `$`.
+/// Replaces `$NAME` and `${NAME}` with the value of the environment variable, or with an empty string if it is unset.
+/// `$$` becomes `$`, and any other `$` is left unchanged.
 ///
-/// Line breaks at the end of a value are left out: Kubernetes Secrets that were made by `echo` have one.
+/// Trailing newlines are removed from values, because a Kubernetes Secret that was created with `echo` ends with a
+/// newline.
 pub fn expand(text: &str) -> String {
-    replace(text, |name| std::env::var(name).unwrap_or_default())
+    expand_with(text, |name| std::env::var(name).unwrap_or_default())
 }
 
-fn replace(text: &str, variable: impl Fn(&str) -> String) -> String {
+fn expand_with(text: &str, look_up: impl Fn(&str) -> String) -> String {
     let mut expanded = String::with_capacity(text.len());
     let mut rest = text;
     while let Some((before, after)) = rest.split_once('$') {
         expanded.push_str(before);
-        let (name, behind) = match after.strip_prefix('{').and_then(|braced| braced.split_once('}')) {
-            Some((name, behind)) if name_length(name) == name.len() => (name, behind),
-            _ => after.split_at(name_length(after)),
+        let (name, remainder) = match after.strip_prefix('{').and_then(|braced| braced.split_once('}')) {
+            Some((name, remainder)) if variable_name_length(name) == name.len() => (name, remainder),
+            _ => after.split_at(variable_name_length(after)),
         };
         if name.is_empty() {
             expanded.push('$');
             rest = after.strip_prefix('$').unwrap_or(after);
         } else {
-            expanded.push_str(variable(name).trim_end_matches(['\r', '\n']));
-            rest = behind;
+            expanded.push_str(look_up(name).trim_end_matches(['\r', '\n']));
+            rest = remainder;
         }
     }
     expanded.push_str(rest);
     expanded
 }
 
-fn name_length(text: &str) -> usize {
-    let is_part = |c: char| c == '_' || c.is_ascii_alphanumeric();
-    text.find(|c| !is_part(c)).unwrap_or(text.len())
+fn variable_name_length(text: &str) -> usize {
+    let is_name_char = |c: char| c == '_' || c.is_ascii_alphanumeric();
+    text.find(|c| !is_name_char(c)).unwrap_or(text.len())
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
-//! Tests of the replacement of variables.
+//! Tests variable expansion.
 
-use super::replace;
+use super::expand_with;
 
 #[test]
-fn names_are_replaced_and_other_dollars_stay() {
+fn variables_are_expanded_and_other_dollar_signs_are_kept() {
     for (text, expected) in [
         (r#"{"token": "$TOKEN"}"#, r#"{"token": "<TOKEN>"}"#),
         ("${A_1}b$c-d", "<A_1>b<c>-d"),
@@ -14,11 +14,11 @@ fn names_are_replaced_and_other_dollars_stay() {
         ("$$NAME $$$NAME", "$NAME $<NAME>"),
         ("", ""),
     ] {
-        assert_eq!(replace(text, |name| format!("<{name}>")), expected, "{text}");
+        assert_eq!(expand_with(text, |name| format!("<{name}>")), expected, "{text}");
     }
 }
 
 #[test]
-fn a_line_break_at_the_end_of_a_value_is_left_out() {
-    assert_eq!(replace(r#""$KEY""#, |_| "a b\r\n".to_owned()), r#""a b""#);
+fn trailing_line_break_is_trimmed() {
+    assert_eq!(expand_with(r#""$KEY""#, |_| "a b\r\n".to_owned()), r#""a b""#);
 }

@@ -1,12 +1,13 @@
-//! Looks up the addresses of nodes in DNS.
+//! Looks up node addresses in DNS.
 //!
-//! Each look-up reads the system's configuration again and uses no cache: nodes come and go while a cluster forms.
+//! Nodes come and go while a cluster forms, so each lookup rereads the system's resolver configuration and bypasses
+//! caching.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::time::SystemTime;
 
-use cluster::search::Targets;
+use cluster::search::TargetSource;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{
     ConnectionConfig, LookupIpStrategy, NameServerConfig, ProtocolConfig, ResolverConfig, ResolverOpts,
@@ -17,73 +18,82 @@ use hickory_resolver::proto::rr::RData;
 use net::BoxFuture;
 use serde::Deserialize;
 use service::Service;
-use service::counters::Source;
+use service::counters::DiscoverySource;
 
 use crate::Error;
 
-/// The default of the name and of the service to look up.
+/// The default for both the `name` and `service` settings. It matches rqlite's default.
 const DEFAULT_NAME: &str = "rqlite";
 
-/// The configuration of both modes.
+/// The configuration for the `dns` and `dns-srv` modes.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Config {
+pub(crate) struct DnsConfig {
     name: Option<String>,
     port: Option<u16>,
     service: Option<String>,
-    /// A name server to ask in place of the system's: `host:port`.
+    /// A name server (`host:port`) to use instead of the system's resolver.
     server: Option<String>,
 }
 
 /// Looks up nodes in DNS.
 pub(crate) struct Dns {
-    question: Question,
+    query: DnsQuery,
     server: Option<SocketAddr>,
     service: Service,
 }
 
-enum Question {
-    /// Address records of a name.
+enum DnsQuery {
+    /// A and AAAA records of a name.
     Name { name: String, port: u16 },
-    /// Service records of a domain.
+    /// SRV records of a service in a domain.
     Service { name: String, service: String },
-    /// Configured addresses; no name server is asked.
-    Known(Vec<String>),
+    /// A fixed list of addresses, which needs no DNS query.
+    Static(Vec<String>),
 }
 
 impl Dns {
-    /// Looks up the nodes that share a name and a port. If `hosts` is not empty, it replaces the look-up.
-    pub(crate) fn for_name(config: Config, port: u16, hosts: &str, service: &Service) -> Result<Self, Error> {
-        let name = or_default(config.name);
+    /// Creates a lookup that resolves one DNS name to the addresses of all nodes, which must use the same port. `hosts`
+    /// is a comma-separated list of addresses that replaces the DNS query if it is not empty.
+    pub(crate) fn from_address_records(
+        config: DnsConfig,
+        port: u16,
+        hosts: &str,
+        service: &Service,
+    ) -> Result<Self, Error> {
+        let name = name_or_default(config.name);
         let port = config.port.unwrap_or(port);
-        service.search().discover(Source::Dns {
+        service.cluster_search().set_discovery_source(DiscoverySource::Dns {
             name: name.clone(),
             port,
         });
-        let known: Vec<String> = hosts.split(',').map(|host| host.trim().to_owned()).collect();
-        let question = if hosts.trim().is_empty() {
-            Question::Name { name, port }
-        } else if let Some(wrong) = known.iter().find(|host| !host.contains(':')) {
-            let reason = format!("RQLITE_DISCO_DNS_HOSTS must be a list of host:port, and \"{wrong}\" is none");
+        let static_addresses: Vec<String> = hosts.split(',').map(|host| host.trim().to_owned()).collect();
+        let query = if hosts.trim().is_empty() {
+            DnsQuery::Name { name, port }
+        } else if let Some(invalid) = static_addresses.iter().find(|host| !host.contains(':')) {
+            let reason = format!("RQLITE_DISCO_DNS_HOSTS must be a list of host:port, but contains \"{invalid}\"");
             return Err(Error::Config(reason));
         } else {
-            Question::Known(known)
+            DnsQuery::Static(static_addresses)
         };
-        Self::new(question, config.server, service)
+        Self::new(query, config.server, service)
     }
 
-    /// Looks up the nodes that offer a service in a domain.
-    pub(crate) fn for_service(config: Config, service: &Service) -> Result<Self, Error> {
-        let (name, offered) = (or_default(config.name), or_default(config.service));
-        service.search().discover(Source::DnsSrv {
+    /// Creates a lookup that uses SRV records.
+    pub(crate) fn from_srv_records(config: DnsConfig, service: &Service) -> Result<Self, Error> {
+        let (name, service_name) = (name_or_default(config.name), name_or_default(config.service));
+        service.cluster_search().set_discovery_source(DiscoverySource::DnsSrv {
             name: name.clone(),
-            service: offered.clone(),
+            service: service_name.clone(),
         });
-        let question = Question::Service { name, service: offered };
-        Self::new(question, config.server, service)
+        let query = DnsQuery::Service {
+            name,
+            service: service_name,
+        };
+        Self::new(query, config.server, service)
     }
 
-    fn new(question: Question, server: Option<String>, service: &Service) -> Result<Self, Error> {
+    fn new(query: DnsQuery, server: Option<String>, service: &Service) -> Result<Self, Error> {
         let parse = |text: String| {
             text.parse().map_err(|_| {
                 Error::Config(format!(
@@ -92,13 +102,13 @@ impl Dns {
             })
         };
         Ok(Self {
-            question,
+            query,
             server: server.filter(|text| !text.is_empty()).map(parse).transpose()?,
             service: service.clone(),
         })
     }
 
-    fn resolver(&self) -> Result<TokioResolver, NetError> {
+    fn build_resolver(&self) -> Result<TokioResolver, NetError> {
         let mut builder = match self.server {
             None => TokioResolver::builder_tokio()?,
             Some(server) => {
@@ -115,58 +125,61 @@ impl Dns {
         };
         let options: &mut ResolverOpts = builder.options_mut();
         options.cache_size = 0;
-        // A node with addresses of both kinds would count as two.
+        // Use IPv6 only as a fallback. Otherwise a node with both an IPv4 and an IPv6 address would be counted twice.
         options.ip_strategy = LookupIpStrategy::Ipv4thenIpv6;
         builder.build()
     }
 
-    async fn ask(&self) -> Result<Vec<String>, NetError> {
-        match &self.question {
-            Question::Known(addresses) => Ok(addresses.clone()),
-            Question::Name { name, port } => Ok(sorted(addresses(&self.resolver()?, name, *port).await?)),
-            Question::Service { name, service } => {
-                let resolver = self.resolver()?;
-                let offers = resolver.srv_lookup(format!("_{service}._tcp.{name}")).await?;
-                let (mut all, mut lost) = (Vec::new(), Vec::new());
-                for record in offers.answers() {
-                    let RData::SRV(offer) = &record.data else { continue };
-                    let host = offer.target.to_string();
-                    match addresses(&resolver, &host, offer.port).await {
+    async fn resolve(&self) -> Result<Vec<String>, NetError> {
+        match &self.query {
+            DnsQuery::Static(addresses) => Ok(addresses.clone()),
+            DnsQuery::Name { name, port } => Ok(sort_and_format(
+                resolve_host(&self.build_resolver()?, name, *port).await?,
+            )),
+            DnsQuery::Service { name, service } => {
+                let resolver = self.build_resolver()?;
+                let lookup = resolver.srv_lookup(format!("_{service}._tcp.{name}")).await?;
+                let (mut all, mut unresolved) = (Vec::new(), Vec::new());
+                for record in lookup.answers() {
+                    let RData::SRV(srv) = &record.data else { continue };
+                    let host = srv.target.to_string();
+                    match resolve_host(&resolver, &host, srv.port).await {
                         Ok(found) => all.extend(found),
-                        // The others are returned all the same. This one still counts where more than half must form a cluster.
-                        Err(_) => lost.push(format!("{}:{}", host.trim_end_matches('.'), offer.port)),
+                        // Keep the unresolved target in the list. A bootstrap needs more than half of the listed
+                        // addresses, so dropping the target could let a minority form a cluster.
+                        Err(_) => unresolved.push(format!("{}:{}", host.trim_end_matches('.'), srv.port)),
                     }
                 }
-                Ok(sorted(all).into_iter().chain(lost).collect())
+                Ok(sort_and_format(all).into_iter().chain(unresolved).collect())
             }
         }
     }
 }
 
-fn sorted(mut addresses: Vec<SocketAddr>) -> Vec<String> {
+fn sort_and_format(mut addresses: Vec<SocketAddr>) -> Vec<String> {
     addresses.sort_unstable();
     addresses.dedup();
     addresses.iter().map(SocketAddr::to_string).collect()
 }
 
-async fn addresses(resolver: &TokioResolver, name: &str, port: u16) -> Result<Vec<SocketAddr>, NetError> {
+async fn resolve_host(resolver: &TokioResolver, name: &str, port: u16) -> Result<Vec<SocketAddr>, NetError> {
     let found = resolver.lookup_ip(name).await?;
     let address = |ip: IpAddr| SocketAddr::new(ip, port);
     Ok(found.iter().map(address).collect())
 }
 
-impl Targets for Dns {
-    fn look_up(&self) -> BoxFuture<'_, io::Result<Vec<String>>> {
+impl TargetSource for Dns {
+    fn resolve_addresses(&self) -> BoxFuture<'_, io::Result<Vec<String>>> {
         Box::pin(async {
-            let search = self.service.search();
-            match self.ask().await {
+            let search = self.service.cluster_search();
+            match self.resolve().await {
                 Ok(addresses) => {
-                    let is_asked = !matches!(self.question, Question::Known(_));
-                    search.found(is_asked.then(SystemTime::now), &addresses);
+                    let used_dns = !matches!(self.query, DnsQuery::Static(_));
+                    search.record_addresses(used_dns.then(SystemTime::now), &addresses);
                     Ok(addresses)
                 }
                 Err(error) => {
-                    search.failed(error.to_string());
+                    search.record_error(error.to_string());
                     Err(io::Error::other(error))
                 }
             }
@@ -174,7 +187,7 @@ impl Targets for Dns {
     }
 }
 
-fn or_default(text: Option<String>) -> String {
+fn name_or_default(text: Option<String>) -> String {
     text.filter(|text| !text.is_empty())
         .unwrap_or_else(|| DEFAULT_NAME.to_owned())
 }

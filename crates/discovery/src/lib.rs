@@ -1,11 +1,11 @@
-//! Asks DNS, Consul or etcd where the nodes of a cluster are (`-disco-mode`).
+//! Discovers cluster nodes through DNS, Consul or etcd (`-disco-mode`).
 //!
-//! This crate only asks; `cluster` decides what a node does with the answer. [`Service::search`] keeps the last one for
-//! `/status`.
+//! This crate only queries the discovery service, and `cluster` decides what to do with the results. The latest result
+//! is published through [`Service::cluster_search`] for `/status`.
 //!
 //! ```text
-//!  dns, dns-srv        ──► dns ────────► addresses of nodes ────► cluster::search
-//!  consul-kv, etcd-kv  ──► key_value ──► record of the leader ──► cluster::registry
+//!  dns, dns-srv        ──► dns ────────► node addresses ──► cluster::search
+//!  consul-kv, etcd-kv  ──► key_value ──► leader record ───► cluster::registry
 //! ```
 
 use std::io;
@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use cluster::registry::Registry;
-use cluster::search::Targets;
+use cluster::search::TargetSource;
 use serde::de::DeserializeOwned;
 use service::Service;
 
@@ -22,25 +22,26 @@ mod key_value;
 #[cfg(test)]
 mod tests;
 
-/// Discovery as configured on the command line.
+/// The discovery settings from the command line.
 #[derive(Clone, Debug)]
-pub struct Options {
+pub struct DiscoveryOptions {
     /// The service to query.
-    pub mode: Mode,
+    pub mode: DiscoveryMode,
     /// `-disco-key`: the prefix of this cluster's keys in Consul or etcd.
     pub key: String,
-    /// `-disco-config`: the path of a JSON file, or JSON; may be empty.
+    /// `-disco-config`: the path of a JSON file, or inline JSON. May be empty.
     pub config: String,
-    /// This node's inter-node port. All nodes use it unless the configuration names another.
+    /// This node's inter-node port. Other nodes are assumed to use the same port unless the configuration specifies
+    /// one.
     pub port: u16,
 }
 
-/// A service that knows the addresses of nodes.
+/// The type of discovery service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mode {
-    /// Address records.
+pub enum DiscoveryMode {
+    /// DNS A and AAAA records.
     Dns,
-    /// Service records.
+    /// DNS SRV records.
     DnsSrv,
     /// A key in Consul.
     Consul,
@@ -48,33 +49,33 @@ pub enum Mode {
     Etcd,
 }
 
-/// A source of addresses that is ready for queries.
-pub enum Found {
-    /// Addresses at which nodes may be.
-    Targets(Arc<dyn Targets>),
-    /// The key that names the leader.
+/// A configured discovery backend.
+pub enum DiscoveryBackend {
+    /// Provides the addresses of potential cluster members.
+    Targets(Arc<dyn TargetSource>),
+    /// Provides a key that identifies the leader.
     Registry(Arc<dyn Registry>),
 }
 
-/// An error in the configuration of discovery.
+/// An error in the discovery configuration.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The configuration is a file that cannot be read.
-    #[error("-disco-config: read {}: {source}", path.display())]
+    /// A configuration file, or a file that it refers to, cannot be read.
+    #[error("-disco-config: could not read {}: {source}", path.display())]
     File {
         /// The file.
         path: PathBuf,
         /// The cause.
         source: io::Error,
     },
-    /// The configuration is wrong.
+    /// The configuration is invalid.
     #[error("-disco-config: {0}")]
     Config(String),
 }
 
-impl Mode {
-    /// Returns the mode that has this name on the command line.
-    pub fn named(name: &str) -> Option<Self> {
+impl DiscoveryMode {
+    /// Parses the value of `-disco-mode`.
+    pub fn from_name(name: &str) -> Option<Self> {
         match name {
             "dns" => Some(Self::Dns),
             "dns-srv" => Some(Self::DnsSrv),
@@ -85,35 +86,34 @@ impl Mode {
     }
 }
 
-/// Reads the configuration, and creates the source that it names. Sends no query yet.
-///
-/// # Errors
-///
-/// [`Error`], whose text names the mistake in the configuration.
-pub fn open(options: &Options, service: &Service) -> Result<Found, Error> {
-    let text = read(&options.config)?;
+/// Reads the configuration and creates the backend. No queries are sent yet.
+pub fn open(options: &DiscoveryOptions, service: &Service) -> Result<DiscoveryBackend, Error> {
+    let text = read_config(&options.config)?;
     let text = configfile::expand(&text);
     match options.mode {
-        Mode::Dns => {
-            let hosts = variable("RQLITE_DISCO_DNS_HOSTS");
-            let dns = dns::Dns::for_name(parse(&text)?, options.port, &hosts, service);
-            Ok(Found::Targets(Arc::new(dns?)))
+        DiscoveryMode::Dns => {
+            let hosts = env_var("RQLITE_DISCO_DNS_HOSTS");
+            let dns = dns::Dns::from_address_records(parse_config(&text)?, options.port, &hosts, service);
+            Ok(DiscoveryBackend::Targets(Arc::new(dns?)))
         }
-        Mode::DnsSrv => Ok(Found::Targets(Arc::new(dns::Dns::for_service(parse(&text)?, service)?))),
-        Mode::Consul => {
-            let consul = key_value::Consul::new(parse(&text)?, variable)?;
+        DiscoveryMode::DnsSrv => Ok(DiscoveryBackend::Targets(Arc::new(dns::Dns::from_srv_records(
+            parse_config(&text)?,
+            service,
+        )?))),
+        DiscoveryMode::Consul => {
+            let consul = key_value::Consul::new(parse_config(&text)?, env_var)?;
             Ok(key_value::open(consul, &options.key, service))
         }
-        Mode::Etcd => {
+        DiscoveryMode::Etcd => {
             let config = Some(&text).filter(|text| !text.trim().is_empty());
-            let etcd = key_value::Etcd::new(config.map(|text| parse(text)).transpose()?)?;
+            let etcd = key_value::Etcd::new(config.map(|text| parse_config(text)).transpose()?)?;
             Ok(key_value::open(etcd, &options.key, service))
         }
     }
 }
 
-/// Returns the content of the file `config`, or the text itself if it is JSON or empty.
-fn read(config: &str) -> Result<String, Error> {
+/// Returns the content of the file `config`, or `config` itself if it is inline JSON or empty.
+fn read_config(config: &str) -> Result<String, Error> {
     match std::fs::read_to_string(config) {
         Ok(text) => Ok(text),
         Err(_) if config.trim().is_empty() || config.trim_start().starts_with('{') => Ok(config.to_owned()),
@@ -124,21 +124,22 @@ fn read(config: &str) -> Result<String, Error> {
     }
 }
 
-/// Parses JSON; an empty text means all defaults.
-fn parse<T: DeserializeOwned + Default>(text: &str) -> Result<T, Error> {
+/// Parses the JSON configuration. An empty string yields the defaults.
+fn parse_config<T: DeserializeOwned + Default>(text: &str) -> Result<T, Error> {
     if text.trim().is_empty() {
         return Ok(T::default());
     }
     serde_json::from_str(text).map_err(|error| {
         let text = error.to_string();
-        // The text before this contains the wrong value, which may be a secret.
+        // In serde's message, the part before "expected" quotes the invalid value, which may be a secret. Omit that
+        // part.
         let expected = text
             .rsplit_once(", expected ")
             .map(|(_, rest)| format!("expected {rest}"));
-        Error::Config(format!("not the JSON that it should be: {}", expected.unwrap_or(text)))
+        Error::Config(format!("invalid configuration: {}", expected.unwrap_or(text)))
     })
 }
 
-fn variable(name: &str) -> String {
+fn env_var(name: &str) -> String {
     std::env::var(name).unwrap_or_default()
 }

@@ -1,24 +1,24 @@
-// Makes dist/ of src/. `node build.js FOLDER` writes it elsewhere, to compare.
+// Builds src/ into dist/. `node build.js DIR` writes to another directory, e.g. to compare it with the committed bundle.
 import { cpSync, rmSync } from "node:fs";
 import { build } from "esbuild";
 
-const into = process.argv[2] ?? "dist";
-rmSync(into, { recursive: true, force: true });
+const outDir = process.argv[2] ?? "dist";
+rmSync(outDir, { recursive: true, force: true });
 await build({
-  // The editor is a file of its own: it loads with the page that needs it.
+  // The editor is a separate bundle, so that only the Query page has to load it.
   entryPoints: { "js/theme": "src/theme.ts", "js/console": "src/main.tsx", "js/editor": "src/query/editor.ts", "css/console": "src/console.css" },
   external: ["./editor.js"],
-  outdir: `${into}/static`,
+  outdir: `${outDir}/static`,
   bundle: true,
   format: "esm",
   target: "es2022",
   jsx: "automatic",
   jsxImportSource: "preact",
   minify: true,
-  // Lines that git can compare.
+  // Short lines keep git diffs of the bundle manageable.
   lineLimit: 160,
   legalComments: "none",
   logLevel: "warning",
 });
-cpSync("src/index.html", `${into}/index.html`);
-cpSync("src/icon.svg", `${into}/static/favicon.ico`);
+cpSync("src/index.html", `${outDir}/index.html`);
+cpSync("src/icon.svg", `${outDir}/static/favicon.ico`);

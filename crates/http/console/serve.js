@@ -1,4 +1,4 @@
-// For work on the console: serves dist/ as it is now, and hands everything else to a node.
+// Development server: serves the current dist/ and proxies all other requests to a node.
 //   node serve.js http://localhost:4001 [PORT]
 import { readFile } from "node:fs/promises";
 import { createServer, request } from "node:http";
@@ -17,12 +17,12 @@ createServer(async (incoming, outgoing) => {
     outgoing.end(content);
     return;
   }
-  const onward = request(new URL(incoming.url, node), { method: incoming.method, headers: incoming.headers }, (answer) => {
-    outgoing.writeHead(answer.statusCode, answer.headers);
-    answer.pipe(outgoing);
+  const upstream = request(new URL(incoming.url, node), { method: incoming.method, headers: incoming.headers }, (response) => {
+    outgoing.writeHead(response.statusCode, response.headers);
+    response.pipe(outgoing);
   });
-  // As if the node were asked itself: no answer is no answer.
-  onward.on("error", () => incoming.destroy());
-  outgoing.on("close", () => onward.destroy());
-  incoming.pipe(onward);
+  // Drop the connection instead of returning 502, so that the browser sees the same network error as without the proxy.
+  upstream.on("error", () => incoming.destroy());
+  outgoing.on("close", () => upstream.destroy());
+  incoming.pipe(upstream);
 }).listen(Number(port), () => console.log(`http://localhost:${port}/console/`));

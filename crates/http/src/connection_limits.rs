@@ -1,15 +1,21 @@
-//! Shares the places for connections among the clients' addresses, and ends connections that make no progress.
+//! Limits the number of HTTP connections, shares them fairly among client addresses, and closes connections that stall.
+//!
+//! Each connection occupies a slot. When all slots are in use, a new connection evicts an idle one from the address
+//! that has the most connections. For example, a client that leaks keep-alive connections loses its own idle
+//! connections and cannot lock out other clients.
 //!
 //! ```text
-//!  accept ──► Places::take ──┬─ a place is free ────────────────────────────────────► ConnectionPlace
-//!                            ├─ an idle connection closes: the address's with the most ─► ConnectionPlace
-//!                            └─ all of them have requests ──────────────────────────► refused
-//!  each second ──► Places::sweep ──► ends heads that never end, and answers that nobody reads
+//!  accept ──► acquire ──┬─ a slot is free ────────────────────► ConnectionSlot
+//!                       ├─ an idle connection can be evicted ─► ConnectionSlot
+//!                       └─ every connection is busy ──────────► rejected
 //! ```
 //!
-//! Bodies have a time limit of their own: [`Body`](crate::request::Body).
+//! Once per second, a background task aborts the connections whose client has stopped sending its request head or has
+//! stopped reading its response. A request *head* is the request line and the headers. Bodies have their own timeout;
+//! see [`RequestBody`](crate::request::RequestBody).
 //!
-//! Invariant: a connection is closed for another one only between two requests. [`Busy`] exists as long as a request does.
+//! Invariant: a connection is evicted only between requests. A [`BusyGuard`] exists for the whole lifetime of a
+//! request.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -22,209 +28,220 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_util::task::AtomicWaker;
-use service::network;
+use service::client_network;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, interval};
 use tracing::{debug, warn};
 
 use crate::request::PROGRESS_BYTES;
-use crate::server::refusal;
+use crate::server::raw_unavailable_response;
 
 #[cfg(test)]
 mod tests;
 
-/// The part of all places, an eighth, that no single address gets: otherwise its requests could keep all others out.
-const RESERVED_PART: usize = 8;
+/// One eighth of the slots is reserved for other clients, so a single address may use at most seven eighths. Otherwise
+/// a client whose connections are all busy could lock out everyone else.
+const RESERVED_SLOTS_DIVISOR: usize = 8;
 
-/// Bytes of a request's head that are always allowed.
-const HEAD_BYTES_FREE: usize = 16 * 1024;
+/// The number of bytes of each request head that do not count against [`ALL_HEADS_BYTES_MAX`].
+const UNCOUNTED_HEAD_BYTES: usize = 16 * 1024;
 
-/// Bytes beyond [`HEAD_BYTES_FREE`] that all heads together may have in memory. A request that needs more is refused.
-const HEADS_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Total memory for all request heads, excluding the first [`UNCOUNTED_HEAD_BYTES`] of each. A request that would
+/// exceed this limit is rejected.
+const ALL_HEADS_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// A client that reads nothing of an answer for so many seconds is cut off. Results that are streamed have a shorter limit.
-const UNREAD_TIME_MAX_S: u32 = 600;
+/// A client that stops reading its response for this many seconds is disconnected. A streamed query result has its own,
+/// shorter timeout.
+const WRITE_TIMEOUT_S: u32 = 600;
 
-/// Minimum interval between two warnings about refused connections.
+/// Minimum interval between warnings about rejected connections.
 const WARNING_INTERVAL_S: u32 = 60;
 
-/// The bit of [`Activity::requests`] that is set once the connection closes for another one.
-const CLOSING: u32 = 1 << 31;
+/// The bit of [`ConnectionState::requests`] that is set when the connection is evicted.
+const EVICTED_BIT: u32 = 1 << 31;
 
-/// The places of a port.
-pub struct Places {
+/// Manages the connection slots of one port.
+pub struct ConnectionLimiter {
     count_max: usize,
-    shared: Arc<Shared>,
-    taken: Mutex<Taken>,
-    began: Instant,
-    /// Connections refused since the last warning.
-    refused: AtomicUsize,
-    warned_s: AtomicU32,
+    shared: Arc<PortState>,
+    occupied: Mutex<OccupiedSlots>,
+    opened_at: Instant,
+    /// Number of connections rejected since the last warning.
+    rejected: AtomicUsize,
+    last_warning_s: AtomicU32,
 }
 
 #[derive(Default)]
-struct Taken {
+struct OccupiedSlots {
     count: usize,
-    by_address: HashMap<IpAddr, Vec<Arc<Activity>>>,
+    by_address: HashMap<IpAddr, Vec<Arc<ConnectionState>>>,
 }
 
-/// Figures that all connections of a port share.
+/// State shared by all connections of a port.
 #[derive(Default)]
-struct Shared {
-    /// Seconds since the port was opened, from 1; advanced by [`Places::sweep`].
+struct PortState {
+    /// The port's clock: seconds since the port was opened, starting at 1 so that 0 can mean "no deadline". Advanced by
+    /// [`ConnectionLimiter::sweep_stalled_connections`].
     now_s: AtomicU32,
-    /// Seconds in which a client must send [`PROGRESS_BYTES`] of a head.
+    /// A client must send [`PROGRESS_BYTES`] of a request head within this many seconds.
     stall_max_s: u32,
-    /// Bytes of all heads beyond [`HEAD_BYTES_FREE`].
+    /// Total size of all request heads, excluding the first [`UNCOUNTED_HEAD_BYTES`] of each.
     heads_bytes: AtomicUsize,
 }
 
-/// The place of a connection; free again when dropped.
+/// A connection's slot, which is released on drop.
 #[derive(Default)]
-pub struct ConnectionPlace {
-    /// The port's places and the client's address; `None` for a connection that has a port for itself.
-    among: Option<(Arc<Places>, IpAddr)>,
-    activity: Arc<Activity>,
+pub struct ConnectionSlot {
+    /// The limiter and the client's address, or `None` for a connection that is not subject to a limiter.
+    owner: Option<(Arc<ConnectionLimiter>, IpAddr)>,
+    state: Arc<ConnectionState>,
 }
 
-/// The state of one connection. Its task writes it, [`Places`] reads it.
-pub struct Activity {
-    shared: Arc<Shared>,
-    /// Number of [`Busy`], and [`CLOSING`].
+/// The state of one connection. The connection's task updates it, and the [`ConnectionLimiter`] reads it.
+pub struct ConnectionState {
+    shared: Arc<PortState>,
+    /// The number of [`BusyGuard`]s for this connection. The highest bit is [`EVICTED_BIT`].
     requests: AtomicU32,
     idle_since_s: AtomicU32,
-    /// Bytes of the head that is being received.
+    /// Size of the request head received so far.
     head_bytes: AtomicUsize,
-    /// Bytes that this connection has in [`Shared::heads_bytes`].
-    room_bytes: AtomicUsize,
-    /// The second by which more of a head must have come; 0 between requests.
-    head_due_s: AtomicU32,
-    /// The second by which the client must have read something; 0 while it does.
-    write_due_s: AtomicU32,
-    is_cut: AtomicBool,
+    /// This connection's share of [`PortState::heads_bytes`].
+    reserved_bytes: AtomicUsize,
+    /// Deadline for receiving more of the request head, in the time scale of [`PortState::now_s`]. It is 0 unless a
+    /// head is being received.
+    head_deadline_s: AtomicU32,
+    /// Deadline for the client to read more of the response, in the time scale of [`PortState::now_s`]. It is 0 unless
+    /// a write is blocked.
+    write_deadline_s: AtomicU32,
+    is_aborted: AtomicBool,
     waker: AtomicWaker,
 }
 
-/// Keeps a connection from being closed for another one: while a request is read, run or answered.
+/// Protects a connection from eviction while a request is being read, executed or responded to.
 ///
-/// Code that takes a connection over, for a WebSocket for example, keeps one until that has ended.
-pub struct Busy(Arc<Activity>);
+/// Code that takes over a connection, e.g. for a WebSocket, keeps a guard for as long as it uses the connection.
+pub struct BusyGuard(Arc<ConnectionState>);
 
-/// A connection's stream, which notes in [`Activity`] what passes through.
-pub struct Watched<S> {
+/// A connection's stream, which records its read and write progress in [`ConnectionState`].
+pub struct MonitoredStream<S> {
     stream: S,
-    activity: Arc<Activity>,
-    /// The stream carries one request after the other, so that all bytes between two requests are a head's.
+    state: Arc<ConnectionState>,
+    /// In HTTP/1.1 requests are sequential, so all bytes received between requests belong to a request head.
     is_http1: bool,
-    /// Goes with the stream to whoever takes the connection over.
-    _place: ConnectionPlace,
+    /// Stored here so that the slot moves with the stream when the connection is upgraded.
+    _slot: ConnectionSlot,
 }
 
-impl Places {
-    /// Makes `count_max` places. A client must send [`PROGRESS_BYTES`] of a head within `stall_max`, or all of it.
+impl ConnectionLimiter {
+    /// Creates a limiter with `count_max` slots. While a client is sending a request head, it must either complete the
+    /// head or send another [`PROGRESS_BYTES`] within each `stall_max` period.
     pub fn new(count_max: usize, stall_max: Duration) -> Self {
         let stall_max_s = u32::try_from(stall_max.as_secs()).unwrap_or(u32::MAX).max(1);
         Self {
             count_max,
-            shared: Arc::new(Shared {
+            shared: Arc::new(PortState {
                 now_s: 1.into(),
                 stall_max_s,
                 heads_bytes: 0.into(),
             }),
-            taken: Mutex::default(),
-            began: Instant::now(),
-            refused: 0.into(),
-            warned_s: 0.into(),
+            occupied: Mutex::default(),
+            opened_at: Instant::now(),
+            rejected: 0.into(),
+            last_warning_s: 0.into(),
         }
     }
 
-    /// Takes a place for a connection from `client`. If there is none, an idle connection is closed for it.
-    pub fn take(self: &Arc<Self>, client: IpAddr) -> Option<ConnectionPlace> {
-        let address = network(client);
-        let mut taken = self.lock();
-        let own = taken.by_address.get(&address).map_or(0, Vec::len);
-        let is_free = if own >= self.count_max - self.count_max / RESERVED_PART {
-            taken.close_idle(Some(address))
+    /// Acquires a slot for a connection from `client`, evicting an idle connection if necessary. Returns `None` if no
+    /// slot is available to this client and no connection can be evicted.
+    pub fn acquire(self: &Arc<Self>, client: IpAddr) -> Option<ConnectionSlot> {
+        let address = client_network(client);
+        let mut occupied = self.lock();
+        let address_connections = occupied.by_address.get(&address).map_or(0, Vec::len);
+        // An address that has reached the per-address limit may only replace one of its own idle connections.
+        let has_slot = if address_connections >= self.count_max - self.count_max / RESERVED_SLOTS_DIVISOR {
+            occupied.evict_idle(Some(address))
         } else {
-            taken.count < self.count_max || taken.close_idle(None)
+            occupied.count < self.count_max || occupied.evict_idle(None)
         };
-        if !is_free {
-            self.refused.fetch_add(1, Ordering::Relaxed);
+        if !has_slot {
+            self.rejected.fetch_add(1, Ordering::Relaxed);
             return None;
         }
-        let activity = Arc::new(Activity::new(Arc::clone(&self.shared)));
-        taken.count += 1;
-        taken.by_address.entry(address).or_default().push(Arc::clone(&activity));
-        Some(ConnectionPlace {
-            among: Some((Arc::clone(self), address)),
-            activity,
+        let state = Arc::new(ConnectionState::new(Arc::clone(&self.shared)));
+        occupied.count += 1;
+        occupied.by_address.entry(address).or_default().push(Arc::clone(&state));
+        Some(ConnectionSlot {
+            owner: Some((Arc::clone(self), address)),
+            state,
         })
     }
 
-    /// Ends connections that make no progress, each second.
-    pub async fn sweep(self: Arc<Self>) -> Infallible {
+    /// Runs forever. Once per second, advances the port's clock and aborts stalled connections. Also logs a periodic
+    /// warning if connections have been rejected.
+    pub async fn sweep_stalled_connections(self: Arc<Self>) -> Infallible {
         let mut seconds = interval(Duration::from_secs(1));
         loop {
             seconds.tick().await;
-            let now_s = u32::try_from(self.began.elapsed().as_secs()).unwrap_or(u32::MAX - 1) + 1;
+            let now_s = u32::try_from(self.opened_at.elapsed().as_secs()).unwrap_or(u32::MAX - 1) + 1;
             self.shared.now_s.store(now_s, Ordering::Relaxed);
             self.lock()
                 .by_address
                 .values()
                 .flatten()
-                .filter(|activity| activity.is_overdue(now_s))
-                .for_each(|activity| activity.cut());
-            let is_due = now_s >= self.warned_s.load(Ordering::Relaxed) + WARNING_INTERVAL_S;
-            if is_due && self.refused.load(Ordering::Relaxed) > 0 {
-                self.warned_s.store(now_s, Ordering::Relaxed);
-                let refused = self.refused.swap(0, Ordering::Relaxed);
+                .filter(|state| state.is_overdue(now_s))
+                .for_each(|state| state.abort());
+            let is_due = now_s >= self.last_warning_s.load(Ordering::Relaxed) + WARNING_INTERVAL_S;
+            if is_due && self.rejected.load(Ordering::Relaxed) > 0 {
+                self.last_warning_s.store(now_s, Ordering::Relaxed);
+                let rejected = self.rejected.swap(0, Ordering::Relaxed);
                 warn!(
-                    refused,
-                    places = self.count_max,
-                    "HTTP connections refused: too many are in use"
+                    rejected,
+                    slots = self.count_max,
+                    "rejected new HTTP connections because the connection limit was reached and no idle connection \
+                     could be closed"
                 );
             }
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Taken> {
-        self.taken.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, OccupiedSlots> {
+        self.occupied.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Taken {
-    /// Closes the connection that has been idle for longest, of the address that holds the most places and has an idle one; or of
-    /// the address `only`.
-    fn close_idle(&mut self, only: Option<IpAddr>) -> bool {
-        let mut holders: Vec<(usize, IpAddr)> = match only {
+impl OccupiedSlots {
+    /// Evicts the longest-idle connection of `only_address`, and returns whether a connection was evicted. If
+    /// `only_address` is `None`, tries all addresses, starting with the address that has the most connections.
+    fn evict_idle(&mut self, only_address: Option<IpAddr>) -> bool {
+        let mut candidates: Vec<(usize, IpAddr)> = match only_address {
             Some(address) => vec![(0, address)],
             None => self
                 .by_address
                 .iter()
-                .map(|(address, held)| (held.len(), *address))
+                .map(|(address, connections)| (connections.len(), *address))
                 .collect(),
         };
-        holders.sort_unstable_by(|a, b| b.cmp(a));
-        holders.into_iter().any(|(_, address)| {
-            let held = self.by_address.get(&address).map_or(&[][..], Vec::as_slice);
-            let idle = held.iter().filter(|activity| activity.is_idle());
+        candidates.sort_unstable_by(|a, b| b.cmp(a));
+        candidates.into_iter().any(|(_, address)| {
+            let connections = self.by_address.get(&address).map_or(&[][..], Vec::as_slice);
+            let idle = connections.iter().filter(|state| state.is_idle());
             let oldest = idle
-                .min_by_key(|activity| activity.idle_since_s.load(Ordering::Relaxed))
+                .min_by_key(|state| state.idle_since_s.load(Ordering::Relaxed))
                 .cloned();
-            oldest.is_some_and(|activity| activity.close() && self.remove(address, &activity))
+            oldest.is_some_and(|state| state.try_evict() && self.remove(address, &state))
         })
     }
 
-    /// Removes a connection; false if it was closed for another one before.
-    fn remove(&mut self, address: IpAddr, activity: &Arc<Activity>) -> bool {
-        let Some(held) = self.by_address.get_mut(&address) else {
+    /// Removes a connection. Returns false if it was already evicted.
+    fn remove(&mut self, address: IpAddr, state: &Arc<ConnectionState>) -> bool {
+        let Some(connections) = self.by_address.get_mut(&address) else {
             return false;
         };
-        let Some(index) = held.iter().position(|other| Arc::ptr_eq(other, activity)) else {
+        let Some(index) = connections.iter().position(|other| Arc::ptr_eq(other, state)) else {
             return false;
         };
-        held.swap_remove(index);
-        if held.is_empty() {
+        connections.swap_remove(index);
+        if connections.is_empty() {
             self.by_address.remove(&address);
         }
         self.count -= 1;
@@ -232,211 +249,217 @@ impl Taken {
     }
 }
 
-impl ConnectionPlace {
-    /// Returns the state of the connection that has this place.
-    pub fn activity(&self) -> Arc<Activity> {
-        Arc::clone(&self.activity)
+impl ConnectionSlot {
+    /// Returns the state of the connection in this slot.
+    pub fn state(&self) -> Arc<ConnectionState> {
+        Arc::clone(&self.state)
     }
 }
 
-impl Drop for ConnectionPlace {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        if let Some((places, address)) = &self.among {
-            places.lock().remove(*address, &self.activity);
+        if let Some((limiter, address)) = &self.owner {
+            limiter.lock().remove(*address, &self.state);
         }
     }
 }
 
-impl Activity {
-    fn new(shared: Arc<Shared>) -> Self {
+impl ConnectionState {
+    fn new(shared: Arc<PortState>) -> Self {
         Self {
             requests: 0.into(),
             idle_since_s: shared.now_s.load(Ordering::Relaxed).into(),
             head_bytes: 0.into(),
-            room_bytes: 0.into(),
-            head_due_s: 0.into(),
-            write_due_s: 0.into(),
-            is_cut: false.into(),
+            reserved_bytes: 0.into(),
+            head_deadline_s: 0.into(),
+            write_deadline_s: 0.into(),
+            is_aborted: false.into(),
             waker: AtomicWaker::new(),
             shared,
         }
     }
 
-    /// Marks the connection as busy; `None` if it is closing.
-    pub fn begin(self: &Arc<Self>) -> Option<Busy> {
-        let busy = Busy(Arc::clone(self));
-        let is_closing = self.requests.fetch_add(1, Ordering::AcqRel) & CLOSING != 0;
-        self.head_due_s.store(0, Ordering::Relaxed);
-        (!is_closing).then_some(busy)
+    /// Marks the connection as busy until the returned guard is dropped. Returns `None` if the connection has been
+    /// evicted.
+    pub fn begin_request(self: &Arc<Self>) -> Option<BusyGuard> {
+        let busy = BusyGuard(Arc::clone(self));
+        let is_evicted = self.requests.fetch_add(1, Ordering::AcqRel) & EVICTED_BIT != 0;
+        self.head_deadline_s.store(0, Ordering::Relaxed);
+        (!is_evicted).then_some(busy)
     }
 
     /// Checks whether the connection is between two requests.
     fn is_idle(&self) -> bool {
         let is_zero = |number: &AtomicU32| number.load(Ordering::Acquire) == 0;
-        is_zero(&self.requests) && is_zero(&self.head_due_s) && is_zero(&self.write_due_s)
+        is_zero(&self.requests) && is_zero(&self.head_deadline_s) && is_zero(&self.write_deadline_s)
     }
 
-    /// Closes the connection, unless a request has begun.
-    fn close(&self) -> bool {
+    /// Marks the connection as evicted and wakes its task. Returns false if a request has started in the meantime.
+    fn try_evict(&self) -> bool {
         let order = Ordering::AcqRel;
-        let is_closed = self
+        let is_evicted = self
             .requests
-            .compare_exchange(0, CLOSING, order, Ordering::Relaxed)
+            .compare_exchange(0, EVICTED_BIT, order, Ordering::Relaxed)
             .is_ok();
-        if is_closed {
+        if is_evicted {
             self.waker.wake();
         }
-        is_closed
+        is_evicted
     }
 
     fn is_overdue(&self, now_s: u32) -> bool {
-        let is_past = |due_s: &AtomicU32| (1..now_s).contains(&due_s.load(Ordering::Relaxed));
-        is_past(&self.head_due_s) || is_past(&self.write_due_s)
+        let is_past = |deadline_s: &AtomicU32| (1..now_s).contains(&deadline_s.load(Ordering::Relaxed));
+        is_past(&self.head_deadline_s) || is_past(&self.write_deadline_s)
     }
 
-    /// Ends the connection, whatever it does.
-    fn cut(&self) {
-        if !self.is_cut.swap(true, Ordering::AcqRel) {
-            debug!("connection cut: its client makes no progress");
+    /// Aborts the connection, even in the middle of a request.
+    fn abort(&self) {
+        if !self.is_aborted.swap(true, Ordering::AcqRel) {
+            debug!("aborting HTTP connection because the client has stalled");
             self.waker.wake();
         }
     }
 
-    fn has_ended(&self) -> bool {
-        self.is_cut.load(Ordering::Acquire) || self.requests.load(Ordering::Acquire) & CLOSING != 0
+    fn is_evicted_or_aborted(&self) -> bool {
+        self.is_aborted.load(Ordering::Acquire) || self.requests.load(Ordering::Acquire) & EVICTED_BIT != 0
     }
 
-    /// Notes `count` bytes that were received. Returns false if they are part of a head for which there is no memory.
-    fn received(&self, count: usize) -> bool {
+    /// Records that `count` bytes were received. Returns false if the bytes belong to a request head and all heads
+    /// together now exceed [`ALL_HEADS_BYTES_MAX`].
+    fn record_read(&self, count: usize) -> bool {
         if count == 0 || self.requests.load(Ordering::Relaxed) != 0 {
             return true;
         }
         let before = self.head_bytes.fetch_add(count, Ordering::Relaxed);
         let bytes = before + count;
+        // Extend the deadline only once per `PROGRESS_BYTES`, so that a client cannot keep the connection open by
+        // sending one byte at a time.
         if before == 0 || before / PROGRESS_BYTES < bytes / PROGRESS_BYTES {
-            let due_s = self.shared.now_s.load(Ordering::Relaxed) + self.shared.stall_max_s;
-            self.head_due_s.store(due_s, Ordering::Relaxed);
+            let deadline_s = self.shared.now_s.load(Ordering::Relaxed) + self.shared.stall_max_s;
+            self.head_deadline_s.store(deadline_s, Ordering::Relaxed);
         }
-        let more = bytes.saturating_sub(before.max(HEAD_BYTES_FREE));
-        if more == 0 {
+        let counted_bytes = bytes.saturating_sub(before.max(UNCOUNTED_HEAD_BYTES));
+        if counted_bytes == 0 {
             return true;
         }
-        self.room_bytes.fetch_add(more, Ordering::Relaxed);
-        self.shared.heads_bytes.fetch_add(more, Ordering::Relaxed) + more <= HEADS_BYTES_MAX
+        self.reserved_bytes.fetch_add(counted_bytes, Ordering::Relaxed);
+        self.shared.heads_bytes.fetch_add(counted_bytes, Ordering::Relaxed) + counted_bytes <= ALL_HEADS_BYTES_MAX
     }
 
-    /// Notes whether the client takes what is written.
-    fn wrote(&self, is_taken: bool) {
-        let due_s = self.write_due_s.load(Ordering::Relaxed);
-        if is_taken && due_s != 0 {
-            self.write_due_s.store(0, Ordering::Relaxed);
-        } else if !is_taken && due_s == 0 {
-            let due_s = self.shared.now_s.load(Ordering::Relaxed) + UNREAD_TIME_MAX_S;
-            self.write_due_s.store(due_s, Ordering::Relaxed);
+    /// Starts the write deadline when a write blocks, and clears the deadline when a write completes.
+    fn record_write(&self, has_completed: bool) {
+        let deadline_s = self.write_deadline_s.load(Ordering::Relaxed);
+        if has_completed && deadline_s != 0 {
+            self.write_deadline_s.store(0, Ordering::Relaxed);
+        } else if !has_completed && deadline_s == 0 {
+            let deadline_s = self.shared.now_s.load(Ordering::Relaxed) + WRITE_TIMEOUT_S;
+            self.write_deadline_s.store(deadline_s, Ordering::Relaxed);
         }
     }
 
-    /// Forgets the head of the last request.
-    fn forget_head(&self) {
+    /// Releases the memory that was counted for the last request's head.
+    fn release_head(&self) {
         self.head_bytes.store(0, Ordering::Relaxed);
-        if self.room_bytes.load(Ordering::Relaxed) > 0 {
-            let room_bytes = self.room_bytes.swap(0, Ordering::Relaxed);
-            self.shared.heads_bytes.fetch_sub(room_bytes, Ordering::Relaxed);
+        if self.reserved_bytes.load(Ordering::Relaxed) > 0 {
+            let reserved_bytes = self.reserved_bytes.swap(0, Ordering::Relaxed);
+            self.shared.heads_bytes.fetch_sub(reserved_bytes, Ordering::Relaxed);
         }
     }
 }
 
-/// The state of a connection that has a port for itself.
-impl Default for Activity {
+/// The state of a connection that is not subject to a limiter.
+impl Default for ConnectionState {
     fn default() -> Self {
         Self::new(Arc::default())
     }
 }
 
-impl Drop for Activity {
+impl Drop for ConnectionState {
     fn drop(&mut self) {
-        self.forget_head();
+        self.release_head();
     }
 }
 
-impl Clone for Busy {
+impl Clone for BusyGuard {
     fn clone(&self) -> Self {
         self.0.requests.fetch_add(1, Ordering::AcqRel);
         Self(Arc::clone(&self.0))
     }
 }
 
-impl Drop for Busy {
+impl Drop for BusyGuard {
     fn drop(&mut self) {
-        let activity = &self.0;
-        if activity.requests.load(Ordering::Acquire) == 1 {
-            activity.forget_head();
-            let now_s = activity.shared.now_s.load(Ordering::Relaxed);
-            activity.idle_since_s.store(now_s, Ordering::Relaxed);
+        let state = &self.0;
+        if state.requests.load(Ordering::Acquire) == 1 {
+            state.release_head();
+            let now_s = state.shared.now_s.load(Ordering::Relaxed);
+            state.idle_since_s.store(now_s, Ordering::Relaxed);
         }
-        activity.requests.fetch_sub(1, Ordering::AcqRel);
+        state.requests.fetch_sub(1, Ordering::AcqRel);
     }
 }
 
-impl<S> Watched<S> {
-    /// Watches a stream of HTTP/1.1.
-    pub fn http1(stream: S, place: ConnectionPlace) -> Self {
+impl<S> MonitoredStream<S> {
+    /// Wraps an HTTP/1.1 stream.
+    pub fn http1(stream: S, slot: ConnectionSlot) -> Self {
         Self {
             stream,
-            activity: place.activity(),
+            state: slot.state(),
             is_http1: true,
-            _place: place,
+            _slot: slot,
         }
     }
 
-    /// Watches a stream of HTTP/2, which bounds heads by itself.
-    pub fn http2(stream: S, place: ConnectionPlace) -> Self {
+    /// Wraps an HTTP/2 connection. Its request heads are not tracked here, because hyper limits their size in HTTP/2.
+    pub fn http2(stream: S, slot: ConnectionSlot) -> Self {
         Self {
             is_http1: false,
-            ..Self::http1(stream, place)
+            ..Self::http1(stream, slot)
         }
     }
 
-    /// Has the connection's task polled again when the connection is to end.
-    fn wait(&self, context: &Context<'_>) {
-        self.activity.waker.register(context.waker());
+    /// Registers the connection's task to be woken when the connection is evicted or aborted.
+    fn register_waker(&self, context: &Context<'_>) {
+        self.state.waker.register(context.waker());
     }
 
-    /// Notes what came of writing.
-    fn wrote(&self, context: &Context<'_>, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
-        self.activity.wrote(written.is_ready());
+    /// Records whether a write made progress.
+    fn record_write(&self, context: &Context<'_>, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
+        self.state.record_write(written.is_ready());
         if written.is_pending() {
-            self.wait(context);
+            self.register_waker(context);
         }
         written
     }
 
-    fn check_cut(&self) -> io::Result<()> {
-        match self.activity.is_cut.load(Ordering::Acquire) {
+    fn check_aborted(&self) -> io::Result<()> {
+        match self.state.is_aborted.load(Ordering::Acquire) {
             true => Err(io::ErrorKind::TimedOut.into()),
             false => Ok(()),
         }
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Watched<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for MonitoredStream<S> {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         let before = buffer.filled().len();
         let read = Pin::new(&mut this.stream).poll_read(context, buffer);
         if read.is_pending() {
-            this.wait(context);
+            this.register_waker(context);
         }
-        // To hyper this is a client that has hung up: it closes, and interrupts nothing that it has begun.
-        if this.activity.has_ended() {
+        // If the connection was evicted or aborted, report end of file. hyper treats that as a client disconnect and
+        // closes the connection, without interrupting work that has already started.
+        if this.state.is_evicted_or_aborted() {
             buffer.set_filled(before);
             return Poll::Ready(Ok(()));
         }
         let count = buffer.filled().len() - before;
-        if this.is_http1 && !this.activity.received(count) {
-            let refusal = refusal("too many long requests in memory; try again later\n");
-            // There is room for it in an empty socket. A client that does not get it sees the connection close.
-            let _ = Pin::new(&mut this.stream).poll_write(context, refusal.as_bytes());
+        if this.is_http1 && !this.state.record_read(count) {
+            let rejection = raw_unavailable_response("too many large request headers in memory; try again later\n");
+            // Best effort: the response fits in an empty socket buffer. If the write fails, the client just sees the
+            // connection close.
+            let _ = Pin::new(&mut this.stream).poll_write(context, rejection.as_bytes());
             let _ = Pin::new(&mut this.stream).poll_flush(context);
             return Poll::Ready(Err(io::ErrorKind::OutOfMemory.into()));
         }
@@ -444,12 +467,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Watched<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Watched<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for MonitoredStream<S> {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
-        this.check_cut()?;
+        this.check_aborted()?;
         let written = Pin::new(&mut this.stream).poll_write(context, bytes);
-        this.wrote(context, written)
+        this.record_write(context, written)
     }
 
     fn poll_write_vectored(
@@ -458,9 +481,9 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Watched<S> {
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
-        this.check_cut()?;
+        this.check_aborted()?;
         let written = Pin::new(&mut this.stream).poll_write_vectored(context, slices);
-        this.wrote(context, written)
+        this.record_write(context, written)
     }
 
     fn is_write_vectored(&self) -> bool {

@@ -1,5 +1,7 @@
-//! JSON in the texts of the specification: [`reader`] parses request bodies, [`writer`] writes documents, and [`results`]
-//! writes the results of statements. [`changes`] writes row changes.
+//! JSON parsing and encoding that is compatible with rqlite.
+//!
+//! [`reader`] parses request bodies, and [`writer`] is the low-level encoder. [`results`] encodes statement results,
+//! and [`changes`] encodes row changes.
 
 pub mod changes;
 pub mod reader;

@@ -1,18 +1,20 @@
-//! Serves rqlite's API, JSON over HTTP, and beside it libSQL's protocol.
+//! The HTTP API: rqlite's JSON API, the libSQL protocol and the web console.
 //!
-//! Owns the surface that clients see: routes, parameters, bodies, the JSON of answers, and which failure has which
-//! status. It runs no SQL and knows no consensus: both belong to `service`.
+//! This crate owns everything that clients see: routes, parameters, request bodies, the JSON format of responses, and
+//! the mapping from errors to status codes. It does not execute SQL or take part in consensus; it calls `service` for
+//! both.
 //!
 //! ```text
 //!  server ──► route ──► endpoint ──► service
-//!               │          │            └─► json::results: rows and results as JSON, as they come
+//!               │          │            └─► json::results: streams rows and results as JSON
 //!               │          └ response: status, headers, body
 //!               └ request: parameters, body
 //! ```
 //!
 //! Invariants:
-//! * Memory grows with chunks and rows, not with results (D12).
-//! * 503 is answered only for what was certainly not appended (D9); see [`response::sql`].
+//! * Memory use depends on the size of a chunk or a row, not on the size of a result (D12).
+//! * Status 503 is returned only for a request that definitely was not appended to the log (D9); see
+//!   [`response::sql_error`].
 
 mod connection_limits;
 pub mod endpoint;
@@ -31,7 +33,7 @@ use service::Service;
 use service::node::Config;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
-use crate::endpoint::debug::History;
+use crate::endpoint::debug::MetricsHistory;
 use crate::live::LiveQueries;
 
 pub use service::duration;
@@ -39,89 +41,92 @@ pub use service::duration;
 #[cfg(test)]
 mod tests;
 
-/// Bytes of bodies that may be in memory at a time on a large machine, except for streamed ones. Further requests are refused.
-const BODIES_BYTES_MAX: u64 = 2 << 30;
+/// Upper limit of the memory budget for buffered request bodies. The budget normally equals the node's read memory
+/// limit, so this cap matters only on machines with a lot of memory. Streamed bodies are not counted.
+const BODY_MEMORY_BYTES_MAX: u64 = 2 << 30;
 
-/// The API's configuration.
+/// Configuration of the HTTP API.
 #[derive(Clone, Debug)]
-pub struct Options {
+pub struct ApiOptions {
     /// The address that the API listens on.
     pub bind: String,
-    /// Set if only this machine can reach the API.
+    /// Whether the API is reachable only from this machine.
     pub is_loopback: bool,
-    /// The API's address as clients see it.
+    /// The API address that is advertised to clients.
     pub advertised: String,
     /// The inter-node port's bind address.
     pub inter_node_bind: String,
-    /// TLS of the API's port.
-    pub tls: Option<net::tls::Options>,
-    /// Set if the inter-node port uses TLS.
+    /// TLS configuration of the API port, or `None` for plain HTTP.
+    pub tls: Option<net::tls::TlsOptions>,
+    /// Whether the inter-node port uses TLS.
     pub is_inter_node_tls: bool,
-    /// The web sites whose pages may use this API (`-http-allow-origin`), separated by commas.
+    /// Comma-separated origins that may make cross-origin requests (`-http-allow-origin`).
     pub allow_origin: Option<String>,
-    /// Set if write requests are atomic by default.
+    /// Whether the statements of a write request run in one transaction if the client sets neither `atomic` nor
+    /// `transaction`.
     pub atomic_requests: bool,
-    /// Bytes of one request's body.
+    /// Maximum size of a request body.
     pub body_bytes_max: usize,
-    /// Settings of the store that `/status` shows.
+    /// The store's configuration, which `/status` and `/metrics` report.
     pub store: Config,
-    /// Longest dial of a peer.
+    /// Timeout for connecting to a peer.
     pub connect_timeout: Duration,
-    /// The log's level, by name.
+    /// The name of the logging level.
     pub log_level: String,
-    /// Set if the process runs in a Kubernetes pod.
+    /// Whether the process runs in a Kubernetes pod.
     pub is_in_kubernetes: bool,
-    /// The words that the process was started with, without secrets.
-    pub command: Vec<String>,
+    /// The process's command-line arguments, with secrets removed.
+    pub command_line: Vec<String>,
 }
 
-/// The state that all endpoints share. It exists before the store is open.
+/// State shared by all endpoints. It is created before the store is opened.
 pub struct ApiState {
     /// The API's configuration.
-    pub options: Options,
-    /// Runs what clients ask for.
+    pub options: ApiOptions,
+    /// Executes client operations.
     pub service: Service,
-    /// The time when the process started.
+    /// The wall-clock time when the process started.
     pub started: SystemTime,
-    /// The time when the process started, by the monotonic clock.
+    /// The monotonic time when the process started.
     pub started_at: Instant,
-    /// Room for bodies.
-    bodies: Arc<Semaphore>,
-    /// Bytes of that room: as many as reads may take, and at least enough for the longest body.
-    bodies_bytes_max: usize,
+    /// The memory budget for request bodies, with one permit per byte.
+    body_memory: Arc<Semaphore>,
+    /// The total number of permits in `body_memory`. This equals the read memory limit, capped at
+    /// [`BODY_MEMORY_BYTES_MAX`], but is always enough for one body of the maximum size.
+    body_memory_bytes_max: usize,
     last_backup: Mutex<Option<SystemTime>>,
-    /// Samples for the charts of the last 15 minutes.
-    pub(crate) history: History,
-    /// Queries that clients watch.
+    /// Metric samples from the last 15 minutes, for the console's charts.
+    pub(crate) history: MetricsHistory,
     pub(crate) live_queries: LiveQueries,
-    /// Held by the stream of changes that reads a long backlog: all of them together take one processor at most.
-    pub(crate) feed_turn: tokio::sync::Mutex<()>,
+    /// Held by a change feed while it reads a large backlog of changes, so that all feeds that are catching up use at
+    /// most one CPU core together.
+    pub(crate) feed_backlog_lock: tokio::sync::Mutex<()>,
     is_stopping: watch::Sender<bool>,
 }
 
 impl ApiState {
-    /// Creates the state of an API in front of `service`.
-    pub fn new(options: Options, service: Service) -> Self {
-        let longest = options.body_bytes_max.saturating_add(json::reader::OVERHEAD_BYTES_MAX);
-        let share = service::read_memory_max().min(BODIES_BYTES_MAX) as usize;
-        let bodies_bytes_max = share.max(longest).min(Semaphore::MAX_PERMITS);
+    /// Creates the API state for `service`.
+    pub fn new(options: ApiOptions, service: Service) -> Self {
+        let largest_body_bytes = options.body_bytes_max.saturating_add(json::reader::OVERHEAD_BYTES_MAX);
+        let budget_bytes = service::read_memory_max().min(BODY_MEMORY_BYTES_MAX) as usize;
+        let body_memory_bytes_max = budget_bytes.max(largest_body_bytes).min(Semaphore::MAX_PERMITS);
         Self {
             options,
             service,
             started: SystemTime::now(),
             started_at: Instant::now(),
-            bodies: Arc::new(Semaphore::new(bodies_bytes_max)),
-            bodies_bytes_max,
+            body_memory: Arc::new(Semaphore::new(body_memory_bytes_max)),
+            body_memory_bytes_max,
             last_backup: Mutex::default(),
-            history: History::default(),
+            history: MetricsHistory::default(),
             live_queries: LiveQueries::default(),
-            feed_turn: tokio::sync::Mutex::default(),
+            feed_backlog_lock: tokio::sync::Mutex::default(),
             is_stopping: watch::Sender::new(false),
         }
     }
 
-    /// Makes `/readyz` answer that this node is stopping, and ends the streams of changes, whose clients connect to
-    /// another node. All other requests are answered as before.
+    /// Makes `/readyz` report that this node is stopping, and closes change feeds so that their clients reconnect to
+    /// another node. All other requests are still served.
     pub fn announce_stop(&self) {
         self.is_stopping.send_replace(true);
     }
@@ -131,29 +136,30 @@ impl ApiState {
         *self.is_stopping.borrow()
     }
 
-    /// Returns a receiver that gets `true` once the node is stopping.
-    pub(crate) fn stopping(&self) -> watch::Receiver<bool> {
+    /// Returns a receiver whose value becomes `true` when the node begins to stop.
+    pub(crate) fn subscribe_to_stop(&self) -> watch::Receiver<bool> {
         self.is_stopping.subscribe()
     }
 
-    /// Reserves room for `bytes` more of bodies; `None` when there is none.
-    pub fn body_room(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+    /// Reserves `bytes` of the memory budget for request bodies. Returns `None` if the budget is exhausted.
+    pub fn reserve_body_memory(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         let bytes = u32::try_from(bytes).ok()?;
-        Arc::clone(&self.bodies).try_acquire_many_owned(bytes).ok()
+        Arc::clone(&self.body_memory).try_acquire_many_owned(bytes).ok()
     }
 
-    /// Returns the bytes of bodies in memory.
-    pub fn body_bytes(&self) -> usize {
-        self.bodies_bytes_max - self.bodies.available_permits()
+    /// Returns the memory that is currently reserved for buffered request bodies, including their estimated parsing
+    /// overhead.
+    pub fn reserved_body_bytes(&self) -> usize {
+        self.body_memory_bytes_max - self.body_memory.available_permits()
     }
 
-    /// Records that a backup was handed out at `time`.
-    pub fn backed_up(&self, time: SystemTime) {
+    /// Records that a backup was served at `time`.
+    pub fn record_backup(&self, time: SystemTime) {
         *self.last_backup.lock().unwrap_or_else(PoisonError::into_inner) = Some(time);
     }
 
-    /// Returns the time when a backup was last handed out.
-    pub fn last_backup(&self) -> Option<SystemTime> {
+    /// Returns the time when a backup was last served.
+    pub fn last_backup_time(&self) -> Option<SystemTime> {
         *self.last_backup.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

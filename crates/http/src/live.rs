@@ -1,11 +1,15 @@
-//! Runs live queries: a query runs again when its tables change, once for all clients that watch it.
+//! Live queries, which rerun when their tables change and send the difference to their subscribers.
 //!
 //! ```text
-//!  row changes ──► tables of the query? ──► run ──► compare with the last result ──► clients
+//!  row changes ──► affect the query's tables? ──► rerun ──► diff with the previous result ──► subscribers
 //! ```
 //!
-//! Invariant: a result names the entry that it shows. A client that goes on with the change feed after that entry misses
-//! nothing.
+//! For example, a subscriber to `SELECT id, name FROM pet` first receives the full result. After an insert into `pet`,
+//! it receives `{"index":812,"added":[[3,"Rex"]]}`. Subscribers to an identical query share one task, so the query runs
+//! once for all of them.
+//!
+//! Invariant: each result carries the log index that it reflects. A client that continues with the change feed after
+//! that index misses no changes.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::ControlFlow;
@@ -14,166 +18,183 @@ use std::time::Duration;
 
 use command::changes::Change;
 use command::request::Statement;
-use command::rows::{CellRef, Columns, End, ReadEnd, RowSink};
+use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use futures_util::StreamExt;
-use service::changes::{ChangeReader, Kept, WithoutValues};
-use service::read::run_long;
+use service::changes::{ChangeItem, ChangeReader, WithoutValues};
+use service::read::run_cpu_bound;
 use service::{
-    Body, Caller, Encoder, Error, FailureKind, HeldMemory, Identity, Read, ReadLevel, Service, Sql, Unencodable,
+    Caller, CallerIdentity, EncodeError, Error, FailureKind, MemoryReservation, ReadConsistency, ReadLevel,
+    ResponseBody, ResultEncoder, Service, SqlRequest,
 };
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::ApiState;
-use crate::endpoint::changes::Source;
+use crate::endpoint::changes::MessageSource;
 use crate::json::changes::{FeedMessage, write_cell};
-use crate::json::results::SHOWN_INDEX;
-use crate::json::writer::{Pretty, Writer, value_bytes_max};
+use crate::json::results::VISIBLE_INDEX_QUERY;
+use crate::json::writer::{JsonWriter, Pretty, value_bytes_max};
 
 #[cfg(test)]
 mod tests;
 
-/// Minimum time between two runs of a query. Writes meanwhile are in the result of the next run.
-const RUN_INTERVAL: Duration = Duration::from_millis(20);
+/// Minimum interval between runs of a query. Writes during the interval appear in the next result.
+const RUN_INTERVAL_MIN: Duration = Duration::from_millis(20);
 
-/// Time that one message to one subscriber stands for: a node sends 10,000 a second at most. With many subscribers the queries run
-/// less often, each message has more changes, and the processors stay free for writes.
-const MESSAGE_TIME: Duration = Duration::from_micros(100);
+/// How much time each message to a subscriber consumes in the node's rate limiter. At 100 µs per message, a node sends
+/// at most 10,000 messages per second. With many subscribers, queries therefore run less often and each message
+/// contains more changes, which leaves CPU time for writes.
+const RATE_LIMIT_TIME_PER_MESSAGE: Duration = Duration::from_micros(100);
 
-/// Interval at which a query without changes looks whether anybody still watches it.
-const IDLE_INTERVAL: Duration = Duration::from_secs(1);
+/// How often an idle query checks whether it still has subscribers.
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Pause before a query runs again that this node could not run.
-const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// Delay before retrying a query that this node was temporarily unable to run.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// Maximum time for one run.
-const RUN_TIME_MAX: Duration = Duration::from_secs(10);
+/// Timeout for one run of a query.
+const RUN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Bytes of a result that can be watched: it is in memory, since each is compared with the one before.
+/// Maximum size of a live query's result. The result is kept in memory so that it can be compared with the next one.
 const RESULT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Bytes that a row takes in memory beyond its text, with its part of a comparison.
-const ROW_BYTES: usize = 128;
+/// Memory overhead per row beyond its JSON, including its share of the diff computation.
+const ROW_OVERHEAD_BYTES: usize = 128;
 
-/// Bytes of changes that a query reads at most to find out whether it must run again. After more it runs in any case: each of many
-/// queries would read all of a bulk write otherwise.
+/// Maximum size of the unread row changes that a live query scans to decide whether to rerun. If there are more, the
+/// query reruns without scanning them, because otherwise every live query would scan an entire bulk write.
 const BACKLOG_BYTES_MAX: u64 = 256 * 1024;
 
-/// Tables by the page where they and their indexes begin.
-const ROOTS: &str = "SELECT rootpage, tbl_name FROM sqlite_schema WHERE rootpage>0";
+/// A query that lists the root page of each table and index, along with the name of its table.
+const ROOT_PAGES_QUERY: &str = "SELECT rootpage, tbl_name FROM sqlite_schema WHERE rootpage>0";
 
-/// The live queries of a node, by what makes their results equal.
+/// A node's live queries. Subscriptions share one query if they have the same statement and key columns, and their
+/// users may read the same tables.
 #[derive(Default)]
 pub struct LiveQueries {
-    by_name: Mutex<HashMap<String, Weak<LiveQuery>>>,
-    pace: Arc<MessagePace>,
+    by_query_key: Mutex<HashMap<String, Weak<LiveQuery>>>,
+    rate_limiter: Arc<MessageRateLimiter>,
 }
 
-/// The time until which the messages of all live queries so far have used up their [`MESSAGE_TIME`].
+/// Limits the combined message rate of all live queries on a node. Each message advances the stored instant by
+/// [`RATE_LIMIT_TIME_PER_MESSAGE`], and the query that sent the message may not run again before that instant.
 #[derive(Default)]
-struct MessagePace(Mutex<Option<Instant>>);
+struct MessageRateLimiter(Mutex<Option<Instant>>);
 
-impl MessagePace {
-    /// Counts `count` messages that are sent at `now`. Returns the time before which their query must not run again.
-    fn spend(&self, count: usize, now: Instant) -> Instant {
+impl MessageRateLimiter {
+    /// Records that a query sent `count` messages at `now`. Returns the earliest time when that query may run again.
+    fn charge(&self, count: usize, now: Instant) -> Instant {
         let mut until = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let from = until.map_or(now, |until| until.max(now));
-        *until.insert(from + MESSAGE_TIME * u32::try_from(count).unwrap_or(u32::MAX))
+        *until.insert(from + RATE_LIMIT_TIME_PER_MESSAGE * u32::try_from(count).unwrap_or(u32::MAX))
     }
 }
 
-/// A query that clients watch.
+/// A running query, shared by its subscribers.
 struct LiveQuery {
-    versions: watch::Receiver<Arc<Version>>,
-    /// The last entry through which the latest version is known to be right.
-    checked: watch::Receiver<u64>,
+    versions: watch::Receiver<Arc<ResultVersion>>,
+    /// The log index through which the latest version is known to be current.
+    current_through: watch::Receiver<u64>,
 }
 
-/// A result of a query, and its difference to the one before.
-struct Version {
+/// One result of a query, and its difference from the previous result.
+struct ResultVersion {
     number: u64,
     /// The result, or SQLite's error.
     result: Result<ResultSet, String>,
-    /// The message for clients that have the version before.
-    change: Vec<u8>,
+    /// The difference from the previous version, as the message to send to subscribers that have that version.
+    diff: Vec<u8>,
 }
 
 #[derive(Default)]
 struct ResultSet {
-    /// The last entry that the result shows.
+    /// The last log index that the result reflects.
     index: u64,
-    /// Names of the columns, as a JSON array.
+    /// The column names as a JSON array.
     columns: Vec<u8>,
     rows: Vec<Row>,
-    /// The length of the rows as JSON, roughly.
+    /// The approximate JSON size of the rows.
     bytes: u64,
-    memory: HeldMemory,
+    memory: MemoryReservation,
 }
 
-fn bytes_of(result: &Result<ResultSet, String>) -> u64 {
+fn result_bytes(result: &Result<ResultSet, String>) -> u64 {
     result.as_ref().map_or(0, |result| result.bytes)
 }
 
 /// A row as JSON.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Row {
-    /// The values of the columns that identify the row; empty if the client names none.
+    /// The values of the row's key columns, or empty if the client specified no key.
     key: Vec<u8>,
     json: Vec<u8>,
 }
 
 /// A client's subscription to a query.
 pub struct Subscription {
-    /// The query runs as long as one of its clients holds it.
+    /// Keeps the query running while this subscription exists.
     _live_query: Arc<LiveQuery>,
-    versions: watch::Receiver<Arc<Version>>,
-    /// The version that the client has.
-    last: Option<Arc<Version>>,
+    versions: watch::Receiver<Arc<ResultVersion>>,
+    /// The version that was last sent to the client.
+    last: Option<Arc<ResultVersion>>,
     tables: Option<Arc<[String]>>,
 }
 
 impl Subscription {
-    /// Watches a query for `caller`, from a result on that is as fresh as `read` demands. `key` names the columns that
-    /// identify a row, separated by commas.
+    /// Subscribes `caller` to the query in `read`. The first result satisfies the consistency level in `read`. `key` is
+    /// a comma-separated list of the columns that identify a row.
     ///
     /// # Errors
     ///
-    /// Those of a read, and SQLite's error about the query.
-    pub async fn begin(state: &Arc<ApiState>, caller: &Caller, read: Sql, key: &str) -> Result<Self, Error> {
+    /// Fails in the same cases as a read, if `read` does not contain exactly one statement, or if SQLite reports an
+    /// error for the query.
+    pub async fn subscribe(state: &Arc<ApiState>, caller: &Caller, read: SqlRequest, key: &str) -> Result<Self, Error> {
         let statement = match read.statements.as_slice() {
-            [statement] if !has_several(&statement.sql) => statement,
-            _ => return Err(refused("a subscription has one query: send it as q")),
+            [statement] if !has_multiple_statements(&statement.sql) => statement,
+            _ => {
+                return Err(rejection_error(
+                    "a subscription requires exactly one query; send it in the q parameter",
+                ));
+            }
         };
         let service = &state.service;
-        service.capture_changes(caller.timeout).await?;
-        let needed = confirmed_index(service, caller, &read).await?;
+        service.enable_change_capture(caller.timeout).await?;
+        let required_index = wait_for_read_consistency(service, caller, &read).await?;
         let tables = caller.identity.tables().cloned();
-        // Debug texts of equal statements are equal.
-        let name = format!("{statement:?} {key} {tables:?}");
+        // Equal statements have equal `Debug` output, so it can serve as a map key.
+        let query_key = format!("{statement:?} {key} {tables:?}");
         let live_query = {
             let mut live_queries = state
                 .live_queries
-                .by_name
+                .by_query_key
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner);
             live_queries.retain(|_, live_query| live_query.strong_count() > 0);
-            match live_queries.get(&name).and_then(Weak::upgrade) {
+            match live_queries.get(&query_key).and_then(Weak::upgrade) {
                 Some(live_query) => live_query,
                 None => {
-                    let live_query = start(state, caller, statement.clone(), key)?;
-                    live_queries.insert(name, Arc::downgrade(&live_query));
+                    let live_query = start_live_query(state, caller, statement.clone(), key)?;
+                    live_queries.insert(query_key, Arc::downgrade(&live_query));
                     live_query
                 }
             }
         };
-        let mut checked = live_query.checked.clone();
-        let is_fresh = tokio::time::timeout(caller.timeout, checked.wait_for(|through| *through >= needed.max(1)));
-        if !matches!(is_fresh.await, Ok(Ok(_))) {
-            return Err(Error::new(FailureKind::Busy, "the query has not run in time"));
+        let mut current_through = live_query.current_through.clone();
+        // If the query was already running, its result may be older than this client's consistency level allows, so
+        // wait for a recent enough result. `current_through` is 0 until the query has run for the first time.
+        let fresh_result = tokio::time::timeout(
+            caller.timeout,
+            current_through.wait_for(|through| *through >= required_index.max(1)),
+        );
+        if !matches!(fresh_result.await, Ok(Ok(_))) {
+            return Err(Error::new(
+                FailureKind::Busy,
+                "timed out waiting for the live query to run",
+            ));
         }
         let versions = live_query.versions.clone();
         if let Err(error) = &versions.borrow().result {
-            return Err(refused(error));
+            return Err(rejection_error(error));
         }
         Ok(Self {
             versions,
@@ -184,19 +205,19 @@ impl Subscription {
     }
 }
 
-impl Source for Subscription {
+impl MessageSource for Subscription {
     async fn next(&mut self) -> Result<Vec<FeedMessage>, String> {
         if self.last.is_some() && self.versions.changed().await.is_err() {
-            return Err("the query is no longer run".to_owned());
+            return Err("the live query has stopped".to_owned());
         }
         let version = Arc::clone(&self.versions.borrow_and_update());
         let json = match &self.last {
-            Some(last) if last.number + 1 == version.number => version.change.clone(),
-            // The client was slow: it gets the difference to what it has.
-            Some(last) => run_long(bytes_of(&last.result) + bytes_of(&version.result), || {
-                change_message(&last.result, &version.result)
+            Some(last) if last.number + 1 == version.number => version.diff.clone(),
+            // The client has missed versions, so compute the difference from the version that it has.
+            Some(last) => run_cpu_bound(result_bytes(&last.result) + result_bytes(&version.result), || {
+                make_diff_message(&last.result, &version.result)
             }),
-            None => whole_message(&version.result),
+            None => make_full_result_message(&version.result),
         };
         self.last = Some(version);
         Ok(vec![FeedMessage {
@@ -209,160 +230,176 @@ impl Source for Subscription {
         None
     }
 
-    fn restrict(&mut self, identity: &Identity) -> bool {
+    fn restrict_to(&mut self, identity: &CallerIdentity) -> bool {
         identity.tables() == self.tables.as_ref()
     }
 }
 
-/// Checks whether another statement follows the first one of `text`.
-fn has_several(text: &str) -> bool {
-    let mut behind_first = command::sql::words(text).skip_while(|word| *word != ";");
-    behind_first.any(|word| word != ";")
+/// Checks whether `text` contains more than one statement.
+fn has_multiple_statements(text: &str) -> bool {
+    let mut after_first = command::sql::tokenize(text).skip_while(|word| *word != ";");
+    after_first.any(|word| word != ";")
 }
 
-fn refused(why: &str) -> Error {
-    Error::new(FailureKind::Refused, why)
+fn rejection_error(reason: &str) -> Error {
+    Error::new(FailureKind::Rejected, reason)
 }
 
-/// Waits until this node is as fresh as `read` demands, and returns the last entry that it has applied then.
-async fn confirmed_index(service: &Service, caller: &Caller, read: &Sql) -> Result<u64, Error> {
-    let wanted = read.read.unwrap_or_default();
-    // The query runs on this node, also where a weak read would run on the leader.
-    let level = match wanted.level() {
+/// Waits until this node satisfies the consistency level in `read`, and returns its applied index at that point.
+async fn wait_for_read_consistency(service: &Service, caller: &Caller, read: &SqlRequest) -> Result<u64, Error> {
+    let requested = read.read.unwrap_or_default();
+    // A live query always runs on this node, so levels that would route the read to the leader become linearizable.
+    let level = match requested.level() {
         ReadLevel::None => ReadLevel::None,
         ReadLevel::Weak | ReadLevel::Linearizable | ReadLevel::Strong | ReadLevel::Auto => ReadLevel::Linearizable,
     };
-    let confirmation = Sql {
+    let confirmation = SqlRequest {
         statements: vec![Statement::new("SELECT 1")],
-        read: Some(Read {
+        read: Some(ReadConsistency {
             level: level.into(),
-            ..wanted
+            ..requested
         }),
-        ..Sql::default()
+        ..SqlRequest::default()
     };
     service
-        .query(&Caller::node(caller.timeout), confirmation, || ResultLines::new(""))
+        .query(&Caller::internal(caller.timeout), confirmation, || {
+            ResultLineEncoder::new("")
+        })
         .await?;
     Ok(service.status()?.applied.0)
 }
 
-/// Starts to run a query whenever its tables change, until nobody watches it.
-fn start(state: &ApiState, caller: &Caller, statement: Statement, key: &str) -> Result<Arc<LiveQuery>, Error> {
+/// Spawns a task that reruns a query whenever its tables change, until it has no subscribers.
+fn start_live_query(
+    state: &ApiState,
+    caller: &Caller,
+    statement: Statement,
+    key: &str,
+) -> Result<Arc<LiveQuery>, Error> {
     let service = &state.service;
-    let (version_sender, versions) = watch::channel(Arc::new(Version {
+    let (version_sender, versions) = watch::channel(Arc::new(ResultVersion {
         number: 0,
         result: Ok(ResultSet::default()),
-        change: Vec::new(),
+        diff: Vec::new(),
     }));
-    let (checked_sender, checked) = watch::channel(0);
-    let live_query = Arc::new(LiveQuery { versions, checked });
-    let runner = Runner {
+    let (current_through_sender, current_through) = watch::channel(0);
+    let live_query = Arc::new(LiveQuery {
+        versions,
+        current_through,
+    });
+    let runner = LiveQueryRunner {
         reader: service.change_log()?.read_after(service.status()?.applied.0),
         service: service.clone(),
         caller: Caller {
             identity: caller.identity.clone(),
-            ..Caller::node(RUN_TIME_MAX)
+            ..Caller::internal(RUN_TIMEOUT)
         },
         statement,
         key: key.to_owned(),
         tables: None,
         versions: version_sender,
-        checked: checked_sender,
-        ran_after: 0,
-        pace: Arc::clone(&state.live_queries.pace),
+        current_through: current_through_sender,
+        applied_before_run: 0,
+        rate_limiter: Arc::clone(&state.live_queries.rate_limiter),
         next_run: Instant::now(),
     };
     tokio::spawn(runner.run(Arc::downgrade(&live_query)));
     Ok(live_query)
 }
 
-/// Runs one live query.
-struct Runner {
+/// The task that runs one live query.
+struct LiveQueryRunner {
     service: Service,
     caller: Caller,
     statement: Statement,
     key: String,
     reader: ChangeReader,
-    /// Names of the tables that the query reads, in lower case; `None` if they are not known, and any change may matter.
+    /// Lowercase names of the tables that the query reads. `None` if they are unknown, in which case any change
+    /// triggers a rerun.
     tables: Option<BTreeSet<String>>,
-    versions: watch::Sender<Arc<Version>>,
-    checked: watch::Sender<u64>,
-    /// The last entry that was applied before the last run.
-    ran_after: u64,
-    pace: Arc<MessagePace>,
+    versions: watch::Sender<Arc<ResultVersion>>,
+    current_through: watch::Sender<u64>,
+    /// The applied index just before the last run.
+    applied_before_run: u64,
+    rate_limiter: Arc<MessageRateLimiter>,
     /// The earliest time of the next run.
     next_run: Instant,
 }
 
-impl Runner {
+impl LiveQueryRunner {
     async fn run(mut self, live_query: Weak<LiveQuery>) {
         let mut is_changed = true;
         while live_query.strong_count() > 0 {
             if is_changed && !self.run_once().await {
-                tokio::time::sleep(RETRY_PAUSE).await;
+                tokio::time::sleep(RETRY_DELAY).await;
                 continue;
             }
-            self.checked.send_if_modified(|checked| {
-                let before = std::mem::replace(checked, self.reader.position().max(*checked));
-                before != *checked
+            self.current_through.send_if_modified(|current_through| {
+                let before = std::mem::replace(current_through, self.reader.position().max(*current_through));
+                before != *current_through
             });
             if is_changed {
                 tokio::time::sleep_until(self.next_run).await;
             }
-            // Some writes change no row: those of a vector in place, and `PRAGMA user_version`.
-            let may_be_silent = tokio::select! {
-                () = self.reader.wait() => false,
-                () = tokio::time::sleep(IDLE_INTERVAL) => self.tables.is_none(),
+            // Some writes, such as in-place vector updates and `PRAGMA user_version`, produce no row changes. If the
+            // query's tables are unknown, also poll the applied index so that these writes trigger a rerun.
+            let may_miss_changes = tokio::select! {
+                () = self.reader.wait_for_changes() => false,
+                () = tokio::time::sleep(IDLE_CHECK_INTERVAL) => self.tables.is_none(),
             };
-            is_changed = self.has_changed().await || may_be_silent && self.applied() > self.ran_after;
+            is_changed =
+                self.scan_changes().await || may_miss_changes && self.applied_index() > self.applied_before_run;
         }
     }
 
-    fn applied(&self) -> u64 {
+    fn applied_index(&self) -> u64 {
         self.service.status().map_or(0, |status| status.applied.0)
     }
 
-    /// Reads the changes since the last call, and returns whether one of them may change the result.
-    async fn has_changed(&mut self) -> bool {
-        let shown = self.versions.borrow().result.as_ref().map_or(0, |result| result.index);
-        let (mut is_changed, mut has_other_schema) = (false, false);
+    /// Reads the changes since the last call, and returns whether any of them could affect the result.
+    async fn scan_changes(&mut self) -> bool {
+        let result_index = self.versions.borrow().result.as_ref().map_or(0, |result| result.index);
+        let (mut is_changed, mut is_schema_changed) = (false, false);
         loop {
-            has_other_schema |= self.reader.skip_backlog(BACKLOG_BYTES_MAX);
-            match self.reader.read_next(&WithoutValues, &mut HeldMemory::default()) {
-                Ok(Some(Kept::Group(group))) => {
+            is_schema_changed |= self.reader.skip_backlog(BACKLOG_BYTES_MAX);
+            match self.reader.read_next(&WithoutValues, &mut MemoryReservation::default()) {
+                Ok(Some(ChangeItem::Group(group))) => {
                     let is_schema = |change: &Change| !change.sql.is_empty();
-                    // The tables may have been looked up before this entry, though the result shows it.
-                    has_other_schema |=
-                        group.index > self.ran_after && (group.is_reset || group.changes.iter().any(is_schema));
-                    is_changed |= group.index > shown
+                    // Compare schema changes with `applied_before_run` instead of `result_index`. A schema change can
+                    // be applied after `find_tables` but before the query runs. The result then reflects the change,
+                    // but `self.tables` is stale.
+                    is_schema_changed |= group.index > self.applied_before_run
+                        && (group.is_reset || group.changes.iter().any(is_schema));
+                    is_changed |= group.index > result_index
                         && self.tables.as_ref().is_none_or(|tables| {
                             let mut changed = group.tables.iter().map(|table| table.name.to_lowercase());
                             changed.any(|table| tables.contains(&table))
                         });
                 }
-                Ok(Some(Kept::Gap { .. })) => has_other_schema = true,
+                // After a gap or a read error, a schema change may have been missed.
+                Ok(Some(ChangeItem::Gap { .. })) => is_schema_changed = true,
                 Ok(None) => break,
                 Err(_) => {
-                    has_other_schema = true;
+                    is_schema_changed = true;
                     break;
                 }
             }
         }
-        if has_other_schema {
+        if is_schema_changed {
             self.tables = None;
         }
-        is_changed || has_other_schema
+        is_changed || is_schema_changed
     }
 
-    /// Runs the query. Returns false if this node cannot now: it has too much to do, say.
+    /// Runs the query once. Returns false if this node is temporarily unable to run it, e.g. because it is overloaded.
     async fn run_once(&mut self) -> bool {
-        let applied = self.applied();
-        self.ran_after = applied;
-        self.next_run = Instant::now() + RUN_INTERVAL;
+        let applied = self.applied_index();
+        self.applied_before_run = applied;
+        self.next_run = Instant::now() + RUN_INTERVAL_MIN;
         if self.tables.is_none() {
             self.tables = self.find_tables().await;
         }
-        let statements = vec![self.statement.clone(), Statement::new(SHOWN_INDEX)];
+        let statements = vec![self.statement.clone(), Statement::new(VISIBLE_INDEX_QUERY)];
         let result = match self.query(&self.caller, statements).await {
             Err(None) => return false,
             Err(Some(error)) => Err(error),
@@ -372,42 +409,44 @@ impl Runner {
             let index = results.pop().filter(|_| !results.is_empty());
             let index = index.and_then(|index| parse_numbers(index.ok()?.rows.first()?).first().copied());
             let mut result = results.pop().unwrap_or_else(|| Ok(ResultSet::default()))?;
-            result.check_key(&self.key)?;
-            // A user who may not read our table gets the entry through which the result is complete at least.
+            result.check_key_columns(&self.key)?;
+            // The index query fails if the user may not read Quorlite's system table. In that case, use the applied
+            // index from before the run; the result reflects at least that index.
             result.index = index.unwrap_or(applied);
             Ok(result)
         });
         let last = Arc::clone(&self.versions.borrow());
-        let shown = result.as_ref().map_or(applied, |result| result.index);
-        let change = run_long(bytes_of(&last.result) + bytes_of(&result), || {
-            change_message(&last.result, &result)
+        let result_index = result.as_ref().map_or(applied, |result| result.index);
+        let diff = run_cpu_bound(result_bytes(&last.result) + result_bytes(&result), || {
+            make_diff_message(&last.result, &result)
         });
-        if last.number == 0 || !change.is_empty() {
-            self.versions.send_replace(Arc::new(Version {
+        if last.number == 0 || !diff.is_empty() {
+            self.versions.send_replace(Arc::new(ResultVersion {
                 number: last.number + 1,
                 result,
-                change,
+                diff,
             }));
-            let paced = self.pace.spend(self.versions.receiver_count(), Instant::now());
-            self.next_run = self.next_run.max(paced);
+            let not_before = self.rate_limiter.charge(self.versions.receiver_count(), Instant::now());
+            self.next_run = self.next_run.max(not_before);
         }
-        self.checked.send_if_modified(|checked| {
-            let before = std::mem::replace(checked, shown.max(*checked).max(1));
-            before != *checked
+        self.current_through.send_if_modified(|current_through| {
+            let before = std::mem::replace(current_through, result_index.max(*current_through).max(1));
+            before != *current_through
         });
         true
     }
 
-    /// Finds the tables that the query reads, by the pages that its program opens.
+    /// Finds the tables that the query reads, by matching the root pages in its `EXPLAIN` output against the schema.
+    /// Returns `None` if the tables cannot be determined.
     async fn find_tables(&self) -> Option<BTreeSet<String>> {
         let explained = Statement {
             sql: format!("EXPLAIN {}", self.statement.sql),
             parameters: self.statement.parameters.clone(),
             ..Statement::default()
         };
-        let statements = vec![explained, Statement::new(ROOTS)];
+        let statements = vec![explained, Statement::new(ROOT_PAGES_QUERY)];
         let mut results = self
-            .query(&Caller::node(RUN_TIME_MAX), statements)
+            .query(&Caller::internal(RUN_TIMEOUT), statements)
             .await
             .ok()?
             .into_iter();
@@ -417,7 +456,7 @@ impl Runner {
             let cells: Vec<serde_json::Value> = serde_json::from_slice(&row.json).ok()?;
             match cells.get(1)?.as_str()? {
                 "OpenRead" | "ReopenIdx" => drop(pages.insert(cells.get(3)?.as_i64()?)),
-                // The tables behind a virtual one are not known.
+                // There is no way to know which tables back a virtual table.
                 "VOpen" => return None,
                 _ => {}
             }
@@ -426,7 +465,7 @@ impl Runner {
         for row in &roots.rows {
             let (page, table): (i64, String) = serde_json::from_slice(&row.json).ok()?;
             if pages.contains(&page) {
-                // SQLite writes them itself, which is not captured.
+                // Changes to SQLite's internal tables, such as `sqlite_sequence`, are not captured.
                 if table.starts_with("sqlite_") {
                     return None;
                 }
@@ -436,54 +475,58 @@ impl Runner {
         Some(tables)
     }
 
-    /// Runs statements on one snapshot of this node's database.
+    /// Runs statements on a single snapshot of the local database.
     ///
     /// # Errors
     ///
-    /// The message for the clients; `None` if this node cannot run them now.
+    /// Returns `Err(Some(message))` for an error that subscribers should see, or `Err(None)` if this node is
+    /// temporarily unable to run the statements.
     async fn query(
         &self,
         caller: &Caller,
         statements: Vec<Statement>,
     ) -> Result<Vec<Result<ResultSet, String>>, Option<String>> {
-        let sql = Sql {
+        let sql = SqlRequest {
             statements,
             atomic: true,
-            read: Some(Read {
+            read: Some(ReadConsistency {
                 level: ReadLevel::None.into(),
-                ..Read::default()
+                ..ReadConsistency::default()
             }),
-            ..Sql::default()
+            ..SqlRequest::default()
         };
-        let served = self.service.query(caller, sql, || ResultLines::new(&self.key)).await;
+        let served = self
+            .service
+            .query(caller, sql, || ResultLineEncoder::new(&self.key))
+            .await;
         use FailureKind::{Busy, NoLeader, NotOpen, NotReady};
         let served = served.map_err(|error| match error.kind() {
             Busy | NoLeader | NotOpen | NotReady => None,
             _ => Some(error.to_string()),
         });
-        let mut memory = HeldMemory::default();
-        let lines = match served?.answer {
-            Body::Whole(bytes) => bytes.to_vec(),
-            Body::Stream(mut chunks) => {
+        let mut memory = MemoryReservation::default();
+        let lines = match served?.response {
+            ResponseBody::Complete(bytes) => bytes.to_vec(),
+            ResponseBody::Stream(mut chunks) => {
                 let (mut lines, mut rows) = (Vec::new(), 0);
                 while let Some(chunk) = chunks.next().await {
                     let chunk = chunk.map_err(|broken| Some(broken.0))?;
                     let bytes = lines.len() + chunk.len();
                     if bytes > RESULT_BYTES_MAX {
                         return Err(Some(format!(
-                            "the result has more than {} MiB, and is too long to be watched: select less",
+                            "the result exceeds the live query limit of {} MiB; select fewer rows or columns",
                             RESULT_BYTES_MAX >> 20
                         )));
                     }
                     rows += chunk.split(|byte| *byte == b'\n').count();
-                    // The message about a change may hold each row once more.
-                    memory.try_set(2 * bytes + rows * ROW_BYTES).map_err(Some)?;
+                    // Reserve twice the size, because the diff message may contain a second copy of each row.
+                    memory.try_set(2 * bytes + rows * ROW_OVERHEAD_BYTES).map_err(Some)?;
                     lines.extend_from_slice(&chunk);
                 }
                 lines
             }
         };
-        let mut results = run_long(lines.len() as u64, || parse(&lines));
+        let mut results = run_cpu_bound(lines.len() as u64, || parse_results(&lines));
         if let Some(Ok(first)) = results.first_mut() {
             first.memory = memory;
         }
@@ -492,19 +535,19 @@ impl Runner {
 }
 
 impl ResultSet {
-    /// Checks that each name in `key` is that of a column.
-    fn check_key(&self, key: &str) -> Result<(), String> {
+    /// Checks that each name in `key` is a column of the result.
+    fn check_key_columns(&self, key: &str) -> Result<(), String> {
         let columns: Vec<String> = serde_json::from_slice(&self.columns).unwrap_or_default();
         let is_missing = |name: &String| !columns.iter().any(|column| column.eq_ignore_ascii_case(name));
-        match key_names(key).into_iter().find(is_missing) {
-            Some(name) => Err(format!("key names {name}, which is no column of the result")),
+        match split_key_columns(key).into_iter().find(is_missing) {
+            Some(name) => Err(format!("key column {name} is not in the result")),
             None => Ok(()),
         }
     }
 }
 
-/// Splits the names of a key at their commas.
-fn key_names(key: &str) -> Vec<String> {
+/// Splits a comma-separated key into column names.
+fn split_key_columns(key: &str) -> Vec<String> {
     let names = key.split(',').map(|name| name.trim().to_owned());
     names.filter(|name| !name.is_empty()).collect()
 }
@@ -513,30 +556,32 @@ fn parse_numbers(row: &Row) -> Vec<u64> {
     serde_json::from_slice(&row.json).unwrap_or_default()
 }
 
-/// Renders results as lines, which [`parse`] reads: JSON has no tab and no line break outside of white space.
-struct ResultLines {
+/// Encodes results in a line-based format for [`parse_results`]. Each line starts with a tag byte. A row's line
+/// contains the JSON of its key columns, a tab, and the JSON of the whole row. Tabs and line breaks are safe
+/// delimiters, because compact JSON never contains them.
+struct ResultLineEncoder {
     key: Vec<String>,
-    /// Places of the key's columns.
-    places: Vec<usize>,
+    /// Positions of the key columns.
+    key_positions: Vec<usize>,
     out: Vec<u8>,
 }
 
-const COLUMNS: u8 = b'C';
-const ROW: u8 = b'R';
-const FAILED: u8 = b'F';
-const END: u8 = b'E';
+const COLUMNS_TAG: u8 = b'C';
+const ROW_TAG: u8 = b'R';
+const FAILED_TAG: u8 = b'F';
+const END_TAG: u8 = b'E';
 
-impl ResultLines {
+impl ResultLineEncoder {
     fn new(key: &str) -> Self {
         Self {
-            key: key_names(key),
-            places: Vec::new(),
+            key: split_key_columns(key),
+            key_positions: Vec::new(),
             out: Vec::new(),
         }
     }
 
-    fn array(&mut self, write: impl FnOnce(&mut Writer)) {
-        let mut json = Writer::appending_to(std::mem::take(&mut self.out));
+    fn write_array(&mut self, write: impl FnOnce(&mut JsonWriter)) {
+        let mut json = JsonWriter::appending_to(std::mem::take(&mut self.out));
         json.begin_array();
         write(&mut json);
         json.end_array();
@@ -544,38 +589,42 @@ impl ResultLines {
     }
 }
 
-impl RowSink for ResultLines {
+impl RowSink for ResultLineEncoder {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
-        let place = |name: &String| {
+        let position = |name: &String| {
             columns
                 .names
                 .iter()
                 .position(|column| column.eq_ignore_ascii_case(name))
         };
-        self.places = self.key.iter().filter_map(place).collect();
-        self.out.push(COLUMNS);
-        self.array(|json| columns.names.iter().for_each(|name| json.string(name)));
+        self.key_positions = self.key.iter().filter_map(position).collect();
+        self.out.push(COLUMNS_TAG);
+        self.write_array(|json| columns.names.iter().for_each(|name| json.string(name)));
         self.out.push(b'\n');
         ControlFlow::Continue(())
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        self.out.push(ROW);
-        if !self.places.is_empty() {
-            let places = self.places.clone();
-            self.array(|json| places.iter().for_each(|place| write_cell(json, cells[*place])));
+        self.out.push(ROW_TAG);
+        if !self.key_positions.is_empty() {
+            let key_positions = self.key_positions.clone();
+            self.write_array(|json| {
+                key_positions
+                    .iter()
+                    .for_each(|position| write_cell(json, cells[*position]))
+            });
         }
         self.out.push(b'\t');
-        self.array(|json| cells.iter().for_each(|cell| write_cell(json, *cell)));
+        self.write_array(|json| cells.iter().for_each(|cell| write_cell(json, *cell)));
         self.out.push(b'\n');
         ControlFlow::Continue(())
     }
 
-    fn end(&mut self, end: End, _: Duration) -> ControlFlow<()> {
+    fn end(&mut self, end: ResultEnd, _: Duration) -> ControlFlow<()> {
         match end {
-            End::Complete => self.out.push(END),
-            End::Failed(error) => {
-                self.out.push(FAILED);
+            ResultEnd::Complete => self.out.push(END_TAG),
+            ResultEnd::Failed(error) => {
+                self.out.push(FAILED_TAG);
                 self.out.extend_from_slice(error.replace('\n', " ").as_bytes());
             }
         }
@@ -584,13 +633,13 @@ impl RowSink for ResultLines {
     }
 }
 
-impl Encoder for ResultLines {
-    fn pending(&self) -> usize {
+impl ResultEncoder for ResultLineEncoder {
+    fn pending_bytes(&self) -> usize {
         self.out.len()
     }
 
     fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
-        let key = self.places.iter().map(|place| &cells[*place]);
+        let key = self.key_positions.iter().map(|position| &cells[*position]);
         key.chain(cells).copied().map(value_bytes_max).sum()
     }
 
@@ -602,22 +651,22 @@ impl Encoder for ResultLines {
         std::mem::take(&mut self.out)
     }
 
-    fn finish(self, end: ReadEnd) -> Result<Vec<u8>, Unencodable> {
+    fn finish(self, end: ReadEnd) -> Result<Vec<u8>, EncodeError> {
         match end.error {
-            Some(error) => Err(Unencodable(error)),
+            Some(error) => Err(EncodeError(error)),
             None => Ok(self.out),
         }
     }
 }
 
-/// Reads the results of all statements.
-fn parse(lines: &[u8]) -> Vec<Result<ResultSet, String>> {
+/// Parses the output of [`ResultLineEncoder`] into one result per statement.
+fn parse_results(lines: &[u8]) -> Vec<Result<ResultSet, String>> {
     let mut results = Vec::new();
     let mut result = ResultSet::default();
     for line in lines.split(|byte| *byte == b'\n') {
         match line.split_first() {
-            Some((&COLUMNS, columns)) => result.columns = columns.to_vec(),
-            Some((&ROW, row)) => {
+            Some((&COLUMNS_TAG, columns)) => result.columns = columns.to_vec(),
+            Some((&ROW_TAG, row)) => {
                 let tab = row.iter().position(|byte| *byte == b'\t').unwrap_or(0);
                 result.bytes += row.len() as u64;
                 result.rows.push(Row {
@@ -625,8 +674,8 @@ fn parse(lines: &[u8]) -> Vec<Result<ResultSet, String>> {
                     json: row[tab + 1..].to_vec(),
                 });
             }
-            Some((&END, _)) => results.push(Ok(std::mem::take(&mut result))),
-            Some((&FAILED, error)) => {
+            Some((&END_TAG, _)) => results.push(Ok(std::mem::take(&mut result))),
+            Some((&FAILED_TAG, error)) => {
                 result = ResultSet::default();
                 results.push(Err(String::from_utf8_lossy(error).into_owned()));
             }
@@ -636,9 +685,9 @@ fn parse(lines: &[u8]) -> Vec<Result<ResultSet, String>> {
     results
 }
 
-/// Returns the message with a whole result.
-fn whole_message(result: &Result<ResultSet, String>) -> Vec<u8> {
-    let mut json = Writer::new(Pretty::No);
+/// Returns the message that contains a full result.
+fn make_full_result_message(result: &Result<ResultSet, String>) -> Vec<u8> {
+    let mut json = JsonWriter::new(Pretty::No);
     json.begin_object();
     match result {
         Ok(result) => {
@@ -657,17 +706,18 @@ fn whole_message(result: &Result<ResultSet, String>) -> Vec<u8> {
     json.out
 }
 
-/// Returns the message with the difference of two results; empty if there is none.
-fn change_message(before: &Result<ResultSet, String>, after: &Result<ResultSet, String>) -> Vec<u8> {
+/// Returns the message with the difference between two results, or an empty vector if there is none.
+fn make_diff_message(before: &Result<ResultSet, String>, after: &Result<ResultSet, String>) -> Vec<u8> {
     let (Ok(old), Ok(new)) = (before, after) else {
         return match (before, after) {
             (Err(before), Err(after)) if before == after => Vec::new(),
-            (_, _) => whole_message(after),
+            (_, _) => make_full_result_message(after),
         };
     };
     if old.columns != new.columns {
-        return whole_message(after);
+        return make_full_result_message(after);
     }
+    // Compare the results as multisets, because a result may contain duplicate rows.
     let mut counts = HashMap::<&Row, usize>::with_capacity(old.rows.len());
     old.rows.iter().for_each(|row| *counts.entry(row).or_default() += 1);
     let mut added = Vec::new();
@@ -687,16 +737,18 @@ fn change_message(before: &Result<ResultSet, String>, after: &Result<ResultSet, 
     if added.is_empty() && removed.is_empty() {
         return Vec::new();
     }
-    // A row that goes and comes under the same key has changed.
-    let gone: BTreeSet<&[u8]> = removed
+    // A row that was removed and added with the same key is reported as changed.
+    let removed_keys: BTreeSet<&[u8]> = removed
         .iter()
         .map(|row| row.key.as_slice())
         .filter(|key| !key.is_empty())
         .collect();
-    let (changed, added): (Vec<&Row>, Vec<&Row>) = added.into_iter().partition(|row| gone.contains(row.key.as_slice()));
-    let came: BTreeSet<&[u8]> = changed.iter().map(|row| row.key.as_slice()).collect();
-    removed.retain(|row| !came.contains(row.key.as_slice()));
-    let mut json = Writer::new(Pretty::No);
+    let (changed, added): (Vec<&Row>, Vec<&Row>) = added
+        .into_iter()
+        .partition(|row| removed_keys.contains(row.key.as_slice()));
+    let changed_keys: BTreeSet<&[u8]> = changed.iter().map(|row| row.key.as_slice()).collect();
+    removed.retain(|row| !changed_keys.contains(row.key.as_slice()));
+    let mut json = JsonWriter::new(Pretty::No);
     json.begin_object();
     json.key("index");
     json.integer(new.index);
@@ -709,7 +761,7 @@ fn change_message(before: &Result<ResultSet, String>, after: &Result<ResultSet, 
     json.out
 }
 
-fn write_rows(json: &mut Writer, name: &str, rows: &[&Row]) {
+fn write_rows(json: &mut JsonWriter, name: &str, rows: &[&Row]) {
     json.key(name);
     json.begin_array();
     rows.iter().for_each(|row| json.raw(&row.json));

@@ -2,7 +2,7 @@ openapi: 3.0.3
 info:
   title: Quorlite
   version: "1"
-  description: SQLite, replicated by Raft. The surface is that of rqlite v10; docs/reference/http-api.md tells the rest. Requests of other sites' web pages are answered 403.
+  description: SQLite replicated with Raft. The API is compatible with rqlite v10; see docs/reference/http-api.md for details. Cross-origin browser requests return 403 unless the origin is allowed.
   license:
     name: MIT OR Apache-2.0
 security:
@@ -14,12 +14,12 @@ tags:
   - name: cluster
   - name: diagnostics
   - name: libsql
-    description: libSQL's protocol (docs/connecting/connection-strings.md).
+    description: The libSQL (Hrana) protocol. See docs/connecting/connection-strings.md.
 paths:
   /db/execute:
     post:
       tags: [data]
-      summary: Writes
+      summary: Execute write statements
       operationId: execute
       parameters:
         - $ref: "#/components/parameters/pretty"
@@ -55,12 +55,12 @@ paths:
   /db/query:
     get:
       tags: [data]
-      summary: One read
+      summary: Run a read-only query
       operationId: queryText
       parameters:
         - name: q
           in: query
-          description: The SQL text.
+          description: The SQL query.
           schema: { type: string, minLength: 1 }
           example: SELECT 1
         - $ref: "#/components/parameters/level"
@@ -72,7 +72,7 @@ paths:
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
         - $ref: "#/components/parameters/qualify_columns"
-        - $ref: "#/components/parameters/shown_index"
+        - $ref: "#/components/parameters/visible_index"
         - $ref: "#/components/parameters/run"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -86,13 +86,13 @@ paths:
         "405": { $ref: "#/components/responses/NotAllowed" }
         "409": { $ref: "#/components/responses/Undone" }
         "413": { $ref: "#/components/responses/Text" }
-        "414": { description: The request line is longer than 64 KiB. }
-        "431": { description: The head is longer than 1 MiB. }
+        "414": { description: The request line exceeds 64 KiB. }
+        "431": { description: The request headers exceed 1 MiB. }
         "500": { $ref: "#/components/responses/Text" }
         "503": { $ref: "#/components/responses/RetryLater" }
     post:
       tags: [data]
-      summary: Reads
+      summary: Run read-only queries
       operationId: query
       parameters:
         - $ref: "#/components/parameters/level"
@@ -106,7 +106,7 @@ paths:
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
         - $ref: "#/components/parameters/qualify_columns"
-        - $ref: "#/components/parameters/shown_index"
+        - $ref: "#/components/parameters/visible_index"
         - $ref: "#/components/parameters/run"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -117,7 +117,7 @@ paths:
   /db/transaction:
     post:
       tags: [data]
-      summary: Begins a transaction over several requests
+      summary: Begin a transaction that spans several requests
       operationId: begin
       requestBody:
         content:
@@ -127,10 +127,10 @@ paths:
               additionalProperties: false
               properties:
                 mode: { type: string, enum: [deferred, write, concurrent, read] }
-                foreign_keys: { type: boolean, nullable: true, description: Whether they are enforced; otherwise the cluster's setting holds. }
+                foreign_keys: { type: boolean, nullable: true, description: Whether to enforce foreign keys. Defaults to the cluster setting. }
       responses:
         "200":
-          description: Its token, for the header X-Quorlite-Transaction; or an error.
+          description: The token to send in the X-Quorlite-Transaction header, or an error.
           content:
             application/json:
               schema: { type: object, properties: { transaction: { type: string }, error: { type: string }, code: { $ref: "#/components/schemas/ErrorCode" } } }
@@ -141,12 +141,12 @@ paths:
   /db/transaction/commit:
     post:
       tags: [data]
-      summary: Commits a transaction. May be repeated, on any node
+      summary: Commit a transaction (safe to retry on any node)
       operationId: commit
       parameters: [{ $ref: "#/components/parameters/transaction_token" }]
       responses:
         "200":
-          description: The log index at which it took effect; or an error.
+          description: The log index of the commit, or an error.
           content:
             application/json:
               schema: { type: object, properties: { raft_index: { type: integer }, error: { type: string }, code: { $ref: "#/components/schemas/ErrorCode" } } }
@@ -158,11 +158,11 @@ paths:
   /db/transaction/rollback:
     post:
       tags: [data]
-      summary: Rolls a transaction back
+      summary: Roll back a transaction
       operationId: rollback
       parameters: [{ $ref: "#/components/parameters/transaction_token" }]
       responses:
-        "200": { description: Nothing of it takes effect., content: { application/json: { schema: { type: object } } } }
+        "200": { description: The transaction was rolled back., content: { application/json: { schema: { type: object } } } }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -171,29 +171,29 @@ paths:
   /db/changes:
     get:
       tags: [data]
-      summary: Row changes, as they happen
+      summary: Stream row changes
       operationId: changes
       parameters:
         - name: from
           in: query
-          description: Begin after this log index. Without it the stream begins now.
+          description: Start after this log index. By default, the stream starts at the current position.
           schema: { type: integer, minimum: 0 }
         - name: tables
           in: query
-          description: Names of tables, separated by commas.
+          description: A comma-separated list of tables to include.
           schema: { type: string }
         - name: values
           in: query
-          description: With false, the values of columns are left out.
+          description: Set to false to omit column values.
           schema: { type: boolean }
         - name: Last-Event-ID
           in: header
-          description: The same as from; browsers send it when they connect again.
+          description: Equivalent to `from`. Browsers send this header when they reconnect.
           schema: { type: integer }
         - $ref: "#/components/parameters/timeout"
       responses: &stream
         "200":
-          description: A stream that ends when the node stops; docs/guides/change-data-capture.md has its messages.
+          description: A stream of messages that continues until the node stops. See docs/guides/change-data-capture.md for the format.
           content:
             application/jsonl: { schema: { type: string } }
             text/event-stream: { schema: { type: string } }
@@ -206,29 +206,29 @@ paths:
   /db/subscribe:
     get:
       tags: [data]
-      summary: The result of a query, and what changes in it
+      summary: Subscribe to the result of a query
       operationId: subscribeText
       parameters:
         - name: q
           in: query
-          description: The SQL text.
+          description: The SQL query.
           schema: { type: string, minLength: 1 }
           example: SELECT 1
         - name: key
           in: query
-          description: Names of the columns that identify a row, separated by commas.
+          description: A comma-separated list of columns that identify a row.
           schema: { type: string }
         - $ref: "#/components/parameters/level"
         - $ref: "#/components/parameters/timeout"
       responses: *stream
     post:
       tags: [data]
-      summary: The result of a query with parameters, and what changes in it
+      summary: Subscribe to the result of a parameterized query
       operationId: subscribe
       parameters:
         - name: key
           in: query
-          description: Names of the columns that identify a row, separated by commas.
+          description: A comma-separated list of columns that identify a row.
           schema: { type: string }
         - $ref: "#/components/parameters/level"
         - $ref: "#/components/parameters/timeout"
@@ -237,7 +237,7 @@ paths:
   /db/request:
     post:
       tags: [data]
-      summary: Reads and writes together
+      summary: Execute reads and writes in one request
       operationId: request
       parameters:
         - $ref: "#/components/parameters/level"
@@ -274,7 +274,7 @@ paths:
   /db/sql:
     get:
       tags: [diagnostics]
-      summary: How a text would run
+      summary: Check the syntax of a SQL string
       operationId: analyzeText
       parameters:
         - name: q
@@ -285,7 +285,7 @@ paths:
         - $ref: "#/components/parameters/timings"
       responses: &analyzed
         "200":
-          description: Each text, and what SQLite's grammar says of it.
+          description: Each SQL string, with its syntax error if it has one.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Analyzed" }
@@ -293,12 +293,12 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "413": { $ref: "#/components/responses/Text" }
-        "414": { description: The request line is longer than 64 KiB. }
+        "414": { description: The request line exceeds 64 KiB. }
         "500": { $ref: "#/components/responses/Text" }
         "503": { $ref: "#/components/responses/RetryLater" }
     post:
       tags: [diagnostics]
-      summary: How texts would run
+      summary: Check the syntax of several SQL strings
       operationId: analyze
       parameters:
         - $ref: "#/components/parameters/pretty"
@@ -308,7 +308,7 @@ paths:
   /db/backup:
     get:
       tags: [backup]
-      summary: A copy of the database
+      summary: Download a backup
       operationId: backup
       parameters:
         - name: fmt
@@ -324,18 +324,18 @@ paths:
           schema: { type: boolean }
         - name: tables
           in: query
-          description: Comma-separated; for fmt=sql. With the indexes and triggers of these tables.
+          description: With fmt=sql, a comma-separated list of tables to dump with their indexes and triggers.
           schema: { type: string }
         - name: at
           in: query
-          description: The database as it was at this time (UTC, or with an offset), or after the entry of this index; from the archive.
+          description: Return the database as of this timestamp (UTC or with an offset) or log index. Requires log archiving.
           schema: { type: string }
         - $ref: "#/components/parameters/noleader"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
       responses:
         "200":
-          description: The copy.
+          description: The backup.
           content:
             application/octet-stream: { schema: { type: string, format: binary } }
             application/sql: { schema: { type: string } }
@@ -348,26 +348,26 @@ paths:
   /quorlite/archive:
     get:
       tags: [backup]
-      summary: What was written when, out of the archive
+      summary: List writes in the log archive
       operationId: archive
       parameters:
         - name: since
           in: query
-          description: The time from which on; an hour before the last entry if it is missing.
+          description: The start time. Defaults to one hour before the last entry.
           schema: { type: string }
         - name: at
           in: query
-          description: The time or the index up to which.
+          description: The end time or log index.
           schema: { type: string }
         - name: contains
           in: query
-          description: Text that the statements have, whatever the case of its letters.
+          description: List only statements that contain this string, ignoring case.
           schema: { type: string }
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/pretty"
       responses:
         "200":
-          description: The latest 500 entries, the oldest first.
+          description: The 500 most recent matching entries, oldest first.
           content:
             application/json:
               schema:
@@ -393,14 +393,15 @@ paths:
   /db/load:
     post:
       tags: [backup]
-      summary: A SQLite file that replaces the database, or SQL text
+      summary: Replace the database with a SQLite file, or execute a SQL dump
       description: >-
-        A file is checked first, indexes included, while others write. `store.checking_load` in `/status` of the leader shows it.
+        A file is checked for corruption, including its indexes, without blocking writes. The leader reports the check as
+        `store.load_check` in `/status`.
       operationId: load
       parameters:
         - name: force
           in: query
-          description: Also replaces the files of applications under `quorlite run`.
+          description: Also replace the files of applications that use `quorlite run`.
           allowEmptyValue: true
           schema: { type: boolean }
       requestBody:
@@ -421,12 +422,12 @@ paths:
   /boot:
     post:
       tags: [backup]
-      summary: A SQLite file into a cluster of one node, around the log
+      summary: Import a SQLite file into a single-node cluster, bypassing the Raft log
       operationId: boot
       parameters:
         - name: force
           in: query
-          description: Also replaces the files of applications under `quorlite run`.
+          description: Also replace the files of applications that use `quorlite run`.
           allowEmptyValue: true
           schema: { type: boolean }
       requestBody:
@@ -434,7 +435,7 @@ paths:
         content:
           application/octet-stream: { schema: { type: string, format: binary } }
       responses:
-        "200": { description: Done. }
+        "200": { description: The database was replaced. }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -443,15 +444,15 @@ paths:
   /snapshot:
     post:
       tags: [cluster]
-      summary: Makes the applied index durable and shortens the log
+      summary: Make all applied entries durable and compact the Raft log
       operationId: snapshot
       parameters:
         - name: trailing_logs
           in: query
           schema: { type: integer, format: int64 }
       responses:
-        "200": { description: Done. }
-        "204": { description: There is nothing to do. }
+        "200": { description: The snapshot was taken. }
+        "204": { description: Nothing has changed since the last snapshot. }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -459,11 +460,11 @@ paths:
   /reap:
     post:
       tags: [cluster]
-      summary: Zeros, since there are no snapshot files to remove
+      summary: Do nothing (for rqlite compatibility; Quorlite has no snapshot files to remove)
       operationId: reap
       responses:
         "200":
-          description: Nothing was removed.
+          description: Counters of removed files, which are always 0.
           content:
             application/json:
               schema: { type: object, additionalProperties: { type: integer } }
@@ -474,12 +475,12 @@ paths:
   /remove:
     delete:
       tags: [cluster]
-      summary: Takes a node out of the cluster
+      summary: Remove a node from the cluster
       operationId: remove
       parameters:
         - name: force
           in: query
-          description: Also if too few of the others answer to have a majority without it.
+          description: Remove the node even if the remaining reachable voters would not form a quorum.
           schema: { type: boolean }
       requestBody:
         required: true
@@ -492,8 +493,8 @@ paths:
               properties: { id: { type: string } }
             example: { id: nobody }
       responses:
-        "200": { description: It is no member now. }
-        "400": { description: No such body. }
+        "200": { description: The node is not a member of the cluster anymore. }
+        "400": { description: The request body is invalid. }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "500": { $ref: "#/components/responses/Text" }
@@ -501,11 +502,11 @@ paths:
   /leader:
     get:
       tags: [cluster]
-      summary: The leader
+      summary: Show the leader
       operationId: leader
       responses:
         "200":
-          description: A node.
+          description: The leader.
           content:
             application/json: { schema: { $ref: "#/components/schemas/Node" } }
         "400": { $ref: "#/components/responses/BadRequest" }
@@ -514,7 +515,7 @@ paths:
         "503": { $ref: "#/components/responses/RetryLater" }
     post:
       tags: [cluster]
-      summary: Hands leadership over
+      summary: Transfer leadership to another voter
       operationId: stepDown
       parameters:
         - $ref: "#/components/parameters/wait"
@@ -526,7 +527,7 @@ paths:
               nullable: true
               properties: { id: { type: string } }
       responses:
-        "200": { description: Done, or begun. }
+        "200": { description: "The transfer has started or, with `wait`, completed." }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -535,7 +536,7 @@ paths:
   /nodes:
     get:
       tags: [cluster]
-      summary: The nodes, each asked whether it is there
+      summary: List the nodes and check whether each is reachable
       operationId: nodes
       parameters:
         - name: nonvoters
@@ -548,7 +549,7 @@ paths:
         - $ref: "#/components/parameters/pretty"
       responses:
         "200":
-          description: By name, or with ver=2 a list.
+          description: An object keyed by node ID, or a list of nodes with ver=2.
           content:
             application/json: { schema: { type: object } }
         "400": { $ref: "#/components/responses/BadRequest" }
@@ -558,7 +559,7 @@ paths:
   /readyz:
     get:
       tags: [diagnostics]
-      summary: Whether the node is ready
+      summary: Check whether the node is ready
       operationId: readyz
       parameters:
         - $ref: "#/components/parameters/noleader"
@@ -575,17 +576,17 @@ paths:
   /status:
     get:
       tags: [diagnostics]
-      summary: Everything about this node
+      summary: Show detailed node status
       operationId: status
       parameters:
         - name: key
           in: query
-          description: The part at a.b.c.
+          description: A dotted path, such as store.leader, that selects part of the status.
           schema: { type: string }
         - $ref: "#/components/parameters/pretty"
       responses:
         "200":
-          description: One tree, or the part that was asked for.
+          description: The full status, or the part selected by `key`.
           content:
             application/json: { schema: {} }
         "400": { $ref: "#/components/responses/BadRequest" }
@@ -594,7 +595,7 @@ paths:
   /debug/vars:
     get:
       tags: [diagnostics]
-      summary: Counters, by rqlite's names
+      summary: Show rqlite-compatible counters
       operationId: vars
       parameters:
         - name: key
@@ -602,7 +603,7 @@ paths:
           schema: { type: string }
       responses:
         "200":
-          description: Maps of counters.
+          description: Counters by group.
           content:
             application/json: { schema: { type: object } }
         "400": { $ref: "#/components/responses/BadRequest" }
@@ -611,7 +612,7 @@ paths:
   /metrics:
     get:
       tags: [diagnostics]
-      summary: Counters and histograms in Prometheus' text form
+      summary: Export metrics in the Prometheus text format
       operationId: metrics
       responses:
         "200": { $ref: "#/components/responses/Text" }
@@ -621,7 +622,7 @@ paths:
   /licenses:
     get:
       tags: [diagnostics]
-      summary: The terms of this program
+      summary: Show the license terms
       operationId: licenses
       responses:
         "200": { $ref: "#/components/responses/Text" }
@@ -631,11 +632,11 @@ paths:
   /openapi.yaml:
     get:
       tags: [diagnostics]
-      summary: This document
+      summary: Download this OpenAPI description
       operationId: openapi
       responses:
         "200":
-          description: This document.
+          description: The OpenAPI description.
           content:
             application/yaml: { schema: { type: object } }
         "400": { $ref: "#/components/responses/BadRequest" }
@@ -643,11 +644,11 @@ paths:
   /quorlite/hash:
     get:
       tags: [diagnostics]
-      summary: The hash of all content
+      summary: Hash the contents of this node's database
       operationId: hash
       responses:
         "200":
-          description: Equal on every node at the same index.
+          description: The hash and its log index. All nodes have the same hash at the same index.
           content:
             application/json:
               schema:
@@ -663,13 +664,13 @@ paths:
   /quorlite/history:
     get:
       tags: [diagnostics]
-      summary: What charts of the last 15 minutes show
+      summary: Show metric samples from the last 15 minutes
       operationId: history
       parameters:
         - $ref: "#/components/parameters/pretty"
       responses:
         "200":
-          description: A sample each 3 seconds, the oldest first, under the names of /metrics.
+          description: Samples at 3-second intervals, oldest first. Metric names match /metrics.
           content:
             application/json:
               schema:
@@ -685,13 +686,13 @@ paths:
   /quorlite/me:
     get:
       tags: [diagnostics]
-      summary: Who the client is and what it may do
+      summary: Show the current user and permissions
       operationId: me
       parameters:
         - $ref: "#/components/parameters/pretty"
       responses:
         "200":
-          description: Its permissions.
+          description: The user's name and permissions.
           content:
             application/json:
               schema:
@@ -699,18 +700,18 @@ paths:
                 required: [permissions]
                 properties:
                   permissions: { type: array, items: { type: string } }
-                  user: { type: string, nullable: true, description: The client's name. }
+                  user: { type: string, nullable: true, description: The name of the authenticated user. }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
   /quorlite/queries:
     get:
       tags: [diagnostics]
-      summary: The reads that run on this node
+      summary: List the reads that are running on this node
       operationId: queries
       responses:
         "200":
-          description: The oldest first.
+          description: The running reads, oldest first.
           content:
             application/json:
               schema:
@@ -732,7 +733,7 @@ paths:
         "405": { $ref: "#/components/responses/NotAllowed" }
     delete:
       tags: [diagnostics]
-      summary: Ends a read
+      summary: Cancel a running read
       operationId: endQuery
       parameters:
         - name: id
@@ -740,7 +741,7 @@ paths:
           required: true
           schema: { type: integer, minimum: 1, maximum: 9223372036854775807 }
       responses:
-        "200": { description: It was told to end. }
+        "200": { description: Cancellation was requested. }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -748,32 +749,32 @@ paths:
   /quorlite/skip:
     post:
       tags: [cluster]
-      summary: The operator's way past an entry that holds up all others
+      summary: Skip a log entry that is blocking all later writes
       operationId: skip
       parameters:
         - name: index
           in: query
           required: true
-          description: Its log index, which /status tells as store.raft.applying_index.
+          description: The log index of the entry, shown as store.raft.applying_index in /status.
           schema: { type: integer, minimum: 1, maximum: 9223372036854775807 }
         - name: force
           in: query
           allowEmptyValue: true
-          description: Also if a voter has applied the entry, or does not answer. Whoever sent it may have been told that it is done.
+          description: Skip the entry even if a voter has applied it or is unreachable. This can discard an acknowledged write.
           schema: { type: string }
         - $ref: "#/components/parameters/timeout"
       responses:
         "200":
-          description: The entry has had no effect.
+          description: The entry was skipped and had no effect.
           content:
             application/json:
               schema:
                 type: object
-                required: [skipped, by, meaning]
+                required: [skipped, skip_index, message]
                 properties:
                   skipped: { type: integer }
-                  by: { type: integer }
-                  meaning: { type: string }
+                  skip_index: { type: integer }
+                  message: { type: string }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -783,45 +784,45 @@ paths:
   /quorlite/retry:
     post:
       tags: [cluster]
-      summary: Has this node try once more to apply the entry that it holds
+      summary: Retry applying the blocked log entry on this node
       operationId: retry
       parameters:
         - name: index
           in: query
           required: true
-          description: Its log index, which /status tells as store.raft.held_index.
+          description: The log index of the entry, shown as store.raft.blocked_index in /status.
           schema: { type: integer, minimum: 1, maximum: 9223372036854775807 }
       responses:
         "200":
-          description: The node tries now. If the entry ends the process again, the next start holds it.
+          description: The node is retrying the entry. If the entry crashes the process again, it remains blocked after the restart.
           content:
             application/json:
               schema:
                 type: object
-                required: [retried, meaning]
+                required: [retried, message]
                 properties:
                   retried: { type: integer }
-                  meaning: { type: string }
+                  message: { type: string }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "409": { $ref: "#/components/responses/Text" }
         "503": { $ref: "#/components/responses/RetryLater" }
-  /quorlite/reseed:
+  /quorlite/resync:
     post:
       tags: [cluster]
-      summary: Has the leader's database put in the place of this node's, which is wrong
-      operationId: reseed
+      summary: Replace this node's database with a copy from the leader
+      operationId: resync
       responses:
         "200":
-          description: This node is in quarantine until that is done.
+          description: The resync has started. The node is quarantined until it completes.
           content:
             application/json:
               schema:
                 type: object
-                required: [meaning]
+                required: [message]
                 properties:
-                  meaning: { type: string }
+                  message: { type: string }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -830,11 +831,11 @@ paths:
   /quorlite/settings:
     get:
       tags: [cluster]
-      summary: The settings of the cluster
+      summary: Show the cluster settings
       operationId: settings
       responses:
         "200":
-          description: As far as this node has applied the log.
+          description: The settings as of the last log entry that this node has applied.
           content:
             application/json:
               schema:
@@ -850,7 +851,7 @@ paths:
         "503": { $ref: "#/components/responses/RetryLater" }
     post:
       tags: [cluster]
-      summary: Changes the settings of the cluster, on all nodes
+      summary: Change the cluster settings on all nodes
       operationId: changeSettings
       parameters:
         - $ref: "#/components/parameters/timeout"
@@ -868,18 +869,18 @@ paths:
                 changes: { type: boolean }
       responses:
         "200":
-          description: It holds for all writes behind this index.
+          description: The new settings apply to all writes after the returned log index.
           content:
             application/json:
               schema:
                 type: object
-                required: [index, meaning]
+                required: [index, message]
                 properties:
                   foreign_keys: { type: boolean }
                   auto_backups: { type: boolean }
                   changes: { type: boolean }
                   index: { type: integer }
-                  meaning: { type: string }
+                  message: { type: string }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -889,21 +890,21 @@ paths:
   /quorlite/verify:
     post:
       tags: [cluster]
-      summary: Has all nodes hash and check what they hold, and compare it
+      summary: Run a consistency check on all replicas
       operationId: verify
       parameters:
         - $ref: "#/components/parameters/timeout"
       responses:
         "200":
-          description: Each node does so at this index, while writes go on.
+          description: Each node hashes and checks its database at the returned log index, without blocking writes.
           content:
             application/json:
               schema:
                 type: object
-                required: [index, meaning]
+                required: [index, message]
                 properties:
                   index: { type: integer }
-                  meaning: { type: string }
+                  message: { type: string }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -912,14 +913,14 @@ paths:
   /:
     get:
       tags: [diagnostics]
-      summary: To the console
+      summary: Redirect to the web console
       operationId: root
       responses:
-        "302": { description: To /console/. }
+        "302": { description: A redirect to /console/. }
         "400": { $ref: "#/components/responses/BadRequest" }
     post:
       tags: [libsql]
-      summary: Statements that succeed or fail together, in version 0
+      summary: Execute statements atomically (protocol version 0)
       operationId: statementsV0
       requestBody:
         required: true
@@ -937,15 +938,15 @@ paths:
   /console:
     get:
       tags: [diagnostics]
-      summary: The web console, at /console/
+      summary: Open the web console
       operationId: console
       responses:
-        "301": { description: To /console/. }
+        "301": { description: A redirect to /console/. }
         "400": { $ref: "#/components/responses/BadRequest" }
   /debug/pprof:
     get:
       tags: [diagnostics]
-      summary: Profiles of a Go runtime, which this is not
+      summary: Return 404 (Quorlite is not written in Go and has no pprof profiles)
       operationId: profiles
       responses:
         "400": { $ref: "#/components/responses/BadRequest" }
@@ -955,7 +956,7 @@ paths:
   /v2/pipeline:
     post:
       tags: [libsql]
-      summary: Requests on a stream, as libSQL's clients send them
+      summary: Run requests on a stream (protocol version 2)
       operationId: pipelineV2
       requestBody: &pipeline
         required: true
@@ -963,7 +964,7 @@ paths:
           application/json: { schema: { $ref: "#/components/schemas/Pipeline" } }
       responses: &pipelined
         "200":
-          description: A result for each request, failed ones included.
+          description: A result for each request, including failed requests.
           content:
             application/json: { schema: { type: object, required: [results] } }
         "400": { $ref: "#/components/responses/HranaError" }
@@ -974,14 +975,14 @@ paths:
   /v3/pipeline:
     post:
       tags: [libsql]
-      summary: The same in version 3
+      summary: Run requests on a stream (protocol version 3)
       operationId: pipelineV3
       requestBody: *pipeline
       responses: *pipelined
   /v3/cursor:
     post:
       tags: [libsql]
-      summary: A batch whose results are lines
+      summary: Run a batch and stream its results
       operationId: cursor
       requestBody:
         required: true
@@ -989,7 +990,7 @@ paths:
           application/json: { schema: { $ref: "#/components/schemas/Cursor" } }
       responses:
         "200":
-          description: JSON objects, one a line.
+          description: One JSON object per line.
           content:
             text/plain: { schema: { type: string } }
         "400": { $ref: "#/components/responses/HranaError" }
@@ -1000,7 +1001,7 @@ paths:
   /v1/execute:
     post:
       tags: [libsql]
-      summary: One statement, in version 1
+      summary: Execute a statement (protocol version 1)
       operationId: executeV1
       requestBody: &old
         required: true
@@ -1010,66 +1011,66 @@ paths:
   /v1/batch:
     post:
       tags: [libsql]
-      summary: A batch, in version 1
+      summary: Execute a batch (protocol version 1)
       operationId: batchV1
       requestBody: *old
       responses: *pipelined
   /version:
     get:
       tags: [libsql]
-      summary: The name and version of this server
+      summary: Show the server name and version
       operationId: version
-      responses: *spoken
+      responses: &version
+        "200": { $ref: "#/components/responses/Text" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
   /v2:
     get:
       tags: [libsql]
-      summary: Whether version 2 of Hrana is spoken
+      summary: Check whether Hrana version 2 is supported
       operationId: speaksV2
-      responses: &spoken
-        "200": { $ref: "#/components/responses/Text" }
-        "405": { $ref: "#/components/responses/NotAllowed" }
+      responses: *version
   /v3:
     get:
       tags: [libsql]
-      summary: Whether version 3 of Hrana is spoken
+      summary: Check whether Hrana version 3 is supported
       operationId: speaksV3
-      responses: *spoken
+      responses: *version
   /health:
     get:
       tags: [libsql]
-      summary: Whether the server answers
+      summary: Check whether the server is running
       operationId: health
       responses:
-        "200": { description: It does. }
+        "200": { description: The server is running. }
         "405": { $ref: "#/components/responses/NotAllowed" }
 components:
   securitySchemes:
     basic: { type: http, scheme: basic }
   parameters:
-    pretty: { name: pretty, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
-    timings: { name: timings, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
-    transaction: { name: transaction, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
-    associative: { name: associative, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
-    blob_array: { name: blob_array, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
-    stored_dates: { name: stored_dates, in: query, allowEmptyValue: true, description: "On when present: dates as they are stored.", schema: { type: boolean } }
-    run: { name: run, in: query, allowEmptyValue: true, description: The statements may name the tables of `quorlite run`. Needs the permission `run`., schema: { type: boolean } }
-    qualify_columns: { name: qualify_columns, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
-    raft_index: { name: raft_index, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
-    shown_index: { name: shown_index, in: query, allowEmptyValue: true, description: "On when present: all statements see one state, and raft_index names its last entry.", schema: { type: boolean } }
-    redirect: { name: redirect, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
-    queue: { name: queue, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
-    wait: { name: wait, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
-    noleader: { name: noleader, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
+    pretty: { name: pretty, in: query, allowEmptyValue: true, description: Indent the JSON response. Enabled when present., schema: { type: boolean } }
+    timings: { name: timings, in: query, allowEmptyValue: true, description: Include execution times in seconds. Enabled when present., schema: { type: boolean } }
+    transaction: { name: transaction, in: query, allowEmptyValue: true, description: Run the statements in one transaction. Enabled when present., schema: { type: boolean } }
+    associative: { name: associative, in: query, allowEmptyValue: true, description: Return rows as objects. Enabled when present., schema: { type: boolean } }
+    blob_array: { name: blob_array, in: query, allowEmptyValue: true, description: Return BLOBs as arrays of bytes instead of Base64. Enabled when present., schema: { type: boolean } }
+    stored_dates: { name: stored_dates, in: query, allowEmptyValue: true, description: Return dates as they are stored instead of converting them to RFC 3339. Enabled when present., schema: { type: boolean } }
+    run: { name: run, in: query, allowEmptyValue: true, description: Allow access to the tables of `quorlite run`. Requires the `run` permission., schema: { type: boolean } }
+    qualify_columns: { name: qualify_columns, in: query, allowEmptyValue: true, description: Prefix column names with their table name. Enabled when present., schema: { type: boolean } }
+    raft_index: { name: raft_index, in: query, allowEmptyValue: true, description: Include the log index of the request in the response. Enabled when present., schema: { type: boolean } }
+    visible_index: { name: visible_index, in: query, allowEmptyValue: true, description: Run all statements on one snapshot and return its log index as raft_index. Enabled when present., schema: { type: boolean } }
+    redirect: { name: redirect, in: query, allowEmptyValue: true, description: Redirect to the leader instead of forwarding the request. Enabled when present., schema: { type: boolean } }
+    queue: { name: queue, in: query, allowEmptyValue: true, description: Queue the write and respond before it is durable. Enabled when present., schema: { type: boolean } }
+    wait: { name: wait, in: query, allowEmptyValue: true, description: Respond only after the operation has completed. Enabled when present., schema: { type: boolean } }
+    noleader: { name: noleader, in: query, allowEmptyValue: true, description: Do not require a leader. Enabled when present., schema: { type: boolean } }
     atomic: { name: atomic, in: query, schema: { type: boolean } }
     level: { name: level, in: query, schema: { type: string, enum: [none, weak, linearizable, strong, auto] } }
-    min_index: { name: min_index, in: query, description: A log index., schema: { type: integer, minimum: 0, maximum: 9223372036854775807 } }
+    min_index: { name: min_index, in: query, description: Wait until the node has applied this log index., schema: { type: integer, minimum: 0, maximum: 9223372036854775807 } }
     freshness: { name: freshness, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     timeout: { name: timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     db_timeout: { name: db_timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     linearizable_timeout: { name: linearizable_timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
-    transaction_token: { name: X-Quorlite-Transaction, in: header, description: The token of a transaction., schema: { type: string, pattern: "^[0-9a-f]{49,64}$" } }
+    transaction_token: { name: X-Quorlite-Transaction, in: header, description: The token returned by /db/transaction., schema: { type: string, pattern: "^[0-9a-f]{49,64}$" } }
     idempotency_key: { name: Idempotency-Key, in: header, schema: { type: string, pattern: "^[!-~]{1,255}$" } }
-    key_since: { name: X-Quorlite-Key-Since, in: header, description: A log index that was known when the write was first sent., schema: { type: integer, minimum: 0 } }
+    key_since: { name: X-Quorlite-Key-Since, in: header, description: A log index that the client received before the first attempt of this write., schema: { type: integer, minimum: 0 } }
   requestBodies:
     Statements:
       required: true
@@ -1082,44 +1083,44 @@ components:
         application/json: { schema: { $ref: "#/components/schemas/Statements" } }
   responses:
     HranaError:
-      description: The request breaks the protocol; nothing was done.
+      description: The request violates the protocol and was not executed.
       content:
         application/json:
           schema: { type: object, required: [error, message, code] }
     Results:
-      description: Results, or an error in their place; statements fail with status 200 too.
+      description: The results or an error. Failed statements also return status 200.
       headers:
-        X-Quorlite-Index: { description: The log index of a write., schema: { type: integer } }
-        X-Quorlite-Durable: { description: "false: a queued write is in memory only.", schema: { type: string } }
+        X-Quorlite-Index: { description: The log index of the write., schema: { type: integer } }
+        X-Quorlite-Durable: { description: Set to false if a queued write is only in memory., schema: { type: string } }
       content:
         application/json: { schema: { $ref: "#/components/schemas/Results" } }
         text/plain: { schema: { type: string } }
-    Redirect: { description: The leader is elsewhere. }
+    Redirect: { description: A redirect to the leader. }
     Text:
-      description: Lines of text.
+      description: A plain-text message.
       content:
         text/plain: { schema: { type: string } }
     Undone:
-      description: The transaction is over, and nothing of it took effect.
+      description: The transaction has ended. The error code indicates whether it was rolled back or had already committed.
       content:
         application/json: { schema: { $ref: "#/components/schemas/Results" } }
-    BadRequest: { description: One line of text; nothing when the head of the request is no HTTP. }
+    BadRequest: { description: "The request is invalid. The body is a one-line message, or empty if the request is not valid HTTP." }
     RetryLater:
-      description: Certainly not done; try again.
+      description: The request was not executed and is safe to retry.
       headers:
         Retry-After: { schema: { type: integer } }
       content:
         text/plain: { schema: { type: string } }
-    Unauthorized: { description: Not allowed to whoever asks. }
+    Unauthorized: { description: "The credentials are missing or invalid, or the user does not have the required permission." }
     NotAllowed:
-      description: Not with this method; the body names those that there are.
+      description: The method is not supported. The body and the Allow header list the supported methods.
       headers: { Allow: { schema: { type: string } } }
       content: { text/plain: { schema: { type: string } } }
   schemas:
     Pipeline:
       type: object
       properties:
-        baton: { type: string, nullable: true, description: That of the answer before; none begins a stream. }
+        baton: { type: string, nullable: true, description: The baton from the previous response. Omit it to open a new stream. }
         requests:
           type: array
           items: { type: object, required: [type], properties: { type: { type: string, enum: [close, get_autocommit] } } }
@@ -1127,7 +1128,7 @@ components:
       type: object
       required: [batch]
       properties:
-        baton: { type: string, nullable: true, description: That of the answer before; none begins a stream. }
+        baton: { type: string, nullable: true, description: The baton from the previous response. Omit it to open a new stream. }
         batch: { type: object, properties: { steps: { type: array, maxItems: 0, items: {} } } }
     Duration: { type: string, pattern: "^[1-9][0-9]?(ms|s)$" }
     Statements:
@@ -1142,16 +1143,16 @@ components:
     Parameterized:
       type: array
       minItems: 1
-      description: SQL text first, then the values of its parameters, or an object of named ones.
+      description: A SQL string followed by positional parameter values or an object of named values.
       items: {}
     Conditional:
       type: object
-      description: A statement that may have a condition; a request with one that is not met is undone, with the code condition_failed.
+      description: A statement with an optional condition. If the condition is not met, the request is rolled back with the code condition_failed.
       required: [sql]
       additionalProperties: false
       properties:
         sql: { type: string }
-        params: { description: "A list as in the other form, or an object of named values." }
+        params: { description: An array of positional values or an object of named values. }
         rows: { type: integer, minimum: 0, description: "The number of rows that the statement must change." }
         min_rows: { type: integer, minimum: 0, description: "The smallest number of rows that the statement must change." }
     ErrorCode:
@@ -1164,8 +1165,8 @@ components:
         - {"enum": ["reply_not_kept"], "x-status": 200, "description": "The write was applied, but its results are unavailable: they were not stored for a retry, or they exceed the available memory.", "x-write-applied": "Yes", "x-retry": "No"}
         - {"enum": ["key_reused"], "x-status": 422, "description": "The idempotency key was already used with a different request body.", "x-write-applied": "No", "x-retry": "Yes, with a new idempotency key"}
         - {"enum": ["condition_failed"], "x-status": 200, "description": "The number of rows that a statement changed did not satisfy its `rows` or `min_rows` condition. The entire request was rolled back.", "x-write-applied": "No", "x-retry": "Yes, after reading the data again"}
-        - {"enum": ["skipped"], "x-status": 200, "description": "An operator skipped the log entry because it blocked the entries after it.", "x-write-applied": "No", "x-retry": "No. The same write is likely to block the cluster again."}
-        - {"enum": ["load_refused"], "x-status": 200, "description": "The load was rejected, for example because it was canceled or a part of the upload is missing.", "x-write-applied": "No", "x-retry": "Yes. Upload the entire file again."}
+        - {"enum": ["skipped"], "x-status": 200, "description": "The leader or an operator skipped the log entry because it blocked the entries after it.", "x-write-applied": "No", "x-retry": "No. The same write is likely to block the cluster again."}
+        - {"enum": ["load_rejected"], "x-status": 200, "description": "The load was rejected, for example because it was canceled or a part of the upload is missing.", "x-write-applied": "No", "x-retry": "Yes. Upload the entire file again."}
         - {"enum": ["transaction_conflict"], "x-status": 409, "description": "A concurrent write conflicted with the transaction, or the transaction could not acquire the write lock.", "x-write-applied": "No", "x-retry": "Yes. Restart the transaction."}
         - {"enum": ["transaction_aborted"], "x-status": 409, "description": "The transaction was aborted before it committed, for example because of the idle timeout or a node restart.", "x-write-applied": "No", "x-retry": "Yes. Restart the transaction."}
         - {"enum": ["transaction_committed"], "x-status": 409, "description": "A statement or a rollback arrived after the transaction had committed.", "x-write-applied": "The transaction was applied; this request was not.", "x-retry": "No"}
@@ -1204,9 +1205,9 @@ components:
         voter: { type: boolean }
         reachable: { type: boolean }
         leader: { type: boolean }
-        catching_up: { type: boolean, description: It will vote once it has caught up. }
-        applied_index: { type: integer, description: The last entry of the log that its database has. }
-        quarantine: { type: string, description: Why it is in quarantine. }
+        catching_up: { type: boolean, description: The node will become a voter after it has caught up. }
+        applied_index: { type: integer, description: The index of the last log entry that the node has applied. }
+        quarantine: { type: string, description: The reason that the node is quarantined. }
         time: { type: number }
         time_s: { type: string }
         error: { type: string }

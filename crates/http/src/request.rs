@@ -1,5 +1,10 @@
-//! Reads requests: [`ApiRequest`] has the checked query string ([`Params`]), the headers, and the [`Body`]. Writes may have
-//! an idempotency key ([`client_key`]), and long bodies are cut into [`Pieces`].
+//! Parses HTTP requests.
+//!
+//! An [`ApiRequest`] has the validated query string ([`Params`]), the headers and the [`RequestBody`]. Writes may carry
+//! an idempotency key ([`parse_idempotency_key`]).
+//!
+//! Most endpoints buffer the whole body, which counts against a memory budget that all requests share. Uploads of
+//! unlimited size, such as `/db/load`, are streamed through a [`ChunkReader`] instead.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -7,83 +12,85 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use command::request::{ClientKey, Key, KeyOrigin, Statement};
+use command::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement};
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{AsHeaderName, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
 use hyper::{HeaderMap, Method, StatusCode, Uri};
-use service::counters::{Requests, count};
-use service::read::run_long;
+use service::counters::{HttpRequestCounters, increment};
+use service::read::run_cpu_bound;
 use service::{Caller, ReadLevel, Service, duration};
 use tokio::runtime::Handle;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout};
 
 use crate::ApiState;
-use crate::connection_limits::Busy;
+use crate::connection_limits::BusyGuard;
 use crate::json::reader::{OVERHEAD_BYTES_MAX, count_items};
-use crate::json::results::Style;
+use crate::json::results::ResponseStyle;
 use crate::response::{self, ApiResponse};
 
 #[cfg(test)]
 mod tests {
+    mod chunks;
     mod idempotency;
     mod incoming;
     mod params;
-    mod pieces;
 }
 
-/// The error for a request whose body finds no room in memory.
-const NO_ROOM: &str = "too many request bodies in memory; try again later";
+/// The error message when the memory budget for request bodies is exhausted.
+const BODY_MEMORY_EXHAUSTED_MESSAGE: &str = "the node has reached its memory limit for request bodies; try again later";
 
-/// Bytes of a body, with its overhead, that need no room: small requests go on while large ones take all of it.
+/// Bodies up to this size, including parsing overhead, are accepted even when the memory budget is exhausted. Large
+/// requests therefore cannot starve small ones.
 const SMALL_BODY_BYTES: usize = 16 * 1024;
 
-/// Bytes of a body that holds options and no statements.
+/// Maximum size of a body that contains options instead of SQL statements, such as the body of `/remove`.
 const SHORT_BODY_BYTES_MAX: usize = 1 << 20;
 
-/// Estimates the bytes that `json` counts with beyond its length once it is parsed. Most items are parameters, some are statements.
-pub(crate) fn parsing_overhead(json: &[u8]) -> usize {
-    const ESTIMATED_BYTES_MIN: usize = 1024;
-    if json.len() < ESTIMATED_BYTES_MIN {
+/// Estimates how much memory the parsed form of `json` needs in addition to the text itself. Most JSON items are
+/// parameters and a few are statements, which are larger, so each item is counted as two parameters.
+pub(crate) fn estimate_parsing_overhead(json: &[u8]) -> usize {
+    const NEGLIGIBLE_BELOW_BYTES: usize = 1024;
+    if json.len() < NEGLIGIBLE_BELOW_BYTES {
         return 0;
     }
     let item_bytes = 2 * Statement::PARAMETER_OVERHEAD_BYTES;
     count_items(json).saturating_mul(item_bytes).min(OVERHEAD_BYTES_MAX)
 }
 
-/// A request whose query string has been checked, and whose route was found.
+/// A request that has been routed, and whose query string has been validated.
 pub struct ApiRequest {
-    /// The API.
+    /// The shared API state.
     pub state: Arc<ApiState>,
-    /// The method.
+    /// The HTTP method.
     pub method: Method,
-    /// Path and query string.
+    /// The path and query string.
     pub uri: Uri,
-    /// The headers.
+    /// The request headers.
     pub headers: HeaderMap,
-    /// The query string.
+    /// The parsed query string.
     pub params: Params,
-    /// The caller, the start of its request, and how long it waits.
+    /// The client's identity, and the request's start time and timeout.
     pub caller: Caller,
-    /// The body; `None` once it was taken.
-    pub body: Option<Box<Body>>,
-    /// The part of the room for bodies that this body takes.
-    pub room: Option<OwnedSemaphorePermit>,
+    /// The body, or `None` if it is empty or has been consumed.
+    pub body: Option<Box<RequestBody>>,
+    /// This body's reservation in the memory budget for request bodies.
+    pub reservation: Option<OwnedSemaphorePermit>,
 }
 
 impl ApiRequest {
-    /// Returns the service that runs the operations of clients.
+    /// Returns the service that executes client operations.
     pub fn service(&self) -> &Service {
         &self.state.service
     }
 
-    /// Counts this request, in the `http` map of `/debug/vars`.
-    pub fn count(&self, counter: impl FnOnce(&Requests) -> &AtomicU64) {
-        count(counter(&self.service().counters().requests));
+    /// Increments the request counter that `counter` selects. These counters appear under `http` in `/debug/vars`.
+    pub fn increment_counter(&self, counter: impl FnOnce(&HttpRequestCounters) -> &AtomicU64) {
+        increment(counter(&self.service().counters().requests));
     }
 
-    /// Returns path and query string, as they were received.
+    /// Returns the path and query string as they were received.
     pub fn target(&self) -> &str {
         self.uri.path_and_query().map_or("/", |target| target.as_str())
     }
@@ -92,186 +99,194 @@ impl ApiRequest {
     ///
     /// # Errors
     ///
-    /// The answer, when it is too long or breaks off.
+    /// Returns an error response if the body is too large or incomplete, or if the memory budget is exhausted.
     pub async fn read_body(&mut self) -> Result<Bytes, ApiResponse> {
         self.read_body_within(self.state.options.body_bytes_max).await
     }
 
-    /// Reads a body that holds options and no statements.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::read_body`].
+    /// Like [`Self::read_body`], but with the lower size limit for a body that contains only options.
     pub async fn read_short_body(&mut self) -> Result<Bytes, ApiResponse> {
         self.read_body_within(self.state.options.body_bytes_max.min(SHORT_BODY_BYTES_MAX))
             .await
     }
 
-    async fn read_body_within(&mut self, most: usize) -> Result<Bytes, ApiResponse> {
+    async fn read_body_within(&mut self, bytes_max: usize) -> Result<Bytes, ApiResponse> {
         let Some(mut body) = self.body.take() else {
             return Ok(Bytes::new());
         };
-        let mut first = Bytes::new();
-        let mut more: Vec<u8> = Vec::new();
-        while let Some(data) = body.next().await.map_err(response::body)? {
-            if first.len() + more.len() + data.len() > most {
-                let text = format!("request body is longer than {most} bytes");
+        let mut first_frame = Bytes::new();
+        let mut combined: Vec<u8> = Vec::new();
+        while let Some(data) = body.next().await.map_err(response::body_error)? {
+            if first_frame.len() + combined.len() + data.len() > bytes_max {
+                let text = format!("request body is longer than {bytes_max} bytes");
                 return Err(ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text));
             }
-            if !self.take_room(data.len(), first.len() + more.len()) {
-                return Err(response::retry_later(NO_ROOM));
+            if !self.reserve_memory(data.len(), first_frame.len() + combined.len()) {
+                return Err(response::retry_later(BODY_MEMORY_EXHAUSTED_MESSAGE));
             }
-            if first.is_empty() && more.is_empty() {
-                // Most bodies are complete here, and are not copied.
-                first = data;
+            if first_frame.is_empty() && combined.is_empty() {
+                // Most bodies arrive in a single frame, which needs no copy.
+                first_frame = data;
                 continue;
             }
-            if more.is_empty() {
-                more.reserve(self.length().unwrap_or(0).min(most));
-                more.extend_from_slice(&std::mem::take(&mut first));
+            if combined.is_empty() {
+                combined.reserve(self.content_length().unwrap_or(0).min(bytes_max));
+                combined.extend_from_slice(&std::mem::take(&mut first_frame));
             }
-            more.extend_from_slice(&data);
+            combined.extend_from_slice(&data);
         }
-        let body = if more.is_empty() { first } else { more.into() };
-        let overhead = run_long(body.len() as u64 / 32, || parsing_overhead(&body));
-        match overhead == 0 || self.take_room(overhead, body.len()) {
+        let body = if combined.is_empty() {
+            first_frame
+        } else {
+            combined.into()
+        };
+        let overhead = run_cpu_bound(body.len() as u64 / 32, || estimate_parsing_overhead(&body));
+        match overhead == 0 || self.reserve_memory(overhead, body.len()) {
             true => Ok(body),
-            false => Err(response::retry_later(NO_ROOM)),
+            false => Err(response::retry_later(BODY_MEMORY_EXHAUSTED_MESSAGE)),
         }
     }
 
-    /// Takes room for `bytes` more of a body that has counted `before`. Returns false if the request must be refused.
-    fn take_room(&mut self, bytes: usize, before: usize) -> bool {
-        match (self.state.body_room(bytes), &mut self.room) {
-            (Some(room), Some(held)) => held.merge(room),
-            (Some(room), None) => self.room = Some(room),
-            (None, _) => return before + bytes <= SMALL_BODY_BYTES,
+    /// Reserves another `bytes` from the memory budget for request bodies. `received_bytes` is the size of the body so
+    /// far. Returns false if the budget is exhausted and the body exceeds [`SMALL_BODY_BYTES`]; the request must then
+    /// be rejected.
+    fn reserve_memory(&mut self, bytes: usize, received_bytes: usize) -> bool {
+        match (self.state.reserve_body_memory(bytes), &mut self.reservation) {
+            (Some(reservation), Some(reserved)) => reserved.merge(reservation),
+            (Some(reservation), None) => self.reservation = Some(reservation),
+            (None, _) => return received_bytes + bytes <= SMALL_BODY_BYTES,
         }
         true
     }
 
-    /// Returns the length of the body that the client declares.
-    pub fn length(&self) -> Option<usize> {
+    /// Returns the body length that the client declared in `Content-Length`.
+    pub fn content_length(&self) -> Option<usize> {
         self.header(CONTENT_LENGTH)?.parse().ok()
     }
 
-    /// Returns a header's value, if it is text.
+    /// Returns a header's value, or `None` if the header is missing or is not visible ASCII.
     pub fn header(&self, name: impl AsHeaderName) -> Option<&str> {
         self.headers.get(name).and_then(|value| value.to_str().ok())
     }
 
-    /// Checks whether the body is one SQL text.
+    /// Checks whether the body is plain SQL text rather than JSON.
     pub fn is_plain_text(&self) -> bool {
         self.header(CONTENT_TYPE)
             .is_some_and(|kind| kind.starts_with("text/plain"))
     }
 }
 
-/// Default time limit for anything that a request waits for.
-pub const TIMEOUT: Duration = Duration::from_secs(30);
+/// Default value of the `timeout` parameter, which limits how long a request waits.
+pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Default time for which a linearizable read waits for the state machine.
-const LINEARIZABLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Default time that a linearizable read waits for the state machine to catch up.
+const DEFAULT_LINEARIZABLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The time that a `linearizable_timeout` of 0 stands for.
-const LINEARIZABLE_TIMEOUT_LEAST: Duration = Duration::from_secs(1);
+/// The timeout for a linearizable read if the client sets `linearizable_timeout=0`.
+const LINEARIZABLE_TIMEOUT_FOR_ZERO: Duration = Duration::from_secs(1);
 
-/// A query string that is refused; its text is the answer's.
+/// An invalid query string. The message is the response body.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Invalid {
-    /// A `%` that is no escape.
+pub enum ParamError {
+    /// A `%` is not followed by two hexadecimal digits.
     #[error("invalid URL escape \"{0}\"")]
     Escape(String),
-    /// A `;`.
+    /// The query string contains a `;`.
     #[error("invalid semicolon separator in query")]
     Semicolon,
-    /// Strict freshness of nothing.
+    /// `freshness_strict` is set without `freshness`.
     #[error("freshness_strict requires freshness")]
-    Strict,
-    /// No Go duration.
+    StrictWithoutFreshness,
+    /// The parameter is not a duration in Go's syntax.
     #[error("{0} is not a valid duration")]
     Duration(&'static str),
-    /// No decimal integer.
+    /// The parameter is not a decimal integer.
     #[error("{0} is not a valid integer")]
     Integer(&'static str),
-    /// An empty `q`.
+    /// The `q` parameter is empty.
     #[error("query parameter not set")]
-    Query,
-    /// Neither true nor false.
+    EmptyQuery,
+    /// The parameter is not a boolean.
     #[error("{0} is not a valid boolean")]
     Boolean(&'static str),
-    /// No read consistency. Another one instead might give less than the client asked for.
-    #[error("level \"{0}\" is not known; there are none, weak, linearizable, strong and auto")]
+    /// The read consistency level is unknown. Falling back to a default could give weaker guarantees than the client
+    /// wanted.
+    #[error("unknown level \"{0}\"; valid levels are none, weak, linearizable, strong and auto")]
     Level(String),
 }
 
-/// A query string: checked in the specification's order, and read by name.
+/// A parsed query string. Parameters are validated in the same order as in rqlite.
 #[derive(Clone, Debug, Default)]
 pub struct Params {
-    /// Keys and values in their order; the first of a key counts. Requests have one or two, so a search through the
-    /// list is enough.
+    /// Keys and values in request order; the first occurrence of a key wins. Most requests have one or two parameters,
+    /// so a linear search is enough.
     values: Vec<(String, Vec<u8>)>,
 }
 
 impl Params {
-    /// Reads and checks `query`, the raw text behind `?`.
+    /// Parses and validates `query`, the raw text after the `?`.
     ///
     /// # Errors
     ///
-    /// The first check that fails.
-    pub fn parse(query: &str) -> Result<Self, Invalid> {
-        let params = Self { values: pairs(query)? };
-        params.check()?;
+    /// Returns the first validation error.
+    pub fn parse(query: &str) -> Result<Self, ParamError> {
+        let params = Self {
+            values: parse_query_pairs(query)?,
+        };
+        params.validate()?;
         Ok(params)
     }
 
-    /// Checks whether a parameter is present, whatever its value.
-    pub fn flag(&self, name: &str) -> bool {
+    /// Checks whether a parameter is present, regardless of its value. For example, `pretty=false` also enables
+    /// `pretty`.
+    pub fn has_flag(&self, name: &str) -> bool {
         self.bytes(name).is_some()
     }
 
-    /// Returns a value as text; bytes that are no UTF-8 become U+FFFD.
+    /// Returns a parameter's value as text. Invalid UTF-8 is replaced with U+FFFD.
     pub fn text(&self, name: &str) -> Option<Cow<'_, str>> {
         self.bytes(name).map(String::from_utf8_lossy)
     }
 
-    /// Returns the bytes of a value.
+    /// Returns a parameter's value as bytes.
     pub fn bytes(&self, name: &str) -> Option<&[u8]> {
         let mut values = self.values.iter();
         values.find(|(key, _)| key == name).map(|(_, value)| value.as_slice())
     }
 
-    /// Returns `timeout`.
+    /// Returns the `timeout` parameter, which limits how long the request waits. Defaults to [`DEFAULT_TIMEOUT`].
     pub fn timeout(&self) -> Duration {
-        self.duration("timeout").unwrap_or(TIMEOUT)
+        self.duration("timeout").unwrap_or(DEFAULT_TIMEOUT)
     }
 
-    /// Returns `db_timeout`, if it limits anything.
+    /// Returns the `db_timeout` parameter, which limits execution time in SQLite, or `None` if it is absent or zero.
     pub fn db_timeout(&self) -> Option<Duration> {
         self.duration("db_timeout").filter(|timeout| !timeout.is_zero())
     }
 
-    /// Returns `linearizable_timeout`.
+    /// Returns the `linearizable_timeout` parameter, which limits how long a linearizable read waits before it can
+    /// start. Defaults to 10 seconds, and a value of 0 means 1 second.
     pub fn linearizable_timeout(&self) -> Duration {
         match self.duration("linearizable_timeout") {
-            None => LINEARIZABLE_TIMEOUT,
-            Some(Duration::ZERO) => LINEARIZABLE_TIMEOUT_LEAST,
+            None => DEFAULT_LINEARIZABLE_TIMEOUT,
+            Some(Duration::ZERO) => LINEARIZABLE_TIMEOUT_FOR_ZERO,
             Some(timeout) => timeout,
         }
     }
 
-    /// Returns `freshness`, if it limits anything.
+    /// Returns the `freshness` parameter, which limits how stale a `level=none` read may be, or `None` if it is absent
+    /// or zero.
     pub fn freshness(&self) -> Option<Duration> {
         self.duration("freshness").filter(|freshness| !freshness.is_zero())
     }
 
-    /// Returns `level`; weak when absent.
+    /// Returns the read consistency level from the `level` parameter, which defaults to `weak`.
     pub fn level(&self) -> ReadLevel {
-        self.known_level().unwrap_or(ReadLevel::Weak)
+        self.parse_level().unwrap_or(ReadLevel::Weak)
     }
 
-    /// Returns `level`; `None` if it is unknown.
-    fn known_level(&self) -> Option<ReadLevel> {
+    /// Parses the `level` parameter. Returns `None` if its value is not a known read consistency level.
+    fn parse_level(&self) -> Option<ReadLevel> {
         const LEVELS: [(&str, ReadLevel); 6] = [
             ("", ReadLevel::Weak),
             ("none", ReadLevel::None),
@@ -280,29 +295,32 @@ impl Params {
             ("strong", ReadLevel::Strong),
             ("auto", ReadLevel::Auto),
         ];
-        let asked = self.bytes("level").unwrap_or_default();
+        let requested = self.bytes("level").unwrap_or_default();
         let known = LEVELS
             .iter()
-            .find(|(name, _)| asked.eq_ignore_ascii_case(name.as_bytes()));
+            .find(|(name, _)| requested.eq_ignore_ascii_case(name.as_bytes()));
         known.map(|(_, level)| *level)
     }
 
-    /// Returns `min_index`; 0 when absent.
+    /// Returns the `min_index` parameter, which is the log index that must be applied before a read runs, or 0 if it is
+    /// absent.
     pub fn min_index(&self) -> u64 {
         self.text("min_index").and_then(|text| text.parse().ok()).unwrap_or(0)
     }
 
-    /// Returns `index`; `None` when absent or no number.
+    /// Returns the `index` parameter, which identifies the log entry to skip or retry, or `None` if it is absent or not
+    /// a number.
     pub fn index(&self) -> Option<u64> {
         self.text("index").and_then(|text| text.parse().ok())
     }
 
-    /// Returns the value of `atomic`, which is true when present without one.
+    /// Returns the `atomic` parameter, or `None` if it is absent. `?atomic` without a value means true.
     pub fn atomic(&self) -> Option<bool> {
-        self.text("atomic").and_then(|text| boolean(&text))
+        self.text("atomic").and_then(|text| parse_bool(&text))
     }
 
-    /// Returns `trailing_logs`; `None`, the node's default, for 0 and less.
+    /// Returns the `trailing_logs` parameter, which is the number of log entries to keep after a snapshot. Returns
+    /// `None`, which selects the node's default, if the parameter is absent or not positive.
     pub fn trailing_logs(&self) -> Option<u64> {
         let text = self.text("trailing_logs")?;
         text.parse::<i64>()
@@ -311,16 +329,16 @@ impl Params {
             .filter(|count| *count > 0)
     }
 
-    /// Returns the format that the answer is to have.
-    pub fn style(&self) -> Style {
-        Style {
-            pretty: self.flag("pretty"),
-            timings: self.flag("timings"),
-            associative: self.flag("associative"),
-            blob_array: self.flag("blob_array"),
-            qualify_columns: self.flag("qualify_columns"),
-            raft_index: self.flag("raft_index"),
-            stored_dates: self.flag("stored_dates"),
+    /// Returns the requested response format.
+    pub fn style(&self) -> ResponseStyle {
+        ResponseStyle {
+            pretty: self.has_flag("pretty"),
+            timings: self.has_flag("timings"),
+            associative: self.has_flag("associative"),
+            blob_array: self.has_flag("blob_array"),
+            qualify_columns: self.has_flag("qualify_columns"),
+            raft_index: self.has_flag("raft_index"),
+            stored_dates: self.has_flag("stored_dates"),
         }
     }
 
@@ -328,37 +346,37 @@ impl Params {
         self.text(name).and_then(|text| duration::parse(&text))
     }
 
-    fn check(&self) -> Result<(), Invalid> {
-        if self.flag("freshness_strict") && !self.flag("freshness") {
-            return Err(Invalid::Strict);
+    fn validate(&self) -> Result<(), ParamError> {
+        if self.has_flag("freshness_strict") && !self.has_flag("freshness") {
+            return Err(ParamError::StrictWithoutFreshness);
         }
         for name in ["timeout", "freshness", "db_timeout", "linearizable_timeout"] {
             if self.text(name).is_some_and(|text| duration::parse_ns(&text).is_none()) {
-                return Err(Invalid::Duration(name));
+                return Err(ParamError::Duration(name));
             }
         }
         for name in ["retries", "trailing_logs"] {
             if self.text(name).is_some_and(|text| text.parse::<i64>().is_err()) {
-                return Err(Invalid::Integer(name));
+                return Err(ParamError::Integer(name));
             }
         }
         if self.bytes("q").is_some_and(<[u8]>::is_empty) {
-            return Err(Invalid::Query);
+            return Err(ParamError::EmptyQuery);
         }
         if self.text("min_index").is_some_and(|text| text.parse::<u64>().is_err()) {
-            return Err(Invalid::Integer("min_index"));
+            return Err(ParamError::Integer("min_index"));
         }
-        if self.text("atomic").is_some_and(|text| boolean(&text).is_none()) {
-            return Err(Invalid::Boolean("atomic"));
+        if self.text("atomic").is_some_and(|text| parse_bool(&text).is_none()) {
+            return Err(ParamError::Boolean("atomic"));
         }
-        if self.known_level().is_none() {
-            return Err(Invalid::Level(self.text("level").unwrap_or_default().into_owned()));
+        if self.parse_level().is_none() {
+            return Err(ParamError::Level(self.text("level").unwrap_or_default().into_owned()));
         }
         Ok(())
     }
 }
 
-fn boolean(text: &str) -> Option<bool> {
+fn parse_bool(text: &str) -> Option<bool> {
     match text {
         "" | "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
         "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
@@ -366,23 +384,23 @@ fn boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// Splits a query string into keys and values, decoded.
-fn pairs(query: &str) -> Result<Vec<(String, Vec<u8>)>, Invalid> {
+/// Splits a query string into decoded keys and values.
+fn parse_query_pairs(query: &str) -> Result<Vec<(String, Vec<u8>)>, ParamError> {
     let mut values = Vec::new();
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
         if pair.contains(';') {
-            return Err(Invalid::Semicolon);
+            return Err(ParamError::Semicolon);
         }
         let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-        let key = String::from_utf8_lossy(&unescape(key)?).into_owned();
-        let value = unescape(value)?;
+        let key = String::from_utf8_lossy(&percent_decode(key)?).into_owned();
+        let value = percent_decode(value)?;
         values.push((key, value));
     }
     Ok(values)
 }
 
 /// Decodes `%XX` and `+`, as in HTML forms.
-fn unescape(text: &str) -> Result<Vec<u8>, Invalid> {
+fn percent_decode(text: &str) -> Result<Vec<u8>, ParamError> {
     let bytes = text.as_bytes();
     let mut out = Vec::with_capacity(bytes.len());
     let mut at = 0;
@@ -391,9 +409,9 @@ fn unescape(text: &str) -> Result<Vec<u8>, Invalid> {
         out.push(match byte {
             b'+' => b' ',
             b'%' => {
-                let escape = bytes.get(at..at + 2).and_then(hex).ok_or_else(|| {
+                let escape = bytes.get(at..at + 2).and_then(parse_hex_byte).ok_or_else(|| {
                     let end = bytes.len().min(at + 2);
-                    Invalid::Escape(String::from_utf8_lossy(&bytes[at - 1..end]).into_owned())
+                    ParamError::Escape(String::from_utf8_lossy(&bytes[at - 1..end]).into_owned())
                 })?;
                 at += 2;
                 escape
@@ -404,63 +422,67 @@ fn unescape(text: &str) -> Result<Vec<u8>, Invalid> {
     Ok(out)
 }
 
-fn hex(pair: &[u8]) -> Option<u8> {
+fn parse_hex_byte(pair: &[u8]) -> Option<u8> {
     let digit = |byte: u8| char::from(byte).to_digit(16);
     let value = digit(pair[0])? << 4 | digit(pair[1])?;
     u8::try_from(value).ok()
 }
 
-/// Bytes that a client must send within `-http-stall-timeout`, unless the request ends before. With the default of 30 s that is a
-/// fortieth of the slowest mobile network.
+/// The minimum number of bytes that a client must send within each `-http-stall-timeout` period until its request is
+/// complete. With the default timeout of 30 seconds, this is about 140 bytes per second, far below the slowest mobile
+/// network.
 pub const PROGRESS_BYTES: usize = 4 * 1024;
 
-/// Bytes that are read of the rest of a body; beyond them a new connection is cheaper. Go's server, which clients of
-/// this API are used to, reads as much.
-const LEFT_BYTES_MAX: usize = 256 * 1024;
+/// Maximum number of bytes to read and discard from a body that the endpoint did not consume. For a longer body, it is
+/// cheaper to close the connection. Go's HTTP server, and therefore rqlite, uses the same limit.
+const DRAIN_BYTES_MAX: usize = 256 * 1024;
 
-/// Maximum time for reading the rest of a body.
-const LEFT_TIME_MAX: Duration = Duration::from_secs(5);
+/// Timeout for draining an unread body.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A body that did not come whole.
+/// An error while receiving a request body.
 #[derive(Debug, thiserror::Error)]
 pub enum BodyError {
-    /// The connection broke, or the body is not framed as announced.
-    #[error("read body: {0}")]
+    /// The connection failed, or the body does not match its declared framing.
+    #[error("could not read request body: {0}")]
     Broken(#[from] hyper::Error),
-    /// The client sends too slowly, or no more.
-    #[error("read body: fewer than {PROGRESS_BYTES} bytes came within {0:?}; to wait longer, set -http-stall-timeout")]
+    /// The client is sending too slowly or has stopped sending.
+    #[error(
+        "could not read request body: received fewer than {PROGRESS_BYTES} bytes within {0:?}; increase \
+         -http-stall-timeout to wait longer"
+    )]
     Stalled(Duration),
 }
 
-/// The body of a request, which its endpoint may leave unread.
+/// A request body that is read incrementally. An endpoint may drop the body without reading it.
 ///
-/// If a server answers and closes while its client still sends, the client does not get the answer, but a broken
-/// connection. So the rest of a short body is read and dropped, and the connection goes on to the next request; a long one
-/// ends it.
+/// If a server responds and closes the connection while the client is still sending, the client sees a broken
+/// connection instead of the response. The rest of a short body is therefore drained on drop, so that the connection
+/// can serve the next request. If the unread part is long, the connection is closed.
 ///
-/// A body may take as long as it likes while it makes progress: a gigabyte over a thin line is fine, a body that never ends
-/// is not.
-pub struct Body {
-    /// `None` once it has ended.
+/// There is no overall timeout as long as data keeps arriving. Uploading a gigabyte over a slow link succeeds, but a
+/// stalled upload times out.
+pub struct RequestBody {
+    /// `None` after the end of the body or an error.
     incoming: Option<Incoming>,
-    progress: Progress,
-    busy: Busy,
+    stall_timer: StallTimer,
+    busy: BusyGuard,
 }
 
-/// The time that a client has left to send more.
-struct Progress {
+/// Tracks how much time a client has left to send more data.
+struct StallTimer {
     stall_max: Duration,
-    /// Time spent waiting for the client, and bytes that came, since it last made progress.
+    /// Time spent waiting for the client. This field and `bytes` are reset whenever `bytes` reaches [`PROGRESS_BYTES`].
     waited: Duration,
     bytes: usize,
 }
 
-impl Progress {
+impl StallTimer {
     fn time_left(&self) -> Duration {
         self.stall_max.saturating_sub(self.waited)
     }
 
-    fn advance(&mut self, bytes: usize, waited: Duration) {
+    fn record_progress(&mut self, bytes: usize, waited: Duration) {
         self.bytes += bytes;
         self.waited += waited;
         if self.bytes >= PROGRESS_BYTES {
@@ -469,11 +491,12 @@ impl Progress {
     }
 }
 
-impl Body {
-    /// Returns the body, if there is one. It keeps the connection `busy`, and a client may not stall for longer than
-    /// `stall_max`. Boxed to keep requests small.
-    pub fn of(incoming: Incoming, stall_max: Duration, busy: &Busy) -> Option<Box<Self>> {
-        let progress = Progress {
+impl RequestBody {
+    /// Wraps `incoming`, or returns `None` if the body is empty. The result holds a clone of `busy`, so that the
+    /// connection is not evicted while the body exists. Reading fails if the client stalls for longer than `stall_max`.
+    /// The result is boxed to keep [`ApiRequest`] small.
+    pub fn wrap(incoming: Incoming, stall_max: Duration, busy: &BusyGuard) -> Option<Box<Self>> {
+        let stall_timer = StallTimer {
             stall_max,
             waited: Duration::ZERO,
             bytes: 0,
@@ -481,29 +504,25 @@ impl Body {
         (!incoming.is_end_stream()).then(|| {
             Box::new(Self {
                 incoming: Some(incoming),
-                progress,
+                stall_timer,
                 busy: busy.clone(),
             })
         })
     }
 
-    /// Returns the next bytes; `None` at the end.
-    ///
-    /// # Errors
-    ///
-    /// [`BodyError`]; no bytes follow.
+    /// Returns the next bytes, or `None` at the end of the body or after an error.
     pub async fn next(&mut self) -> Result<Option<Bytes>, BodyError> {
         while let Some(incoming) = &mut self.incoming {
             let began = Instant::now();
-            let Ok(frame) = timeout(self.progress.time_left(), incoming.frame()).await else {
+            let Ok(frame) = timeout(self.stall_timer.time_left(), incoming.frame()).await else {
                 self.incoming = None;
-                return Err(BodyError::Stalled(self.progress.stall_max));
+                return Err(BodyError::Stalled(self.stall_timer.stall_max));
             };
             match frame {
-                // Trailers mean nothing here.
+                // Trailers are ignored.
                 Some(Ok(frame)) => {
                     if let Ok(data) = frame.into_data() {
-                        self.progress.advance(data.len(), began.elapsed());
+                        self.stall_timer.record_progress(data.len(), began.elapsed());
                         return Ok(Some(data));
                     }
                 }
@@ -518,85 +537,96 @@ impl Body {
     }
 }
 
-impl Drop for Body {
+impl Drop for RequestBody {
     fn drop(&mut self) {
-        let left = self.incoming.take().filter(|incoming| !incoming.is_end_stream());
-        // Without a runtime the process ends.
-        if let (Some(incoming), Ok(runtime)) = (left, Handle::try_current()) {
-            runtime.spawn(timeout(LEFT_TIME_MAX, forget(incoming, self.busy.clone())));
+        let unread = self.incoming.take().filter(|incoming| !incoming.is_end_stream());
+        // If there is no runtime, the process is exiting and there is no need to drain.
+        if let (Some(incoming), Ok(runtime)) = (unread, Handle::try_current()) {
+            runtime.spawn(timeout(DRAIN_TIMEOUT, drain_body(incoming, self.busy.clone())));
         }
     }
 }
 
-async fn forget(mut incoming: Incoming, _busy: Busy) {
+async fn drain_body(mut incoming: Incoming, _busy: BusyGuard) {
     let mut bytes = 0;
-    while bytes <= LEFT_BYTES_MAX
+    while bytes <= DRAIN_BYTES_MAX
         && let Some(Ok(frame)) = incoming.frame().await
     {
         bytes += frame.data_ref().map_or(0, Bytes::len);
     }
 }
 
-/// The header that makes a retry harmless.
-static KEY: HeaderName = HeaderName::from_static("idempotency-key");
+/// The header with the idempotency key, which makes a write safe to retry.
+static IDEMPOTENCY_KEY_HEADER: HeaderName = HeaderName::from_static("idempotency-key");
 
-/// The header that says which log index its client knew when it first sent the write.
-static SINCE: HeaderName = HeaderName::from_static("x-quorlite-key-since");
+/// The header with the latest log index that the client had seen before its first attempt to send the write.
+static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-since");
 
-/// The longest key, in bytes.
-const KEY_BYTES_MAX: usize = 255;
+/// Maximum length of an idempotency key.
+const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 
-/// 2016 in milliseconds since 1970 UTC: ULIDs are younger, so an earlier value is no time.
-const TIME_MIN_MS: u64 = 1_451_606_400_000;
+/// The start of 2016 in Unix milliseconds. ULIDs and version 7 UUIDs did not exist before then, so a key that decodes
+/// to an earlier time only resembles these formats by accident.
+const KEY_TIMESTAMP_MIN_MS: u64 = 1_451_606_400_000;
 
-/// The error for a time without a key.
-const NO_KEY: &str = "X-Quorlite-Key-Since says when a write with an Idempotency-Key was first sent, and there is none";
+const SINCE_WITHOUT_KEY_MESSAGE: &str = "X-Quorlite-Key-Since requires an Idempotency-Key header";
 
-/// The error for a time that is no log index.
-const NO_INDEX: &str = "X-Quorlite-Key-Since must be a log index, as X-Quorlite-Index answers it";
+const INVALID_SINCE_MESSAGE: &str = "X-Quorlite-Key-Since must be a log index, as returned in X-Quorlite-Index";
 
-/// Reads the idempotency key of a write, for a body with this hash, and the time when the write was first sent, if the
-/// client says so.
+/// Parses the `Idempotency-Key` header, or returns `None` if there is none. The result also contains the body's hash
+/// and, if known, when the client first sent the write. That lets a node detect a retry that is older than the keys it
+/// still retains.
 ///
-/// The time stands in the header `X-Quorlite-Key-Since`, as a log index, or in the key itself, if that is a UUID of version
-/// 7 or a ULID. Both begin with 48 bits: milliseconds since 1970 UTC.
+/// The client can state when it first sent the write as a log index in `X-Quorlite-Key-Since`, or by using a version 7
+/// UUID or a ULID as the key. Both key formats start with a 48-bit Unix timestamp in milliseconds.
 ///
 /// # Errors
 ///
-/// The answer, when a header makes no sense.
-pub fn client_key(headers: &HeaderMap, body_hash: impl FnOnce() -> u64) -> Result<Option<Key>, Box<ApiResponse>> {
-    let refuse = |text: &str| Err(Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, text)));
-    let since = headers.get(&SINCE).map(|value| value.to_str().unwrap_or_default());
-    let Some(value) = headers.get(&KEY) else {
-        return if since.is_some() { refuse(NO_KEY) } else { Ok(None) };
+/// Returns an error response if either header is invalid.
+pub fn parse_idempotency_key(
+    headers: &HeaderMap,
+    body_hash: impl FnOnce() -> u64,
+) -> Result<Option<IdempotencyKey>, Box<ApiResponse>> {
+    let reject = |text: &str| Err(Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, text)));
+    let since = headers
+        .get(&KEY_SINCE_HEADER)
+        .map(|value| value.to_str().unwrap_or_default());
+    let Some(value) = headers.get(&IDEMPOTENCY_KEY_HEADER) else {
+        return if since.is_some() {
+            reject(SINCE_WITHOUT_KEY_MESSAGE)
+        } else {
+            Ok(None)
+        };
     };
     let key = value.to_str().unwrap_or_default();
-    if key.is_empty() || key.len() > KEY_BYTES_MAX {
-        return refuse(&format!(
-            "Idempotency-Key must be 1 to {KEY_BYTES_MAX} visible ASCII characters"
+    if key.is_empty() || key.len() > IDEMPOTENCY_KEY_BYTES_MAX {
+        return reject(&format!(
+            "Idempotency-Key must be 1 to {IDEMPOTENCY_KEY_BYTES_MAX} visible ASCII characters"
         ));
     }
     let Ok(since_index) = since.map_or(Ok(0), str::parse::<u64>) else {
-        return refuse(NO_INDEX);
+        return reject(INVALID_SINCE_MESSAGE);
     };
     let origin = KeyOrigin::Client(ClientKey {
         key: key.to_owned(),
         body_hash: body_hash(),
         since_index,
-        sent_us: time_ms(key).map_or(0, |ms| ms as i64 * 1000),
+        sent_us: key_timestamp_ms(key).map_or(0, |ms| ms as i64 * 1000),
         ..ClientKey::default()
     });
-    Ok(Some(Key { origin: Some(origin) }))
+    Ok(Some(IdempotencyKey { origin: Some(origin) }))
 }
 
-/// Returns the time in a key, if it is a UUID of version 7 or a ULID.
-fn time_ms(key: &str) -> Option<u64> {
-    uuid_ms(key).or_else(|| ulid_ms(key)).filter(|ms| *ms >= TIME_MIN_MS)
+/// Returns the Unix timestamp in milliseconds that is embedded in `key`, if `key` is a version 7 UUID or a ULID.
+fn key_timestamp_ms(key: &str) -> Option<u64> {
+    uuid_timestamp_ms(key)
+        .or_else(|| ulid_timestamp_ms(key))
+        .filter(|ms| *ms >= KEY_TIMESTAMP_MIN_MS)
 }
 
-/// Reads the time of a UUID such as `01890a5d-ac96-774b-bcce-b302099a8057`; without its dashes it might as well be a
-/// hash.
-fn uuid_ms(key: &str) -> Option<u64> {
+/// Returns the Unix timestamp in milliseconds of a version 7 UUID such as `01890a5d-ac96-774b-bcce-b302099a8057`. The
+/// dashes are required, because 32 hexadecimal digits without them could be a hash.
+fn uuid_timestamp_ms(key: &str) -> Option<u64> {
     let parts: Vec<&str> = key.split('-').collect();
     let is_hex = key.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit());
     if !is_hex || parts.iter().map(|part| part.len()).ne([8, 4, 4, 4, 12]) {
@@ -607,9 +637,12 @@ fn uuid_ms(key: &str) -> Option<u64> {
     u64::from_str_radix(&time, 16).ok()
 }
 
-/// Reads the time of a ULID such as `01ARZ3NDEKTSV4RRFFQ69G5FAV`: 26 letters and digits of Crockford's base 32, ten of
-/// them the time. Digits alone are a number.
-fn ulid_ms(key: &str) -> Option<u64> {
+/// Returns the Unix timestamp in milliseconds of a ULID such as `01ARZ3NDEKTSV4RRFFQ69G5FAV`, or `None` if `key` is not
+/// a ULID. A ULID has 26 characters in Crockford's base 32, and the first ten encode the timestamp.
+///
+/// Also returns `None` if `key` consists only of decimal digits, because it is then more likely to be a number than a
+/// ULID.
+fn ulid_timestamp_ms(key: &str) -> Option<u64> {
     const DIGITS: &[u8] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
     if key.len() != 26 || key.as_bytes()[0] > b'7' || key.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
@@ -622,43 +655,45 @@ fn ulid_ms(key: &str) -> Option<u64> {
     Some(digits[..10].iter().fold(0, |ms, digit| ms << 5 | digit))
 }
 
-/// Bytes of one piece: a log entry that is flushed in about the time of a small one, so that other writes hardly wait.
-pub const PIECE_BYTES: usize = 128 * 1024;
+/// Size of the chunks into which a `/db/load` or `/boot` body is split. For `/db/load`, each chunk becomes a log entry.
+/// An fsync of this much data takes about as long as an fsync of a small entry, so other writes are barely delayed.
+pub const UPLOAD_CHUNK_BYTES: usize = 128 * 1024;
 
-/// A body, cut into pieces of one size.
-pub struct Pieces {
-    body: Option<Box<Body>>,
+/// Reads a request body in fixed-size chunks.
+pub struct ChunkReader {
+    body: Option<Box<RequestBody>>,
     buffer: BytesMut,
 }
 
-impl Pieces {
-    /// Cuts `body`.
-    pub fn new(body: Option<Box<Body>>) -> Self {
+impl ChunkReader {
+    /// Creates a reader for `body`.
+    pub fn new(body: Option<Box<RequestBody>>) -> Self {
         Self {
             body,
             buffer: BytesMut::new(),
         }
     }
 
-    /// Returns the next piece; the last one may be shorter.
+    /// Returns the next chunk. The last chunk may be shorter.
     ///
     /// # Errors
     ///
-    /// The answer, when the body breaks off.
+    /// Returns an error response if the body is incomplete.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Box<ApiResponse>> {
-        while self.buffer.len() < PIECE_BYTES {
+        while self.buffer.len() < UPLOAD_CHUNK_BYTES {
             let Some(body) = &mut self.body else { break };
             match body.next().await {
                 Ok(Some(data)) => self.buffer.extend_from_slice(&data),
                 Ok(None) => self.body = None,
-                Err(error) => return Err(Box::new(response::body(error))),
+                Err(error) => return Err(Box::new(response::body_error(error))),
             }
         }
-        let length = self.buffer.len().min(PIECE_BYTES);
+        let length = self.buffer.len().min(UPLOAD_CHUNK_BYTES);
         Ok((length > 0).then(|| self.buffer.split_to(length).freeze()))
     }
 
-    /// Reads the rest and drops it: a client that still sends when its connection ends does not get the answer.
+    /// Reads and discards the rest of the body. Without draining, the connection would be closed while the client is
+    /// still sending, and the client would not receive the response.
     pub async fn drain(&mut self) {
         self.buffer.clear();
         if let Some(mut body) = self.body.take() {
@@ -667,50 +702,49 @@ impl Pieces {
     }
 }
 
-/// Checks whether a text that comes in pieces is UTF-8.
+/// Incrementally validates UTF-8 text that arrives in chunks.
 #[derive(Default)]
-pub struct Utf8 {
-    /// A character that the last piece ended within.
-    begun: Vec<u8>,
-    /// Number of line breaks so far.
-    breaks: usize,
+pub struct Utf8Validator {
+    /// The incomplete character at the end of the previous chunk.
+    partial_char: Vec<u8>,
+    line_breaks: usize,
 }
 
-impl Utf8 {
-    /// Checks the next piece; false once the text is no UTF-8.
-    pub fn takes(&mut self, piece: &[u8]) -> bool {
-        let mut rest = piece;
-        while !self.begun.is_empty() {
-            let Some((next, behind)) = rest.split_first() else {
+impl Utf8Validator {
+    /// Validates the next chunk. Returns false if the text is not valid UTF-8.
+    pub fn validate(&mut self, chunk: &[u8]) -> bool {
+        let mut rest = chunk;
+        while !self.partial_char.is_empty() {
+            let Some((next, tail)) = rest.split_first() else {
                 return true;
             };
-            self.begun.push(*next);
-            rest = behind;
-            match str::from_utf8(&self.begun) {
-                Ok(_) => self.begun.clear(),
+            self.partial_char.push(*next);
+            rest = tail;
+            match str::from_utf8(&self.partial_char) {
+                Ok(_) => self.partial_char.clear(),
                 Err(error) if error.error_len().is_none() => {}
                 Err(_) => return false,
             }
         }
         let valid = str::from_utf8(rest).map_or_else(|error| error.valid_up_to(), str::len);
-        self.breaks += rest[..valid].iter().filter(|byte| **byte == b'\n').count();
+        self.line_breaks += rest[..valid].iter().filter(|byte| **byte == b'\n').count();
         match str::from_utf8(&rest[valid..]) {
             Ok(_) => true,
             Err(error) if error.error_len().is_none() => {
-                self.begun.extend_from_slice(&rest[valid..]);
+                self.partial_char.extend_from_slice(&rest[valid..]);
                 true
             }
             Err(_) => false,
         }
     }
 
-    /// Returns the number of the current line, from 1.
+    /// Returns the current line number, starting at 1.
     pub fn line(&self) -> usize {
-        self.breaks + 1
+        self.line_breaks + 1
     }
 
-    /// Checks whether the text may end here.
-    pub fn is_whole(&self) -> bool {
-        self.begun.is_empty()
+    /// Checks whether the text so far ends on a character boundary.
+    pub fn is_complete(&self) -> bool {
+        self.partial_char.is_empty()
     }
 }

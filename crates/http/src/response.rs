@@ -1,8 +1,12 @@
-//! Builds answers before they are HTTP: [`ApiResponse`] is a head, and a body that is complete or streams.
+//! Builds API responses, and maps errors to status codes, messages and error codes.
 //!
-//! The functions below it turn failures into answers, and are the only place that decides about status, text and code. The
-//! rule (D9): 503, on which clients resend, only for requests that were certainly not appended to the log. A request that
-//! may have happened is answered with status 200, as the specification has it, and the code `outcome_unknown`.
+//! An [`ApiResponse`] has a status, headers and a body that is either buffered or streamed. The `server` module
+//! converts it to HTTP.
+//!
+//! This module decides how service errors are reported. Clients retry on status 503, so that status is used only for
+//! requests that definitely were not appended to the log (D9). For example, a write that arrives while there is no
+//! leader receives 503. If the leader fails after a write was proposed, the write may have been committed. The client
+//! then receives status 200, as in rqlite, with the error code `outcome_unknown`.
 
 use std::borrow::Cow;
 use std::fmt::Display;
@@ -10,54 +14,57 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use command::request::Failure;
+use command::request::RequestFailure;
 use hyper::StatusCode;
 use hyper::body::{Body, Frame, SizeHint};
 use hyper::header::{HeaderMap, HeaderValue};
-use service::{Broken, Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN, held};
+use service::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN, TruncatedBody, into_reserved_bytes};
 
-use crate::json::results::{Form, Results, Style, Tail};
-use crate::json::writer::{Pretty, Writer};
+use crate::json::results::{ElementShape, ResponseStyle, ResponseTail, ResultsWriter};
+use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::{ApiRequest, BodyError};
 
 #[cfg(test)]
 mod tests;
 
 /// The content type of JSON.
-pub const JSON: &str = "application/json; charset=utf-8";
+pub const JSON_CONTENT_TYPE: &str = "application/json; charset=utf-8";
 
-/// The content type of text.
-pub const TEXT: &str = "text/plain; charset=utf-8";
+/// The content type of plain text.
+pub const TEXT_CONTENT_TYPE: &str = "text/plain; charset=utf-8";
 
-/// An answer.
+/// An endpoint's response, before it is converted to HTTP.
 #[derive(Debug)]
 pub struct ApiResponse {
-    /// The status.
+    /// The HTTP status code.
     pub status: StatusCode,
-    /// The content type; empty for none.
+    /// The content type, or an empty string for none.
     pub content_type: &'static str,
-    /// The body.
+    /// The response body.
     pub payload: Payload,
-    /// The log index of a write, for session reads; 0 = none.
+    /// The log index of a write or backup, or 0 if there is none. It is sent as `X-Quorlite-Index`, and a client can
+    /// pass it as `min_index` to read its own writes.
     pub index: u64,
-    /// Seconds for `Retry-After`; 0 = none. Set only when the request was certainly not appended.
+    /// The value of `Retry-After` in seconds, or 0 for none. Set only if the request definitely was not appended to the
+    /// log.
     pub retry_after_s: u32,
-    /// The address of the node that did the work, where the answer has it.
+    /// The address of the node that executed the request, if the response reports it.
     pub served_by: Option<HeaderValue>,
     /// The target of a redirect.
     pub location: Option<Cow<'static, str>>,
-    /// Set if the acknowledged write is in this node's memory alone, which is the exception to D1.
+    /// Whether the response acknowledges a queued write that so far exists only in this node's memory. This is the one
+    /// exception to D1 (durable before acknowledged), and is reported as `X-Quorlite-Durable: false`.
     pub is_volatile: bool,
-    /// Headers that only a few answers have.
+    /// Additional headers. Boxed because few responses have any.
     pub headers: Option<Box<HeaderMap>>,
 }
 
-/// A body.
+/// A buffered or streamed response body.
 #[derive(Debug)]
-pub struct Payload(pub service::Body);
+pub struct Payload(pub service::ResponseBody);
 
 impl ApiResponse {
-    /// Creates an answer of a status and nothing else.
+    /// Creates a response without a body.
     pub fn empty(status: StatusCode) -> Self {
         Self {
             status,
@@ -72,32 +79,32 @@ impl ApiResponse {
         }
     }
 
-    /// Creates a successful answer of JSON.
+    /// Creates a JSON response with status 200.
     pub fn json(payload: impl Into<Payload>) -> Self {
         Self {
-            content_type: JSON,
+            content_type: JSON_CONTENT_TYPE,
             payload: payload.into(),
             ..Self::empty(StatusCode::OK)
         }
     }
 
-    /// Creates an answer from a tree of JSON.
-    pub fn tree(tree: &serde_json::Value, pretty: bool) -> Self {
-        let mut json = Writer::new(Pretty::from(pretty));
-        json.tree(tree);
+    /// Creates a JSON response with status 200 by serializing `value`.
+    pub fn json_value(value: &serde_json::Value, pretty: bool) -> Self {
+        let mut json = JsonWriter::new(Pretty::from(pretty));
+        json.tree(value);
         Self::json(json.out)
     }
 
-    /// Creates an answer of plain text.
+    /// Creates a plain text response.
     pub fn text(status: StatusCode, text: impl Into<String>) -> Self {
         Self {
-            content_type: TEXT,
+            content_type: TEXT_CONTENT_TYPE,
             payload: text.into().into_bytes().into(),
             ..Self::empty(status)
         }
     }
 
-    /// Creates the answer to a protocol-level failure: one line of text.
+    /// Creates an error response whose body is one line of plain text.
     pub fn failure(status: StatusCode, text: impl Display) -> Self {
         Self::text(status, format!("{text}\n"))
     }
@@ -110,10 +117,9 @@ impl ApiResponse {
         }
     }
 
-    /// Sets the content type to JSON. Endpoints for JSON do so even for the [`Self::empty`] answer that they give before
-    /// they have begun.
-    pub fn announce_json(mut self) -> Self {
-        self.content_type = JSON;
+    /// Sets the content type to JSON. JSON endpoints use this content type even for a 401 response, which has no body.
+    pub fn with_json_content_type(mut self) -> Self {
+        self.content_type = JSON_CONTENT_TYPE;
         self
     }
 
@@ -123,41 +129,44 @@ impl ApiResponse {
         self
     }
 
-    /// Adds the address of the node that did the work.
-    pub fn served_by(mut self, address: &str) -> Self {
-        // An address that HTTP cannot carry is left out.
+    /// Adds the address of the node that executed the request.
+    pub fn with_served_by(mut self, address: &str) -> Self {
+        // An address that is not a valid header value is omitted.
         self.served_by = HeaderValue::from_str(address).ok();
         self
     }
 }
 
-impl From<service::Body> for Payload {
-    fn from(body: service::Body) -> Self {
+impl From<service::ResponseBody> for Payload {
+    fn from(body: service::ResponseBody) -> Self {
         Self(body)
     }
 }
 
 impl From<Bytes> for Payload {
     fn from(bytes: Bytes) -> Self {
-        Self(service::Body::Whole(bytes))
+        Self(service::ResponseBody::Complete(bytes))
     }
 }
 
 impl From<Vec<u8>> for Payload {
     fn from(bytes: Vec<u8>) -> Self {
-        held(bytes).into()
+        into_reserved_bytes(bytes).into()
     }
 }
 
 impl Body for Payload {
     type Data = Bytes;
-    type Error = Broken;
+    type Error = TruncatedBody;
 
-    fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Broken>>> {
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, TruncatedBody>>> {
         match &mut self.get_mut().0 {
-            service::Body::Whole(bytes) if bytes.is_empty() => Poll::Ready(None),
-            service::Body::Whole(bytes) => Poll::Ready(Some(Ok(Frame::data(std::mem::take(bytes))))),
-            service::Body::Stream(chunks) => {
+            service::ResponseBody::Complete(bytes) if bytes.is_empty() => Poll::Ready(None),
+            service::ResponseBody::Complete(bytes) => Poll::Ready(Some(Ok(Frame::data(std::mem::take(bytes))))),
+            service::ResponseBody::Stream(chunks) => {
                 let chunk = chunks.as_mut().poll_next(context);
                 chunk.map(|chunk| chunk.map(|chunk| chunk.map(Frame::data)))
             }
@@ -165,25 +174,26 @@ impl Body for Payload {
     }
 
     fn is_end_stream(&self) -> bool {
-        matches!(&self.0, service::Body::Whole(bytes) if bytes.is_empty())
+        matches!(&self.0, service::ResponseBody::Complete(bytes) if bytes.is_empty())
     }
 
     fn size_hint(&self) -> SizeHint {
         match &self.0 {
-            service::Body::Whole(bytes) => SizeHint::with_exact(bytes.len() as u64),
-            service::Body::Stream(_) => SizeHint::default(),
+            service::ResponseBody::Complete(bytes) => SizeHint::with_exact(bytes.len() as u64),
+            service::ResponseBody::Stream(_) => SizeHint::default(),
         }
     }
 }
 
-/// The code of a failure whose status is not 200: an idempotency key that was used again with another body.
-const KEY_REUSED: &str = "key_reused";
+/// The error code for an idempotency key that was reused with a different body. Unlike other rejected writes, which
+/// have status 200, this error has status 422.
+const KEY_REUSED_CODE: &str = "key_reused";
 
-/// Seconds after which to try again, where that makes sense.
+/// The `Retry-After` value for errors that are safe to retry.
 const RETRY_AFTER_S: u32 = 1;
 
-/// Answers a data operation that failed.
-pub fn sql(request: &ApiRequest, error: &Error) -> ApiResponse {
+/// Builds the error response for a failed SQL request.
+pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
     let style = request.params.style();
     let code = match error.kind() {
         FailureKind::NoLeader
@@ -193,13 +203,17 @@ pub fn sql(request: &ApiRequest, error: &Error) -> ApiResponse {
         | FailureKind::NotReady
         | FailureKind::Busy
         | FailureKind::Failed
-        | FailureKind::Unauthorized => return operation(request, "", error),
+        | FailureKind::Unauthorized => return operation_error(request, "", error),
         FailureKind::TooLarge => return ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, error),
         FailureKind::Unreachable => {
-            let message = format!("dial tcp {}: connect: {}", error.address, plain(&error.message));
+            let message = format!(
+                "dial tcp {}: connect: {}",
+                error.address,
+                go_style_os_error(&error.message)
+            );
             return request_failed(style, message, Some(NOT_APPENDED));
         }
-        // A client that looks at nothing but the status must not take its COMMIT for done.
+        // Use status 409, so that a client that checks only the status does not assume that its COMMIT succeeded.
         FailureKind::TransactionConflict | FailureKind::TransactionAborted | FailureKind::TransactionCommitted => {
             let code = match error.kind() {
                 FailureKind::TransactionConflict => "transaction_conflict",
@@ -213,13 +227,14 @@ pub fn sql(request: &ApiRequest, error: &Error) -> ApiResponse {
         }
         FailureKind::DiskFull | FailureKind::NotAppended => Some(NOT_APPENDED),
         FailureKind::Unknown => Some(OUTCOME_UNKNOWN),
-        FailureKind::Refused | FailureKind::Conflict | FailureKind::NoTable | FailureKind::Unfit => None,
+        FailureKind::Rejected | FailureKind::Conflict | FailureKind::NoSuchTable | FailureKind::InvalidDatabase => None,
     };
     request_failed(style, error.to_string(), code)
 }
 
-/// Answers any other operation that failed, with one line of text behind `prefix`.
-pub fn operation(request: &ApiRequest, prefix: &str, error: &Error) -> ApiResponse {
+/// Builds the error response for a failed non-SQL operation, such as a backup or a membership change. The body is one
+/// line of text. If the error has no specific status and is therefore reported as 500, the line starts with `prefix`.
+pub fn operation_error(request: &ApiRequest, prefix: &str, error: &Error) -> ApiResponse {
     match error.kind() {
         FailureKind::NoLeader | FailureKind::NotOpen | FailureKind::NotReady | FailureKind::Busy => retry_later(error),
         FailureKind::Redirect => {
@@ -229,13 +244,13 @@ pub fn operation(request: &ApiRequest, prefix: &str, error: &Error) -> ApiRespon
         FailureKind::NoRedirect => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error),
         FailureKind::Conflict => ApiResponse::failure(StatusCode::CONFLICT, error),
         FailureKind::Unauthorized => ApiResponse::failure(StatusCode::UNAUTHORIZED, error),
-        FailureKind::NoTable => ApiResponse::failure(StatusCode::BAD_REQUEST, error),
+        FailureKind::NoSuchTable => ApiResponse::failure(StatusCode::BAD_REQUEST, error),
         _ => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, format!("{prefix}{error}")),
     }
 }
 
-/// Answers a request whose body broke off. Nothing of it was done.
-pub fn body(error: BodyError) -> ApiResponse {
+/// Builds the error response for a request whose body could not be read. No part of the request was executed.
+pub fn body_error(error: BodyError) -> ApiResponse {
     let status = match error {
         BodyError::Broken(_) => StatusCode::BAD_REQUEST,
         BodyError::Stalled(_) => StatusCode::REQUEST_TIMEOUT,
@@ -243,55 +258,56 @@ pub fn body(error: BodyError) -> ApiResponse {
     ApiResponse::failure(status, error)
 }
 
-/// Answers a request that was certainly not done: the node is busy, still starting, or knows no leader.
+/// Builds a 503 response for a request that definitely was not executed, e.g. because the node is overloaded, is still
+/// starting or has no leader.
 pub fn retry_later(message: impl Display) -> ApiResponse {
     let mut response = ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, message);
     response.retry_after_s = RETRY_AFTER_S;
     response
 }
 
-/// Answers a request-level failure: status 200, an empty list of results, and the error.
-pub fn request_failed(style: Style, message: impl Into<String>, code: Option<&'static str>) -> ApiResponse {
+/// Builds the response for a request-level error: status 200, an empty result list and the error message.
+pub fn request_failed(style: ResponseStyle, message: impl Into<String>, code: Option<&'static str>) -> ApiResponse {
     without_results(
         style,
-        &Tail {
+        &ResponseTail {
             error: Some(message.into()),
             code: code.map(Cow::Borrowed),
-            ..Tail::default()
+            ..ResponseTail::default()
         },
     )
 }
 
-/// Answers a write request that the state machine has refused as a whole.
-pub fn reply_failed(style: Style, failure: &Failure) -> ApiResponse {
-    let tail = Tail {
+/// Builds the response for a write that the state machine rejected as a whole.
+pub fn for_rejected_write(style: ResponseStyle, failure: &RequestFailure) -> ApiResponse {
+    let tail = ResponseTail {
         error: Some(failure.message.clone()),
         code: Some(failure.code.clone().into()).filter(|code: &Cow<'_, str>| !code.is_empty()),
-        ..Tail::default()
+        ..ResponseTail::default()
     };
     let mut response = without_results(style, &tail);
-    if failure.code == KEY_REUSED {
+    if failure.code == KEY_REUSED_CODE {
         response.status = StatusCode::UNPROCESSABLE_ENTITY;
     }
     response
 }
 
-/// Answers without results.
-pub fn without_results(style: Style, tail: &Tail) -> ApiResponse {
-    finish(Results::new(style, Form::Mixed), tail)
+/// Builds a response with an empty result list.
+pub fn without_results(style: ResponseStyle, tail: &ResponseTail) -> ApiResponse {
+    finish_results(ResultsWriter::new(style, ElementShape::Mixed), tail)
 }
 
-/// Ends `results`, and answers with them.
-pub fn finish(results: Results, tail: &Tail) -> ApiResponse {
+/// Appends `tail` to `results` and returns the JSON as a response, or status 500 if a value could not be encoded.
+pub fn finish_results(results: ResultsWriter, tail: &ResponseTail) -> ApiResponse {
     match results.finish(tail) {
         Ok(bytes) => ApiResponse::json(bytes),
         Err(unencodable) => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, unencodable),
     }
 }
 
-/// Rewrites an error of the operating system as libraries of other languages print it: with a lower-case first letter
-/// and without the number.
-fn plain(error: &str) -> String {
+/// Formats an OS error as Go does: with a lowercase first letter and without the error number. For example,
+/// `Connection refused (os error 111)` becomes `connection refused`.
+fn go_style_os_error(error: &str) -> String {
     let text = error.split(" (os error").next().unwrap_or_default();
     let mut letters = text.chars();
     letters

@@ -1,7 +1,9 @@
-//! Finds the endpoint that answers a request, and checks the request before it does.
+//! Routes each request to its endpoint, after validating and authorizing it.
+//!
+//! The checks run in the following order. Below each check is the status of the response if the request stops there.
 //!
 //! ```text
-//!  OPTIONS? ─► other site? ─► query string ─► route? ─► permission ─► method ─► endpoint
+//!  OPTIONS? ─► cross-site? ─► query string ─► route? ─► permission ─► method ─► endpoint
 //!    200          403            400           404         401          405
 //! ```
 
@@ -19,13 +21,13 @@ use hyper::header::{
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, StatusCode};
 use net::BoxFuture;
-use service::{Caller, Credentials, Denied, Identity, Permission, UnlessLeader};
+use service::{AccessDenied, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 
-use crate::endpoint::{READYZ, ROUTES};
+use crate::endpoint::{READYZ_PATH, ROUTES};
 use crate::libsql::socket;
-use crate::request::{ApiRequest, Body, Params};
+use crate::request::{ApiRequest, Params, RequestBody};
 use crate::response::{self, ApiResponse};
-use crate::{ApiState, Options};
+use crate::{ApiOptions, ApiState};
 
 #[cfg(test)]
 mod tests {
@@ -34,91 +36,92 @@ mod tests {
     mod site;
 }
 
-/// The methods of a route that answers all of them.
-pub const ANY: &[Method] = &[];
+/// The method list of a route that accepts every method.
+pub const ANY_METHOD: &[Method] = &[];
 
-/// A function that answers a request.
-pub type Endpoint = for<'c> fn(&'c mut ApiRequest) -> BoxFuture<'c, ApiResponse>;
+/// A function that handles a request.
+pub type RouteHandler = for<'c> fn(&'c mut ApiRequest) -> BoxFuture<'c, ApiResponse>;
 
-/// A path, with its methods, the permission that it needs, and its endpoint.
-pub struct Route {
+/// A path, with its allowed methods, its required permission and its handler.
+pub struct ApiRoute {
     path: &'static str,
-    matched: Match,
+    path_match: PathMatch,
     methods: &'static [Method],
     permission: Permission,
-    announces: Announces,
-    endpoint: Endpoint,
+    empty_content_type: EmptyContentType,
+    handler: RouteHandler,
 }
 
-/// The way in which the path of a request is compared with the route's.
+/// How a request's path is matched against a route's path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Match {
-    /// The path is the route's.
+pub enum PathMatch {
+    /// The paths are equal.
     Exactly,
-    /// The path begins with the route's.
+    /// The request's path starts with the route's path.
     Prefix,
 }
 
-/// The content type that an empty 401 announces.
+/// The content type that a route sets on an empty 401 response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Announces {
+enum EmptyContentType {
     Json,
     Nothing,
 }
 
-/// Creates a route whose empty 401 announces JSON.
+/// Creates a route whose empty 401 response has the JSON content type.
 pub const fn json_route(
     path: &'static str,
-    matched: Match,
+    path_match: PathMatch,
     methods: &'static [Method],
     permission: Permission,
-    endpoint: Endpoint,
-) -> Route {
-    Route {
+    handler: RouteHandler,
+) -> ApiRoute {
+    ApiRoute {
         path,
-        matched,
+        path_match,
         methods,
         permission,
-        announces: Announces::Json,
-        endpoint,
+        empty_content_type: EmptyContentType::Json,
+        handler,
     }
 }
 
-/// Creates a route whose empty 401 announces no content type.
+/// Creates a route whose empty 401 response has no content type.
 pub const fn plain_route(
     path: &'static str,
-    matched: Match,
+    path_match: PathMatch,
     methods: &'static [Method],
     permission: Permission,
-    endpoint: Endpoint,
-) -> Route {
-    Route {
-        announces: Announces::Nothing,
-        ..json_route(path, matched, methods, permission, endpoint)
+    handler: RouteHandler,
+) -> ApiRoute {
+    ApiRoute {
+        empty_content_type: EmptyContentType::Nothing,
+        ..json_route(path, path_match, methods, permission, handler)
     }
 }
 
-impl Route {
-    /// Returns the first route of `path` that takes `method`, or that refuses it if none does.
+impl ApiRoute {
+    /// Returns the first route for `path` that accepts `method`. If none accepts it, returns the first route for
+    /// `path`.
     fn find(path: &str, method: &Method) -> Option<&'static Self> {
         let path = if path.is_empty() { "/" } else { path };
-        let mut matching = ROUTES.iter().copied().flatten().filter(|route| match route.matched {
-            Match::Exactly => path == route.path,
-            Match::Prefix => path.starts_with(route.path),
+        let mut matching = ROUTES.iter().copied().flatten().filter(|route| match route.path_match {
+            PathMatch::Exactly => path == route.path,
+            PathMatch::Prefix => path.starts_with(route.path),
         });
         let first = matching.next()?;
-        if !first.refuses(method) {
+        if !first.rejects_method(method) {
             return Some(first);
         }
-        Some(matching.find(|route| !route.refuses(method)).unwrap_or(first))
+        Some(matching.find(|route| !route.rejects_method(method)).unwrap_or(first))
     }
 
-    fn refuses(&self, method: &Method) -> bool {
+    fn rejects_method(&self, method: &Method) -> bool {
         !self.methods.is_empty() && !self.methods.contains(method)
     }
 
-    /// Answers a request with a wrong method. Names the right ones.
-    fn wrong_method(&self, method: &Method) -> ApiResponse {
+    /// Builds a 405 response that lists the allowed methods.
+    fn method_not_allowed_response(&self, method: &Method) -> ApiResponse {
         let names: Vec<&str> = self.methods.iter().map(Method::as_str).collect();
         let text = format!("{method} is not allowed for {}: use {}", self.path, names.join(" or "));
         let mut response = ApiResponse::failure(StatusCode::METHOD_NOT_ALLOWED, text);
@@ -128,45 +131,46 @@ impl Route {
         response
     }
 
-    fn bare(&self, status: StatusCode) -> ApiResponse {
+    fn empty_response(&self, status: StatusCode) -> ApiResponse {
         let response = ApiResponse::empty(status);
-        match self.announces {
-            Announces::Json => response.announce_json(),
-            Announces::Nothing => response,
+        match self.empty_content_type {
+            EmptyContentType::Json => response.with_json_content_type(),
+            EmptyContentType::Nothing => response,
         }
     }
 }
 
-/// Checks whether an OPTIONS request asks for readiness, as load balancers do, and is no preflight of a browser.
-fn is_probe(head: &Parts) -> bool {
-    head.uri.path().starts_with(READYZ) && !head.headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD)
+/// Checks whether an OPTIONS request is a load balancer's readiness probe rather than a browser's CORS preflight.
+fn is_readiness_probe(head: &Parts) -> bool {
+    head.uri.path().starts_with(READYZ_PATH) && !head.headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD)
 }
 
-/// Returns the permission that a request needs. A WebSocket runs SQL, whatever its path.
-fn needed(head: &Parts, route: Option<&Route>) -> Permission {
+/// Returns the permission that a request requires. A WebSocket upgrade always requires `query`, because a WebSocket can
+/// run SQL regardless of the path on which it was opened.
+fn required_permission(head: &Parts, route: Option<&ApiRoute>) -> Permission {
     if socket::is_upgrade(head) {
         return Permission::Query;
     }
     route.map_or(Permission::Public, |route| route.permission)
 }
 
-/// Answers one request.
-pub async fn answer(
+/// Checks a request and passes it to its route's handler.
+pub async fn dispatch(
     state: Arc<ApiState>,
-    request: Request<Option<Box<Body>>>,
+    request: Request<Option<Box<RequestBody>>>,
     client: Option<SocketAddr>,
 ) -> ApiResponse {
     let began = Instant::now();
     let (mut head, body) = request.into_parts();
-    if head.method == Method::OPTIONS && !is_probe(&head) {
+    if head.method == Method::OPTIONS && !is_readiness_probe(&head) {
         return ApiResponse::empty(StatusCode::OK);
     }
-    let route = Route::find(head.uri.path(), &head.method);
-    if let Err(foreign) = check(&state, &head, needed(&head, route)) {
-        return ApiResponse::failure(StatusCode::FORBIDDEN, foreign);
+    let route = ApiRoute::find(head.uri.path(), &head.method);
+    if let Err(error) = check_cross_site(&state, &head, required_permission(&head, route)) {
+        return ApiResponse::failure(StatusCode::FORBIDDEN, error);
     }
     if socket::is_upgrade(&head) {
-        return socket::accept(&state, &mut head, client);
+        return socket::accept_upgrade(&state, &mut head, client);
     }
     let params = match Params::parse(head.uri.query().unwrap_or_default()) {
         Ok(params) => params,
@@ -174,27 +178,28 @@ pub async fn answer(
     };
     let Some(route) = route else {
         let path = head.uri.path();
-        let text = format!("there is no {path} here: see /openapi.yaml for what there is\n");
+        let text = format!("unknown path {path}; see /openapi.yaml for the available endpoints\n");
         return ApiResponse::text(StatusCode::NOT_FOUND, text);
     };
     let permission = match head.method {
         Method::OPTIONS => Permission::Public,
         _ => route.permission,
     };
-    let shown = shown(&head.headers);
-    let admission = state.service.access().admit(shown, permission, client);
+    let credentials = parse_credentials(&head.headers);
+    let admission = state.service.access().authorize(credentials, permission, client);
     let caller = Caller {
         client,
-        began,
+        started_at: began,
         timeout: params.timeout(),
-        unless_leader: if params.flag("redirect") {
-            UnlessLeader::Redirect
+        non_leader_policy: if params.has_flag("redirect") {
+            NonLeaderPolicy::Redirect
         } else {
-            UnlessLeader::Forward
+            NonLeaderPolicy::Forward
         },
-        identity: Identity::default(),
+        identity: CallerIdentity::default(),
     };
-    // Built before the first `await`, so that the future does not store its parts twice.
+    // Build the `ApiRequest` before the first `await`. Otherwise the future would have to store both `head` and the
+    // `ApiRequest`, which would make the future larger.
     let mut request = ApiRequest {
         state,
         uri: head.uri,
@@ -203,115 +208,114 @@ pub async fn answer(
         params,
         caller,
         body,
-        room: None,
+        reservation: None,
     };
     let admitted = admission.await;
-    if request.service().access().is_controlled() {
-        request.count(|requests| match admitted {
+    if request.service().access().is_enabled() {
+        request.increment_counter(|requests| match admitted {
             Ok(_) => &requests.auth_ok,
             Err(_) => &requests.auth_fail,
         });
     }
     let identity = match admitted {
         Ok(identity) => identity,
-        Err(Denied::Unauthorized) => return route.bare(StatusCode::UNAUTHORIZED),
-        Err(crowded @ Denied::Crowded) => return response::retry_later(crowded),
+        Err(AccessDenied::Unauthorized) => return route.empty_response(StatusCode::UNAUTHORIZED),
+        Err(overloaded @ AccessDenied::Throttled) => return response::retry_later(overloaded),
     };
     request.caller.identity = identity;
-    if route.refuses(&request.method) {
-        return route.wrong_method(&request.method);
+    if route.rejects_method(&request.method) {
+        return route.method_not_allowed_response(&request.method);
     }
-    (route.endpoint)(&mut request).await
+    (route.handler)(&mut request).await
 }
 
-/// The value of `-http-allow-origin` that allows every site.
-const ANY_SITE: &str = "*";
+/// The value of `-http-allow-origin` that allows every origin.
+const ANY_ORIGIN: &str = "*";
 
-/// Last labels of names that only a private network resolves, so that no site can have one. `.cluster.local` is among them.
+/// Top-level domains that resolve only on private networks, so that no public website can use them. `local` also covers
+/// Kubernetes names that end in `.cluster.local`.
 const PRIVATE_DOMAINS: [&str; 4] = ["local", "internal", "lan", "svc"];
 
 static SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 static SEC_FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
 
-/// A request that another site may have made. Its text is the answer.
+/// The reason for rejecting a request that another website may have initiated. The message is the response body.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-enum Foreign {
-    /// The node listens on this machine only, and `Host` is none of its names.
+enum CrossSiteError {
+    /// The node listens only on a loopback address, and `Host` is not one of its names.
     #[error(
-        "this node listens on this machine only and does not go by the name {0}: ask it as localhost; if a reverse proxy \
-         passes that name on, start the node with -http-allow-origin https://{0}"
+        "unrecognized host name {0} for a node that listens only on a loopback address; connect to localhost, or \
+         start the node with -http-allow-origin https://{0} if a reverse proxy forwards that name"
     )]
-    LocalHost(String),
-    /// A browser asks without a password, and `Host` is none of the node's names.
+    UnrecognizedLoopbackHost(String),
+    /// A browser requested a route that needs no password, and `Host` is not one of the node's names.
     #[error(
-        "this node does not know that it goes by the name {0}, and a web site could have sent this request under a name of its \
-         own: ask the node by its address, or start it with -http-allow-origin https://{0}"
+        "unrecognized host name {0}, which could be a DNS rebinding attack; connect to the node by its address, or \
+         start it with -http-allow-origin https://{0}"
     )]
-    Host(String),
-    /// A page of this site sent it.
-    #[error(
-        "a web page of {0} sent this request, which this node does not allow; to allow it, start the node with \
-         -http-allow-origin {0}"
-    )]
+    UnrecognizedHost(String),
+    /// A page from the given origin sent the request.
+    #[error("cross-origin request from {0} is not allowed; to allow it, start the node with -http-allow-origin {0}")]
     Origin(String),
-    /// A page sent it whose site the browser does not name.
+    /// A page from another site sent the request, and the browser did not report its origin.
     #[error(
-        "a web page of another site sent this request, which this node does not allow; to allow it, start the node with \
-         -http-allow-origin and the address of that site, such as https://app.example"
+        "cross-origin request from an unknown origin is not allowed; the browser did not report the origin of the \
+         page, so authenticate with a bearer token, or send the request with fetch() from an origin that is listed \
+         in -http-allow-origin"
     )]
-    UnnamedOrigin,
+    UnknownOrigin,
 }
 
-/// Checks that no other web site had a visitor's browser send the request with this head, whose route needs `permission`.
+/// Protects against cross-site request forgery (CSRF) and DNS rebinding. `permission` is the permission that the
+/// request's route requires.
 ///
-/// A browser sends forms, texts and requests for images to any address without asking, with the password that it knows for
-/// that address. `Origin` and `Sec-Fetch-Site`, which the browser adds, name the site or say that there is one. A site that
-/// has its own name resolved to this node (DNS rebinding) counts as this node for the browser; only the name in `Host` gives
-/// it away.
+/// A browser sends form submissions, plain text bodies and image requests to any address without a CORS preflight, and
+/// attaches its saved password for that address. The `Origin` and `Sec-Fetch-Site` headers, which the browser adds,
+/// identify the site that initiated the request, or at least reveal that another site did.
+///
+/// With DNS rebinding, a site makes its own name resolve to this node, so the browser considers the request
+/// same-origin. Only the name in `Host` reveals the attack.
 ///
 /// ```text
-///  /readyz ────────────────────────────────────────────────────────────────────► goes on
-///  Host is no name of this node ──┬─ the node listens on this machine only ─────► refused
-///                                 └─ a browser asks, and needs no password ─────► refused
-///  another site asks ──┬─ -http-allow-origin names it, or a valid token ────────► goes on
-///                      ├─ may change something, runs SQL, or has a password ────► refused
-///                      └─ a plain read ──► goes on: the browser keeps the answer from the site
+///  /readyz ───────────────────────────────────────────────────────────────────► allowed
+///  unrecognized Host ───┬─ the node listens only on loopback ─────────────────► rejected
+///                       └─ sent by a browser, and no password is required ────► rejected
+///  cross-site request ──┬─ listed in -http-allow-origin, or a valid token ────► allowed
+///                       ├─ may modify state, runs SQL, or has a password ─────► rejected
+///                       └─ plain read ──► allowed: the browser hides the response from the site
 /// ```
-///
-/// # Errors
-///
-/// [`Foreign`]
-fn check(state: &ApiState, head: &Parts, permission: Permission) -> Result<(), Foreign> {
-    if head.uri.path().starts_with(READYZ) && !socket::is_upgrade(head) {
+fn check_cross_site(state: &ApiState, head: &Parts, permission: Permission) -> Result<(), CrossSiteError> {
+    if head.uri.path().starts_with(READYZ_PATH) && !socket::is_upgrade(head) {
         return Ok(());
     }
-    let asked = match head.uri.authority() {
+    let request_host = match head.uri.authority() {
         Some(authority) => authority.as_str().into(),
-        None => text(&head.headers, &HOST).unwrap_or_default(),
+        None => header_text(&head.headers, &HOST).unwrap_or_default(),
     };
     let options = &state.options;
-    let is_checked = options.is_loopback || is_browser(&head.headers) && is_open(state, permission);
-    if is_checked && !is_own_name(state, host(&asked)) {
-        let name = host(&asked).to_owned();
+    let must_check_host = options.is_loopback || is_browser(&head.headers) && allows_anonymous(state, permission);
+    if must_check_host && !is_trusted_host_name(state, strip_port(&request_host)) {
+        let name = strip_port(&request_host).to_owned();
         return Err(if options.is_loopback {
-            Foreign::LocalHost(name)
+            CrossSiteError::UnrecognizedLoopbackHost(name)
         } else {
-            Foreign::Host(name)
+            CrossSiteError::UnrecognizedHost(name)
         });
     }
-    let fetch_site = text(&head.headers, &SEC_FETCH_SITE);
+    let fetch_site = header_text(&head.headers, &SEC_FETCH_SITE);
     let fetch_site = fetch_site.as_deref();
-    // A reverse proxy may have replaced the name in Host; the browser still knows that the page and the address belong together.
-    let origin =
-        text(&head.headers, &ORIGIN).filter(|origin| fetch_site != Some("same-origin") && !is_same(origin, &asked));
+    // A reverse proxy may have rewritten `Host`, but `Sec-Fetch-Site` still shows that the request is
+    // same-origin.
+    let origin = header_text(&head.headers, &ORIGIN)
+        .filter(|origin| fetch_site != Some("same-origin") && !is_same_origin(origin, &request_host));
     let is_cross_site = fetch_site == Some("cross-site");
     let has_password = head.headers.contains_key(AUTHORIZATION);
     let is_harmless = match (&origin, is_cross_site) {
         (None, false) => return Ok(()),
-        // Browsers let every page open one, and read what comes.
+        // Browsers let any page open a WebSocket and read its messages.
         _ if socket::is_upgrade(head) => false,
-        (_, true) if runs_sql(permission) => false,
+        (_, true) if can_run_sql_or_modify_state(permission) => false,
         (Some(_), _) => head.method.is_safe() && !has_password,
         (None, true) => head.method.is_safe(),
     };
@@ -320,32 +324,34 @@ fn check(state: &ApiState, head: &Parts, permission: Permission) -> Result<(), F
     }
     let site = match origin {
         Some(origin) => Some(origin),
-        None => text(&head.headers, &REFERER).map(|page| site(&page).to_owned().into()),
+        None => header_text(&head.headers, &REFERER).map(|page| origin_of(&page).to_owned().into()),
     };
     if allowed_origins(options)
-        .any(|allowed| allowed == ANY_SITE || site.as_deref().is_some_and(|site| allowed.eq_ignore_ascii_case(site)))
+        .any(|allowed| allowed == ANY_ORIGIN || site.as_deref().is_some_and(|site| allowed.eq_ignore_ascii_case(site)))
     {
         return Ok(());
     }
     Err(match site {
-        Some(site) if site.contains("://") => Foreign::Origin(site.into_owned()),
-        Some(_) | None => Foreign::UnnamedOrigin,
+        Some(site) if site.contains("://") => CrossSiteError::Origin(site.into_owned()),
+        Some(_) | None => CrossSiteError::UnknownOrigin,
     })
 }
 
-/// Returns the value of `Access-Control-Allow-Origin`: the only site that may use this API, or that one of several which asks.
-pub fn allow_origin(options: &Options, asking: Option<&HeaderValue>) -> Option<HeaderValue> {
+/// Returns the value of `Access-Control-Allow-Origin`. If `-http-allow-origin` lists one origin, returns that origin.
+/// If the flag lists several, returns the request's origin if it is among them, and `None` otherwise.
+pub fn allow_origin_header(options: &ApiOptions, request_origin: Option<&HeaderValue>) -> Option<HeaderValue> {
     let configured = options.allow_origin.as_deref()?;
     if !configured.contains(',') {
         return HeaderValue::from_str(configured).ok();
     }
-    let asking = asking?;
-    let is_allowed = |allowed: &str| allowed == ANY_SITE || allowed.as_bytes().eq_ignore_ascii_case(asking.as_bytes());
-    allowed_origins(options).any(is_allowed).then(|| asking.clone())
+    let request_origin = request_origin?;
+    let is_allowed =
+        |allowed: &str| allowed == ANY_ORIGIN || allowed.as_bytes().eq_ignore_ascii_case(request_origin.as_bytes());
+    allowed_origins(options).any(is_allowed).then(|| request_origin.clone())
 }
 
-/// Returns the sites that `-http-allow-origin` names.
-fn allowed_origins(options: &Options) -> impl Iterator<Item = &str> {
+/// Returns the origins listed in `-http-allow-origin`.
+fn allowed_origins(options: &ApiOptions) -> impl Iterator<Item = &str> {
     let configured = options.allow_origin.as_deref().unwrap_or_default();
     configured
         .split(',')
@@ -353,13 +359,16 @@ fn allowed_origins(options: &Options) -> impl Iterator<Item = &str> {
         .filter(|allowed| !allowed.is_empty())
 }
 
-/// Checks whether a browser may have sent these headers. A page under a rebound name sends neither `Origin` nor
-/// `Sec-Fetch-Site` with a GET over plain HTTP, but a language always. `User-Agent` proves nothing: a page can set it.
+/// Checks whether a browser may have sent these headers.
+///
+/// After DNS rebinding, a page's GET request over plain HTTP has neither `Origin` nor `Sec-Fetch-Site`, but it always
+/// has `Accept-Language`. `User-Agent` is not reliable, because a page can override that header.
 fn is_browser(headers: &HeaderMap) -> bool {
     if headers.contains_key(&SEC_FETCH_SITE) {
         return true;
     }
-    // Browsers send both or none; Node.js sends this one alone, with a language.
+    // Browsers send both `Sec-Fetch` headers or neither. Node.js sends only `Sec-Fetch-Mode`, along with
+    // `Accept-Language`.
     let is_node_js = headers.contains_key(&SEC_FETCH_MODE);
     !is_node_js
         && [ORIGIN, REFERER, ACCEPT_LANGUAGE]
@@ -367,36 +376,38 @@ fn is_browser(headers: &HeaderMap) -> bool {
             .any(|name| headers.contains_key(name))
 }
 
-/// Checks whether everybody may use a route that needs a permission. Elsewhere a page under a rebound name has no
-/// access: the browser knows no password for that name.
-fn is_open(state: &ApiState, permission: Permission) -> bool {
-    permission != Permission::Public && state.service.access().allows_everybody(permission)
+/// Checks whether anonymous clients have `permission`; always false for `Permission::Public`. Only routes that
+/// anonymous clients may use are exposed to DNS rebinding, because the browser has no saved password for the attacker's
+/// host name.
+fn allows_anonymous(state: &ApiState, permission: Permission) -> bool {
+    permission != Permission::Public && state.service.access().allows_anonymous(permission)
 }
 
-/// Checks whether a route runs SQL or changes something, also with GET.
-fn runs_sql(permission: Permission) -> bool {
+/// Checks whether routes with this permission can run SQL or modify state, even with GET.
+fn can_run_sql_or_modify_state(permission: Permission) -> bool {
     use Permission::{LeaderOps, Public, Ready, Status, Ui};
     !matches!(permission, Public | Ui | Status | Ready | LeaderOps)
 }
 
-/// Checks whether the request has a token from the file of users. No browser adds one by itself.
+/// Checks whether the request has a bearer token from the users file. Browsers never attach a token automatically.
 fn has_valid_token(state: &ApiState, headers: &HeaderMap) -> bool {
-    shown(headers).is_some_and(|shown| state.service.access().has_token(&shown))
+    parse_credentials(headers).is_some_and(|credentials| state.service.access().is_valid_token(&credentials))
 }
 
-/// Checks whether `name` is one of the node's, or one that no site can have. Programs may send no name at all.
-fn is_own_name(state: &ApiState, name: &str) -> bool {
+/// Checks whether `name` is safe from DNS rebinding: a configured host name of this node or cluster, an IP address, or
+/// a name that no public website can have. The empty name, which non-browser clients may send, is also accepted.
+fn is_trusted_host_name(state: &ApiState, name: &str) -> bool {
     let name = name.trim_end_matches('.');
     let last_label = name.rsplit_once('.').map(|(_, label)| label);
     let is_private = |label: &str| PRIVATE_DOMAINS.iter().any(|domain| domain.eq_ignore_ascii_case(label));
     if last_label.is_none_or(is_private) || name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok() {
         return true;
     }
-    let is_named = |address: &str| host(address).eq_ignore_ascii_case(name);
+    let is_named = |address: &str| strip_port(address).eq_ignore_ascii_case(name);
     let options = &state.options;
     is_named(&options.bind)
         || is_named(&options.advertised)
-        || allowed_origins(options).any(|allowed| allowed == ANY_SITE || is_named(authority(allowed)))
+        || allowed_origins(options).any(|allowed| allowed == ANY_ORIGIN || is_named(strip_scheme(allowed)))
         || state
             .service
             .members()
@@ -405,47 +416,48 @@ fn is_own_name(state: &ApiState, name: &str) -> bool {
 }
 
 /// Returns a header's value as text.
-fn text<'h>(headers: &'h HeaderMap, name: &HeaderName) -> Option<Cow<'h, str>> {
+fn header_text<'h>(headers: &'h HeaderMap, name: &HeaderName) -> Option<Cow<'h, str>> {
     headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()))
 }
 
-/// Returns `scheme://host:port` of a page's address.
-fn site(page: &str) -> &str {
+/// Returns the `scheme://host:port` part of a URL.
+fn origin_of(page: &str) -> &str {
     let start = page.find("://").map_or(0, |end| end + 3);
     let length = page[start..].find('/').unwrap_or(page.len() - start);
     &page[..start + length]
 }
 
 /// Returns an origin without its scheme.
-fn authority(origin: &str) -> &str {
+fn strip_scheme(origin: &str) -> &str {
     origin.split_once("://").map_or(origin, |(_, authority)| authority)
 }
 
-/// Returns `host:port` or `host` without its port.
-fn host(authority: &str) -> &str {
+/// Strips the port, if any, from `host:port`.
+fn strip_port(authority: &str) -> &str {
     match authority.rsplit_once(':') {
         Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
         Some(_) | None => authority,
     }
 }
 
-/// Checks whether the origin has the host and port of the request. Schemes may differ: a proxy in between may speak
-/// TLS.
-fn is_same(origin: &str, asked: &str) -> bool {
+/// Checks whether `origin` has the same host and port as the request. The schemes may differ, because a proxy may
+/// terminate TLS.
+fn is_same_origin(origin: &str, request_host: &str) -> bool {
     let Some((scheme, authority)) = origin.split_once("://") else {
         return false;
     };
     let default_port = if scheme == "https" { ":443" } else { ":80" };
-    let plain = |authority: &str| {
+    let normalize = |authority: &str| {
         let authority = authority.strip_suffix(default_port).unwrap_or(authority);
         authority.to_ascii_lowercase()
     };
-    plain(authority) == plain(asked)
+    normalize(authority) == normalize(request_host)
 }
 
-/// Returns the credentials in `Authorization`, if they can be read: a user's name and password, or a program's token.
-/// Clients without a token may send an empty one, or the word `None`.
-fn shown(headers: &HeaderMap) -> Option<Credentials> {
+/// Parses the `Authorization` header into a username and password or a bearer token. Returns `None` if the header is
+/// missing or malformed. An empty token and `Bearer None` also yield `None`, because some clients send them when no
+/// token is configured.
+fn parse_credentials(headers: &HeaderMap) -> Option<Credentials> {
     let (scheme, value) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     let value = value.trim();
     if scheme.eq_ignore_ascii_case("bearer") {

@@ -1,10 +1,11 @@
-//! Serves connections: requests in, answers out, and the bounded drain at the end.
+//! Accepts HTTP connections, serves their requests and shuts them down gracefully.
 //!
 //! ```text
-//!  accept ──► Places ──► TLS, if any ──► connection ──► route::answer ──► headers ──► client
-//!                                            ▲
-//!  drain ────────────────────────────────────┘  no new connections; those at rest close; those at work finish, for a bounded time
+//!  accept ──► ConnectionLimiter ──► TLS (optional) ──► connection ──► route::dispatch ──► headers ──► client
 //! ```
+//!
+//! On shutdown, the listener stops accepting connections and closes idle ones. Requests in progress may finish; the
+//! caller limits how long this takes by dropping the [`HttpListener::serve`] future.
 
 use std::convert::Infallible;
 use std::io;
@@ -25,28 +26,28 @@ use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use net::tls::Acceptor;
 use net::{BoundPort, BoxFuture};
-use service::{Broken, VERSION};
+use service::{TruncatedBody, VERSION};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::connection_limits::{Activity, Busy, ConnectionPlace, Places, Watched};
-use crate::endpoint::debug::History;
-use crate::response::{self, ApiResponse, Payload, TEXT};
+use crate::connection_limits::{BusyGuard, ConnectionLimiter, ConnectionSlot, ConnectionState, MonitoredStream};
+use crate::endpoint::debug::MetricsHistory;
+use crate::response::{self, ApiResponse, Payload, TEXT_CONTENT_TYPE};
 use crate::{ApiState, request, route};
 
 #[cfg(test)]
 mod tests;
 
-/// Maximum length of request line and headers together; longer ones are answered with 431.
+/// Maximum combined size of the request line and headers. Larger requests receive status 431.
 const HEAD_BYTES_MAX: usize = 1024 * 1024;
 
-/// The pause of accepting when the process has no file descriptors left.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Delay after a failed `accept`, e.g. when the process has run out of file descriptors.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Protocols that clients are offered in a TLS handshake, the preferred one first.
-pub const PROTOCOLS: &[&str] = &["h2", "http/1.1"];
+/// The ALPN protocols advertised in the TLS handshake, in order of preference.
+pub const ALPN_PROTOCOLS: &[&str] = &["h2", "http/1.1"];
 
 static X_RQLITE_VERSION: HeaderName = HeaderName::from_static("x-rqlite-version");
 
@@ -54,38 +55,38 @@ static X_RQLITE_SERVED_BY: HeaderName = HeaderName::from_static("x-rqlite-served
 
 static X_QUORLITE_INDEX: HeaderName = HeaderName::from_static("x-quorlite-index");
 
-/// The bound HTTP port.
-pub struct Listener {
+/// A listener that is bound to the HTTP port.
+pub struct HttpListener {
     socket: BoundPort,
     connections_max: usize,
     tls: Option<Acceptor>,
 }
 
-/// Asks a running listener to drain.
-pub struct Stopper(watch::Sender<()>);
+/// Triggers the graceful shutdown of a running listener.
+pub struct ShutdownHandle(watch::Sender<()>);
 
-/// The receiving end of a [`Stopper`], on which a listener waits.
-pub type Stop = watch::Receiver<()>;
+/// The receiving end of a [`ShutdownHandle`], which a listener waits on.
+pub type ShutdownSignal = watch::Receiver<()>;
 
-/// Creates a pair: one end stops the listener that waits on the other.
-pub fn stop() -> (Stopper, Stop) {
+/// Creates a shutdown handle and the signal that it triggers.
+pub fn shutdown_channel() -> (ShutdownHandle, ShutdownSignal) {
     let (tx, rx) = watch::channel(());
-    (Stopper(tx), rx)
+    (ShutdownHandle(tx), rx)
 }
 
-impl Stopper {
-    /// Makes the listener refuse new connections, and close idle ones.
+impl ShutdownHandle {
+    /// Makes the listener stop accepting connections and close idle ones.
     pub fn stop(self) {
         drop(self.0);
     }
 }
 
-impl Listener {
-    /// Binds `address`, `host:port`.
+impl HttpListener {
+    /// Binds to `address`, given as `host:port`.
     ///
     /// # Errors
     ///
-    /// The address cannot be resolved, or is in use.
+    /// Fails if the address cannot be resolved or is in use.
     pub async fn bind(address: &str) -> io::Result<Self> {
         let socket = BoundPort::bind(address).await?;
         Ok(Self {
@@ -95,63 +96,64 @@ impl Listener {
         })
     }
 
-    /// Limits the number of connections at a time: each takes a file descriptor, and the store needs some.
+    /// Limits the number of concurrent connections. Each connection uses a file descriptor, and the store needs file
+    /// descriptors too.
     #[must_use]
     pub fn with_connections_max(mut self, connections_max: usize) -> Self {
         self.connections_max = connections_max;
         self
     }
 
-    /// Serves HTTPS if there is TLS.
+    /// Serves HTTPS if `tls` is set.
     pub fn with_tls(self, tls: Option<Acceptor>) -> Self {
         Self { tls, ..self }
     }
 
-    /// Returns the address that was bound.
-    ///
-    /// # Errors
-    ///
-    /// The socket's.
+    /// Returns the bound address.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         self.socket.local_addr()
     }
 
-    /// Serves until `stop`, then until the last request is answered. Dropping the future cuts what is left.
-    pub async fn serve(self, state: Arc<ApiState>, mut stop: Stop) {
+    /// Serves connections until `stop` fires, and then waits for the requests in progress to finish. Dropping the
+    /// future aborts the remaining connections.
+    pub async fn serve(self, state: Arc<ApiState>, mut stop: ShutdownSignal) {
         let mut connections = JoinSet::new();
-        let mut sampling = pin!(History::keep(Arc::clone(&state)));
-        let places = Arc::new(Places::new(self.connections_max, stall_max(&state)));
-        let mut sweeping = pin!(Arc::clone(&places).sweep());
+        let mut sampling = pin!(MetricsHistory::sample_periodically(Arc::clone(&state)));
+        let limiter = Arc::new(ConnectionLimiter::new(self.connections_max, stall_timeout(&state)));
+        let mut sweeping = pin!(Arc::clone(&limiter).sweep_stalled_connections());
         loop {
             let accepted = tokio::select! {
                 accepted = self.socket.accept() => accepted,
                 Some(_) = connections.join_next() => continue,
                 never = &mut sampling => match never {},
                 never = &mut sweeping => match never {},
-                // It wakes when the sender is dropped: nothing is ever sent.
+                // Nothing is ever sent on this channel; `changed` returns when the sender is dropped.
                 _ = stop.changed() => break,
             };
             match accepted {
                 Ok((socket, client)) => {
-                    let Some(place) = places.take(client.ip()) else {
-                        // There is room for it in an empty socket. A client that does not get it sees the connection close.
+                    let Some(slot) = limiter.acquire(client.ip()) else {
+                        // Best effort: the response fits in an empty socket buffer. If the write fails, the client just
+                        // sees the connection close.
                         if self.tls.is_none() {
-                            let refusal = refusal("too many connections to this node: close idle ones\n");
-                            socket.try_write(refusal.as_bytes()).ok();
+                            let rejection =
+                                raw_unavailable_response("too many connections to this node; close idle connections\n");
+                            socket.try_write(rejection.as_bytes()).ok();
                         }
                         continue;
                     };
-                    // Answers are written whole; waiting for more would only delay them.
+                    // Each response is sent with as few writes as possible, so Nagle's algorithm would only add
+                    // latency.
                     socket.set_nodelay(true).ok();
                     let (state, stop) = (Arc::clone(&state), stop.clone());
                     match self.tls.clone() {
-                        None => connections.spawn(http1_connection(state, (socket, place), Some(client), stop)),
-                        Some(tls) => connections.spawn(serve_tls_connection(tls, state, (socket, place), client, stop)),
+                        None => connections.spawn(serve_http1(state, (socket, slot), Some(client), stop)),
+                        Some(tls) => connections.spawn(serve_tls_connection(tls, state, (socket, slot), client, stop)),
                     };
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "accept failed");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                    tracing::warn!(%error, "could not accept HTTP connection");
+                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                 }
             }
         }
@@ -160,39 +162,39 @@ impl Listener {
     }
 }
 
-/// Returns the answer for a connection that is closed before its request is read.
-pub(crate) fn refusal(text: &str) -> String {
+/// Builds a raw 503 response for a connection that is closed before its request has been read.
+pub(crate) fn raw_unavailable_response(text: &str) -> String {
     format!(
-        "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Type: {TEXT}\r\nContent-Length: {}\r\n\
+        "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Type: {TEXT_CONTENT_TYPE}\r\nContent-Length: {}\r\n\
          Connection: close\r\n\r\n{text}",
         text.len()
     )
 }
 
-/// Returns how long a client may make no progress.
-fn stall_max(state: &ApiState) -> Duration {
-    state.service.options().reads.stall_max
+/// Returns `-http-stall-timeout`, which is how long a client may stall while it sends a request.
+fn stall_timeout(state: &ApiState) -> Duration {
+    state.service.options().reads.stall_timeout
 }
 
-/// Serves one connection in HTTP/1.1, over whatever carries its bytes, until it ends or `stop`.
-pub async fn serve_connection<S>(state: Arc<ApiState>, stream: S, client: Option<SocketAddr>, stop: Stop)
+/// Serves one HTTP/1.1 connection over any byte stream, until it closes or `stop` fires.
+pub async fn serve_connection<S>(state: Arc<ApiState>, stream: S, client: Option<SocketAddr>, stop: ShutdownSignal)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    http1_connection(state, (stream, ConnectionPlace::default()), client, stop).await;
+    serve_http1(state, (stream, ConnectionSlot::default()), client, stop).await;
 }
 
-async fn http1_connection<S>(
+async fn serve_http1<S>(
     state: Arc<ApiState>,
-    (stream, place): (S, ConnectionPlace),
+    (stream, slot): (S, ConnectionSlot),
     client: Option<SocketAddr>,
-    stop: Stop,
+    stop: ShutdownSignal,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let activity = place.activity();
-    let stream = Watched::http1(stream, place);
-    let service = service_fn(move |request| answer(&state, request, client, &activity));
+    let connection_state = slot.state();
+    let stream = MonitoredStream::http1(stream, slot);
+    let service = service_fn(move |request| handle_request(&state, request, client, &connection_state));
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(None)
@@ -200,11 +202,12 @@ async fn http1_connection<S>(
         .max_buf_size(HEAD_BYTES_MAX)
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
-    until_stopped(connection, http1::UpgradeableConnection::graceful_shutdown, stop).await;
+    drive_until_stopped(connection, http1::UpgradeableConnection::graceful_shutdown, stop).await;
 }
 
-/// Drives a connection to its end. After `stop` it is told to `finish` what it has begun.
-async fn until_stopped<C>(connection: C, finish: fn(Pin<&mut C>), mut stop: Stop)
+/// Drives a connection to completion. When `stop` fires, calls `begin_shutdown` to start a graceful shutdown, and then
+/// waits for the connection to close.
+async fn drive_until_stopped<C>(connection: C, begin_shutdown: fn(Pin<&mut C>), mut stop: ShutdownSignal)
 where
     C: Future<Output = hyper::Result<()>>,
 {
@@ -212,26 +215,29 @@ where
     let finished = tokio::select! {
         finished = connection.as_mut() => finished,
         _ = stop.changed() => {
-            finish(connection.as_mut());
+            begin_shutdown(connection.as_mut());
             connection.await
         }
     };
     if let Err(error) = finished {
-        tracing::debug!(%error, "connection ended");
+        tracing::debug!(%error, "HTTP connection closed with an error");
     }
 }
 
-/// An answer's body, which keeps its connection busy until it has been written.
-struct AnswerBody {
+/// A response body that keeps its connection marked as busy until the whole body has been written.
+struct ResponseBody {
     payload: Payload,
-    _busy: Option<Busy>,
+    _busy: Option<BusyGuard>,
 }
 
-impl Body for AnswerBody {
+impl Body for ResponseBody {
     type Data = Bytes;
-    type Error = Broken;
+    type Error = TruncatedBody;
 
-    fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Broken>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, TruncatedBody>>> {
         Pin::new(&mut self.payload).poll_frame(context)
     }
 
@@ -244,53 +250,57 @@ impl Body for AnswerBody {
     }
 }
 
-/// Answers one request. Boxed, since the compiler cannot prove otherwise that the future is `Send`.
-fn answer(
+/// Handles one request. The future is boxed because the compiler cannot otherwise prove that it is `Send`.
+fn handle_request(
     state: &Arc<ApiState>,
     request: Request<Incoming>,
     client: Option<SocketAddr>,
-    activity: &Arc<Activity>,
-) -> BoxFuture<'static, Result<Response<AnswerBody>, Infallible>> {
+    connection_state: &Arc<ConnectionState>,
+) -> BoxFuture<'static, Result<Response<ResponseBody>, Infallible>> {
     let state = Arc::clone(state);
-    let allow_origin = route::allow_origin(&state.options, request.headers().get(ORIGIN));
-    let Some(busy) = activity.begin() else {
-        let refused = response::retry_later("this connection has been idle, and closes for another one");
-        let response = respond(&state, refused, allow_origin);
-        return Box::pin(async move { Ok(response.map(|payload| AnswerBody { payload, _busy: None })) });
+    let allow_origin = route::allow_origin_header(&state.options, request.headers().get(ORIGIN));
+    let Some(busy) = connection_state.begin_request() else {
+        let rejection = response::retry_later(
+            "this idle connection is being closed to free a slot for another client; retry the request on a new \
+                 connection",
+        );
+        let response = into_http_response(&state, rejection, allow_origin);
+        return Box::pin(async move { Ok(response.map(|payload| ResponseBody { payload, _busy: None })) });
     };
-    // The console itself asks for another user when a permission is missing, so the browser's own dialog must not open.
-    // But a browser sends the user that it knows only after a challenge.
-    let asks_itself =
+    // The console shows its own login prompt when the user lacks a permission, so omit the `WWW-Authenticate`
+    // challenge, which would open the browser's login dialog. Requests without credentials still need the challenge,
+    // because a browser sends its saved credentials only after it has been challenged.
+    let suppress_challenge =
         request.headers().contains_key("x-quorlite-console") && request.headers().contains_key(AUTHORIZATION);
-    let mut request = request.map(|body| request::Body::of(body, stall_max(&state), &busy));
+    let mut request = request.map(|body| request::RequestBody::wrap(body, stall_timeout(&state), &busy));
     if request.headers().contains_key(header::UPGRADE) {
         request.extensions_mut().insert(busy.clone());
     }
     Box::pin(async move {
-        let response = route::answer(Arc::clone(&state), request, client).await;
-        let mut response = respond(&state, response, allow_origin);
-        if asks_itself {
+        let response = route::dispatch(Arc::clone(&state), request, client).await;
+        let mut response = into_http_response(&state, response, allow_origin);
+        if suppress_challenge {
             response.headers_mut().remove(header::WWW_AUTHENTICATE);
         }
-        Ok(response.map(|payload| AnswerBody {
+        Ok(response.map(|payload| ResponseBody {
             payload,
             _busy: Some(busy),
         }))
     })
 }
 
-/// Converts an answer to HTTP, with the headers that every answer has.
-fn respond(state: &ApiState, response: ApiResponse, allow_origin: Option<HeaderValue>) -> Response<Payload> {
+/// Converts an [`ApiResponse`] to an HTTP response and adds the headers that all responses share.
+fn into_http_response(state: &ApiState, response: ApiResponse, allow_origin: Option<HeaderValue>) -> Response<Payload> {
     let status = response.status;
-    let mut answer = Response::new(response.payload);
-    *answer.status_mut() = status;
-    let headers = answer.headers_mut();
+    let mut http_response = Response::new(response.payload);
+    *http_response.status_mut() = status;
+    let headers = http_response.headers_mut();
     headers.insert(X_RQLITE_VERSION.clone(), HeaderValue::from_static(VERSION));
     headers.insert(
         header::ACCESS_CONTROL_ALLOW_METHODS,
         HeaderValue::from_static("OPTIONS, GET, POST"),
     );
-    let allowed_headers = if state.service.access().is_controlled() {
+    let allowed_headers = if state.service.access().is_enabled() {
         headers.insert(
             header::WWW_AUTHENTICATE,
             HeaderValue::from_static("Basic realm=\"rqlite\""),
@@ -316,7 +326,7 @@ fn respond(state: &ApiState, response: ApiResponse, allow_origin: Option<HeaderV
         .as_ref()
         .is_some_and(|sites| sites.contains(','))
     {
-        // The answer to one site is no answer to another.
+        // The allowed origin depends on the request, so a cache must not reuse the response for another origin.
         headers.insert(header::VARY, HeaderValue::from_static("Origin"));
     }
     if !response.content_type.is_empty() {
@@ -325,8 +335,8 @@ fn respond(state: &ApiState, response: ApiResponse, allow_origin: Option<HeaderV
     if let Some(address) = response.served_by {
         headers.insert(X_RQLITE_SERVED_BY.clone(), address);
     }
-    set(headers, header::LOCATION, response.location.as_ref());
-    if response.content_type == TEXT && (status.is_client_error() || status.is_server_error()) {
+    set_header_if_valid(headers, header::LOCATION, response.location.as_ref());
+    if response.content_type == TEXT_CONTENT_TYPE && (status.is_client_error() || status.is_server_error()) {
         headers.insert("x-content-type-options", HeaderValue::from_static("nosniff"));
     }
     if response.index > 0 {
@@ -339,114 +349,117 @@ fn respond(state: &ApiState, response: ApiResponse, allow_origin: Option<HeaderV
         headers.insert("retry-after", HeaderValue::from(response.retry_after_s));
     }
     headers.extend(response.headers.into_iter().flat_map(|more| *more));
-    answer
+    http_response
 }
 
-/// Sets a header whose value comes from outside; one that HTTP cannot carry is left out.
-fn set(headers: &mut HeaderMap, name: HeaderName, value: Option<impl AsRef<str>>) {
+/// Sets a header to a value that has not been validated. Omits the header if `value` is `None` or is not a valid header
+/// value.
+fn set_header_if_valid(headers: &mut HeaderMap, name: HeaderName, value: Option<impl AsRef<str>>) {
     if let Some(value) = value.and_then(|value| HeaderValue::from_str(value.as_ref()).ok()) {
         headers.insert(name, value);
     }
 }
 
 /// Maximum time for a TLS handshake.
-const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The first byte of every TLS connection.
-const HANDSHAKE: u8 = 22;
+/// The TLS record type of a handshake, which is the first byte of every TLS connection.
+const TLS_HANDSHAKE_BYTE: u8 = 22;
 
-/// The name of HTTP/2 in a TLS handshake.
-const HTTP2: &[u8] = b"h2";
+/// The ALPN identifier of HTTP/2.
+const HTTP2_ALPN: &[u8] = b"h2";
 
-/// Requests that a client of HTTP/2 may have open at a time on one connection; more wait with the client. Each holds in
-/// memory what a connection of HTTP/1.1 holds.
-const STREAMS_MAX: u32 = 100;
+/// Maximum number of concurrent requests on one HTTP/2 connection; the client queues any others. Each stream uses about
+/// as much memory as an HTTP/1.1 connection.
+const HTTP2_STREAMS_MAX: u32 = 100;
 
-/// Path and headers together in HTTP/2. hyper can read no longer path: it resets the request, without an answer. It
-/// answers 431 to longer headers, and ends the connection from about twice as much on; many clients see the limit and
-/// do not send them.
+/// Maximum combined size of the path and headers in HTTP/2.
+///
+/// If the path alone exceeds this limit, hyper resets the stream without a response. If the headers exceed it, hyper
+/// responds with 431, or closes the connection if they are about twice as large. The limit is advertised to clients,
+/// and many of them do not send larger requests at all.
 const HTTP2_HEAD_BYTES_MAX: u32 = 64 * 1024;
 
-/// Serves one connection to an HTTPS port, until it ends or `stop`. A client that speaks plain HTTP gets an
-/// explanation.
+/// Serves one connection on an HTTPS port, until it closes or `stop` fires. A client that sends plain HTTP receives an
+/// explanatory error.
 async fn serve_tls_connection(
     tls: Acceptor,
     state: Arc<ApiState>,
-    (socket, place): (TcpStream, ConnectionPlace),
+    (socket, slot): (TcpStream, ConnectionSlot),
     client: SocketAddr,
-    mut stop: Stop,
+    mut stop: ShutdownSignal,
 ) {
-    let handshaking = place.activity().begin();
-    let shaken = tokio::select! {
-        shaken = tokio::time::timeout(HANDSHAKE_TIME_MAX, async {
-            if is_plain(&socket).await? {
-                refuse_plain(socket).await;
+    let handshaking = slot.state().begin_request();
+    let handshake = tokio::select! {
+        handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, async {
+            if is_plain_http(&socket).await? {
+                reject_plain_http(socket).await;
                 return Ok(None);
             }
             tls.accept(socket).await.map(Some)
-        }) => shaken.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())),
+        }) => handshake.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())),
         _ = stop.changed() => return,
     };
     drop(handshaking);
-    match shaken {
+    match handshake {
         Ok(Some(stream)) => {
-            let reads = &state.service.counters().requests.tls_cert_fetched;
-            reads.store(tls.reads(), Ordering::Relaxed);
-            if stream.get_ref().1.alpn_protocol() == Some(HTTP2) {
-                http2_connection(state, (stream, place), client, stop).await;
+            let certificate_loads = &state.service.counters().requests.tls_cert_fetched;
+            certificate_loads.store(tls.load_count(), Ordering::Relaxed);
+            if stream.get_ref().1.alpn_protocol() == Some(HTTP2_ALPN) {
+                serve_http2(state, (stream, slot), client, stop).await;
             } else {
-                http1_connection(state, (stream, place), Some(client), stop).await;
+                serve_http1(state, (stream, slot), Some(client), stop).await;
             }
         }
         Ok(None) => {}
-        Err(error) => tracing::debug!(%client, %error, "no TLS connection"),
+        Err(error) => tracing::debug!(%client, %error, "could not complete TLS handshake"),
     }
 }
 
-/// Serves many requests at a time on one connection: browsers and Go's clients choose this where it is offered.
-async fn http2_connection<S>(
+/// Serves one multiplexed HTTP/2 connection. Browsers and Go clients use HTTP/2 whenever it is available.
+async fn serve_http2<S>(
     state: Arc<ApiState>,
-    (stream, place): (S, ConnectionPlace),
+    (stream, slot): (S, ConnectionSlot),
     client: SocketAddr,
-    stop: Stop,
+    stop: ShutdownSignal,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let activity = place.activity();
-    let stream = Watched::http2(stream, place);
-    let service = service_fn(move |request| answer(&state, request, Some(client), &activity));
+    let connection_state = slot.state();
+    let stream = MonitoredStream::http2(stream, slot);
+    let service = service_fn(move |request| handle_request(&state, request, Some(client), &connection_state));
     let connection = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .max_header_list_size(HTTP2_HEAD_BYTES_MAX)
-        .max_concurrent_streams(STREAMS_MAX)
+        .max_concurrent_streams(HTTP2_STREAMS_MAX)
         .serve_connection(TokioIo::new(stream), service);
-    until_stopped(connection, http2::Connection::graceful_shutdown, stop).await;
+    drive_until_stopped(connection, http2::Connection::graceful_shutdown, stop).await;
 }
 
-/// Checks whether the client has sent anything else than TLS.
-async fn is_plain(socket: &TcpStream) -> io::Result<bool> {
+/// Checks whether the client's first byte is something other than the start of a TLS handshake.
+async fn is_plain_http(socket: &TcpStream) -> io::Result<bool> {
     let mut first = [0];
-    Ok(socket.peek(&mut first).await? == 1 && first != [HANDSHAKE])
+    Ok(socket.peek(&mut first).await? == 1 && first != [TLS_HANDSHAKE_BYTE])
 }
 
-/// Answers one request in plain HTTP, and ends the connection.
-async fn refuse_plain(socket: TcpStream) {
-    let answer = service_fn(|_| async {
+/// Responds to one plain HTTP request with an error, and closes the connection.
+async fn reject_plain_http(socket: TcpStream) {
+    let handler = service_fn(|_| async {
         let mut response = Response::new(Full::new(Bytes::from_static(
             b"Client sent an HTTP request to an HTTPS server.\n",
         )));
         *response.status_mut() = StatusCode::BAD_REQUEST;
         response
             .headers_mut()
-            .insert(CONTENT_TYPE, HeaderValue::from_static(TEXT));
+            .insert(CONTENT_TYPE, HeaderValue::from_static(TEXT_CONTENT_TYPE));
         Ok::<_, Infallible>(response)
     });
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
         .keep_alive(false)
-        .serve_connection(TokioIo::new(socket), answer)
+        .serve_connection(TokioIo::new(socket), handler)
         .await;
     if let Err(error) = served {
-        tracing::debug!(%error, "no HTTP either");
+        tracing::debug!(%error, "could not serve plain HTTP request on the HTTPS port");
     }
 }

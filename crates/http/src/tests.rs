@@ -1,4 +1,4 @@
-//! A real node behind the API, and a client that speaks real HTTP to the listener.
+//! Test fixture: a real node behind the API, and a client that sends real HTTP requests to its listener.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -8,30 +8,30 @@ use http_body_util::{BodyExt, Full};
 use hyper::{HeaderMap, Method, Request};
 use hyper_util::rt::TokioIo;
 use service::node::Config;
-use service::testing::{self, LoneNode, PATIENCE};
-use service::{Access, Service};
+use service::testing::{self, SingleNode, TEST_TIMEOUT};
+use service::{AccessControl, Service};
 use tokio::net::TcpStream;
 
-use super::{ApiState, Options};
-use crate::server::{Listener, Stopper, stop};
+use super::{ApiOptions, ApiState};
+use crate::server::{HttpListener, ShutdownHandle, shutdown_channel};
 
-/// An answer, read to its end.
-pub struct Answered {
+/// A response whose body has been read completely.
+pub struct TestResponse {
     pub status: u16,
     pub headers: HeaderMap,
     pub body: String,
     pub bytes: Bytes,
 }
 
-impl Answered {
+impl TestResponse {
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name).map(|value| value.to_str().unwrap())
     }
 }
 
-/// An API's options; nothing is there.
-pub fn options() -> Options {
-    Options {
+/// Returns API options with placeholder addresses.
+pub fn test_api_options() -> ApiOptions {
+    ApiOptions {
         bind: "here:4001".to_owned(),
         is_loopback: false,
         advertised: "here:4001".to_owned(),
@@ -42,74 +42,74 @@ pub fn options() -> Options {
         atomic_requests: true,
         body_bytes_max: 128 * 1024 * 1024,
         store: Config::new(std::env::temp_dir(), "here".to_owned(), "here:4002".to_owned()),
-        connect_timeout: PATIENCE,
+        connect_timeout: TEST_TIMEOUT,
         log_level: "WARN".to_owned(),
         is_in_kubernetes: false,
-        command: Vec::new(),
+        command_line: Vec::new(),
     }
 }
 
-/// A listener on a free port, and the node behind it.
-pub struct World {
-    pub node: Option<LoneNode>,
+/// A node and its HTTP listener. The listener binds to a free port on first use.
+pub struct TestServer {
+    pub node: Option<SingleNode>,
     pub api: Arc<ApiState>,
     address: std::sync::OnceLock<std::net::SocketAddr>,
-    stopper: Mutex<Option<Stopper>>,
+    shutdown: Mutex<Option<ShutdownHandle>>,
     task: Mutex<Option<tokio::task::JoinHandle<()>>>,
 }
 
-impl World {
-    /// A node that leads its own cluster.
-    pub async fn leading() -> Self {
-        Self::leading_with(|_, _| {}).await
+impl TestServer {
+    /// Starts the leader of a single-node cluster.
+    pub async fn start_leader() -> Self {
+        Self::start_leader_with(|_, _| {}).await
     }
 
-    /// The same, with other options.
-    pub async fn leading_with(change: impl FnOnce(&mut Options, &mut service::Options)) -> Self {
-        let mut world = Self::closed_with(change);
-        world.node = Some(LoneNode::start(world.service().clone()).await);
-        world
+    /// Like [`Self::start_leader`], with modified options.
+    pub async fn start_leader_with(configure: impl FnOnce(&mut ApiOptions, &mut service::ServiceOptions)) -> Self {
+        let mut server = Self::with_unopened_store_and_options(configure);
+        server.node = Some(SingleNode::start(server.service().clone()).await);
+        server
     }
 
-    /// A node that knows no leader.
+    /// Starts a node that has no leader.
     pub async fn without_leader() -> Self {
         Self::without_leader_with(|_, _| {}).await
     }
 
-    /// The same, with other options.
-    pub async fn without_leader_with(change: impl FnOnce(&mut Options, &mut service::Options)) -> Self {
-        let mut world = Self::closed_with(change);
-        world.node = Some(LoneNode::start_idle(world.service().clone()).await);
-        world
+    /// Like [`Self::without_leader`], with modified options.
+    pub async fn without_leader_with(configure: impl FnOnce(&mut ApiOptions, &mut service::ServiceOptions)) -> Self {
+        let mut server = Self::with_unopened_store_and_options(configure);
+        server.node = Some(SingleNode::start_without_cluster(server.service().clone()).await);
+        server
     }
 
-    /// A node whose store is not open yet.
-    pub fn closed() -> Self {
-        Self::closed_with(|_, _| {})
+    /// Creates a node whose store is not open yet.
+    pub fn with_unopened_store() -> Self {
+        Self::with_unopened_store_and_options(|_, _| {})
     }
 
-    /// A node whose store is not open yet, and whose users a file names.
+    /// Creates a node whose store is not open yet, with `file` as the contents of its users file.
     pub fn with_users(file: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("users.json");
         std::fs::write(&path, file).unwrap();
-        let access = Access::of_file(&path, "").unwrap();
-        let service = Service::with_access(testing::options(), Arc::new(access));
+        let access = AccessControl::from_file(&path, "").unwrap();
+        let service = Service::with_access(testing::test_options(), Arc::new(access));
         Self {
-            api: Arc::new(ApiState::new(options(), service)),
-            ..Self::closed()
+            api: Arc::new(ApiState::new(test_api_options(), service)),
+            ..Self::with_unopened_store()
         }
     }
 
-    fn closed_with(change: impl FnOnce(&mut Options, &mut service::Options)) -> Self {
-        let mut options = options();
-        let mut service = testing::options();
-        change(&mut options, &mut service);
+    fn with_unopened_store_and_options(configure: impl FnOnce(&mut ApiOptions, &mut service::ServiceOptions)) -> Self {
+        let mut options = test_api_options();
+        let mut service = testing::test_options();
+        configure(&mut options, &mut service);
         Self {
             node: None,
             api: Arc::new(ApiState::new(options, Service::new(service))),
             address: std::sync::OnceLock::new(),
-            stopper: Mutex::default(),
+            shutdown: Mutex::default(),
             task: Mutex::default(),
         }
     }
@@ -118,29 +118,31 @@ impl World {
         &self.api.service
     }
 
-    pub async fn post(&self, target: &str, body: &str) -> Answered {
+    pub async fn post(&self, target: &str, body: &str) -> TestResponse {
         self.send(Method::POST, target, &[], body).await
     }
 
-    pub async fn get(&self, target: &str) -> Answered {
+    pub async fn get(&self, target: &str) -> TestResponse {
         self.send(Method::GET, target, &[], "").await
     }
 
-    /// Waits until something is so.
-    pub async fn until(&self, is_so: impl Fn(&Service) -> bool) {
+    /// Waits until `condition` is true.
+    pub async fn wait_until(&self, condition: impl Fn(&Service) -> bool) {
         let waiting = async {
-            while !is_so(self.service()) {
+            while !condition(self.service()) {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(PATIENCE, waiting).await.expect("in time");
+        tokio::time::timeout(TEST_TIMEOUT, waiting)
+            .await
+            .expect("timed out waiting for the condition");
     }
 
-    pub async fn send(&self, method: Method, target: &str, headers: &[(&str, &str)], body: &str) -> Answered {
-        let response = self.request(method, target, headers, body).await.unwrap();
+    pub async fn send(&self, method: Method, target: &str, headers: &[(&str, &str)], body: &str) -> TestResponse {
+        let response = self.send_and_receive_head(method, target, headers, body).await.unwrap();
         let (head, body) = response.into_parts();
         let bytes = body.collect().await.unwrap().to_bytes();
-        Answered {
+        TestResponse {
             status: head.status.as_u16(),
             headers: head.headers,
             body: String::from_utf8_lossy(&bytes).into_owned(),
@@ -148,8 +150,8 @@ impl World {
         }
     }
 
-    /// Posts bytes that need not be text.
-    pub async fn send_bytes(&self, target: &str, body: &[u8]) -> Answered {
+    /// Posts a binary body.
+    pub async fn post_bytes(&self, target: &str, body: &[u8]) -> TestResponse {
         let socket = TcpStream::connect(self.address().await).await.unwrap();
         let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(socket))
             .await
@@ -162,7 +164,7 @@ impl World {
         let request = request.body(Full::new(Bytes::copy_from_slice(body))).unwrap();
         let (head, body) = sender.send_request(request).await.unwrap().into_parts();
         let bytes = body.collect().await.unwrap().to_bytes();
-        Answered {
+        TestResponse {
             status: head.status.as_u16(),
             headers: head.headers,
             body: String::from_utf8_lossy(&bytes).into_owned(),
@@ -170,24 +172,24 @@ impl World {
         }
     }
 
-    /// Asks the listener to drain.
+    /// Starts a graceful shutdown of the listener.
     pub fn stop(&self) {
-        self.stopper.lock().unwrap().take().unwrap().stop();
+        self.shutdown.lock().unwrap().take().unwrap().stop();
     }
 
-    /// Until the listener has ended.
-    pub async fn until_stopped(&self) {
+    /// Waits until the listener has stopped.
+    pub async fn wait_until_stopped(&self) {
         let task = self.task.lock().unwrap().take().unwrap();
         task.await.unwrap();
     }
 
-    /// Somebody still listens.
+    /// Checks whether the port still accepts connections.
     pub async fn is_listening(&self) -> bool {
         TcpStream::connect(self.address().await).await.is_ok()
     }
 
-    /// Sends a request and does not wait for its answer.
-    pub async fn begin(&self, target: &str) -> TcpStream {
+    /// Sends a GET request without waiting for the response.
+    pub async fn start_get(&self, target: &str) -> TcpStream {
         use tokio::io::AsyncWriteExt;
         let mut socket = TcpStream::connect(self.address().await).await.unwrap();
         let request = format!("GET {target} HTTP/1.1\r\nHost: here\r\n\r\n");
@@ -195,7 +197,7 @@ impl World {
         socket
     }
 
-    async fn request(
+    async fn send_and_receive_head(
         &self,
         method: Method,
         target: &str,
@@ -218,16 +220,17 @@ impl World {
         sender.send_request(request).await
     }
 
+    /// Returns the listener's address. The first call starts the listener.
     pub async fn address(&self) -> std::net::SocketAddr {
         if let Some(address) = self.address.get() {
             return *address;
         }
-        let listener = Listener::bind("127.0.0.1:0").await.unwrap();
+        let listener = HttpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let (stopper, stop) = stop();
+        let (shutdown, stop) = shutdown_channel();
         let task = tokio::spawn(listener.serve(Arc::clone(&self.api), stop));
         *self.task.lock().unwrap() = Some(task);
-        *self.stopper.lock().unwrap() = Some(stopper);
+        *self.shutdown.lock().unwrap() = Some(shutdown);
         *self.address.get_or_init(|| address)
     }
 }

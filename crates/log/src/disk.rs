@@ -1,96 +1,73 @@
-//! Defines the disk interface of the log, a flat directory of files, and implements it on a real directory.
+//! The log's storage interface, a flat directory of files, and its implementation on a real file system.
 //!
-//! The log does all its input and output through [`Disk`] and [`File`], so that tests and the simulator can replace the disk.
-//! All calls block until the operating system has finished.
+//! All log I/O goes through [`LogDisk`] and [`LogFile`], so that tests and the simulator can substitute their own disk.
+//! All calls are blocking.
 
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// Zeros that are written at once: one page. Larger writes create large folios in the page cache, and Linux then writes
-/// a whole folio for each small record that is flushed (measured: 256 KiB of write_bytes per record).
-const ZEROS_BYTES: usize = 4096;
+/// Size of each write when a new file is zero-filled: one page. Larger writes create large folios (groups of pages) in
+/// the page cache, and Linux then writes back a whole folio whenever a small record is fsynced. In one measurement,
+/// each record caused 256 KiB of disk writes.
+const ZERO_FILL_CHUNK_BYTES: usize = 4096;
 
-/// A directory with the files of a log.
-pub trait Disk: Send + Sync + 'static {
+/// A directory that contains the files of a log.
+pub trait LogDisk: Send + Sync + 'static {
     /// Returns the names of all files, in any order.
-    ///
-    /// # Errors
-    /// The directory cannot be read.
     fn list(&self) -> io::Result<Vec<String>>;
 
     /// Opens an existing file for reading and writing.
-    ///
-    /// # Errors
-    /// There is no such file, or it cannot be opened.
-    fn open(&self, name: &str) -> io::Result<Box<dyn File>>;
+    fn open(&self, name: &str) -> io::Result<Box<dyn LogFile>>;
 
-    /// Creates a file of `bytes` zeros. They are written and flushed when this returns, so that a later write within
-    /// the file changes no metadata. The name is durable only after [`Disk::sync_dir`].
-    ///
-    /// # Errors
-    /// The name is taken, or the disk is full.
-    fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn File>>;
+    /// Creates a file filled with `bytes` zeros and fsyncs it, so that later writes within the file do not change its
+    /// metadata. The directory entry is durable only after [`LogDisk::sync_dir`]. Fails if the file exists or the disk
+    /// is full.
+    fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn LogFile>>;
 
-    /// Renames a file; files that are open stay open. Durable after [`Disk::sync_dir`].
-    ///
-    /// # Errors
-    /// The operating system refused.
+    /// Renames a file. Open handles remain valid. The rename is durable only after [`LogDisk::sync_dir`].
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
-    /// Removes a file; files that are open stay readable. Durable after [`Disk::sync_dir`].
-    ///
-    /// # Errors
-    /// The operating system refused.
+    /// Deletes a file. Open handles remain readable. The deletion is durable only after [`LogDisk::sync_dir`].
     fn delete(&self, name: &str) -> io::Result<()>;
 
-    /// Makes all names durable.
-    ///
-    /// # Errors
-    /// The flush failed.
+    /// Fsyncs the directory, which makes all earlier creations, renames and deletions durable.
     fn sync_dir(&self) -> io::Result<()>;
 
-    /// Returns the file's name for messages: a path where there is one.
+    /// Returns the name to show in messages, which is the file's path if it has one.
     fn describe(&self, name: &str) -> String {
         name.to_owned()
     }
 }
 
-/// An open file. Several threads use it at once: one writes, others read what was written before.
-pub trait File: Send + Sync {
-    /// Fills `bytes` from `offset` on.
-    ///
-    /// # Errors
-    /// The read failed, or the file ends before `bytes` is full.
+/// An open log file. One thread writes to it while others concurrently read data that was written earlier.
+pub trait LogFile: Send + Sync {
+    /// Fills `bytes` with the data at `offset`. Fails if the file ends first.
     fn read_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()>;
 
-    /// Writes all of `bytes` at `offset`. Not durable until [`File::sync`] has returned.
-    ///
-    /// # Errors
-    /// The write failed; part of it may have happened.
+    /// Writes all of `bytes` at `offset`. The data is durable only after [`LogFile::sync`]. On error, part of the data
+    /// may have been written.
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
 
-    /// Makes everything written before durable, and the file's size (`fdatasync`).
+    /// Makes all earlier writes and the file size durable (`fdatasync`).
     ///
     /// # Errors
-    /// The flush failed; what was written is durable or not, and the file must not be used again (D5).
+    ///
+    /// After an error, it is unknown which writes are durable, and the file must not be used again (D5).
     fn sync(&self) -> io::Result<()>;
 
-    /// Returns the file's size in bytes.
-    ///
-    /// # Errors
-    /// The operating system refused.
+    /// Returns the file size in bytes.
     fn size(&self) -> io::Result<u64>;
 }
 
-/// A directory of a file system.
+/// A log directory on a real file system.
 ///
-/// Files are written with `pwrite` and flushed with `fdatasync`. A new file is allocated, filled with zeros and flushed
-/// before its first use. Later flushes change no metadata then, which halves their cost on a journalled file system.
+/// Files are written with `pwrite` and synced with `fdatasync`. A new file is allocated, zero-filled and fsynced before
+/// its first use. Later syncs then have no metadata to update, which halves their cost on a journaling file system.
 #[derive(Debug, Clone)]
 pub struct FsDisk {
     directory: PathBuf,
-    /// Refuses to create, write, rename and delete files.
+    /// If set, creating, writing, renaming and deleting files all fail.
     is_read_only: bool,
 }
 
@@ -98,10 +75,8 @@ pub struct FsDisk {
 struct FsFile(fs::File);
 
 impl FsDisk {
-    /// Opens `directory`, and creates it with its parents if it is missing. The caller keeps other processes out of it.
-    ///
-    /// # Errors
-    /// The directory cannot be created.
+    /// Opens `directory`, creating it and its parents if necessary. The caller must ensure that no other process uses
+    /// it.
     pub fn new(directory: impl AsRef<Path>) -> io::Result<FsDisk> {
         let directory = directory.as_ref().to_path_buf();
         if !directory.is_dir() {
@@ -116,7 +91,7 @@ impl FsDisk {
         })
     }
 
-    /// Opens `directory` for reading. All changes fail, and a missing directory is not created.
+    /// Opens `directory` read-only. All modifications fail, and a missing directory is not created.
     pub fn read_only(directory: impl AsRef<Path>) -> FsDisk {
         FsDisk {
             directory: directory.as_ref().to_path_buf(),
@@ -136,17 +111,17 @@ impl FsDisk {
     }
 }
 
-impl Disk for FsDisk {
+impl LogDisk for FsDisk {
     fn list(&self) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
         for entry in fs::read_dir(&self.directory)? {
-            // The log has no names that are not UTF-8.
+            // Log file names are always UTF-8, so other names can be skipped.
             names.extend(entry?.file_name().into_string().ok());
         }
         Ok(names)
     }
 
-    fn open(&self, name: &str) -> io::Result<Box<dyn File>> {
+    fn open(&self, name: &str) -> io::Result<Box<dyn LogFile>> {
         Ok(Box::new(FsFile(
             fs::OpenOptions::new()
                 .read(true)
@@ -155,15 +130,15 @@ impl Disk for FsDisk {
         )))
     }
 
-    fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn File>> {
+    fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn LogFile>> {
         self.check_writable()?;
         let file = fs::OpenOptions::new()
             .read(true)
             .write(true)
             .create_new(true)
             .open(self.path(name))?;
-        reserve(&file, bytes)?;
-        let zeros = vec![0; ZEROS_BYTES];
+        preallocate(&file, bytes)?;
+        let zeros = vec![0; ZERO_FILL_CHUNK_BYTES];
         let mut offset = 0;
         while offset < bytes {
             let count = zeros.len().min(usize::try_from(bytes - offset).unwrap_or(usize::MAX));
@@ -194,7 +169,7 @@ impl Disk for FsDisk {
     }
 }
 
-impl File for FsFile {
+impl LogFile for FsFile {
     fn read_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
         self.0.read_exact_at(bytes, offset)
     }
@@ -212,17 +187,17 @@ impl File for FsFile {
     }
 }
 
-/// Allocates the space in one piece, before zeros are written into it. Fails if the disk is full.
+/// Allocates the file's disk space in one call, before it is zero-filled. Fails if the disk is full.
 #[cfg(any(target_os = "linux", target_os = "android"))]
-fn reserve(file: &fs::File, bytes: u64) -> io::Result<()> {
+fn preallocate(file: &fs::File, bytes: u64) -> io::Result<()> {
     match rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, bytes) {
-        // Not every file system can; the zeros that follow reserve the space just as well.
+        // Not all file systems support fallocate. Writing the zeros reserves the space anyway.
         Ok(()) | Err(rustix::io::Errno::OPNOTSUPP) => Ok(()),
         Err(error) => Err(error.into()),
     }
 }
 
 #[cfg(not(any(target_os = "linux", target_os = "android")))]
-fn reserve(file: &fs::File, bytes: u64) -> io::Result<()> {
+fn preallocate(file: &fs::File, bytes: u64) -> io::Result<()> {
     file.set_len(bytes)
 }

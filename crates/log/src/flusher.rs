@@ -1,18 +1,22 @@
-//! Writes and flushes the log: all operations that wait become one write and one flush.
+//! Group commit: writes all queued operations with one write and one fsync.
 //!
-//! The flusher owns the segment that is being written. It never decodes a record, and never reads.
+//! An fsync costs about the same for one small record as for a hundred. The flusher starts a batch as soon as any
+//! operation is queued, and operations that arrive during its fsync form the next batch. Batches therefore grow with
+//! the load, without a timer that would delay a single writer.
+//!
+//! The flusher owns the active segment. It never reads or decodes records.
 //!
 //! ```text
-//!  append, save_vote, … ──► queue ──drain──► one write ──fdatasync──► completions, in order
+//!  append, save_vote, … ──► queue ──drain──► one write ──fdatasync──► callbacks, in order
 //!                             ▲                              │
-//!                             └────── fills while it runs ◄──┘
+//!                             └── refills during the fsync ◄─┘
 //! ```
 //!
 //! Invariants:
-//! * A completion is called after the flush that covers its operation (D1). A flush starts as soon as an operation waits.
-//! * A batch never spans segments. All of the stream before it is flushed, so that one number in each frame tells which
-//!   bytes must be intact.
-//! * After a failed write or flush no operation succeeds any more, and nothing is written (D5).
+//! * An operation's callback runs only after the fsync that covers the operation (D1).
+//! * A batch never spans segments, and everything before it is already durable. A single offset in each frame is
+//!   therefore enough for recovery to know which bytes must be intact.
+//! * After a failed write or fsync, every operation fails and nothing more is written (D5).
 //!
 //! Source: Raft thesis §10.2.1.
 
@@ -22,74 +26,77 @@ use std::thread;
 use command::{Position, fault};
 use tracing::debug;
 
-use crate::codec::{self, Body, Head, SEGMENT_HEAD_BYTES};
-use crate::log::{FrameLocation, Item, LogState, Shared};
-use crate::segment::{RecycledSegment, Segment, SegmentAllocator, frame_offset};
-use crate::{Error, Options};
+use crate::codec::{self, FrameBody, HeadFrame, SEGMENT_HEADER_BYTES};
+use crate::log::{FrameLocation, LogState, QueuedOperation, SharedLog};
+use crate::segment::{LogSegment, SegmentAllocator, SpareSegment, frame_offset};
+use crate::{Error, LogOptions};
 
-/// Largest batch in bytes; a larger record is flushed alone. This limits the buffer, the bytes that are written again
-/// after a crash, and the time that the first operation of a batch waits for the last. Measured: a flush of 4 KiB takes
-/// 0.12 ms, of 128 KiB 0.17, of 512 KiB 0.33. Beyond that the time grows with the size, and larger batches gain
-/// nothing.
+/// Maximum batch size. A larger record is written in a batch of its own.
+///
+/// The limit bounds the write buffer, the data that recovery rewrites, and how long a batch's first operation waits for
+/// the rest of the batch to be written. In measurements, syncing 4 KiB took 0.12 ms, 128 KiB took 0.17 ms, and 512 KiB
+/// took 0.33 ms. Beyond that, the time grows with the size, so larger batches do not help.
 pub(crate) const BATCH_BYTES_MAX: u64 = 512 * 1024;
 
 /// The result of [`Flusher::step`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Step {
-    /// No operation waited.
+pub enum FlushStep {
+    /// The queue was empty.
     Idle,
-    /// A batch was flushed; more may wait.
+    /// A batch was made durable. More operations may be queued.
     Progress,
-    /// The log is closed, or has failed; all further steps return this.
+    /// The log is closed or has failed. All further steps also return `Closed`.
     Closed,
 }
 
-/// The only writer of a log. [`Flusher::step`] is synchronous; a thread of its own, or a simulator, calls it.
+/// The only writer of a log. Either a dedicated thread or the simulator drives the flusher by calling
+/// [`Flusher::step`].
 pub struct Flusher {
-    shared: Arc<Shared>,
-    active: Option<Active>,
+    shared: Arc<SharedLog>,
+    active: Option<ActiveSegment>,
     segment_bytes: u64,
     buffer: Vec<u8>,
-    /// Creates segments inline; `None` while it runs on a thread of its own.
+    /// Allocates segments inline. `None` once the allocator has moved to its own thread.
     allocator: Option<SegmentAllocator>,
 }
 
 /// The segment that is being written.
 #[derive(Debug)]
-pub(crate) struct Active {
-    pub segment: Arc<Segment>,
-    /// Stream offset of its first frame.
+pub(crate) struct ActiveSegment {
+    pub segment: Arc<LogSegment>,
+    /// Stream offset of the segment's first frame. A stream offset counts frame bytes across all segments.
     pub start: u64,
     /// File offset of the next frame.
     pub offset: u64,
 }
 
-/// The items that one flush covers.
+/// The operations covered by a single fsync.
 struct Batch {
-    items: Vec<Item>,
-    /// File offsets of their frames.
+    items: Vec<QueuedOperation>,
+    /// The file offset of each item's frame.
     offsets: Vec<u32>,
+    /// The committed position to write at the end of the batch. The outer `None` means that none is written.
     committed: Option<Option<Position>>,
 }
 
-impl Active {
-    /// Stream offset of the next frame.
-    pub fn position(&self) -> u64 {
-        self.start + self.offset - SEGMENT_HEAD_BYTES
+impl ActiveSegment {
+    /// Returns the stream offset of the next frame.
+    pub fn stream_offset(&self) -> u64 {
+        self.start + self.offset - SEGMENT_HEADER_BYTES
     }
 
-    fn room(&self) -> u64 {
-        self.segment.head.bytes - self.offset
+    fn bytes_left(&self) -> u64 {
+        self.segment.header.bytes - self.offset
     }
 }
 
 impl Flusher {
     pub(crate) fn new(
-        shared: Arc<Shared>,
-        active: Option<Active>,
-        options: Options,
+        shared: Arc<SharedLog>,
+        active: Option<ActiveSegment>,
+        options: LogOptions,
         generation: u64,
-        recycled_segments: Vec<RecycledSegment>,
+        spare_segments: Vec<SpareSegment>,
     ) -> Flusher {
         let segment_bytes = options.segment_bytes;
         let allocator = SegmentAllocator::new(
@@ -97,7 +104,7 @@ impl Flusher {
             Arc::clone(&shared.segment_pool),
             options,
             generation,
-            recycled_segments,
+            spare_segments,
         );
         Flusher {
             shared,
@@ -108,42 +115,43 @@ impl Flusher {
         }
     }
 
-    /// Writes and flushes the next batch of the queue, and calls its completions in order. Blocks on the disk.
-    pub fn step(&mut self) -> Step {
-        if let Some(error) = self.shared.segment_pool.broken() {
-            return self.fail(error);
+    /// Writes and fsyncs the next batch from the queue, then runs its callbacks in order. Blocks on the disk.
+    pub fn step(&mut self) -> FlushStep {
+        if let Some(error) = self.shared.segment_pool.fatal_error() {
+            return self.stop_with_error(error);
         }
-        let Some(first_bytes) = self.first_bytes() else {
-            return self.rest();
+        let Some(first_bytes) = self.next_frame_bytes() else {
+            return self.handle_idle();
         };
         self.buffer.clear();
-        if let Err(error) = self.make_room(first_bytes) {
-            return self.fail(error);
+        if let Err(error) = self.ensure_segment_has_space(first_bytes) {
+            return self.stop_with_error(error);
         }
-        let batch = self.gather();
-        if let Err(error) = self.write() {
-            self.put_back(batch);
-            return self.fail(error);
+        let batch = self.collect_batch();
+        if let Err(error) = self.write_and_sync() {
+            self.requeue(batch);
+            return self.stop_with_error(error);
         }
-        self.complete(batch);
+        self.complete_batch(batch);
         self.prepare_segments();
-        Step::Progress
+        FlushStep::Progress
     }
 
-    /// Runs on this thread until the log is closed or fails, with a second thread that creates segments before they are needed.
+    /// Runs the flusher on the current thread until the log is closed or fails. Starts a second thread that
+    /// preallocates segments.
     ///
     /// # Errors
     ///
-    /// The failure that stopped the log: the process must stop (D5).
+    /// Returns the failure that stopped the log. The process must then exit (D5).
     pub fn run(mut self) -> Result<(), Error> {
         let allocator = self.start_allocator();
-        while self.step() != Step::Closed {
-            self.wait();
+        while self.step() != FlushStep::Closed {
+            self.wait_for_work();
         }
-        let stop = self.shared.lock_state().stop.clone();
+        let stop = self.shared.lock_state().stop_reason.clone();
         drop(self);
         if let Some(allocator) = allocator {
-            // The pool has its error if it failed.
+            // An allocator failure is reported through the pool, so the join result is not needed.
             let _ = allocator.join();
         }
         match stop {
@@ -152,48 +160,52 @@ impl Flusher {
         }
     }
 
-    /// Runs [`Flusher::run`] on a thread of its own.
+    /// Calls [`Flusher::run`] on a new thread.
     ///
     /// # Panics
     ///
-    /// If the operating system has no thread to give.
+    /// Panics if the thread cannot be created.
     #[expect(clippy::expect_used, reason = "a process that cannot start its threads cannot run")]
     pub fn spawn(self) -> thread::JoinHandle<Result<(), Error>> {
         let builder = thread::Builder::new().name("log-flusher".to_owned());
         builder
             .spawn(|| self.run())
-            .expect("the operating system has a thread for the log")
+            .expect("could not spawn the log flusher thread")
     }
 
-    /// Returns the bytes that the first operation of the queue needs; `None` if the queue is empty.
-    fn first_bytes(&self) -> Option<u64> {
+    /// Returns the frame size of the first queued operation, or `None` if the queue is empty or the log has failed.
+    fn next_frame_bytes(&self) -> Option<u64> {
         let state = self.shared.lock_state();
-        if matches!(state.stop, Some(Error::Failed { .. })) {
+        if matches!(state.stop_reason, Some(Error::Failed { .. })) {
             return None;
         }
-        state.queue.front().map(Item::frame_bytes)
+        state.queue.front().map(QueuedOperation::frame_bytes)
     }
 
-    fn rest(&mut self) -> Step {
-        if self.shared.lock_state().stop.is_some() {
-            return Step::Closed;
+    fn handle_idle(&mut self) -> FlushStep {
+        if self.shared.lock_state().stop_reason.is_some() {
+            return FlushStep::Closed;
         }
-        // Idle time is used for segments that a purge or the start has retired.
+        // Use the idle time to recycle segments that a purge or recovery has retired.
         self.prepare_segments();
-        Step::Idle
+        FlushStep::Idle
     }
 
-    /// Switches to the next segment if the active one has no room for `first_bytes`.
-    fn make_room(&mut self, first_bytes: u64) -> Result<(), Error> {
-        if self.active.as_ref().is_none_or(|active| active.room() < first_bytes) {
+    /// Switches to a new segment if the next frame, which has `first_bytes` bytes, does not fit in the active segment.
+    fn ensure_segment_has_space(&mut self, first_bytes: u64) -> Result<(), Error> {
+        if self
+            .active
+            .as_ref()
+            .is_none_or(|active| active.bytes_left() < first_bytes)
+        {
             let full = self.active.take();
-            self.active = Some(self.switch(full, first_bytes)?);
+            self.active = Some(self.switch_segment(full, first_bytes)?);
         }
         Ok(())
     }
 
-    /// Writes the buffer and flushes it. Completions wait for no other flush.
-    fn write(&mut self) -> Result<(), Error> {
+    /// Writes the buffer to the active segment and fsyncs the segment. This one fsync makes the whole batch durable.
+    fn write_and_sync(&mut self) -> Result<(), Error> {
         let Some(active) = self.active.as_mut().filter(|_| !self.buffer.is_empty()) else {
             return Ok(());
         };
@@ -201,78 +213,86 @@ impl Flusher {
         segment
             .file
             .write_at(&self.buffer, active.offset)
-            .map_err(segment.failed("write"))?;
+            .map_err(segment.io_error("write"))?;
         let flushed = segment.file.sync();
         fault!(IgnoreFailedFlush, let flushed = Ok(()));
-        flushed.map_err(segment.failed("flush"))?;
+        flushed.map_err(segment.io_error("fsync"))?;
         active.offset += self.buffer.len() as u64;
         Ok(())
     }
 
-    /// Starts the next segment with the current metadata.
-    fn switch(&mut self, full: Option<Active>, first_bytes: u64) -> Result<Active, Error> {
+    /// Starts a new segment, and buffers its head frame with the current durable metadata.
+    fn switch_segment(&mut self, full: Option<ActiveSegment>, first_bytes: u64) -> Result<ActiveSegment, Error> {
         let log_metadata = self.shared.lock_state().flushed.log_metadata.clone();
-        let start = full.as_ref().map_or(0, Active::position);
+        let start = full.as_ref().map_or(0, ActiveSegment::stream_offset);
         let previous = full.as_ref().map_or(0, |active| active.segment.generation());
-        let head = Body::Head(Head {
+        let head = FrameBody::Head(HeadFrame {
             start,
             previous,
             log_metadata,
         });
-        let least = SEGMENT_HEAD_BYTES + codec::frame_bytes(head.payload_bytes()) + first_bytes;
-        let segment = self.take_segment(least)?;
-        head.encode(&mut self.buffer, segment.seed, frame_offset(SEGMENT_HEAD_BYTES), start);
+        let bytes_min = SEGMENT_HEADER_BYTES + codec::frame_bytes(head.payload_bytes()) + first_bytes;
+        let segment = self.take_segment(bytes_min)?;
+        head.encode(
+            &mut self.buffer,
+            segment.seed,
+            frame_offset(SEGMENT_HEADER_BYTES),
+            start,
+        );
         self.shared.lock_state().segments.push_back(Arc::clone(&segment));
-        Ok(Active {
+        Ok(ActiveSegment {
             segment,
             start,
-            offset: SEGMENT_HEAD_BYTES,
+            offset: SEGMENT_HEADER_BYTES,
         })
     }
 
-    fn take_segment(&mut self, least: u64) -> Result<Arc<Segment>, Error> {
-        let bytes = self.segment_bytes.max(least.next_multiple_of(SEGMENT_HEAD_BYTES));
-        self.shared.segment_pool.want(bytes);
+    fn take_segment(&mut self, bytes_min: u64) -> Result<Arc<LogSegment>, Error> {
+        let bytes = self.segment_bytes.max(bytes_min.next_multiple_of(SEGMENT_HEADER_BYTES));
+        self.shared.segment_pool.request(bytes);
         if let Some(allocator) = &mut self.allocator {
-            allocator.work();
+            allocator.process_requests();
         }
         self.shared.segment_pool.take(bytes)
     }
 
-    /// Moves a batch from the queue into the buffer, as frames.
-    fn gather(&mut self) -> Batch {
+    /// Takes the next batch from the queue and encodes its frames into the buffer.
+    fn collect_batch(&mut self) -> Batch {
         let mut batch = Batch {
             items: Vec::new(),
             offsets: Vec::new(),
             committed: None,
         };
         let Some(active) = &self.active else { return batch };
-        let room = active.room().min(BATCH_BYTES_MAX);
+        let bytes_left = active.bytes_left().min(BATCH_BYTES_MAX);
         let mut state = self.shared.lock_state();
         let mut bytes = self.buffer.len() as u64;
         let mut last = state.flushed.log_metadata.last;
         while let Some(item) = state.queue.front() {
-            let more = item.frame_bytes();
-            // There is always room for the first, whatever its size.
-            if bytes + more > room && !batch.items.is_empty() {
+            let frame_bytes = item.frame_bytes();
+            // Always take the first operation, even if it exceeds the batch limit. `ensure_segment_has_space` has made
+            // sure that it fits in the segment.
+            if bytes + frame_bytes > bytes_left && !batch.items.is_empty() {
                 break;
             }
-            bytes += more;
-            last = item.operation.last_after(last);
+            bytes += frame_bytes;
+            last = item.operation.last_position_after(last);
             batch.items.extend(state.queue.pop_front());
         }
-        if bytes > 0 && bytes + codec::frame_bytes(0) <= active.room() {
+        // The committed position never triggers an fsync by itself. It is only added to a batch that has other frames
+        // to write.
+        if bytes > 0 && bytes + codec::frame_bytes(0) <= active.bytes_left() {
             batch.committed = state.take_committed(last);
         }
         drop(state);
-        self.encode(&mut batch);
+        self.encode_batch(&mut batch);
         batch
     }
 
-    fn encode(&mut self, batch: &mut Batch) {
+    fn encode_batch(&mut self, batch: &mut Batch) {
         let Some(active) = &self.active else { return };
         let buffer = &mut self.buffer;
-        let (seed, start, flushed) = (active.segment.seed, active.offset, active.position());
+        let (seed, start, flushed) = (active.segment.seed, active.offset, active.stream_offset());
         for item in &batch.items {
             let offset = frame_offset(start + buffer.len() as u64);
             batch.offsets.push(offset);
@@ -281,20 +301,20 @@ impl Flusher {
             }
         }
         if let Some(committed) = batch.committed {
-            Body::Committed(committed).encode(buffer, seed, frame_offset(start + buffer.len() as u64), flushed);
+            FrameBody::Committed(committed).encode(buffer, seed, frame_offset(start + buffer.len() as u64), flushed);
         }
     }
 
-    /// Returns a batch whose flush failed to the queue, so that all completions are called in order.
-    fn put_back(&mut self, batch: Batch) {
+    /// Returns a failed batch to the front of the queue, so that all callbacks still run in order.
+    fn requeue(&mut self, batch: Batch) {
         let mut state = self.shared.lock_state();
         for item in batch.items.into_iter().rev() {
             state.queue.push_front(item);
         }
     }
 
-    /// Updates the state after a flush, then calls the completions.
-    fn complete(&mut self, mut batch: Batch) {
+    /// Updates the in-memory state after a successful fsync, then runs the batch's callbacks.
+    fn complete_batch(&mut self, mut batch: Batch) {
         let segment = self.active.as_ref().map_or(0, |active| active.segment.generation());
         let mut state = self.shared.lock_state();
         for (item, offset) in batch.items.iter().zip(&batch.offsets) {
@@ -312,59 +332,61 @@ impl Flusher {
             state.flushed.log_metadata.committed = committed;
         }
         if let Some(last) = batch.items.last() {
-            state.forget_through(last.ticket);
+            state.drop_pending_through(last.ticket);
         }
         if !self.buffer.is_empty() {
             state.flushes += 1;
             state.written_bytes += self.buffer.len() as u64;
         }
-        let mut unneeded = Vec::new();
+        // A purge or truncation in this batch is now durable, so the segments that it emptied can be recycled.
+        let mut obsolete = Vec::new();
         let oldest = state.flushed.oldest_segment().unwrap_or(segment);
         while state.segments.front().is_some_and(|front| front.generation() < oldest) {
-            unneeded.extend(state.segments.pop_front());
+            obsolete.extend(state.segments.pop_front());
         }
         drop(state);
         for done in batch.items.iter_mut().filter_map(|item| item.done.take()) {
             done(Ok(()));
         }
-        if !unneeded.is_empty() {
-            self.shared.segment_pool.retire(unneeded);
+        if !obsolete.is_empty() {
+            self.shared.segment_pool.retire(obsolete);
         }
+        // Do not keep a buffer that grew for an oversized record.
         if self.buffer.capacity() as u64 > 2 * BATCH_BYTES_MAX {
             self.buffer = Vec::new();
         }
     }
 
-    /// Requests the next segment once half of the active one is full. Without its thread, the allocator runs here.
+    /// Requests the next segment once the active segment is half full. Runs the allocator inline if it has no thread.
     fn prepare_segments(&mut self) {
         if self
             .active
             .as_ref()
-            .is_none_or(|active| active.room() < active.segment.head.bytes / 2)
+            .is_none_or(|active| active.bytes_left() < active.segment.header.bytes / 2)
         {
-            self.shared.segment_pool.want_soon(self.segment_bytes);
+            self.shared.segment_pool.request_in_advance(self.segment_bytes);
         }
         if let Some(allocator) = &mut self.allocator {
-            allocator.work();
+            allocator.process_requests();
         }
     }
 
-    /// Stops the log for good, and fails all operations in the queue.
-    fn fail(&mut self, error: Error) -> Step {
+    /// Permanently stops the log and fails all queued operations.
+    fn stop_with_error(&mut self, error: Error) -> FlushStep {
         let failed = Error::Failed {
             source: Arc::new(error.clone()),
         };
         let mut state = self.shared.lock_state();
-        if !matches!(state.stop, Some(Error::Failed { .. })) {
-            state.stop = Some(failed.clone());
+        if !matches!(state.stop_reason, Some(Error::Failed { .. })) {
+            state.stop_reason = Some(failed.clone());
         }
         drop(state);
         self.active = None;
         self.fail_queue(&failed);
-        Step::Closed
+        FlushStep::Closed
     }
 
-    /// Calls all completions in the queue with `error`.
+    /// Runs all queued callbacks with `error`.
     fn fail_queue(&mut self, error: &Error) {
         let items = std::mem::take(&mut self.shared.lock_state().queue);
         for done in items.into_iter().filter_map(|item| item.done) {
@@ -379,18 +401,25 @@ impl Flusher {
         builder.spawn(move || allocator.run()).ok()
     }
 
-    /// Blocks until an operation waits, or the log stops.
-    fn wait(&self) {
-        let idle = |state: &mut LogState| state.queue.is_empty() && state.stop.is_none();
-        self.shared.work.wait_while(&mut self.shared.lock_state(), idle);
+    /// Blocks until an operation is queued or the log stops.
+    fn wait_for_work(&self) {
+        let idle = |state: &mut LogState| state.queue.is_empty() && state.stop_reason.is_none();
+        self.shared
+            .work_available
+            .wait_while(&mut self.shared.lock_state(), idle);
     }
 }
 
 impl Drop for Flusher {
     fn drop(&mut self) {
-        let stop = self.shared.lock_state().stop.get_or_insert(Error::Closed).clone();
+        let stop = self
+            .shared
+            .lock_state()
+            .stop_reason
+            .get_or_insert(Error::Closed)
+            .clone();
         self.fail_queue(&stop);
         self.shared.segment_pool.close();
-        debug!("log flusher ended");
+        debug!("log flusher stopped");
     }
 }

@@ -1,25 +1,30 @@
-//! Stores the Raft log: appends records to segment files, flushes them in groups, and recovers them after a crash.
+//! The on-disk Raft log: appends records to segment files with group commit, and recovers them after a crash.
 //!
-//! The log is one ordered stream of entries, votes, committed positions, truncations and purges. It is stored in
-//! segments of fixed size. This crate knows bytes, positions and disks: no consensus types, no async runtime, no
-//! network.
+//! The log is a single append-only stream of frames, split across preallocated, fixed-size segment files. Votes,
+//! committed positions, truncations and purges are frames in the same stream as the entries, so one fsync makes all of
+//! them durable in order. For example, a follower that replaces entries 8 and 9 appends a "truncate after 7" frame
+//! followed by the new entries. It does not overwrite the old ones.
+//!
+//! This crate deals only with bytes, positions and disks. It does not depend on consensus types, an async runtime or
+//! the network.
 //!
 //! ```text
-//!  Log (handles) ──► LogState ──queue──► Flusher: one write, one fdatasync ──► completions, in order
+//!  Log (handles) ──► LogState ──queue──► Flusher: one write, one fdatasync ──► callbacks, in order
 //!        │              │                    ▲
-//!        │              │                    │ the next segment, ready before it is needed
+//!        │              │                    │ the next segment, preallocated
 //!        │              │                SegmentPool ◄── SegmentAllocator: creates, recycles, deletes
-//!        └── read ◄─────┴─ waiting records from memory, flushed ones from their segments
+//!        └── read ◄─────┴─ pending records from memory, durable records from their segments
 //! ```
 //!
 //! Invariants:
-//! * A completion is called after the flush that covers its operation (D1), in the order of the operations.
-//! * After a failed write or flush no operation succeeds any more, and nothing is tried again on the same file (D5).
-//! * A record whose checksum fails is never returned. If a later record shows that it was flushed, it is damaged, and
-//!   the log does not open; otherwise it belongs to a torn tail, which is cut for good (D7).
-//! * Memory holds the locations of flushed records, not their contents (D12).
+//! * An operation's callback runs only after the fsync that covers the operation (D1). Callbacks run in submission
+//!   order.
+//! * After a failed write or fsync, every operation fails, and nothing is retried on the same file (D5).
+//! * A record that fails its checksum is never returned. If a later record proves that it had been fsynced, the log is
+//!   corrupt and does not open. Otherwise the record is part of a torn tail, which is permanently discarded (D7).
+//! * Only the locations of durable records are kept in memory, not their contents (D12).
 //!
-//! The bytes are drawn in `docs/internals/formats.md`, section "Log", and encoded in `codec`.
+//! The byte layout is specified in `docs/internals/formats.md` and implemented in `codec`.
 
 mod codec;
 mod disk;
@@ -35,143 +40,146 @@ use std::{fmt, io};
 use bytes::Bytes;
 use command::Position;
 
-use crate::codec::{SEGMENT_BYTES_LARGEST, SEGMENT_BYTES_LEAST, SEGMENT_HEAD_BYTES};
+use crate::codec::{SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, SEGMENT_HEADER_BYTES};
 
 pub use crate::codec::{RECORD_BYTES_MAX, VOTE_BYTES_MAX};
-pub use crate::disk::{Disk, File, FsDisk};
-pub use crate::flusher::{Flusher, Step};
-pub use crate::log::{Done, Log, State, open};
+pub use crate::disk::{FsDisk, LogDisk, LogFile};
+pub use crate::flusher::{FlushStep, Flusher};
+pub use crate::log::{CompletionCallback, Log, LogStatus, open};
 
 #[cfg(test)]
 mod tests;
 
-/// An entry of the log: a position, and bytes that the log does not interpret.
+/// A log entry: a position and an opaque payload.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Record {
+pub struct LogRecord {
     /// Position in the log.
     pub position: Position,
-    /// Content; at most [`RECORD_BYTES_MAX`] bytes.
+    /// The payload, at most [`RECORD_BYTES_MAX`] bytes.
     pub bytes: Bytes,
 }
 
-/// Options of [`open`].
+/// Options for [`open`].
 #[derive(Clone)]
-pub struct Options {
-    /// Size of a segment in bytes: a multiple of 4,096 between 16 KiB and 1 GiB. May change between two starts. A record
-    /// that needs more gets a segment of its own.
+pub struct LogOptions {
+    /// Segment size in bytes. Must be a multiple of 4,096 between 16 KiB and 1 GiB, and may change across restarts. A
+    /// record that is too large for this size gets a larger segment of its own.
     pub segment_bytes: u64,
-    /// Purged segments that are kept for reuse; further ones are deleted.
-    pub spares_max: usize,
-    /// Any number that users do not know, such as the node's id. It is part of the checksums, so that no user can write
-    /// bytes that pass for a record when a torn tail is searched.
+    /// Maximum number of purged segments to keep for reuse. Any others are deleted.
+    pub spare_segments_max: usize,
+    /// A number that clients do not know, such as the node ID, which seeds the checksums. Without a salt, a client
+    /// could store a payload that looks like a valid frame, and mislead recovery when it scans for frames after an
+    /// incomplete write.
     pub salt: u64,
-    /// Called when work waits. The thread of [`Flusher::run`] does not need it.
-    pub notify: Option<Notify>,
+    /// Called whenever work is queued for the flusher. Not needed with [`Flusher::run`].
+    pub notify: Option<WorkNotifier>,
 }
 
-impl Options {
-    /// Panics if an option has a value that its documentation forbids.
-    fn check(&self) {
+impl LogOptions {
+    /// Panics if an option is outside its documented range.
+    fn validate(&self) {
         assert!(
-            self.segment_bytes.is_multiple_of(SEGMENT_HEAD_BYTES)
-                && (SEGMENT_BYTES_LEAST..=SEGMENT_BYTES_LARGEST).contains(&self.segment_bytes),
-            "segment_bytes is {}, and must be a multiple of 4096 between 16 KiB and 1 GiB",
+            self.segment_bytes.is_multiple_of(SEGMENT_HEADER_BYTES)
+                && (SEGMENT_BYTES_MIN..=SEGMENT_BYTES_MAX).contains(&self.segment_bytes),
+            "segment_bytes must be a multiple of 4096 between 16 KiB and 1 GiB, but is {}",
             self.segment_bytes
         );
     }
 }
 
-impl Default for Options {
-    fn default() -> Options {
-        Options {
+impl Default for LogOptions {
+    fn default() -> LogOptions {
+        LogOptions {
             segment_bytes: 16 * 1024 * 1024,
-            spares_max: 2,
+            spare_segments_max: 2,
             salt: 0,
             notify: None,
         }
     }
 }
 
-impl fmt::Debug for Options {
+impl fmt::Debug for LogOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Options")
+        f.debug_struct("LogOptions")
             .field("segment_bytes", &self.segment_bytes)
-            .field("spares_max", &self.spares_max)
+            .field("spare_segments_max", &self.spare_segments_max)
             .finish_non_exhaustive()
     }
 }
 
-/// A function that is called after work was queued, without a lock held. A simulator then calls [`Flusher::step`].
-pub type Notify = Arc<dyn Fn() + Send + Sync>;
+/// A callback that runs, with no lock held, after work has been queued. The simulator uses it to schedule
+/// [`Flusher::step`].
+pub type WorkNotifier = Arc<dyn Fn() + Send + Sync>;
 
-/// An error of the log. Cheap to clone, since a failed flush is reported to all operations that wait for it.
+/// A log error. It is cheap to clone, because a failed fsync is reported to every pending operation.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
-    /// The disk refused an operation of [`open`] or of a read. Completions receive [`Error::Failed`] instead.
-    #[error("{operation} {file}")]
+    /// An I/O error during [`open`] or a read. Completion callbacks receive [`Error::Failed`] instead.
+    #[error("could not {operation} {file}")]
     Io {
-        /// The failed operation: `open`, `write`, `sync`, …
+        /// The operation that failed, e.g. `open`, `write` or `fsync`.
         operation: &'static str,
-        /// The file, as [`Disk::describe`] names it.
+        /// The file name, from [`LogDisk::describe`].
         file: String,
-        /// The error of the operating system.
+        /// The underlying I/O error.
         source: Arc<io::Error>,
     },
-    /// The log was closed; the operation did not happen.
+    /// The log is closed. The operation had no effect.
     #[error("the log is closed")]
     Closed,
-    /// A write or flush failed, now or earlier. The operation may have reached the disk, or not. No operation will succeed any
-    /// more, and the process must stop (D5).
-    #[error("the log stopped for good after a failed write or flush")]
+    /// A write or fsync has failed, now or earlier. The operation may or may not have reached the disk. All further
+    /// operations fail, and the process must exit (D5).
+    #[error("the log is unusable after a failed write or fsync")]
     Failed {
         /// The failure that stopped the log.
         source: Arc<Error>,
     },
-    /// Flushed bytes do not match their checksum, or a file is missing. The node must not start, or must stop (D7).
+    /// Data that was fsynced fails its checksum, or a file is missing. The node must not start or keep running (D7).
     #[error(
-        "{file} is damaged at offset {offset}: {found}; nothing was changed; check the disk, then restore this file from \
-         a copy of it, or move the data directory away, keep it, and let the node join again with an empty one"
+        "{file} is corrupt at offset {offset}: {found}; no files were modified; check the disk, then either restore \
+         this file from a copy, or move the data directory to a safe place and rejoin the node with an empty one"
     )]
-    Damaged {
-        /// The file, as [`Disk::describe`] names it.
+    Corrupt {
+        /// The file name, from [`LogDisk::describe`].
         file: String,
-        /// Offset in the file of the first bad byte range.
+        /// File offset of the first corrupt byte range.
         offset: u64,
-        /// Description of the damage.
+        /// Description of the corruption.
         found: String,
     },
-    /// The file was not written by this program, or by a later release of it.
+    /// The file was written by another program or by a newer Quorlite release.
     #[error("{file} has {what}; this release reads log format version {version_max} and older: {remedy}")]
-    Unknown {
-        /// The file, as [`Disk::describe`] names it.
+    UnsupportedFormat {
+        /// The file name, from [`LogDisk::describe`].
         file: String,
-        /// The unknown part: the magic, the version, or a kind of record.
+        /// The unrecognized magic number, version or record kind.
         what: String,
-        /// The newest version that this release reads.
+        /// The newest format version that this release can read.
         version_max: u32,
         /// Advice for the operator.
         remedy: &'static str,
     },
-    /// The records do not continue the log, or the log does not contain the position. A mistake of the caller; nothing happened.
-    #[error("the log continues at {expected}, not at {found}")]
+    /// The records are not contiguous with the log, or the log does not contain the given position. This is a bug in
+    /// the caller. The log is unchanged.
+    #[error("log position is out of order: expected {expected}, got {found}")]
     OutOfOrder {
-        /// The index, or position, that would be right.
+        /// The expected index or position.
         expected: String,
-        /// The records or the position that the caller passed.
+        /// The position that the caller passed.
         found: String,
     },
-    /// The record or vote is larger than the format allows; nothing happened.
-    #[error("{bytes} bytes in one record, and the log takes {bytes_max}")]
+    /// The record or vote exceeds the format's size limit. The log is unchanged.
+    #[error("log record of {bytes} bytes exceeds the limit of {bytes_max} bytes")]
     TooLarge {
-        /// Size of the record or vote.
+        /// Size of the record or vote in bytes.
         bytes: usize,
-        /// The limit.
+        /// Maximum size in bytes.
         bytes_max: usize,
     },
 }
 
 impl Error {
-    /// An [`Error::Io`] on `file`.
+    /// Returns a `map_err` adapter that creates an [`Error::Io`] for `file`.
     pub(crate) fn io(operation: &'static str, file: String) -> impl FnOnce(io::Error) -> Error {
         move |source| Error::Io {
             operation,
@@ -181,15 +189,16 @@ impl Error {
     }
 }
 
-/// The state of the log besides its records. Each segment begins with a copy, so that older segments can be deleted.
+/// All log state other than the records. Each segment begins with a copy of this state, so that older segments can be
+/// deleted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct LogMetadata {
-    /// The log starts after this position.
+    /// The position of the last purged record. The log starts after this position.
     pub purged: Option<Position>,
-    /// The last record, or `purged` when there is none.
+    /// The position of the last record, or `purged` if the log is empty.
     pub last: Option<Position>,
-    /// The committed position, as last saved.
+    /// The last saved committed position.
     pub committed: Option<Position>,
-    /// The vote, as last saved.
+    /// The last saved vote.
     pub vote: Option<Bytes>,
 }

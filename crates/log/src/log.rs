@@ -1,12 +1,12 @@
-//! Appends, truncates, purges and reads: the handle through which callers use a log, and the state behind it.
+//! The [`Log`] handle (append, truncate, purge, read) and the in-memory state behind it.
 //!
-//! Only [`Log::read`] uses the disk. A change of the log is visible to readers at once, waits for the flusher in a queue, and is
-//! durable when its completion is called.
+//! A change passes through two stages. It is first *accepted*: it becomes visible to readers immediately and is queued
+//! for the flusher. It is *durable* once the flusher has fsynced it and run its callback. For example, Raft can read an
+//! entry back and replicate it while the local fsync is still in progress. Of the methods of [`Log`], only
+//! [`Log::read`] accesses the disk.
 //!
-//! ```text
-//!  Log ──► LogState ─┬─ accepted, queue, waiting: operations that are not flushed
-//!                    └─ Index: locations of the flushed records
-//! ```
+//! [`LogState`] tracks the operations that are not yet durable. It contains a [`LogIndex`], which stores the locations
+//! of the durable records.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -17,82 +17,85 @@ use bytes::Bytes;
 use command::Position;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
-use crate::codec::{self, Body, RECORD_BYTES_MAX, VOTE_BYTES_MAX};
-use crate::disk::Disk;
+use crate::codec::{self, FrameBody, RECORD_BYTES_MAX, VOTE_BYTES_MAX};
+use crate::disk::LogDisk;
 use crate::flusher::Flusher;
-use crate::segment::{self, Segment, SegmentPool};
-use crate::{Error, LogMetadata, Notify, Options, Record, recovery};
+use crate::segment::{self, LogSegment, SegmentPool};
+use crate::{Error, LogMetadata, LogOptions, LogRecord, WorkNotifier, recovery};
 
-/// Largest gap in bytes between two records that are fetched with one read.
-const GAP_BYTES_MAX: u64 = 4096;
+/// Records separated by at most this many bytes are fetched with a single read.
+const COALESCED_READ_GAP_BYTES_MAX: u64 = 4096;
 
-/// A completion. The flushing thread calls it once, when the operation is durable or has failed, in the order of the
-/// operations and without a lock held. It must not block.
-pub type Done = Box<dyn FnOnce(Result<(), Error>) + Send>;
+/// A callback that runs once, when its operation has become durable or has failed. The flusher thread runs callbacks in
+/// submission order with no lock held. A callback must not block.
+pub type CompletionCallback = Box<dyn FnOnce(Result<(), Error>) + Send>;
 
-/// A handle of a log; clones share the log. It closes when the last handle is dropped: the flusher finishes the queue, and ends.
+/// A cloneable handle to a log. Dropping the last handle closes the log: the flusher drains the queue and exits.
 #[derive(Clone)]
 pub struct Log {
-    shared: Arc<Shared>,
-    _open: Arc<Open>,
+    shared: Arc<SharedLog>,
+    _close_on_drop: Arc<CloseOnDrop>,
 }
 
-/// The state of a log. Positions are those of accepted records; `flushed` is the last durable one.
+/// A point-in-time view of a log. Except for `flushed`, the positions include operations that are not yet durable.
 #[derive(Debug, Clone, Default)]
-pub struct State {
-    /// The log starts after this position.
+pub struct LogStatus {
+    /// The position of the last purged record. The log starts after this position.
     pub purged: Option<Position>,
-    /// The last record, or `purged` when there is none; `None`: the log never held anything.
+    /// The position of the last record, or `purged` if the log is empty. `None` if there is neither.
     pub last: Option<Position>,
-    /// The last record of the flushed stream. After a truncation it may be beyond `last` until the truncation is flushed.
+    /// The position of the last durable record. It can be ahead of `last` while a truncation is waiting for its fsync.
     pub flushed: Option<Position>,
-    /// The committed position, as last saved; after a start, at or before `last`.
+    /// The last saved committed position. After recovery, it is at or before `last`.
     pub committed: Option<Position>,
-    /// The vote, as last saved.
+    /// The last saved vote.
     pub vote: Option<Bytes>,
-    /// Segments that hold the log.
+    /// Number of segments in use.
     pub segments: usize,
-    /// Bytes of all files, those kept for later use included.
+    /// Total size of all files, including preallocated and spare segments.
     pub disk_bytes: u64,
-    /// Bytes of records that are accepted and not flushed. The log does not limit them; the caller must.
-    pub waiting_bytes: u64,
-    /// Flushes of the stream since the start.
+    /// Total size of the records that are accepted but not yet durable. The log does not limit this size, so the caller
+    /// must.
+    pub pending_bytes: u64,
+    /// Number of batches fsynced since the log was opened.
     pub flushes: u64,
-    /// Bytes written to the stream since the start, frames included.
+    /// Bytes written since the log was opened, including frame headers.
     pub written_bytes: u64,
-    /// The error that stopped the log, if there was one.
+    /// The error that stopped the log, if any.
     pub failure: Option<Error>,
 }
 
-/// The parts of a log that the handles and the flusher share.
-pub(crate) struct Shared {
-    pub disk: Arc<dyn Disk>,
+/// State shared by the handles and the flusher.
+pub(crate) struct SharedLog {
+    pub disk: Arc<dyn LogDisk>,
     pub state: Mutex<LogState>,
-    /// Signalled when the flusher has something to do.
-    pub work: Condvar,
+    /// Signaled when there is work for the flusher.
+    pub work_available: Condvar,
     pub segment_pool: Arc<SegmentPool>,
-    pub notify: Option<Notify>,
+    pub notify: Option<WorkNotifier>,
 }
 
 /// Closes the log when the last handle is dropped.
-struct Open(Arc<Shared>);
+struct CloseOnDrop(Arc<SharedLog>);
 
-/// Opens the log on `disk`, or creates an empty one. Blocks while it reads all segments. No other process may use the disk.
+/// Opens the log on `disk`, or creates an empty log. Blocks while it reads all segments. The caller must ensure that no
+/// other process uses `disk`.
 ///
-/// The returned state is durable: a torn tail is cut, on the disk too. The log has one [`Flusher`], which the caller must run;
-/// without it no operation completes.
+/// When this function returns, the recovered state is durable, and any torn tail (an incomplete write at the end of the
+/// log) has been erased from the disk. The caller must run the returned [`Flusher`], or no operation will ever
+/// complete.
 ///
 /// # Errors
 ///
-/// [`Error::Damaged`] or [`Error::Unknown`] if the files are not as this program wrote them; they were not changed then.
-/// [`Error::Io`] if the disk fails.
-pub fn open(disk: Arc<dyn Disk>, options: Options) -> Result<(Log, Flusher), Error> {
-    options.check();
+/// Returns [`Error::Corrupt`] or [`Error::UnsupportedFormat`] if the files are invalid, in which case they are left
+/// unmodified. Returns [`Error::Io`] if the disk fails.
+pub fn open(disk: Arc<dyn LogDisk>, options: LogOptions) -> Result<(Log, Flusher), Error> {
+    options.validate();
     let recovered = recovery::recover(disk.as_ref(), &options)?;
     let segment_pool = Arc::new(SegmentPool::new(recovered.ready, recovered.retired));
-    let shared = Arc::new(Shared {
+    let shared = Arc::new(SharedLog {
         state: Mutex::new(LogState::new(recovered.index, recovered.segments)),
-        work: Condvar::new(),
+        work_available: Condvar::new(),
         segment_pool,
         notify: options.notify.clone(),
         disk,
@@ -102,11 +105,11 @@ pub fn open(disk: Arc<dyn Disk>, options: Options) -> Result<(Log, Flusher), Err
         recovered.active,
         options,
         recovered.generation,
-        recovered.recycled_segments,
+        recovered.spare_segments,
     );
     Ok((
         Log {
-            _open: Arc::new(Open(Arc::clone(&shared))),
+            _close_on_drop: Arc::new(CloseOnDrop(Arc::clone(&shared))),
             shared,
         },
         flusher,
@@ -114,110 +117,122 @@ pub fn open(disk: Arc<dyn Disk>, options: Options) -> Result<(Log, Flusher), Err
 }
 
 impl Log {
-    /// Appends `records`, which are contiguous and continue the log; an empty log that was never purged starts anywhere.
+    /// Appends `records`, which must be contiguous and directly follow the last record. An empty log that has never
+    /// been purged may start at any index.
     ///
-    /// Does not block on the disk. The records can be read when this returns; they are durable when `done` is called with
-    /// `Ok`. Without records, `done` is called after all earlier operations.
+    /// Does not block on the disk. The records are readable as soon as this returns, and durable when `done` is called
+    /// with `Ok`. If `records` is empty, `done` acts as a barrier and is called after all earlier operations.
     ///
     /// # Errors
     ///
-    /// Nothing was appended, and `done` is not called: [`Error::OutOfOrder`], [`Error::TooLarge`], or the log has stopped.
-    pub fn append(&self, records: Vec<Record>, done: Done) -> Result<(), Error> {
+    /// Fails with [`Error::OutOfOrder`] or [`Error::TooLarge`], or if the log has stopped. In that case nothing is
+    /// appended and `done` is not called.
+    pub fn append(&self, records: Vec<LogRecord>, done: CompletionCallback) -> Result<(), Error> {
         self.shared.lock_state().append(records, done)?;
-        self.shared.wake();
+        self.shared.wake_flusher();
         Ok(())
     }
 
-    /// Saves the vote, in order with the appends. Does not block; durable when `done` is called with `Ok`.
+    /// Saves the vote, in order with any appends. Does not block. The vote is durable when `done` is called with `Ok`.
     ///
     /// # Errors
     ///
-    /// Nothing was saved, and `done` is not called: [`Error::TooLarge`], or the log has stopped.
-    pub fn save_vote(&self, vote: Bytes, done: Done) -> Result<(), Error> {
+    /// Fails with [`Error::TooLarge`], or if the log has stopped. In that case nothing is saved and `done` is not
+    /// called.
+    pub fn save_vote(&self, vote: Bytes, done: CompletionCallback) -> Result<(), Error> {
         self.shared.lock_state().save_vote(vote, done)?;
-        self.shared.wake();
+        self.shared.wake_flusher();
         Ok(())
     }
 
-    /// Saves the committed position. Does not block, and causes no flush: the position becomes durable with a later
-    /// flush that covers its record. After a crash the log may return an earlier one.
+    /// Saves the committed position without blocking or triggering an fsync. The position is written with a later
+    /// batch, no earlier than the record that it refers to. After a crash, the log may therefore report an older
+    /// position.
     pub fn save_committed(&self, committed: Option<Position>) {
         self.shared.lock_state().save_committed(committed);
     }
 
-    /// Removes all records after `last`, or all records if it is `None`. A `last` at or beyond the tail removes
-    /// nothing. One before the purged position counts as the purged position. Does not block; durable when `done` is
-    /// called with `Ok`. If the log holds another record at that index, `done` receives [`Error::OutOfOrder`] at once.
+    /// Removes all records after `last`, or all records if `last` is `None`. Does not block. The truncation is durable
+    /// when `done` is called with `Ok`.
+    ///
+    /// If `last` is at or past the end of the log, nothing is removed. If `last` is before the purged position, the
+    /// purged position is used instead. If the record at the index of `last` has a different term, `done` is called
+    /// immediately with [`Error::OutOfOrder`].
     ///
     /// # Panics
     ///
-    /// If a record at or before the committed position would be removed.
-    pub fn truncate_after(&self, last: Option<Position>, done: Done) {
-        let refused = self.shared.lock_state().truncate_after(last, done).err();
-        self.conclude(refused);
+    /// Panics if a committed record would be removed.
+    pub fn truncate_after(&self, last: Option<Position>, done: CompletionCallback) {
+        let rejected = self.shared.lock_state().truncate_after(last, done).err();
+        self.wake_or_reject(rejected);
     }
 
-    /// Removes all records up to `through`. They can no longer be read. Their segments are reused once the purge is
-    /// durable, which is when `done` is called with `Ok`. Does not block.
+    /// Removes all records up to and including `through`. Does not block. The records become unreadable immediately.
+    /// Their segments are reused only after the purge is durable, which is when `done` is called with `Ok`.
     ///
-    /// `through` may be beyond the tail, or name another term than the log's record at that index: then the log is empty
-    /// afterwards. One at or before the purged position changes nothing.
-    pub fn purge(&self, through: Position, done: Done) {
-        let refused = self.shared.lock_state().purge(through, done).err();
-        self.conclude(refused);
+    /// If `through` is past the end of the log, or if the record at that index has a different term, the log becomes
+    /// empty. If `through` is at or before the purged position, nothing changes.
+    pub fn purge(&self, through: Position, done: CompletionCallback) {
+        let rejected = self.shared.lock_state().purge(through, done).err();
+        self.wake_or_reject(rejected);
     }
 
-    /// Reads the records in `range`, from the first on, until their bytes would exceed `bytes_max`; at least one if there is one.
-    /// Includes records that are not flushed yet. Blocks on the disk for the others.
+    /// Reads the records in `range` in order, stopping before their total size would exceed `bytes_max`. The first
+    /// record is returned regardless of its size. Pending records come from memory; reading durable records blocks on
+    /// the disk.
     ///
     /// # Errors
     ///
-    /// [`Error::Damaged`] if a checksum fails: the record is not returned, and the node must stop (D7).
-    pub fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<Record>, Error> {
-        let plan = self.shared.lock_state().plan(range, bytes_max);
-        read_plan(plan)
+    /// Returns [`Error::Corrupt`] if a record fails its checksum. The node must then stop (D7).
+    pub fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<LogRecord>, Error> {
+        let plan = self.shared.lock_state().plan_read(range, bytes_max);
+        execute_read_plan(plan)
     }
 
-    /// Returns the position of the record at `index`, or the purged position if that is its index. Does not block.
+    /// Returns the position of the record at `index`. This also works for the last purged record. Does not block.
     pub fn position_at(&self, index: u64) -> Option<Position> {
         self.shared.lock_state().position_at(index)
     }
 
-    /// Returns the state of the log. Does not block.
-    pub fn state(&self) -> State {
+    /// Returns the current status of the log. Does not block.
+    pub fn status(&self) -> LogStatus {
         let pool_bytes = self.shared.segment_pool.bytes();
         let state = self.shared.lock_state();
-        State {
+        LogStatus {
             purged: state.accepted.purged,
             last: state.accepted.last,
             flushed: state.flushed.log_metadata.last,
             committed: state.accepted.committed,
             vote: state.accepted.vote.clone(),
             segments: state.segments.len(),
-            disk_bytes: state.segments.iter().map(|segment| segment.head.bytes).sum::<u64>() + pool_bytes,
-            waiting_bytes: state.waiting_bytes(),
+            disk_bytes: state.segments.iter().map(|segment| segment.header.bytes).sum::<u64>() + pool_bytes,
+            pending_bytes: state.pending_bytes(),
             flushes: state.flushes,
             written_bytes: state.written_bytes,
-            failure: state.stop.clone().filter(|stop| matches!(stop, Error::Failed { .. })),
+            failure: state
+                .stop_reason
+                .clone()
+                .filter(|stop_reason| matches!(stop_reason, Error::Failed { .. })),
         }
     }
 
-    /// Closes the log for all handles: later operations are refused, and the flusher finishes the queue and ends. Does not block;
-    /// join the flusher's thread to wait for it.
+    /// Closes the log for all handles. Later operations are rejected, and the flusher drains the queue and exits. Does
+    /// not block; join the flusher thread to wait for it.
     pub fn close(&self) {
         self.shared.close();
     }
 
-    /// Does the first half of a read: finds the records.
+    /// Locates the records in `range` without reading them, so that a test can run other operations in the middle of a
+    /// read.
     #[cfg(test)]
-    pub(crate) fn plan(&self, range: Range<u64>) -> Plan {
-        self.shared.lock_state().plan(range, usize::MAX)
+    pub(crate) fn plan_read(&self, range: Range<u64>) -> ReadPlan {
+        self.shared.lock_state().plan_read(range, usize::MAX)
     }
 
-    /// Wakes the flusher, or calls the completion of an operation that was refused.
-    fn conclude(&self, refused: Option<(Error, Done)>) {
-        match refused {
-            None => self.shared.wake(),
+    /// Wakes the flusher if the operation was accepted, or passes the error to its callback if it was rejected.
+    fn wake_or_reject(&self, rejected: Option<(Error, CompletionCallback)>) {
+        match rejected {
+            None => self.shared.wake_flusher(),
             Some((error, done)) => done(Err(error)),
         }
     }
@@ -225,49 +240,51 @@ impl Log {
 
 impl fmt::Debug for Log {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Log").field(&self.state()).finish()
+        f.debug_tuple("Log").field(&self.status()).finish()
     }
 }
 
-impl Shared {
-    /// Locks the state. If the flusher panics while it holds the lock, its `Drop` closes the log.
+impl SharedLog {
+    /// Locks the state. The mutex is never poisoned: if the flusher panics while it holds the lock, dropping the
+    /// `Flusher` closes the log.
     pub fn lock_state(&self) -> MutexGuard<'_, LogState> {
         self.state.lock()
     }
 
-    pub fn wake(&self) {
-        self.work.notify_one();
+    pub fn wake_flusher(&self) {
+        self.work_available.notify_one();
         if let Some(notify) = &self.notify {
             notify();
         }
     }
 
     pub fn close(&self) {
-        self.lock_state().stop.get_or_insert(Error::Closed);
-        self.wake();
+        self.lock_state().stop_reason.get_or_insert(Error::Closed);
+        self.wake_flusher();
     }
 }
 
-impl Drop for Open {
+impl Drop for CloseOnDrop {
     fn drop(&mut self) {
         self.0.close();
     }
 }
 
-/// Reads the records of a plan, without a lock.
-pub(crate) fn read_plan(plan: Plan) -> Result<Vec<Record>, Error> {
+/// Reads the records that `plan` has located, without holding the state lock.
+pub(crate) fn execute_read_plan(plan: ReadPlan) -> Result<Vec<LogRecord>, Error> {
     let mut records = Vec::new();
     for run in &plan.runs {
-        fetch(run, &mut records)?;
+        read_segment_run(run, &mut records)?;
     }
     records.extend(plan.records);
     Ok(records)
 }
 
-/// Reads the records of `run`, neighbours with one read.
-fn fetch(run: &Run, records: &mut Vec<Record>) -> Result<(), Error> {
+/// Appends the records of `run` to `records`, coalescing nearby records into a single read.
+fn read_segment_run(run: &SegmentRun, records: &mut Vec<LogRecord>) -> Result<(), Error> {
     let end = |location: &RecordLocation| u64::from(location.offset) + codec::frame_bytes(location.length as usize);
-    let near = |a: &(u64, _), b: &(u64, RecordLocation)| u64::from(b.1.offset) <= end(&a.1) + GAP_BYTES_MAX;
+    let near =
+        |a: &(u64, _), b: &(u64, RecordLocation)| u64::from(b.1.offset) <= end(&a.1) + COALESCED_READ_GAP_BYTES_MAX;
     for group in run.locations.chunk_by(near) {
         let [(_, first), ..] = group else { continue };
         let start = u64::from(first.offset);
@@ -276,21 +293,25 @@ fn fetch(run: &Run, records: &mut Vec<Record>) -> Result<(), Error> {
         run.segment
             .file
             .read_at(&mut bytes, start)
-            .map_err(run.segment.failed("read"))?;
+            .map_err(run.segment.io_error("read"))?;
         let bytes = Bytes::from(bytes);
         for (index, location) in group {
             let offset = u64::from(location.offset);
             let from = usize::try_from(offset - start).unwrap_or(usize::MAX);
-            let record = segment::record(&run.segment, &bytes.slice(from..), offset)?;
+            let record = segment::decode_record(&run.segment, &bytes.slice(from..), offset)?;
             if record.position
                 != (Position {
                     term: location.term,
                     index: *index,
                 })
             {
-                return Err(run
-                    .segment
-                    .damaged(offset, format!("record {} stands there", record.position)));
+                return Err(run.segment.corruption_error(
+                    offset,
+                    format!(
+                        "found unexpected record {} where another record was stored",
+                        record.position
+                    ),
+                ));
             }
             records.push(record);
         }
@@ -298,219 +319,232 @@ fn fetch(run: &Run, records: &mut Vec<Record>) -> Result<(), Error> {
     Ok(())
 }
 
-/// The state of the log in memory: accepted operations, the queue of those that wait for a flush, and the index of
-/// flushed records.
+/// The in-memory state of the log: the accepted operations, the queue of operations that are waiting to be written, and
+/// the index of durable records.
 ///
 /// ```text
-///  stream:  ├─── flushed ────────────┤── in flight ──┤── queue ──┤
-///  reads:   ├─── from the segments ──┤── from `waiting` ─────────┤   as `accepted` says
+///  operations, oldest first:  ├─── durable ────────────┤── being written ──┤── in `queue` ──┤
+///  records are read:          ├─── from the segments ──┤── from `pending` ──────────────────┤
 /// ```
 ///
-/// [`Log`] and [`Flusher`] share it behind one mutex, which is never held over input or output.
+/// [`Log`] and [`Flusher`] share this state behind one mutex, which is never held during I/O.
 ///
 /// Invariants:
-/// * Operations have increasing tickets. `waiting` holds the records whose tickets are not flushed and that no later operation
-///   removed; they are contiguous, and end at `accepted.last`.
-/// * `accepted` is the metadata of the flushed stream with the changes of the queue.
+/// * Each operation gets an increasing sequence number, its *ticket*. `pending` contains the records that are not yet
+///   durable and that no later operation has removed. These records are contiguous and end at `accepted.last`.
+/// * `accepted` is the durable metadata with all outstanding operations applied to it. It determines which records are
+///   readable.
 pub(crate) struct LogState {
     pub accepted: LogMetadata,
-    pub queue: VecDeque<Item>,
-    /// Set when the committed position has changed since it was last written: the ticket of its record, after which it may be
-    /// written.
-    pub committed_waits: Option<u64>,
-    pub flushed: Index,
-    /// Segments of the log, oldest first; the last is being written.
-    pub segments: VecDeque<Arc<Segment>>,
-    /// Set once: no operation is accepted any more.
-    pub stop: Option<Error>,
+    pub queue: VecDeque<QueuedOperation>,
+    /// Set if the committed position has changed since it was last written. The value is the ticket of the operation
+    /// that must be written before the position, which is normally the append of the committed record.
+    pub committed_ticket: Option<u64>,
+    pub flushed: LogIndex,
+    /// The segments in use, oldest first. The last one is being written.
+    pub segments: VecDeque<Arc<LogSegment>>,
+    /// Why the log was closed or failed. Once this is set, all operations are rejected.
+    pub stop_reason: Option<Error>,
     pub flushes: u64,
     pub written_bytes: u64,
-    /// Index of the first accepted record, when there is one.
-    first: u64,
-    waiting: VecDeque<(u64, Record)>,
-    waiting_bytes: u64,
-    ticket: u64,
+    /// Index of the first accepted record. Meaningless if the log is empty.
+    first_index: u64,
+    /// The records that are not yet durable, each with its ticket.
+    pending: VecDeque<(u64, LogRecord)>,
+    pending_bytes: u64,
+    last_ticket: u64,
 }
 
-/// An operation that waits for its flush.
-pub(crate) enum Operation {
-    Entry(Record),
+/// A change to the log that is waiting to become durable.
+pub(crate) enum LogOperation {
+    Entry(LogRecord),
     Vote(Bytes),
     Truncate(Option<Position>),
     Purge {
         through: Position,
         empties: bool,
     },
-    /// Changes nothing. Its completion is called after those of all earlier operations.
-    Nothing,
+    /// Writes nothing. Its callback runs after the callbacks of all earlier operations.
+    Barrier,
 }
 
-/// An operation in the queue, with its completion.
-pub(crate) struct Item {
+/// A queued operation and its callback.
+pub(crate) struct QueuedOperation {
     pub ticket: u64,
-    pub operation: Operation,
-    pub done: Option<Done>,
+    pub operation: LogOperation,
+    pub done: Option<CompletionCallback>,
 }
 
-/// The records of a read, or their locations.
+/// The records to return from a read. The plan is built under the state lock and executed after the lock is released.
+/// The plan keeps references to its segments, so that they cannot be recycled and overwritten in between.
 #[derive(Default)]
-pub(crate) struct Plan {
+pub(crate) struct ReadPlan {
     /// Records on disk, in order, grouped by segment.
-    pub runs: Vec<Run>,
-    /// Records in memory, which follow those on disk.
-    pub records: Vec<Record>,
+    pub runs: Vec<SegmentRun>,
+    /// Pending records from memory, which follow the records on disk.
+    pub records: Vec<LogRecord>,
 }
 
-/// Records in one segment.
-pub(crate) struct Run {
-    pub segment: Arc<Segment>,
+/// The locations of consecutive records within one segment.
+pub(crate) struct SegmentRun {
+    pub segment: Arc<LogSegment>,
     pub locations: Vec<(u64, RecordLocation)>,
 }
 
 impl LogState {
-    pub fn new(flushed: Index, segments: VecDeque<Arc<Segment>>) -> LogState {
+    pub fn new(flushed: LogIndex, segments: VecDeque<Arc<LogSegment>>) -> LogState {
         LogState {
             accepted: flushed.log_metadata.clone(),
-            first: flushed.first().unwrap_or(0),
+            first_index: flushed.first_index().unwrap_or(0),
             queue: VecDeque::new(),
-            committed_waits: None,
+            committed_ticket: None,
             flushed,
             segments,
-            stop: None,
+            stop_reason: None,
             flushes: 0,
             written_bytes: 0,
-            waiting: VecDeque::new(),
-            waiting_bytes: 0,
-            ticket: 0,
+            pending: VecDeque::new(),
+            pending_bytes: 0,
+            last_ticket: 0,
         }
     }
 
-    pub fn append(&mut self, records: Vec<Record>, done: Done) -> Result<(), Error> {
+    pub fn append(&mut self, records: Vec<LogRecord>, done: CompletionCallback) -> Result<(), Error> {
         self.check_open()?;
+        // Validate all records before changing any state, so that a rejected append has no effect.
         let mut last = self.accepted.last;
         for record in &records {
-            fits(record.bytes.len(), RECORD_BYTES_MAX)?;
+            check_size(record.bytes.len(), RECORD_BYTES_MAX)?;
             if let Some(last) = last.filter(|last| last.index + 1 != record.position.index) {
-                return Err(out_of_order(format!("index {}", last.index + 1), record.position));
+                return Err(out_of_order_error(format!("index {}", last.index + 1), record.position));
             }
             last = Some(record.position);
         }
-        if let Some(first) = records.first().filter(|_| self.first().is_none()) {
-            self.first = first.position.index;
+        if let Some(first) = records.first().filter(|_| self.first_index().is_none()) {
+            self.first_index = first.position.index;
         }
         self.accepted.last = last;
+        // Operations become durable in order, so only the last record needs the callback.
         let mut done = Some(done);
         let count = records.len();
         for (nth, record) in records.into_iter().enumerate() {
-            self.waiting_bytes += record.bytes.len() as u64;
-            self.waiting.push_back((self.ticket + 1, record.clone()));
+            self.pending_bytes += record.bytes.len() as u64;
+            self.pending.push_back((self.last_ticket + 1, record.clone()));
             let done = if nth + 1 == count { done.take() } else { None };
-            self.enqueue(Operation::Entry(record), done);
+            self.enqueue(LogOperation::Entry(record), done);
         }
         if done.is_some() {
-            self.enqueue(Operation::Nothing, done);
+            self.enqueue(LogOperation::Barrier, done);
         }
         Ok(())
     }
 
-    pub fn save_vote(&mut self, vote: Bytes, done: Done) -> Result<(), Error> {
+    pub fn save_vote(&mut self, vote: Bytes, done: CompletionCallback) -> Result<(), Error> {
         self.check_open()?;
-        fits(vote.len(), VOTE_BYTES_MAX)?;
+        check_size(vote.len(), VOTE_BYTES_MAX)?;
         self.accepted.vote = Some(vote.clone());
-        self.enqueue(Operation::Vote(vote), Some(done));
+        self.enqueue(LogOperation::Vote(vote), Some(done));
         Ok(())
     }
 
     pub fn save_committed(&mut self, committed: Option<Position>) {
         if self.accepted.committed != committed {
             self.accepted.committed = committed;
-            self.committed_waits = Some(committed.map_or(0, |committed| self.ticket_of(committed)));
+            self.committed_ticket = Some(committed.map_or(0, |committed| self.ticket_for_position(committed)));
         }
     }
 
-    /// Returns the committed position if it can be written at the end of a batch, and marks it as written. After that
-    /// batch the stream ends at `last`, and the rest of the queue follows. The position is never written before its
-    /// record: the stream may still hold another record at that index, which a truncation in the queue removes.
+    /// Returns the committed position if it can be written at the end of the current batch, and marks it as written.
+    /// `last` is the end of the log after that batch, whose operations have already left the queue.
+    ///
+    /// The position must never be written before the record that it refers to. Until that record is written, the disk
+    /// may have a different record at the same index, which a queued truncation has yet to remove.
     pub fn take_committed(&mut self, last: Option<Position>) -> Option<Option<Position>> {
         let committed = self.accepted.committed;
-        let ticket = self.committed_waits?;
-        let in_stream = self.queue.front().is_none_or(|next| next.ticket > ticket);
-        if !in_stream || committed.map(|committed| committed.index) > last.map(|last| last.index) {
+        let ticket = self.committed_ticket?;
+        let is_record_written = self.queue.front().is_none_or(|next| next.ticket > ticket);
+        if !is_record_written || committed.map(|committed| committed.index) > last.map(|last| last.index) {
             return None;
         }
-        self.committed_waits = None;
+        self.committed_ticket = None;
         Some(committed)
     }
 
-    /// Returns the completion with the error if the operation is refused.
-    pub fn truncate_after(&mut self, last: Option<Position>, done: Done) -> Result<(), (Error, Done)> {
+    /// See [`Log::truncate_after`]. If the truncation is rejected, returns the callback so that the caller can run it
+    /// after releasing the lock.
+    pub fn truncate_after(
+        &mut self,
+        last: Option<Position>,
+        done: CompletionCallback,
+    ) -> Result<(), (Error, CompletionCallback)> {
         if let Err(error) = self.check_open() {
             return Err((error, done));
         }
         let last = last.max(self.accepted.purged);
-        let beyond = last.map(|last| last.index) >= self.accepted.last.map(|last| last.index);
-        if !beyond {
+        let is_past_end = last.map(|last| last.index) >= self.accepted.last.map(|last| last.index);
+        if !is_past_end {
             if let Some(last) = last.filter(|last| self.position_at(last.index) != Some(*last)) {
-                let held = self
+                let existing = self
                     .position_at(last.index)
-                    .map_or_else(|| "none".to_owned(), |held| held.to_string());
-                return Err((out_of_order(held, last), done));
+                    .map_or_else(|| "none".to_owned(), |existing| existing.to_string());
+                return Err((out_of_order_error(existing, last), done));
             }
-            assert!(
-                last >= self.accepted.committed,
-                "a truncation would remove a committed record"
-            );
+            assert!(last >= self.accepted.committed, "cannot truncate a committed record");
             self.accepted.last = last;
-            let keep = |record: &Record| last.is_some_and(|last| record.position.index <= last.index);
-            while self.waiting.back().is_some_and(|(_, record)| !keep(record)) {
-                self.forget_newest();
+            let keep = |record: &LogRecord| last.is_some_and(|last| record.position.index <= last.index);
+            while self.pending.back().is_some_and(|(_, record)| !keep(record)) {
+                self.drop_last_pending();
             }
         }
         self.enqueue(
-            if beyond {
-                Operation::Nothing
+            if is_past_end {
+                LogOperation::Barrier
             } else {
-                Operation::Truncate(last)
+                LogOperation::Truncate(last)
             },
             Some(done),
         );
         Ok(())
     }
 
-    /// Returns the completion with the error if the operation is refused.
-    pub fn purge(&mut self, through: Position, done: Done) -> Result<(), (Error, Done)> {
+    /// See [`Log::purge`]. If the purge is rejected, returns the callback so that the caller can run it after releasing
+    /// the lock.
+    pub fn purge(&mut self, through: Position, done: CompletionCallback) -> Result<(), (Error, CompletionCallback)> {
         if let Err(error) = self.check_open() {
             return Err((error, done));
         }
         if self.accepted.purged.is_some_and(|purged| purged.index >= through.index) {
-            self.enqueue(Operation::Nothing, Some(done));
+            self.enqueue(LogOperation::Barrier, Some(done));
             return Ok(());
         }
-        let beyond = self.accepted.last.is_none_or(|last| last.index <= through.index);
-        let conflicts = self.position_at(through.index).is_some_and(|held| held != through);
-        let empties = beyond || conflicts;
+        let is_past_end = self.accepted.last.is_none_or(|last| last.index <= through.index);
+        // A different term at that index means that all later records belong to a conflicting history.
+        let conflicts = self
+            .position_at(through.index)
+            .is_some_and(|existing| existing != through);
+        let empties = is_past_end || conflicts;
         self.accepted.purged = Some(through);
-        self.first = self.first.max(through.index + 1);
+        self.first_index = self.first_index.max(through.index + 1);
         if empties {
             self.accepted.last = Some(through);
-            while !self.waiting.is_empty() {
-                self.forget_newest();
+            while !self.pending.is_empty() {
+                self.drop_last_pending();
             }
         }
-        self.enqueue(Operation::Purge { through, empties }, Some(done));
+        self.enqueue(LogOperation::Purge { through, empties }, Some(done));
         Ok(())
     }
 
-    /// Returns the position of the record at `index`, or of the purged one just before the log.
+    /// Returns the position of the record at `index`. This also works for the last purged record.
     pub fn position_at(&self, index: u64) -> Option<Position> {
         if let Some(purged) = self.accepted.purged.filter(|purged| purged.index == index) {
             return Some(purged);
         }
-        let (first, last) = (self.first()?, self.accepted.last?);
+        let (first, last) = (self.first_index()?, self.accepted.last?);
         if !(first..=last.index).contains(&index) {
             return None;
         }
-        match self.waiting_at(index) {
+        match self.pending_at(index) {
             Some((_, record)) => Some(record.position),
             None => self.flushed.location(index).map(|location| Position {
                 term: location.term,
@@ -519,20 +553,22 @@ impl LogState {
         }
     }
 
-    /// Returns the index of the first record that can be read, if there is one.
-    pub fn first(&self) -> Option<u64> {
-        (self.accepted.last != self.accepted.purged).then_some(self.first)
+    /// Returns the index of the first readable record, or `None` if the log is empty.
+    pub fn first_index(&self) -> Option<u64> {
+        (self.accepted.last != self.accepted.purged).then_some(self.first_index)
     }
 
-    /// Finds the records of `range`, until their bytes reach `bytes_max`.
-    pub fn plan(&self, range: Range<u64>, bytes_max: usize) -> Plan {
-        let mut plan = Plan::default();
-        let (Some(first), Some(last)) = (self.first(), self.accepted.last) else {
+    /// Locates the records in `range`, stopping before their total size would exceed `bytes_max`.
+    pub fn plan_read(&self, range: Range<u64>, bytes_max: usize) -> ReadPlan {
+        let mut plan = ReadPlan::default();
+        let (Some(first), Some(last)) = (self.first_index(), self.accepted.last) else {
             return plan;
         };
         let mut bytes = 0;
         for index in range.start.max(first)..range.end.min(last.index + 1) {
-            let record = self.waiting_at(index).map(|(_, record)| record);
+            // Check `pending` first, because the index of durable records still lists records that a queued truncation
+            // will remove.
+            let record = self.pending_at(index).map(|(_, record)| record);
             let location = if record.is_none() {
                 self.flushed.location(index)
             } else {
@@ -545,43 +581,45 @@ impl LogState {
             }
             match (record, location) {
                 (Some(record), _) => plan.records.push(record.clone()),
-                (None, Some(location)) => self.extend(&mut plan.runs, index, location),
+                (None, Some(location)) => self.add_to_runs(&mut plan.runs, index, location),
                 (None, None) => break,
             }
         }
         plan
     }
 
-    /// Removes the records whose tickets are `through` or older from `waiting`: they are flushed, or will never be read.
-    pub fn forget_through(&mut self, through: u64) {
-        while self.waiting.front().is_some_and(|(ticket, _)| *ticket <= through) {
-            if let Some((_, record)) = self.waiting.pop_front() {
-                self.waiting_bytes -= record.bytes.len() as u64;
+    /// Removes from `pending` all records whose ticket is at most `through`. These records are now durable, or will
+    /// never be read.
+    pub fn drop_pending_through(&mut self, through: u64) {
+        while self.pending.front().is_some_and(|(ticket, _)| *ticket <= through) {
+            if let Some((_, record)) = self.pending.pop_front() {
+                self.pending_bytes -= record.bytes.len() as u64;
             }
         }
     }
 
-    /// Returns the bytes of records that are not flushed.
-    pub fn waiting_bytes(&self) -> u64 {
-        self.waiting_bytes
+    /// Returns the total size of the records that are not yet durable.
+    pub fn pending_bytes(&self) -> u64 {
+        self.pending_bytes
     }
 
-    fn waiting_at(&self, index: u64) -> Option<&(u64, Record)> {
-        let (_, first) = self.waiting.front()?;
+    fn pending_at(&self, index: u64) -> Option<&(u64, LogRecord)> {
+        let (_, first) = self.pending.front()?;
         let nth = index.checked_sub(first.position.index)?;
-        self.waiting.get(usize::try_from(nth).ok()?)
+        self.pending.get(usize::try_from(nth).ok()?)
     }
 
-    /// Returns the ticket with which the record at `position` enters the stream; 0 if it is there already.
-    fn ticket_of(&self, position: Position) -> u64 {
+    /// Returns the ticket of the operation that must be written before `position` can be saved as committed. This is
+    /// normally the append of the record at `position`, or 0 if that record is already durable.
+    fn ticket_for_position(&self, position: Position) -> u64 {
         if Some(position) == self.accepted.purged || self.position_at(position.index) != Some(position) {
-            // Not a record: all operations accepted so far must be in the stream first.
-            return self.ticket;
+            // The position is not a record in the log, so all operations accepted so far must be written first.
+            return self.last_ticket;
         }
-        self.waiting_at(position.index).map_or(0, |(ticket, _)| *ticket)
+        self.pending_at(position.index).map_or(0, |(ticket, _)| *ticket)
     }
 
-    fn extend(&self, runs: &mut Vec<Run>, index: u64, location: RecordLocation) {
+    fn add_to_runs(&self, runs: &mut Vec<SegmentRun>, index: u64, location: RecordLocation) {
         match runs.last_mut() {
             Some(run) if run.segment.generation() == location.segment => run.locations.push((index, location)),
             _ => {
@@ -589,7 +627,7 @@ impl LogState {
                     .segments
                     .partition_point(|segment| segment.generation() < location.segment);
                 let segment = Arc::clone(&self.segments[nth]);
-                runs.push(Run {
+                runs.push(SegmentRun {
                     segment,
                     locations: vec![(index, location)],
                 });
@@ -598,53 +636,53 @@ impl LogState {
     }
 
     fn check_open(&self) -> Result<(), Error> {
-        self.stop.clone().map_or(Ok(()), Err)
+        self.stop_reason.clone().map_or(Ok(()), Err)
     }
 
-    fn enqueue(&mut self, operation: Operation, done: Option<Done>) {
-        self.ticket += 1;
-        self.queue.push_back(Item {
-            ticket: self.ticket,
+    fn enqueue(&mut self, operation: LogOperation, done: Option<CompletionCallback>) {
+        self.last_ticket += 1;
+        self.queue.push_back(QueuedOperation {
+            ticket: self.last_ticket,
             operation,
             done,
         });
     }
 
-    fn forget_newest(&mut self) {
-        if let Some((_, record)) = self.waiting.pop_back() {
-            self.waiting_bytes -= record.bytes.len() as u64;
+    fn drop_last_pending(&mut self) {
+        if let Some((_, record)) = self.pending.pop_back() {
+            self.pending_bytes -= record.bytes.len() as u64;
         }
     }
 }
 
-impl Operation {
+impl LogOperation {
     /// Returns the frame to write, if any.
-    pub fn body(&self) -> Option<Body<'_>> {
+    pub fn body(&self) -> Option<FrameBody<'_>> {
         match self {
-            Operation::Entry(record) => Some(record.into()),
-            Operation::Vote(vote) => Some(Body::Vote(vote)),
-            Operation::Truncate(last) => Some(Body::Truncate(*last)),
-            Operation::Purge { through, empties } => Some(Body::Purge {
+            LogOperation::Entry(record) => Some(record.into()),
+            LogOperation::Vote(vote) => Some(FrameBody::Vote(vote)),
+            LogOperation::Truncate(last) => Some(FrameBody::Truncate(*last)),
+            LogOperation::Purge { through, empties } => Some(FrameBody::Purge {
                 through: *through,
                 empties: *empties,
             }),
-            Operation::Nothing => None,
+            LogOperation::Barrier => None,
         }
     }
 
-    /// Returns the last position of the log after this operation, when it was `last` before.
-    pub fn last_after(&self, last: Option<Position>) -> Option<Position> {
+    /// Given the last position of the log before this operation, returns the last position after it.
+    pub fn last_position_after(&self, last: Option<Position>) -> Option<Position> {
         match self {
-            Operation::Entry(record) => Some(record.position),
-            Operation::Truncate(last) => *last,
-            Operation::Purge { through, empties: true } => Some(*through),
-            Operation::Purge { empties: false, .. } | Operation::Vote(_) | Operation::Nothing => last,
+            LogOperation::Entry(record) => Some(record.position),
+            LogOperation::Truncate(last) => *last,
+            LogOperation::Purge { through, empties: true } => Some(*through),
+            LogOperation::Purge { empties: false, .. } | LogOperation::Vote(_) | LogOperation::Barrier => last,
         }
     }
 }
 
-impl Item {
-    /// Returns the bytes that the item takes in the file.
+impl QueuedOperation {
+    /// Returns the size of the operation's frame on disk.
     pub fn frame_bytes(&self) -> u64 {
         self.operation
             .body()
@@ -652,7 +690,7 @@ impl Item {
     }
 }
 
-fn fits(bytes: usize, bytes_max: usize) -> Result<(), Error> {
+fn check_size(bytes: usize, bytes_max: usize) -> Result<(), Error> {
     if bytes > bytes_max {
         Err(Error::TooLarge { bytes, bytes_max })
     } else {
@@ -660,119 +698,122 @@ fn fits(bytes: usize, bytes_max: usize) -> Result<(), Error> {
     }
 }
 
-fn out_of_order(expected: String, found: Position) -> Error {
+fn out_of_order_error(expected: String, found: Position) -> Error {
     Error::OutOfOrder {
         expected,
         found: found.to_string(),
     }
 }
 
-/// The state of the flushed stream: its metadata, and the location of each record.
+/// The durable state of the log: its metadata and the location of each record.
 ///
-/// The same code applies frames while the log is written, and when it is read at start.
+/// The flusher and recovery both build the index with [`LogIndex::apply`], so they interpret frames identically.
 ///
 /// Invariants:
-/// * Locations are contiguous and end at `log_metadata.last`. They are in the order of the stream, so that the first
-///   names the oldest segment that is still needed.
-/// * A location takes 24 bytes; there is one for each record that was flushed and not purged.
+/// * The locations are contiguous and end at `log_metadata.last`. They are in the order in which the records were
+///   written, so the first location identifies the oldest segment that is still needed.
+/// * There is one 24-byte location for each durable record that has not been purged.
 #[derive(Debug, Default)]
-pub(crate) struct Index {
+pub(crate) struct LogIndex {
     pub log_metadata: LogMetadata,
-    /// Index of the first location, when there is one.
-    first: u64,
+    /// Log index of the first location. Meaningless if there are no locations.
+    first_index: u64,
     locations: VecDeque<RecordLocation>,
 }
 
-/// The location of a flushed record.
+/// The location of a durable record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RecordLocation {
-    /// Term of the record.
     pub term: u64,
-    /// Generation of its segment.
+    /// Generation of the record's segment.
     pub segment: u64,
-    /// Offset of its frame in the file.
+    /// File offset of the record's frame.
     pub offset: u32,
-    /// Bytes of the record.
+    /// Payload size in bytes.
     pub length: u32,
 }
 
-/// The location of a frame in the files.
+/// The segment generation and file offset of a frame.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct FrameLocation {
     pub segment: u64,
     pub offset: u32,
 }
 
-impl Index {
-    /// Creates the index of a stream that starts with this metadata.
-    pub fn starting(log_metadata: LogMetadata) -> Index {
-        Index {
+impl LogIndex {
+    /// Creates an index with the given metadata and no records.
+    pub fn with_metadata(log_metadata: LogMetadata) -> LogIndex {
+        LogIndex {
             log_metadata,
-            first: 0,
+            first_index: 0,
             locations: VecDeque::new(),
         }
     }
 
-    /// Returns the reason why `body` cannot follow the stream, if there is one.
-    pub fn refuse(&self, body: &Body<'_>) -> Option<String> {
+    /// Returns a description of the problem if `body` is not valid as the next frame.
+    pub fn find_sequence_error(&self, body: &FrameBody<'_>) -> Option<String> {
         match body {
-            Body::Entry { position, .. } => match self.log_metadata.last {
-                Some(last) if last.index + 1 != position.index => Some(format!("record {position} follows {last}")),
+            FrameBody::Entry { position, .. } => match self.log_metadata.last {
+                Some(last) if last.index + 1 != position.index => Some(format!(
+                    "record {position} is not contiguous with the previous record {last}"
+                )),
                 _ => None,
             },
-            Body::Head(_) => Some("a head amid the records".to_owned()),
-            Body::Vote(_) | Body::Committed(_) | Body::Truncate(_) | Body::Purge { .. } => None,
+            FrameBody::Head(_) => {
+                Some("unexpected segment start marker (head frame) in the middle of the segment".to_owned())
+            }
+            FrameBody::Vote(_) | FrameBody::Committed(_) | FrameBody::Truncate(_) | FrameBody::Purge { .. } => None,
         }
     }
 
     /// Applies the next frame of the stream, which is at `location`.
-    pub fn apply(&mut self, body: &Body<'_>, location: FrameLocation) {
+    pub fn apply(&mut self, body: &FrameBody<'_>, location: FrameLocation) {
         match body {
-            Body::Head(head) => self.log_metadata = head.log_metadata.clone(),
-            Body::Entry { position, bytes } => self.push(*position, bytes.len(), location),
-            Body::Vote(vote) => self.log_metadata.vote = Some(Bytes::copy_from_slice(vote)),
-            Body::Committed(committed) => self.log_metadata.committed = *committed,
-            Body::Truncate(last) => self.truncate(*last),
-            Body::Purge { through, empties } => self.purge(*through, *empties),
+            FrameBody::Head(head) => self.log_metadata = head.log_metadata.clone(),
+            FrameBody::Entry { position, bytes } => self.push(*position, bytes.len(), location),
+            FrameBody::Vote(vote) => self.log_metadata.vote = Some(Bytes::copy_from_slice(vote)),
+            FrameBody::Committed(committed) => self.log_metadata.committed = *committed,
+            FrameBody::Truncate(last) => self.truncate(*last),
+            FrameBody::Purge { through, empties } => self.purge(*through, *empties),
         }
     }
 
     /// Returns the location of the record at `index`.
     pub fn location(&self, index: u64) -> Option<RecordLocation> {
-        let nth = index.checked_sub(self.first)?;
+        let nth = index.checked_sub(self.first_index)?;
         self.locations.get(usize::try_from(nth).ok()?).copied()
     }
 
     /// Returns the index of the first record.
-    pub fn first(&self) -> Option<u64> {
-        (!self.locations.is_empty()).then_some(self.first)
+    pub fn first_index(&self) -> Option<u64> {
+        (!self.locations.is_empty()).then_some(self.first_index)
     }
 
-    /// Returns the generation of the oldest segment that is still needed for a record.
+    /// Returns the generation of the oldest segment that contains a record that is still part of the log.
     pub fn oldest_segment(&self) -> Option<u64> {
         self.locations.front().map(|location| location.segment)
     }
 
-    /// Returns the first and the last index of records that the metadata promises, and that have no location.
-    pub fn missing(&self) -> Option<(u64, u64)> {
+    /// Returns the inclusive range of indexes that should exist according to the metadata, but have no location.
+    pub fn missing_range(&self) -> Option<(u64, u64)> {
         let last = self
             .log_metadata
             .last
             .filter(|last| Some(*last) != self.log_metadata.purged)?
             .index;
         let from = self.log_metadata.purged.map_or(0, |purged| purged.index + 1);
-        let through = self.first().map_or(Some(last), |first| first.checked_sub(1))?;
+        let through = self.first_index().map_or(Some(last), |first| first.checked_sub(1))?;
         (from <= through).then_some((from, through))
     }
 
     fn push(&mut self, position: Position, length: usize, location: FrameLocation) {
         if self.locations.is_empty() {
-            self.first = position.index;
+            self.first_index = position.index;
         }
         assert_eq!(
-            self.first + self.locations.len() as u64,
+            self.first_index + self.locations.len() as u64,
             position.index,
-            "records are contiguous"
+            "log records must be contiguous"
         );
         let length = u32::try_from(length).unwrap_or(u32::MAX);
         self.locations.push_back(RecordLocation {
@@ -785,25 +826,27 @@ impl Index {
     }
 
     fn truncate(&mut self, last: Option<Position>) {
-        let keep = last.map_or(0, |last| (last.index + 1).saturating_sub(self.first));
+        let keep = last.map_or(0, |last| (last.index + 1).saturating_sub(self.first_index));
         self.locations.truncate(usize::try_from(keep).unwrap_or(usize::MAX));
         self.log_metadata.last = last;
     }
 
     fn purge(&mut self, through: Position, empties: bool) {
-        let gone = if empties {
+        let purged_count = if empties {
             u64::MAX
         } else {
-            (through.index + 1).saturating_sub(self.first)
+            (through.index + 1).saturating_sub(self.first_index)
         };
-        let gone = usize::try_from(gone).unwrap_or(usize::MAX).min(self.locations.len());
-        self.locations.drain(..gone);
-        self.first += gone as u64;
+        let purged_count = usize::try_from(purged_count)
+            .unwrap_or(usize::MAX)
+            .min(self.locations.len());
+        self.locations.drain(..purged_count);
+        self.first_index += purged_count as u64;
         self.log_metadata.purged = Some(through);
         if empties {
             self.log_metadata.last = Some(through);
         }
-        // Memory that a burst of writes has taken is released.
+        // Release the memory left over from a burst of writes.
         if self.locations.capacity() > 4096 && self.locations.len() < self.locations.capacity() / 4 {
             self.locations.shrink_to(self.locations.len() * 2);
         }

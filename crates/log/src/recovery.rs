@@ -1,26 +1,29 @@
-//! Recovers the log at start, and checks the log of a stopped node.
+//! Crash recovery at startup, and an offline integrity check for the log of a stopped node.
 //!
-//! A start reads all segments, refuses damage, and cuts a torn tail for good. [`check`] reads them in the same way, and
-//! changes nothing.
+//! Recovery replays all segments up to the first invalid frame, and must then decide why that frame is invalid. If the
+//! node crashed while writing it, the frame is part of a *torn tail*: it was never acknowledged and can be discarded.
+//! If it had already been fsynced, the log is corrupt and must not be opened. [`check`] performs the same analysis
+//! without modifying anything.
 //!
 //! ```text
 //!  segments, oldest first:  [head frames…][head frames…][head frames… ✗ leftovers]   [ready]
 //!                                                                     │ │
-//!                                 first bad frame, at stream offset S ┘ └ valid frames after it:
-//!                                                                         `flushed` <= S in all: torn tail
-//!                                                                         `flushed` > S in one: damage
+//!                             first invalid frame, at stream offset S ┘ └ valid frames after it:
+//!                                                                         all have `flushed` <= S: torn tail
+//!                                                                         any has `flushed` > S: corruption
 //! ```
 //!
-//! A frame's `flushed` is the stream offset up to which the log was flushed when the frame was written. The first bad
-//! frame is damage if any valid frame after it, in any segment, has a larger one, or if the next segment starts at a
-//! larger stream offset. Otherwise neither it nor any frame after it was ever acknowledged.
+//! Each frame's `flushed` field is the stream offset up to which the log was durable when that frame was written. The
+//! invalid frame is therefore corrupt if any later valid frame, in any segment, has `flushed` > S, or if the next
+//! segment starts after S. Otherwise, neither the invalid frame nor any later frame was acknowledged.
 //!
 //! Invariants:
-//! * A start writes nothing before it has found all segments sound.
-//! * The recovered state is durable. The last batch is written again and flushed, since an earlier flush that failed
-//!   may have left pages that the kernel believes to be clean (it forgets them: <https://lwn.net/Articles/752063/>).
-//! * Valid frames after the cut are destroyed, durably, before anything is written there, so that they can never come back.
-//! * Segments are retired only as a prefix. One that is missing in between is damage, unless all its records are purged.
+//! * Recovery writes nothing until it has validated all segments.
+//! * The recovered state is durable. The last batch is rewritten and fsynced, because a failed fsync before the restart
+//!   may have left pages that are marked clean but never reached the disk (<https://lwn.net/Articles/752063/>).
+//! * Valid frames in a torn tail are durably erased before anything new is written there, so they can never reappear.
+//! * Segments are always retired oldest first. A gap between segments is corruption, unless all of the missing records
+//!   have been purged.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -29,147 +32,161 @@ use bytes::Bytes;
 use command::Position;
 use tracing::{info, warn};
 
-use crate::codec::{self, Body, FRAME_HEAD_BYTES, Head, SEGMENT_HEAD_BYTES};
-use crate::disk::Disk;
-use crate::flusher::{Active, BATCH_BYTES_MAX};
-use crate::log::{FrameLocation, Index};
-use crate::segment::{self, Name, RecycledSegment, Scanner, Segment, frame_offset};
-use crate::{Error, Options, Record};
+use crate::codec::{self, FRAME_HEADER_BYTES, FrameBody, HeadFrame, SEGMENT_HEADER_BYTES};
+use crate::disk::LogDisk;
+use crate::flusher::{ActiveSegment, BATCH_BYTES_MAX};
+use crate::log::{FrameLocation, LogIndex};
+use crate::segment::{self, LogSegment, SegmentName, SegmentScanner, SpareSegment, frame_offset};
+use crate::{Error, LogOptions, LogRecord};
 
-/// Bytes that are written again at once.
-const REWRITE_BYTES: usize = 256 * 1024;
+/// Chunk size for rewriting the last batch.
+const REWRITE_CHUNK_BYTES: usize = 256 * 1024;
 
-/// The state of a log that was read from the disk.
-pub(crate) struct Recovered {
-    pub index: Index,
+/// The log state that recovery has read from the disk.
+pub(crate) struct RecoveredLog {
+    pub index: LogIndex,
     /// Segments in use, oldest first.
-    pub segments: VecDeque<Arc<Segment>>,
-    pub active: Option<Active>,
-    pub ready: Option<Arc<Segment>>,
-    pub retired: Vec<Arc<Segment>>,
-    pub recycled_segments: Vec<RecycledSegment>,
+    pub segments: VecDeque<Arc<LogSegment>>,
+    pub active: Option<ActiveSegment>,
+    /// A preallocated segment without any frames, which can become the next active segment.
+    pub ready: Option<Arc<LogSegment>>,
+    /// Segments that are no longer part of the log and can be recycled.
+    pub retired: Vec<Arc<LogSegment>>,
+    pub spare_segments: Vec<SpareSegment>,
     /// Generation of the next segment.
     pub generation: u64,
 }
 
-/// The stream, as far as it was read.
+/// The state built up while replaying the segments in order.
 #[derive(Default)]
-struct Replay {
-    index: Index,
-    segments: VecDeque<Arc<Segment>>,
+struct LogReplay {
+    index: LogIndex,
+    segments: VecDeque<Arc<LogSegment>>,
     /// Segments without a valid first frame.
-    blanks: Vec<Arc<Segment>>,
-    tail: Option<Tail>,
-    /// Segments before a missing one. Their records are purged, but a crash has undone the renames of these files.
-    stale: Vec<Arc<Segment>>,
-    /// Set if a segment is missing before the first of `segments`.
+    blank_segments: Vec<Arc<LogSegment>>,
+    tail: Option<ValidTail>,
+    /// Segments that precede a gap. Their records were purged, but a crash lost the renames that retired these files.
+    stale: Vec<Arc<LogSegment>>,
+    /// Set if the predecessor of the oldest segment in `segments` is missing.
     has_gap: bool,
-    /// First and last record of the segment that was read last. Later frames may remove them from the log.
+    /// The first and last record in the most recently replayed segment. Later frames may have removed them from the
+    /// log.
     records: Option<(Position, Position)>,
 }
 
-/// The end of the stream.
-struct Tail {
-    active: Active,
-    /// Stream offset of the last batch.
-    batch: u64,
+/// The end of the valid part of the log, i.e. the place where replay stopped.
+struct ValidTail {
+    active: ActiveSegment,
+    /// The stream offset where the last batch starts.
+    batch_start: u64,
 }
 
-/// Valid frames after the cut: their offsets, by segment.
-type Leftovers = Vec<(Arc<Segment>, Vec<u64>)>;
+/// The offsets of the valid frames that follow the first invalid frame, grouped by segment.
+type TornFrames = Vec<(Arc<LogSegment>, Vec<u64>)>;
 
 /// Recovers the log on `disk`.
-pub(crate) fn recover(disk: &dyn Disk, options: &Options) -> Result<Recovered, Error> {
-    let mut names: Vec<Name> = list(disk)?;
+pub(crate) fn recover(disk: &dyn LogDisk, options: &LogOptions) -> Result<RecoveredLog, Error> {
+    let mut names: Vec<SegmentName> = list_files(disk)?;
     names.sort_by_key(|name| name.generation());
-    let mut replay = Replay::default();
+    let mut replay = LogReplay::default();
     for name in &names {
-        if let Name::Log(generation) = name {
-            replay.follow(Arc::new(Segment::open(disk, *generation)?))?;
+        if let SegmentName::Log(generation) = name {
+            replay.replay_segment(Arc::new(LogSegment::open(disk, *generation)?))?;
         }
     }
-    replay.check_complete()?;
-    let leftovers = replay.leftovers()?;
-    // All segments are sound: from here on the disk may be changed.
-    replay.cut(&leftovers)?;
-    let recycled_segments = open_recycled(disk, options, &names)?;
-    disk.sync_dir().map_err(Error::io("flush", disk.describe(".")))?;
+    replay.check_no_records_missing()?;
+    let torn_frames = replay.find_torn_frames()?;
+    // All segments are valid, so it is now safe to modify the disk.
+    replay.discard_torn_tail(&torn_frames)?;
+    let spare_segments = open_spare_segments(disk, options, &names)?;
+    disk.sync_dir().map_err(Error::io("fsync", disk.describe(".")))?;
     let generation = names.last().map_or(1, |name| name.generation() + 1);
-    let recovered = replay.into_recovered(recycled_segments, generation);
+    let recovered = replay.into_recovered(spare_segments, generation);
     let log_metadata = &recovered.index.log_metadata;
     let (purged, last) = (
         log_metadata.purged.map_or(0, |at| at.index),
         log_metadata.last.map_or(0, |at| at.index),
     );
-    info!(purged, last, segments = recovered.segments.len(), "log opened");
+    info!(purged, last, segments = recovered.segments.len(), "opened Raft log");
     Ok(recovered)
 }
 
-/// Lists the files of the log.
-fn list(disk: &dyn Disk) -> Result<Vec<Name>, Error> {
+/// Lists the files that belong to the log.
+fn list_files(disk: &dyn LogDisk) -> Result<Vec<SegmentName>, Error> {
     let names = disk.list().map_err(Error::io("list", disk.describe(".")))?;
-    Ok(names.iter().filter_map(|name| Name::parse(name)).collect())
+    Ok(names.iter().filter_map(|name| SegmentName::parse(name)).collect())
 }
 
-/// Opens the segments that are kept for reuse, and deletes those too many and files whose creation was interrupted.
-fn open_recycled(disk: &dyn Disk, options: &Options, names: &[Name]) -> Result<Vec<RecycledSegment>, Error> {
-    let mut recycled_segments = Vec::new();
+/// Opens the spare segments. Deletes partially created files, and spares that are surplus or have the wrong size.
+fn open_spare_segments(
+    disk: &dyn LogDisk,
+    options: &LogOptions,
+    names: &[SegmentName],
+) -> Result<Vec<SpareSegment>, Error> {
+    let mut spare_segments = Vec::new();
     for name in names {
         let text = name.to_string();
         let label = disk.describe(&text);
         let keep = match name {
-            Name::Log(_) => continue,
-            Name::New(_) => None,
-            Name::RecycledSegment(_) if recycled_segments.len() >= options.spares_max => None,
-            Name::RecycledSegment(generation) => Some(*generation),
+            SegmentName::Log(_) => continue,
+            SegmentName::New(_) => None,
+            SegmentName::Spare(_) if spare_segments.len() >= options.spare_segments_max => None,
+            SegmentName::Spare(generation) => Some(*generation),
         };
         if let Some(generation) = keep {
             let file = disk.open(&text).map_err(Error::io("open", label.clone()))?;
             let bytes = file.size().map_err(Error::io("read the size of", label.clone()))?;
             if bytes == options.segment_bytes {
-                recycled_segments.push(RecycledSegment::found(disk, generation, bytes, file));
+                spare_segments.push(SpareSegment::from_spare_file(disk, generation, bytes, file));
                 continue;
             }
         }
         disk.delete(&text).map_err(Error::io("delete", label))?;
     }
-    Ok(recycled_segments)
+    Ok(spare_segments)
 }
 
-/// Writes the bytes of `segment` from `from` to `to`, or to its end, again without a change, and flushes the segment.
-fn rewrite(segment: &Segment, from: u64, to: u64) -> Result<(), Error> {
-    let mut scanner = Scanner::new(segment);
+/// Rewrites the range `from..to` of `segment` with its current content, then fsyncs the segment. The range is clamped
+/// to the file size.
+fn rewrite_and_sync(segment: &LogSegment, from: u64, to: u64) -> Result<(), Error> {
+    let mut scanner = SegmentScanner::new(segment);
     let mut offset = from;
-    while offset < to.min(segment.head.bytes) {
-        let left = to.min(segment.head.bytes) - offset;
-        let count = usize::try_from(left).unwrap_or(usize::MAX).min(REWRITE_BYTES);
-        let bytes = scanner.bytes(offset, count)?;
-        segment.file.write_at(bytes, offset).map_err(segment.failed("write"))?;
+    while offset < to.min(segment.header.bytes) {
+        let left = to.min(segment.header.bytes) - offset;
+        let count = usize::try_from(left).unwrap_or(usize::MAX).min(REWRITE_CHUNK_BYTES);
+        let bytes = scanner.read_bytes(offset, count)?;
+        segment
+            .file
+            .write_at(bytes, offset)
+            .map_err(segment.io_error("write"))?;
         offset += count as u64;
     }
-    segment.file.sync().map_err(segment.failed("flush"))
+    segment.file.sync().map_err(segment.io_error("fsync"))
 }
 
-impl Replay {
-    /// Reads the next segment.
-    fn follow(&mut self, segment: Arc<Segment>) -> Result<(), Error> {
+impl LogReplay {
+    /// Replays the frames of the next segment, up to its first invalid frame.
+    fn replay_segment(&mut self, segment: Arc<LogSegment>) -> Result<(), Error> {
         self.records = None;
-        let mut scanner = Scanner::new(&segment);
-        let Some((frame, mut offset)) = scanner.frame(SEGMENT_HEAD_BYTES)? else {
-            self.blanks.push(Arc::clone(&segment));
+        let mut scanner = SegmentScanner::new(&segment);
+        let Some((frame, mut offset)) = scanner.read_frame(SEGMENT_HEADER_BYTES)? else {
+            self.blank_segments.push(Arc::clone(&segment));
             return Ok(());
         };
-        let Body::Head(head) = frame.body else {
-            return Err(segment.damaged(SEGMENT_HEAD_BYTES, "the segment does not start with its head frame"));
+        let FrameBody::Head(head) = frame.body else {
+            return Err(segment.corruption_error(
+                SEGMENT_HEADER_BYTES,
+                "the segment does not start with a head frame (the segment start marker)",
+            ));
         };
-        self.join(&segment, &head)?;
+        self.check_continuity(&segment, &head)?;
         let start = head.start;
-        let mut batch = start;
-        while let Some((frame, next)) = scanner.frame(offset)? {
-            if let Some(found) = self.index.refuse(&frame.body) {
-                return Err(segment.damaged(offset, found));
+        let mut batch_start = start;
+        while let Some((frame, next)) = scanner.read_frame(offset)? {
+            if let Some(found) = self.index.find_sequence_error(&frame.body) {
+                return Err(segment.corruption_error(offset, found));
             }
-            if let Body::Entry { position, .. } = &frame.body {
+            if let FrameBody::Entry { position, .. } = &frame.body {
                 self.records = Some((self.records.map_or(*position, |(first, _)| first), *position));
             }
             self.index.apply(
@@ -179,110 +196,131 @@ impl Replay {
                     offset: frame_offset(offset),
                 },
             );
-            batch = frame.flushed;
+            batch_start = frame.flushed;
             offset = next;
         }
         self.segments.push_back(Arc::clone(&segment));
-        self.tail = Some(Tail {
-            active: Active { segment, start, offset },
-            batch,
+        self.tail = Some(ValidTail {
+            active: ActiveSegment { segment, start, offset },
+            batch_start,
         });
         Ok(())
     }
 
-    /// Checks that the segment with `head` continues the stream.
-    fn join(&mut self, segment: &Segment, head: &Head) -> Result<(), Error> {
-        let blank = self.blanks.iter().find(|blank| blank.generation() == head.previous);
+    /// Checks that `segment`, whose head frame is `head`, continues the stream replayed so far.
+    fn check_continuity(&mut self, segment: &LogSegment, head: &HeadFrame) -> Result<(), Error> {
+        // A segment is started only after its predecessor was fsynced, so the predecessor must have a valid head frame.
+        let blank = self
+            .blank_segments
+            .iter()
+            .find(|blank| blank.generation() == head.previous);
         if let Some(blank) = blank {
-            return Err(blank.damaged(SEGMENT_HEAD_BYTES, "records that were flushed are gone"));
+            return Err(blank.corruption_error(SEGMENT_HEADER_BYTES, "records that were fsynced are missing"));
         }
         match &self.tail {
             Some(tail) if tail.active.segment.generation() == head.previous => {
-                if tail.active.position() != head.start {
-                    return Err(tail.damaged());
+                if tail.active.stream_offset() != head.start {
+                    return Err(tail.corruption_error());
                 }
                 if self.index.log_metadata != head.log_metadata {
-                    return Err(segment.damaged(SEGMENT_HEAD_BYTES, "the head frame contradicts the records before it"));
+                    return Err(segment.corruption_error(
+                        SEGMENT_HEADER_BYTES,
+                        "the head frame (the segment start marker) does not match the preceding records",
+                    ));
                 }
             }
-            // The segment before is gone. That is right if all its records are purged, which `check_complete` checks.
+            // The previous segment is gone. This is valid only if all of its records were purged, which
+            // `check_no_records_missing` verifies later.
             Some(_) | None => {
                 self.has_gap |= head.previous != 0;
-                self.index = Index::starting(head.log_metadata.clone());
+                self.index = LogIndex::with_metadata(head.log_metadata.clone());
                 self.stale.extend(self.segments.drain(..));
             }
         }
         Ok(())
     }
 
-    /// Refuses a log of which records are missing.
-    fn check_complete(&self) -> Result<(), Error> {
+    /// Returns an error if a missing segment contained records that were not purged.
+    fn check_no_records_missing(&self) -> Result<(), Error> {
         let Some(oldest) = self.segments.front().filter(|_| self.has_gap) else {
             return Ok(());
         };
-        let Some((from, through)) = self.index.missing() else {
+        let Some((from, through)) = self.index.missing_range() else {
             return Ok(());
         };
-        let found = format!("the segment before this one is missing, and with it records {from} to {through}");
-        Err(oldest.damaged(0, found))
+        let found = format!("the previous segment is missing, including records {from} to {through}");
+        Err(oldest.corruption_error(0, found))
     }
 
-    /// Finds valid frames after the cut. Refuses the log if one of them shows that a frame before it was flushed, and is bad.
-    fn leftovers(&self) -> Result<Leftovers, Error> {
-        let mut leftovers = Leftovers::new();
-        let cut = self.tail.as_ref().map_or(0, |tail| tail.active.position());
-        if let Some(Tail { active, .. }) = &self.tail {
-            let found = Scanner::new(&active.segment).search(active.offset, cut)?;
-            if let Some((later, _)) = found.iter().find(|(_, flushed)| *flushed > cut) {
-                let found = format!("the record is bad, and one at offset {later} was written after it was flushed");
-                return Err(active.segment.damaged(active.offset, found));
+    /// Finds the valid frames that follow the first invalid frame. Returns an error if any of them proves that the
+    /// invalid frame had been fsynced, which means that the log is corrupt.
+    fn find_torn_frames(&self) -> Result<TornFrames, Error> {
+        let mut torn_frames = TornFrames::new();
+        let valid_end = self.tail.as_ref().map_or(0, |tail| tail.active.stream_offset());
+        if let Some(ValidTail { active, .. }) = &self.tail {
+            let found = SegmentScanner::new(&active.segment).find_valid_frames(active.offset, valid_end)?;
+            if let Some((later, _)) = found.iter().find(|(_, flushed)| *flushed > valid_end) {
+                let found = format!(
+                    "the record is invalid, and a later record at offset {later} shows that the invalid record \
+                         had been fsynced"
+                );
+                return Err(active.segment.corruption_error(active.offset, found));
             }
-            leftovers.push((
+            torn_frames.push((
                 Arc::clone(&active.segment),
                 found.into_iter().map(|(offset, _)| offset).collect(),
             ));
         }
-        for blank in self.later_blanks() {
-            let found = Scanner::new(blank).search(SEGMENT_HEAD_BYTES, cut)?;
-            if let Some((later, _)) = found.iter().find(|(_, flushed)| *flushed > cut) {
-                let found =
-                    format!("the head frame is bad, and one at offset {later} was written after it was flushed");
-                return Err(blank.damaged(SEGMENT_HEAD_BYTES, found));
+        // The last batch may have started a new segment whose head frame was lost.
+        for blank in self.trailing_blank_segments() {
+            let found = SegmentScanner::new(blank).find_valid_frames(SEGMENT_HEADER_BYTES, valid_end)?;
+            if let Some((later, _)) = found.iter().find(|(_, flushed)| *flushed > valid_end) {
+                let found = format!(
+                    "the segment's first frame is invalid, and a later record at offset {later} shows that the \
+                     first frame had been fsynced"
+                );
+                return Err(blank.corruption_error(SEGMENT_HEADER_BYTES, found));
             }
-            leftovers.push((Arc::clone(blank), found.into_iter().map(|(offset, _)| offset).collect()));
+            torn_frames.push((Arc::clone(blank), found.into_iter().map(|(offset, _)| offset).collect()));
         }
-        leftovers.retain(|(_, offsets)| !offsets.is_empty());
-        Ok(leftovers)
+        torn_frames.retain(|(_, offsets)| !offsets.is_empty());
+        Ok(torn_frames)
     }
 
-    /// Destroys the frames after the cut, and makes the rest durable.
+    /// Erases the frames of the torn tail (the incomplete write at the end of the log) and makes the remaining log
+    /// durable.
     ///
-    /// All bytes that the last batch can have covered are written again, frames and zeros: an earlier flush that
-    /// failed, of the stream or of this function, may have left pages that look clean and are not on the disk.
-    fn cut(&self, leftovers: &Leftovers) -> Result<(), Error> {
-        for (segment, offsets) in leftovers {
-            warn!(file = segment.label, frames = offsets.len(), "torn tail cut");
+    /// The whole range that the last batch could have covered is rewritten, including zeros. This is necessary because
+    /// an earlier failed fsync, in the flusher or in this function, may have left pages that are marked clean but are
+    /// not on the disk.
+    fn discard_torn_tail(&self, torn_frames: &TornFrames) -> Result<(), Error> {
+        for (segment, offsets) in torn_frames {
+            warn!(
+                file = segment.label,
+                frames = offsets.len(),
+                "discarding an incomplete write at the end of the Raft log"
+            );
             for offset in offsets {
-                let zeros = segment.file.write_at(&[0; FRAME_HEAD_BYTES], *offset);
-                zeros.map_err(segment.failed("write"))?;
+                let zeros = segment.file.write_at(&[0; FRAME_HEADER_BYTES], *offset);
+                zeros.map_err(segment.io_error("write"))?;
             }
         }
-        if let Some(Tail { active, batch }) = &self.tail {
-            let from = SEGMENT_HEAD_BYTES + batch.saturating_sub(active.start);
-            rewrite(&active.segment, from, active.offset.max(from + BATCH_BYTES_MAX))?;
+        if let Some(ValidTail { active, batch_start }) = &self.tail {
+            let from = SEGMENT_HEADER_BYTES + batch_start.saturating_sub(active.start);
+            rewrite_and_sync(&active.segment, from, active.offset.max(from + BATCH_BYTES_MAX))?;
         }
-        for blank in self.later_blanks() {
-            rewrite(blank, SEGMENT_HEAD_BYTES, SEGMENT_HEAD_BYTES + BATCH_BYTES_MAX)?;
+        for blank in self.trailing_blank_segments() {
+            rewrite_and_sync(blank, SEGMENT_HEADER_BYTES, SEGMENT_HEADER_BYTES + BATCH_BYTES_MAX)?;
         }
         Ok(())
     }
 
-    /// Sorts the segments into those in use, a ready one, and retired ones.
-    fn into_recovered(self, recycled_segments: Vec<RecycledSegment>, generation: u64) -> Recovered {
-        let Replay {
+    /// Classifies each segment as in use, ready or retired.
+    fn into_recovered(self, spare_segments: Vec<SpareSegment>, generation: u64) -> RecoveredLog {
+        let LogReplay {
             index,
             mut segments,
-            blanks,
+            blank_segments: blanks,
             tail,
             stale: mut retired,
             ..
@@ -302,164 +340,174 @@ impl Replay {
             }
         }
         retired.sort_by_key(|segment| segment.generation());
-        Recovered {
+        RecoveredLog {
             index,
             segments,
             active,
             ready,
             retired,
-            recycled_segments,
+            spare_segments,
             generation,
         }
     }
 
-    /// Blank segments after the last that holds anything, oldest first.
-    fn later_blanks(&self) -> impl Iterator<Item = &Arc<Segment>> {
+    /// Returns the blank segments that follow the last nonblank segment, oldest first.
+    fn trailing_blank_segments(&self) -> impl Iterator<Item = &Arc<LogSegment>> {
         let newest = self.tail.as_ref().map_or(0, |tail| tail.active.segment.generation());
-        self.blanks.iter().filter(move |blank| blank.generation() > newest)
+        self.blank_segments
+            .iter()
+            .filter(move |blank| blank.generation() > newest)
     }
 }
 
-impl Tail {
-    fn damaged(&self) -> Error {
-        self.active.segment.damaged(
+impl ValidTail {
+    fn corruption_error(&self) -> Error {
+        self.active.segment.corruption_error(
             self.active.offset,
-            "the record is bad, and the next segment was written after it",
+            "the record is invalid, and the next segment shows that the record had been fsynced",
         )
     }
 }
 
-/// Checks the log on `disk` without changing it. Shows all segments, then the records of the log.
+/// Checks the log on `disk` without modifying it. Calls `visit` for each segment, and then for each record.
 ///
-/// Reports damage that a start would refuse, and frames that it would cut. Where a start stops, this continues with the
-/// next segment, whose head contains the state at that point. So each damaged segment is named.
+/// Reports the corruption that would make [`crate::open`] fail, and the torn frames that it would discard. Unlike
+/// recovery, the check continues after corruption, using the state in the next segment's head frame. It therefore
+/// reports every corrupt segment.
 ///
-/// No process may have the log open. Blocks while it reads all segments.
+/// The log must not be open in any process. Blocks while it reads all segments.
 ///
 /// # Errors
 ///
-/// [`Error::Io`]: the disk cannot be read. Damage is part of the findings.
-pub fn check(disk: &dyn Disk, show: &mut dyn FnMut(Shown<'_>)) -> Result<Checked, Error> {
-    let mut names = list(disk)?;
+/// Returns [`Error::Io`] if the disk cannot be read. Corruption is listed in the report rather than returned as an
+/// error.
+pub fn check(disk: &dyn LogDisk, visit: &mut dyn FnMut(LogCheckItem<'_>)) -> Result<LogCheckReport, Error> {
+    let mut names = list_files(disk)?;
     names.sort_by_key(|name| name.generation());
-    let mut damage = Damage::default();
-    let mut replay = Replay::default();
-    let mut held: Vec<Arc<Segment>> = Vec::new();
+    let mut corruption = CorruptionCollector::default();
+    let mut replay = LogReplay::default();
+    let mut open_segments: Vec<Arc<LogSegment>> = Vec::new();
     let mut segments = Vec::new();
     for name in &names {
-        let Name::Log(generation) = *name else {
+        let SegmentName::Log(generation) = *name else {
             continue;
         };
-        let Some(segment) = damage.take(Segment::open(disk, generation).map(Arc::new))? else {
-            replay = Replay::default();
+        let Some(segment) = corruption.record_if_corrupt(LogSegment::open(disk, generation).map(Arc::new))? else {
+            replay = LogReplay::default();
             continue;
         };
-        if damage.take(replay.follow(Arc::clone(&segment)))?.is_none() {
-            // The state in this segment's own head is valid, whatever was before it.
-            replay = Replay::default();
-            damage.take(replay.follow(Arc::clone(&segment)))?;
+        if corruption
+            .record_if_corrupt(replay.replay_segment(Arc::clone(&segment)))?
+            .is_none()
+        {
+            // Start over from this segment's head frame, which does not depend on the earlier segments.
+            replay = LogReplay::default();
+            corruption.record_if_corrupt(replay.replay_segment(Arc::clone(&segment)))?;
         }
         let checked = CheckedSegment {
             file: segment.label.clone(),
-            bytes: segment.head.bytes,
-            salt: segment.head.salt,
+            bytes: segment.header.bytes,
+            salt: segment.header.salt,
             records: replay.records,
         };
-        show(Shown::Segment(&checked));
+        visit(LogCheckItem::Segment(&checked));
         segments.push(checked);
-        held.push(segment);
+        open_segments.push(segment);
     }
-    if damage.found.is_empty() {
-        damage.take(replay.check_complete())?;
+    if corruption.errors.is_empty() {
+        corruption.record_if_corrupt(replay.check_no_records_missing())?;
     }
-    let leftovers = damage.take(replay.leftovers())?.unwrap_or_default();
-    let torn = leftovers.iter().map(|(segment, offsets)| Torn {
+    let torn_frames = corruption
+        .record_if_corrupt(replay.find_torn_frames())?
+        .unwrap_or_default();
+    let torn = torn_frames.iter().map(|(segment, offsets)| TornTail {
         file: segment.label.clone(),
-        offset: offsets.first().copied().unwrap_or(SEGMENT_HEAD_BYTES),
+        offset: offsets.first().copied().unwrap_or(SEGMENT_HEADER_BYTES),
         frames: offsets.len(),
     });
     let torn = torn.collect();
-    let terms = show_records(&replay, &held, &mut damage, show)?;
-    Ok(Checked {
+    let terms = visit_records(&replay, &open_segments, &mut corruption, visit)?;
+    Ok(LogCheckReport {
         segments,
-        recycled_segments: recycled_segments(&names),
+        spare_segments: spare_file_names(&names),
         purged: replay.index.log_metadata.purged,
         last: replay.index.log_metadata.last,
         committed: replay.index.log_metadata.committed,
         vote: replay.index.log_metadata.vote.clone(),
         terms,
-        torn,
-        damage: damage.found,
+        torn_tails: torn,
+        corruption: corruption.errors,
     })
 }
 
-/// Findings of [`check`].
+/// The result of [`check`].
 #[derive(Debug)]
-pub struct Checked {
-    /// The segments of the log, oldest first, as far as they can be opened.
+pub struct LogCheckReport {
+    /// The segments that could be opened, oldest first.
     pub segments: Vec<CheckedSegment>,
-    /// Names of the files that are kept for reuse, and of those whose creation was interrupted.
-    pub recycled_segments: Vec<String>,
-    /// The log starts after this position. This field and those below are the state at the end of the stream; after
-    /// damage, that of its last sound part.
+    /// Names of the spare files and partially created files.
+    pub spare_segments: Vec<String>,
+    /// The position of the last purged record. Like `last`, `committed` and `vote`, this field describes the state
+    /// after the last frame. In a corrupt log, that is the last frame of the last intact part.
     pub purged: Option<Position>,
-    /// The last record, or `purged` when there is none.
+    /// The position of the last record, or `purged` if the log is empty.
     pub last: Option<Position>,
-    /// The committed position, as last saved.
+    /// The last saved committed position.
     pub committed: Option<Position>,
-    /// The vote, as last saved.
+    /// The last saved vote.
     pub vote: Option<Bytes>,
     /// First position of each term in the log.
     pub terms: Vec<Position>,
-    /// Frames that the next start will cut off. None of them was ever acknowledged.
-    pub torn: Vec<Torn>,
-    /// Damage that keeps the log from being opened, in the order of the stream. Never an [`Error::Io`].
-    pub damage: Vec<Error>,
+    /// The incomplete writes at the end of the log, which the next startup will discard. None of their frames were
+    /// acknowledged.
+    pub torn_tails: Vec<TornTail>,
+    /// Errors that prevent the log from opening, in stream order. Never contains an [`Error::Io`].
+    pub corruption: Vec<Error>,
 }
 
-/// Findings in one segment.
+/// A summary of one segment, produced by [`check`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CheckedSegment {
-    /// File name, as [`Disk::describe`] gives it.
+    /// The file name, from [`LogDisk::describe`].
     pub file: String,
     /// File size in bytes.
     pub bytes: u64,
-    /// [`Options::salt`] of the node that wrote the segment.
+    /// [`LogOptions::salt`] of the node that wrote the segment.
     pub salt: u64,
-    /// First and last record; `None` if the segment is empty or was not read to its end.
+    /// The first and last record, or `None` if the segment is empty or could not be read to its end.
     pub records: Option<(Position, Position)>,
 }
 
-/// Progress of a check.
+/// An item that [`check`] passes to its visitor.
 #[derive(Debug)]
-pub enum Shown<'a> {
-    /// A segment that was read.
+pub enum LogCheckItem<'a> {
+    /// A segment that has been read.
     Segment(&'a CheckedSegment),
-    /// A record of the log, with its file and the offset of its frame. Records follow after all segments.
-    Record(&'a str, u64, &'a Record),
+    /// A record, with its file name and frame offset. Records are visited after all segments.
+    Record(&'a str, u64, &'a LogRecord),
 }
 
-/// A torn tail.
+/// Valid frames from a batch that was only partially written before a crash.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Torn {
-    /// The file.
+pub struct TornTail {
+    /// The file name, from [`LogDisk::describe`].
     pub file: String,
-    /// Offset of the first frame that is cut off.
+    /// File offset of the first frame that will be discarded.
     pub offset: u64,
-    /// Number of frames that are cut off.
+    /// Number of frames that will be discarded.
     pub frames: usize,
 }
 
-/// Shows the records of the log. Returns the first position of each term.
-fn show_records(
-    replay: &Replay,
-    held: &[Arc<Segment>],
-    damage: &mut Damage,
-    show: &mut dyn FnMut(Shown<'_>),
+/// Calls `visit` for each record in the log, and returns the first position of each term.
+fn visit_records(
+    replay: &LogReplay,
+    open_segments: &[Arc<LogSegment>],
+    corruption: &mut CorruptionCollector,
+    visit: &mut dyn FnMut(LogCheckItem<'_>),
 ) -> Result<Vec<Position>, Error> {
     let mut terms: Vec<Position> = Vec::new();
-    let mut scanner: Option<(&Arc<Segment>, Scanner<'_>)> = None;
-    let first = replay.index.first().unwrap_or(1);
+    let mut scanner: Option<(&Arc<LogSegment>, SegmentScanner<'_>)> = None;
+    let first = replay.index.first_index().unwrap_or(1);
     for (index, location) in (first..).map_while(|index| Some((index, replay.index.location(index)?))) {
         if terms.last().is_none_or(|run| run.term != location.term) {
             terms.push(Position {
@@ -471,47 +519,50 @@ fn show_records(
             .as_ref()
             .is_none_or(|(segment, _)| segment.generation() != location.segment)
         {
-            let segment = held.iter().find(|segment| segment.generation() == location.segment);
-            scanner = segment.map(|segment| (segment, Scanner::new(segment)));
+            let segment = open_segments
+                .iter()
+                .find(|segment| segment.generation() == location.segment);
+            scanner = segment.map(|segment| (segment, SegmentScanner::new(segment)));
         }
         let Some((segment, scanner)) = &mut scanner else {
             continue;
         };
         let offset = u64::from(location.offset);
-        let bytes = Bytes::copy_from_slice(scanner.bytes(offset, frame_bytes(location.length))?);
-        if let Some(record) = damage.take(segment::record(segment, &bytes, offset))? {
-            show(Shown::Record(&segment.label, offset, &record));
+        let bytes = Bytes::copy_from_slice(scanner.read_bytes(offset, frame_bytes(location.length))?);
+        if let Some(record) = corruption.record_if_corrupt(segment::decode_record(segment, &bytes, offset))? {
+            visit(LogCheckItem::Record(&segment.label, offset, &record));
         }
     }
     Ok(terms)
 }
 
-/// Returns the bytes of a frame with `length` bytes of payload.
+/// Returns the on-disk size of a frame with a payload of `length` bytes.
 fn frame_bytes(length: u32) -> usize {
-    // A frame lies within a file of less than 4 GiB.
+    // This cannot overflow, because files are smaller than 4 GiB.
     usize::try_from(codec::frame_bytes(length as usize)).unwrap_or(usize::MAX)
 }
 
-/// Returns the names of files that are not part of the log.
-fn recycled_segments(names: &[Name]) -> Vec<String> {
-    let others = names.iter().filter(|name| !matches!(name, Name::Log(_)));
-    others.map(Name::to_string).collect()
+/// Returns the names of the spare files and partially created files.
+fn spare_file_names(names: &[SegmentName]) -> Vec<String> {
+    let others = names.iter().filter(|name| !matches!(name, SegmentName::Log(_)));
+    others.map(SegmentName::to_string).collect()
 }
 
-/// The damage that a check has found.
+/// Collects the corruption errors found during a check.
 #[derive(Default)]
-struct Damage {
-    found: Vec<Error>,
+struct CorruptionCollector {
+    errors: Vec<Error>,
 }
 
-impl Damage {
-    /// Returns the value of `result`. Keeps an error that reports damage, once, and returns `None` for it.
-    fn take<T>(&mut self, result: Result<T, Error>) -> Result<Option<T>, Error> {
+impl CorruptionCollector {
+    /// Returns the value on success. For a corruption or format error, records the error unless it is a duplicate, and
+    /// returns `None`. Other errors are propagated.
+    fn record_if_corrupt<T>(&mut self, result: Result<T, Error>) -> Result<Option<T>, Error> {
         match result {
             Ok(value) => Ok(Some(value)),
-            Err(error @ (Error::Damaged { .. } | Error::Unknown { .. })) => {
-                if !self.found.iter().any(|known| known.to_string() == error.to_string()) {
-                    self.found.push(error);
+            Err(error @ (Error::Corrupt { .. } | Error::UnsupportedFormat { .. })) => {
+                if !self.errors.iter().any(|known| known.to_string() == error.to_string()) {
+                    self.errors.push(error);
                 }
                 Ok(None)
             }

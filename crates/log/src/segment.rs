@@ -1,27 +1,32 @@
-//! Reads segment files, and creates, recycles and deletes them beside the flushes, so that the next one is ready before
-//! it is needed.
+//! Segment files: reading, preallocation, recycling and deletion.
 //!
-//! The name of a file says what it is, so that damage to its content cannot change that:
+//! Creating a segment means writing and fsyncing a whole file of zeros, which is too slow for the commit path. A
+//! background allocator therefore prepares the next segment before it is needed, and reuses purged segments when it
+//! can. The prepared segment is called the *ready* segment.
 //!
-//! | name | content |
+//! Each new segment gets the next *generation*, a sequence number that is stored in its header and its file name. A
+//! file's role is determined by its name, so corrupt content cannot change the role:
+//!
+//! | Name | Role |
 //! | --- | --- |
-//! | `<generation>.log` | part of the log; its head was durable before it got this name |
-//! | `<generation>.spare` | was part of the log, and will be reused |
-//! | `<generation>.new` | being created; removed at start |
+//! | `<generation>.log` | Part of the log. Its header was durable before it got this name. |
+//! | `<generation>.spare` | A former segment that is waiting to be reused. |
+//! | `<generation>.new` | Being created. Deleted at startup. |
 //!
-//! ```text
-//!  unneeded <g>.log ──rename──► <g>.spare ──new head, flush, rename──► <g'>.log ──► ready
-//!           └─ too many, or of another size ──► deleted      ▲
-//!                              <g'>.new, zeros, flushed ─────┘
-//! ```
+//! For example, suppose that segment 3 becomes obsolete and the next generation is 9:
+//!
+//! 1. `3.log` is renamed to `3.spare`. It is deleted instead if there are enough spares, or if it has the wrong size.
+//! 2. The allocator takes `3.spare`. If there is no usable spare, it creates `9.new`, fills it with zeros and fsyncs
+//!    it.
+//! 3. The allocator writes the header for generation 9, fsyncs the file and renames it to `9.log`, which is now ready.
 //!
 //! Invariants:
-//! * A file is called `.log` only while its head is durable and names the same generation. Each rename is durable before the next
-//!   step, so that no crash shows a name with the wrong bytes.
-//! * A generation is used once. That of the ready segment is larger than that of any segment in use.
-//! * A segment is not overwritten while a reader holds it.
-//! * A failed flush here is as fatal as in the stream (D5). A failed creation is tried again, with another file, when
-//!   the segment is needed.
+//! * A file is named `.log` only while its header is durable and contains the same generation as its name. Each rename
+//!   is made durable before the next step, so a crash cannot leave a name with the wrong content.
+//! * Generations are never reused. The ready segment has a higher generation than every segment in use.
+//! * A segment is not overwritten while a reader holds a reference to it.
+//! * A failed fsync in the allocator is as fatal as one in the flusher (D5). If a file cannot be created, the allocator
+//!   retries with a new file when the segment is needed.
 
 use std::sync::Arc;
 use std::{fmt, io};
@@ -30,265 +35,271 @@ use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 use tracing::{debug, warn};
 
-use crate::codec::{self, Body, FRAME_HEAD_BYTES, Found, Frame, HeadError, SEGMENT_HEAD_BYTES, Seed, SegmentHead};
-use crate::disk::{Disk, File};
-use crate::{Error, Options, Record};
+use crate::codec::{
+    self, ChecksumSeed, DecodedFrame, FRAME_HEADER_BYTES, FrameBody, HeaderError, LogFrame, SEGMENT_HEADER_BYTES,
+    SegmentHeader,
+};
+use crate::disk::{LogDisk, LogFile};
+use crate::{Error, LogOptions, LogRecord};
 
-/// Bytes that a [`Scanner`] reads at once.
-const SCAN_BYTES: usize = 256 * 1024;
+/// Number of bytes that a [`SegmentScanner`] reads ahead.
+const READ_AHEAD_BYTES: usize = 256 * 1024;
 
-/// A file of the log, by its name.
+/// The parsed name of a log file: its role and generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Name {
+pub(crate) enum SegmentName {
     New(u64),
-    RecycledSegment(u64),
+    Spare(u64),
     Log(u64),
 }
 
 /// An open segment.
-pub(crate) struct Segment {
-    /// File name for messages, as [`Disk::describe`] gives it.
+pub(crate) struct LogSegment {
+    /// The file name for messages, from [`LogDisk::describe`].
     pub label: String,
-    pub head: SegmentHead,
-    pub seed: Seed,
-    pub file: Box<dyn File>,
+    pub header: SegmentHeader,
+    pub seed: ChecksumSeed,
+    pub file: Box<dyn LogFile>,
 }
 
-/// Reads the frames of a segment, forward.
-pub(crate) struct Scanner<'a> {
-    segment: &'a Segment,
+/// A buffered reader for the frames of a segment, optimized for forward scans.
+pub(crate) struct SegmentScanner<'a> {
+    segment: &'a LogSegment,
     buffer: Vec<u8>,
+    /// The file offset of the first byte in `buffer`.
     start: u64,
 }
 
-impl Name {
-    /// Parses a file name; `None` if the file is not part of a log.
-    pub fn parse(name: &str) -> Option<Name> {
+impl SegmentName {
+    /// Parses a file name. Returns `None` if the file does not belong to the log.
+    pub fn parse(name: &str) -> Option<SegmentName> {
         let (digits, kind) = name.split_once('.')?;
         if digits.len() != 16 || digits.bytes().any(|byte| !matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
             return None;
         }
         let generation = u64::from_str_radix(digits, 16).ok()?;
         match kind {
-            "new" => Some(Name::New(generation)),
-            "spare" => Some(Name::RecycledSegment(generation)),
-            "log" => Some(Name::Log(generation)),
+            "new" => Some(SegmentName::New(generation)),
+            "spare" => Some(SegmentName::Spare(generation)),
+            "log" => Some(SegmentName::Log(generation)),
             _ => None,
         }
     }
 
     pub fn generation(self) -> u64 {
         match self {
-            Name::New(generation) | Name::RecycledSegment(generation) | Name::Log(generation) => generation,
+            SegmentName::New(generation) | SegmentName::Spare(generation) | SegmentName::Log(generation) => generation,
         }
     }
 }
 
-impl fmt::Display for Name {
+impl fmt::Display for SegmentName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = match self {
-            Name::New(_) => "new",
-            Name::RecycledSegment(_) => "spare",
-            Name::Log(_) => "log",
+            SegmentName::New(_) => "new",
+            SegmentName::Spare(_) => "spare",
+            SegmentName::Log(_) => "log",
         };
         write!(f, "{:016x}.{kind}", self.generation())
     }
 }
 
-impl Segment {
-    /// Creates a segment whose head is on the disk already, or will be written.
-    pub fn new(disk: &dyn Disk, head: SegmentHead, file: Box<dyn File>) -> Segment {
-        Segment {
-            label: disk.describe(&Name::Log(head.generation).to_string()),
-            head,
-            seed: head.seed(),
+impl LogSegment {
+    /// Wraps an open file without reading or writing its header.
+    pub fn new(disk: &dyn LogDisk, header: SegmentHeader, file: Box<dyn LogFile>) -> LogSegment {
+        LogSegment {
+            label: disk.describe(&SegmentName::Log(header.generation).to_string()),
+            header,
+            seed: header.seed(),
             file,
         }
     }
 
-    /// Opens `<generation>.log` and checks its head.
-    pub fn open(disk: &dyn Disk, generation: u64) -> Result<Segment, Error> {
-        let name = Name::Log(generation).to_string();
+    /// Opens `<generation>.log` and validates its header.
+    pub fn open(disk: &dyn LogDisk, generation: u64) -> Result<LogSegment, Error> {
+        let name = SegmentName::Log(generation).to_string();
         let label = disk.describe(&name);
         let file = disk.open(&name).map_err(Error::io("open", label.clone()))?;
         let bytes = file.size().map_err(Error::io("read the size of", label.clone()))?;
-        let damaged = |found: &str| Error::Damaged {
+        let corruption = |found: &str| Error::Corrupt {
             file: label.clone(),
             offset: 0,
-            found: format!("the segment head {found}"),
+            found: format!("the segment header {found}"),
         };
-        if bytes < SEGMENT_HEAD_BYTES {
-            return Err(damaged("is cut off"));
+        if bytes < SEGMENT_HEADER_BYTES {
+            return Err(corruption("is truncated"));
         }
         let mut first = [0; 64];
         file.read_at(&mut first, 0).map_err(Error::io("read", label.clone()))?;
-        let unknown = |what, remedy| Error::Unknown {
+        let unsupported_format = |what, remedy| Error::UnsupportedFormat {
             file: label.clone(),
             what,
-            version_max: codec::VERSION,
+            version_max: codec::FORMAT_VERSION,
             remedy,
         };
-        let head = SegmentHead::decode(&first).map_err(|error| match error {
-            HeadError::Checksum => damaged("does not match its checksum"),
-            HeadError::Magic([0, 0, 0, 0, 0, 0, 0, 0]) => damaged("is gone"),
-            HeadError::Magic(magic) => unknown(
+        let header = SegmentHeader::decode(&first).map_err(|error| match error {
+            HeaderError::Checksum => corruption("does not match its checksum"),
+            HeaderError::Magic([0, 0, 0, 0, 0, 0, 0, 0]) => corruption("is zeroed"),
+            HeaderError::Magic(magic) => unsupported_format(
                 format!("the unknown magic \"{}\"", magic.escape_ascii()),
-                "the file is foreign or damaged; move it out of the data directory if it is not part of the log",
+                "the file is corrupt or was not written by Quorlite; if it is not part of the log, move it out of \
+                 the data directory",
             ),
-            HeadError::Version(version) => unknown(
+            HeaderError::Version(version) => unsupported_format(
                 format!("the unknown version {version}"),
-                "start the release that wrote it, or a later one",
+                "run the Quorlite release that wrote the file, or a newer release",
             ),
         })?;
-        if head.generation != generation {
-            return Err(damaged("names another generation than the file does"));
+        if header.generation != generation {
+            return Err(corruption("has a generation number that does not match the file name"));
         }
-        if head.bytes > bytes {
-            return Err(damaged(&format!(
-                "promises {} bytes, and the file has {bytes}",
-                head.bytes
+        if header.bytes > bytes {
+            return Err(corruption(&format!(
+                "specifies {} bytes, but the file has only {bytes}",
+                header.bytes
             )));
         }
-        Ok(Segment {
+        Ok(LogSegment {
             label,
-            head,
-            seed: head.seed(),
+            header,
+            seed: header.seed(),
             file,
         })
     }
 
     pub fn generation(&self) -> u64 {
-        self.head.generation
+        self.header.generation
     }
 
-    /// Creates an [`Error::Damaged`] at `offset` of this file.
-    pub fn damaged(&self, offset: u64, found: impl Into<String>) -> Error {
-        Error::Damaged {
+    /// Creates an [`Error::Corrupt`] for `offset` in this file.
+    pub fn corruption_error(&self, offset: u64, found: impl Into<String>) -> Error {
+        Error::Corrupt {
             file: self.label.clone(),
             offset,
             found: found.into(),
         }
     }
 
-    /// Wraps an I/O error on this file.
-    pub fn failed(&self, operation: &'static str) -> impl FnOnce(io::Error) -> Error {
+    /// Returns a `map_err` adapter for I/O errors on this file.
+    pub fn io_error(&self, operation: &'static str) -> impl FnOnce(io::Error) -> Error {
         Error::io(operation, self.label.clone())
     }
 }
 
-impl fmt::Debug for Segment {
+impl fmt::Debug for LogSegment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Segment").field(&self.label).finish()
+        f.debug_tuple("LogSegment").field(&self.label).finish()
     }
 }
 
-impl<'a> Scanner<'a> {
-    pub fn new(segment: &'a Segment) -> Scanner<'a> {
-        Scanner {
+impl<'a> SegmentScanner<'a> {
+    pub fn new(segment: &'a LogSegment) -> SegmentScanner<'a> {
+        SegmentScanner {
             segment,
             buffer: Vec::new(),
             start: 0,
         }
     }
 
-    /// Reads the frame at `offset`. Returns it with the offset after it, or `None` if there is no whole, valid frame of this
-    /// generation.
-    pub fn frame(&mut self, offset: u64) -> Result<Option<(Frame<'_>, u64)>, Error> {
+    /// Reads the frame at `offset` and returns it with the offset of the next frame. Returns `None` if there is no
+    /// complete, valid frame from this generation.
+    pub fn read_frame(&mut self, offset: u64) -> Result<Option<(LogFrame<'_>, u64)>, Error> {
         let segment = self.segment;
-        let Some(length) = self.peek(offset)? else {
+        let Some(length) = self.peek_payload_length(offset)? else {
             return Ok(None);
         };
         let end = offset + codec::frame_bytes(length);
-        let bytes = self.bytes(offset, FRAME_HEAD_BYTES + length)?;
+        let bytes = self.read_bytes(offset, FRAME_HEADER_BYTES + length)?;
         match codec::decode(bytes, segment.seed, frame_offset(offset)) {
-            Found::Frame(frame) => Ok(Some((frame, end))),
-            Found::Nothing => Ok(None),
-            Found::Unknown(kind) => Err(Error::Unknown {
+            DecodedFrame::Valid(frame) => Ok(Some((frame, end))),
+            DecodedFrame::Invalid => Ok(None),
+            DecodedFrame::Unknown(kind) => Err(Error::UnsupportedFormat {
                 file: segment.label.clone(),
-                what: format!("a record of the unknown kind {kind} at offset {offset}"),
-                version_max: codec::VERSION,
-                remedy: "start the release that wrote it, or a later one",
+                what: format!("a record of unknown kind {kind} at offset {offset}"),
+                version_max: codec::FORMAT_VERSION,
+                remedy: "run the Quorlite release that wrote the file, or a newer release",
             }),
         }
     }
 
-    /// Searches for valid frames at every possible offset from `offset` on. Returns the offset of each, and the stream
-    /// offset up to which the log was flushed when the frame was written. Stops at the first frame for which that is
-    /// more than `enough`.
-    pub fn search(&mut self, mut offset: u64, enough: u64) -> Result<Vec<(u64, u64)>, Error> {
+    /// Searches every aligned offset from `offset` onward for valid frames. Returns the file offset and
+    /// [`LogFrame::flushed`] value of each frame. Stops after the first frame whose `flushed` value exceeds
+    /// `flushed_max`.
+    pub fn find_valid_frames(&mut self, mut offset: u64, flushed_max: u64) -> Result<Vec<(u64, u64)>, Error> {
         let mut found = Vec::new();
-        while offset + FRAME_HEAD_BYTES as u64 <= self.segment.head.bytes {
-            if self.peek(offset)?.is_some()
-                && let Some((frame, _)) = self.frame(offset)?
+        while offset + FRAME_HEADER_BYTES as u64 <= self.segment.header.bytes {
+            if self.peek_payload_length(offset)?.is_some()
+                && let Some((frame, _)) = self.read_frame(offset)?
             {
                 found.push((offset, frame.flushed));
-                if frame.flushed > enough {
+                if frame.flushed > flushed_max {
                     break;
                 }
             }
-            offset += codec::FRAME_ALIGN as u64;
+            offset += codec::FRAME_ALIGNMENT_BYTES as u64;
         }
         Ok(found)
     }
 
-    /// Returns the length of the payload if a frame may start at `offset` and end within the file.
-    fn peek(&mut self, offset: u64) -> Result<Option<usize>, Error> {
-        if offset + FRAME_HEAD_BYTES as u64 > self.segment.head.bytes {
+    /// Returns the payload length if `offset` has a plausible frame header and the frame fits in the file.
+    fn peek_payload_length(&mut self, offset: u64) -> Result<Option<usize>, Error> {
+        if offset + FRAME_HEADER_BYTES as u64 > self.segment.header.bytes {
             return Ok(None);
         }
-        let room = self.segment.head.bytes - offset;
-        let length = codec::peek(self.bytes(offset, FRAME_HEAD_BYTES)?, frame_offset(offset));
-        Ok(length.filter(|length| codec::frame_bytes(*length) <= room))
+        let bytes_left = self.segment.header.bytes - offset;
+        let length = codec::peek_payload_length(self.read_bytes(offset, FRAME_HEADER_BYTES)?, frame_offset(offset));
+        Ok(length.filter(|length| codec::frame_bytes(*length) <= bytes_left))
     }
 
-    /// Returns `count` bytes from `offset` on, which must be within the file.
-    pub fn bytes(&mut self, offset: u64, count: usize) -> Result<&[u8], Error> {
-        let held = self.start..self.start + self.buffer.len() as u64;
-        if !held.contains(&offset) || offset + count as u64 > held.end {
-            let left = usize::try_from(self.segment.head.bytes - offset).unwrap_or(usize::MAX);
-            let wanted = count.max(SCAN_BYTES.min(left));
-            // A new buffer, since that of a large record is not kept for small ones.
-            self.buffer = vec![0; wanted];
+    /// Returns `count` bytes starting at `offset`. The range must be within the file.
+    pub fn read_bytes(&mut self, offset: u64, count: usize) -> Result<&[u8], Error> {
+        let buffered = self.start..self.start + self.buffer.len() as u64;
+        if !buffered.contains(&offset) || offset + count as u64 > buffered.end {
+            let left = usize::try_from(self.segment.header.bytes - offset).unwrap_or(usize::MAX);
+            let read_bytes = count.max(READ_AHEAD_BYTES.min(left));
+            // Allocate a new buffer each time, so that one large record does not keep its memory allocated.
+            self.buffer = vec![0; read_bytes];
             self.start = offset;
             self.segment
                 .file
                 .read_at(&mut self.buffer, offset)
-                .map_err(self.segment.failed("read"))?;
+                .map_err(self.segment.io_error("read"))?;
         }
         let from = usize::try_from(offset - self.start).unwrap_or(usize::MAX);
         Ok(&self.buffer[from..from + count])
     }
 }
 
-/// Converts a file offset to the type in frames. Files are shorter than 4 GiB: see `SEGMENT_BYTES_LARGEST` and
-/// `RECORD_BYTES_MAX`.
+/// Converts a file offset to the `u32` that frames store. `SEGMENT_BYTES_MAX` and `RECORD_BYTES_MAX` keep files
+/// below 4 GiB.
 pub(crate) fn frame_offset(offset: u64) -> u32 {
     debug_assert!(offset <= u64::from(u32::MAX));
     offset as u32
 }
 
-/// Decodes the record whose frame is at the start of `bytes`, and at `offset` of `segment`. The record shares the buffer.
-pub(crate) fn record(segment: &Arc<Segment>, bytes: &Bytes, offset: u64) -> Result<Record, Error> {
+/// Decodes the record at the start of `bytes`, which were read from `offset` in `segment`. The payload is not copied.
+pub(crate) fn decode_record(segment: &Arc<LogSegment>, bytes: &Bytes, offset: u64) -> Result<LogRecord, Error> {
     match codec::decode(bytes, segment.seed, frame_offset(offset)) {
-        Found::Frame(Frame {
-            body: Body::Entry {
+        DecodedFrame::Valid(LogFrame {
+            body: FrameBody::Entry {
                 position,
                 bytes: payload,
             },
             ..
-        }) => Ok(Record {
+        }) => Ok(LogRecord {
             position,
             bytes: bytes.slice_ref(payload),
         }),
-        Found::Frame(_) | Found::Nothing | Found::Unknown(_) => {
-            Err(segment.damaged(offset, "the record does not match its checksum"))
+        DecodedFrame::Valid(_) | DecodedFrame::Invalid | DecodedFrame::Unknown(_) => {
+            Err(segment.corruption_error(offset, "the record does not match its checksum"))
         }
     }
 }
 
-/// Hands segments between the flusher and the [`SegmentAllocator`]: a ready one to write, and unneeded ones to recycle.
+/// Passes segments between the flusher and the [`SegmentAllocator`]. The flusher takes ready segments from the pool and
+/// returns obsolete ones for recycling.
 ///
-/// The mutex is never held over input or output.
+/// The mutex is never held during I/O.
 #[derive(Default)]
 pub(crate) struct SegmentPool {
     state: Mutex<PoolState>,
@@ -297,53 +308,54 @@ pub(crate) struct SegmentPool {
 
 #[derive(Default)]
 struct PoolState {
-    ready: Option<Arc<Segment>>,
-    /// Size of the requested segment.
-    wanted: Option<u64>,
+    ready: Option<Arc<LogSegment>>,
+    /// Size of the requested segment in bytes.
+    requested_bytes: Option<u64>,
     /// Segments that are no longer part of the log, oldest first. Bounded by the number of segments.
-    retired: Vec<Arc<Segment>>,
-    /// The error that prevented the requested segment.
-    refused: Option<Error>,
-    /// A flush or a rename failed: the log must stop.
-    broken: Option<Error>,
-    /// Bytes of the recycled segments.
-    recycled_bytes: u64,
-    /// The allocator runs on a thread of its own.
+    retired: Vec<Arc<LogSegment>>,
+    /// Why the requested segment could not be created. The request can be retried.
+    create_error: Option<Error>,
+    /// Set if an fsync or rename has failed. The log must then stop.
+    fatal_error: Option<Error>,
+    /// Total size of the spare segments in bytes.
+    spare_bytes: u64,
+    /// Whether the allocator is running on its own thread.
     has_thread: bool,
     closed: bool,
 }
 
-/// A file that is no longer part of the log, and will be reused.
+/// A spare file that is no longer part of the log and is waiting to be reused.
 #[derive(Debug)]
-pub(crate) struct RecycledSegment {
-    /// Generation in its name, `<generation>.spare`.
+pub(crate) struct SpareSegment {
+    /// The generation in its file name, `<generation>.spare`.
     pub generation: u64,
     pub bytes: u64,
-    /// The segment before it was recycled, which a reader may still hold.
-    pub held: Arc<Segment>,
+    /// The segment that this file used to be. The file must not be overwritten while a reader holds a reference to this
+    /// segment.
+    pub segment: Arc<LogSegment>,
 }
 
-/// Creates, recycles and deletes segments: on a thread of its own, or inline if there is none.
+/// Creates, recycles and deletes segments. Runs on its own thread, or inline in the flusher.
 pub(crate) struct SegmentAllocator {
-    disk: Arc<dyn Disk>,
+    disk: Arc<dyn LogDisk>,
     segment_pool: Arc<SegmentPool>,
-    options: Options,
+    options: LogOptions,
     /// Generation of the next segment.
     generation: u64,
-    recycled_segments: Vec<RecycledSegment>,
+    spare_segments: Vec<SpareSegment>,
 }
 
 /// The result of creating a segment.
-enum AllocatedSegment {
-    Ready(Arc<Segment>),
-    /// The creation failed, and can be tried again.
-    Refused(Error),
-    /// A flush or a rename failed: the log must stop.
-    Broken(Error),
+enum AllocationResult {
+    Ready(Arc<LogSegment>),
+    /// The file could not be created, e.g. because the disk is full.
+    Retryable(Error),
+    /// An fsync or rename failed. The log must stop.
+    Fatal(Error),
 }
 
 impl SegmentPool {
-    pub fn new(ready: Option<Arc<Segment>>, retired: Vec<Arc<Segment>>) -> SegmentPool {
+    pub fn new(ready: Option<Arc<LogSegment>>, retired: Vec<Arc<LogSegment>>) -> SegmentPool {
         let segment_pool = SegmentPool::default();
         {
             let mut state = segment_pool.state.lock();
@@ -353,36 +365,38 @@ impl SegmentPool {
         segment_pool
     }
 
-    /// Requests a segment of at least `bytes`, which is needed now.
-    pub fn want(&self, bytes: u64) {
+    /// Requests a segment of at least `bytes` bytes, which the flusher needs immediately.
+    pub fn request(&self, bytes: u64) {
         let mut state = self.state.lock();
-        // An earlier failure may not happen again.
-        state.refused = None;
-        if state.ready.as_ref().is_none_or(|ready| ready.head.bytes < bytes) {
+        // An earlier failure to create a segment may have been transient, so clear the error and try again.
+        state.create_error = None;
+        if state.ready.as_ref().is_none_or(|ready| ready.header.bytes < bytes) {
             let small = state.ready.take();
             state.retired.extend(small);
-            state.wanted = Some(bytes);
+            state.requested_bytes = Some(bytes);
             self.changed.notify_all();
         }
     }
 
-    /// Requests a segment of `bytes` before it is needed, unless one is ready.
-    pub fn want_soon(&self, bytes: u64) {
+    /// Requests a segment of `bytes` bytes ahead of time. Does nothing if a segment is ready or already requested, or
+    /// if the last attempt to create one failed.
+    pub fn request_in_advance(&self, bytes: u64) {
         let mut state = self.state.lock();
-        if state.ready.is_none() && state.wanted.is_none() && state.refused.is_none() {
-            state.wanted = Some(bytes);
+        if state.ready.is_none() && state.requested_bytes.is_none() && state.create_error.is_none() {
+            state.requested_bytes = Some(bytes);
             self.changed.notify_all();
         }
     }
 
-    /// Takes the segment that [`SegmentPool::want`] requested. Waits for the allocator's thread, if there is one.
-    pub fn take(&self, bytes: u64) -> Result<Arc<Segment>, Error> {
+    /// Takes the segment that was requested with [`SegmentPool::request`]. Waits for the allocator thread if there is
+    /// one.
+    pub fn take(&self, bytes: u64) -> Result<Arc<LogSegment>, Error> {
         let mut state = self.state.lock();
         loop {
-            if let Some(error) = state.broken.as_ref().or(state.refused.as_ref()) {
+            if let Some(error) = state.fatal_error.as_ref().or(state.create_error.as_ref()) {
                 return Err(error.clone());
             }
-            if let Some(ready) = state.ready.take_if(|ready| ready.head.bytes >= bytes) {
+            if let Some(ready) = state.ready.take_if(|ready| ready.header.bytes >= bytes) {
                 return Ok(ready);
             }
             if !state.has_thread {
@@ -392,22 +406,22 @@ impl SegmentPool {
         }
     }
 
-    /// Hands over segments that are no longer part of the log, once that is durable.
-    pub fn retire(&self, segments: Vec<Arc<Segment>>) {
+    /// Queues obsolete segments for recycling. The operation that made them obsolete must already be durable.
+    pub fn retire(&self, segments: Vec<Arc<LogSegment>>) {
         self.state.lock().retired.extend(segments);
         self.changed.notify_all();
     }
 
-    /// Returns the error that must stop the log, if there was one.
-    pub fn broken(&self) -> Option<Error> {
-        self.state.lock().broken.clone()
+    /// Returns the allocator's fatal error, if any. The log must then stop.
+    pub fn fatal_error(&self) -> Option<Error> {
+        self.state.lock().fatal_error.clone()
     }
 
-    /// Returns the bytes of all files that are not part of the log.
+    /// Returns the total size of the ready, retired and spare segments.
     pub fn bytes(&self) -> u64 {
         let state = self.state.lock();
         let segments = state.ready.iter().chain(&state.retired);
-        segments.map(|segment| segment.head.bytes).sum::<u64>() + state.recycled_bytes
+        segments.map(|segment| segment.header.bytes).sum::<u64>() + state.spare_bytes
     }
 
     pub fn set_has_thread(&self, has_thread: bool) {
@@ -421,185 +435,199 @@ impl SegmentPool {
     }
 }
 
-impl RecycledSegment {
-    /// Creates a recycled segment from a file that was found at start.
-    pub fn found(disk: &dyn Disk, generation: u64, bytes: u64, file: Box<dyn File>) -> RecycledSegment {
-        let head = SegmentHead {
+impl SpareSegment {
+    /// Wraps a `.spare` file that was found at startup.
+    pub fn from_spare_file(disk: &dyn LogDisk, generation: u64, bytes: u64, file: Box<dyn LogFile>) -> SpareSegment {
+        let header = SegmentHeader {
             generation,
             salt: 0,
             bytes,
         };
-        RecycledSegment {
+        SpareSegment {
             generation,
             bytes,
-            held: Arc::new(Segment::new(disk, head, file)),
+            segment: Arc::new(LogSegment::new(disk, header, file)),
         }
     }
 }
 
 impl SegmentAllocator {
     pub fn new(
-        disk: Arc<dyn Disk>,
+        disk: Arc<dyn LogDisk>,
         segment_pool: Arc<SegmentPool>,
-        options: Options,
+        options: LogOptions,
         generation: u64,
-        recycled_segments: Vec<RecycledSegment>,
+        spare_segments: Vec<SpareSegment>,
     ) -> SegmentAllocator {
         SegmentAllocator {
             disk,
             segment_pool,
             options,
             generation,
-            recycled_segments,
+            spare_segments,
         }
     }
 
-    /// Serves the pool until it is closed.
+    /// Processes requests until the pool is closed or a fatal error occurs.
     pub fn run(&mut self) {
         loop {
-            self.work();
+            self.process_requests();
             let idle = |state: &mut PoolState| {
-                !state.closed && state.broken.is_none() && state.wanted.is_none() && state.retired.is_empty()
+                !state.closed
+                    && state.fatal_error.is_none()
+                    && state.requested_bytes.is_none()
+                    && state.retired.is_empty()
             };
             let mut state = self.segment_pool.state.lock();
             self.segment_pool.changed.wait_while(&mut state, idle);
-            if state.closed || state.broken.is_some() {
+            if state.closed || state.fatal_error.is_some() {
                 return;
             }
         }
     }
 
-    /// Creates the requested segment, and recycles or deletes the retired ones. Blocks on the disk.
-    pub fn work(&mut self) {
-        let (retired, wanted) = {
+    /// Creates the requested segment, and recycles or deletes the retired segments. Blocks on the disk.
+    pub fn process_requests(&mut self) {
+        let (retired, requested_bytes) = {
             let mut state = self.segment_pool.state.lock();
-            if state.broken.is_some() {
+            if state.fatal_error.is_some() {
                 return;
             }
-            (std::mem::take(&mut state.retired), state.wanted)
+            (std::mem::take(&mut state.retired), state.requested_bytes)
         };
-        // The requested segment comes first: the flusher may be waiting for it.
-        let made = wanted.map(|bytes| self.make(bytes));
+        // Allocate before recycling, because the flusher may be waiting for the segment.
+        let allocation = requested_bytes.map(|bytes| self.allocate(bytes));
         let recycled = if retired.is_empty() {
             Ok(())
         } else {
             self.recycle(retired)
         };
         let mut state = self.segment_pool.state.lock();
-        state.recycled_bytes = self.recycled_segments.iter().map(|recycled| recycled.bytes).sum();
-        state.broken = recycled.err();
-        match made {
+        state.spare_bytes = self.spare_segments.iter().map(|recycled| recycled.bytes).sum();
+        state.fatal_error = recycled.err();
+        match allocation {
             None => {}
-            // A larger one was requested meanwhile.
-            Some(AllocatedSegment::Ready(small)) if state.wanted.is_some_and(|wanted| wanted > small.head.bytes) => {
+            // A larger segment was requested while this one was being allocated.
+            Some(AllocationResult::Ready(small))
+                if state
+                    .requested_bytes
+                    .is_some_and(|requested_bytes| requested_bytes > small.header.bytes) =>
+            {
                 state.retired.push(small);
             }
-            Some(AllocatedSegment::Ready(segment)) => {
+            Some(AllocationResult::Ready(segment)) => {
                 state.ready = Some(segment);
-                state.wanted = None;
+                state.requested_bytes = None;
             }
-            Some(AllocatedSegment::Refused(error)) => {
-                warn!(cause = %error, source = ?std::error::Error::source(&error), "no segment could be made");
-                state.refused = Some(error);
-                state.wanted = None;
+            Some(AllocationResult::Retryable(error)) => {
+                warn!(cause = %error, source = ?std::error::Error::source(&error), "could not create log segment");
+                state.create_error = Some(error);
+                state.requested_bytes = None;
             }
-            Some(AllocatedSegment::Broken(error)) => state.broken = Some(error),
+            Some(AllocationResult::Fatal(error)) => state.fatal_error = Some(error),
         }
         drop(state);
         self.segment_pool.changed.notify_all();
     }
 
-    fn make(&mut self, bytes: u64) -> AllocatedSegment {
+    fn allocate(&mut self, bytes: u64) -> AllocationResult {
         let generation = self.generation;
         self.generation += 1;
-        let head = SegmentHead {
+        let header = SegmentHeader {
             generation,
             salt: self.options.salt,
             bytes,
         };
-        let usable = |recycled: &RecycledSegment| recycled.bytes == bytes && Arc::strong_count(&recycled.held) == 1;
-        let recycled = self
-            .recycled_segments
+        // A spare file can be overwritten only after all readers have dropped their references to it.
+        let usable = |spare: &SpareSegment| spare.bytes == bytes && Arc::strong_count(&spare.segment) == 1;
+        let spare = self
+            .spare_segments
             .iter()
             .position(usable)
-            .map(|nth| self.recycled_segments.remove(nth));
-        let reused = recycled.and_then(|recycled| Some((recycled.generation, Arc::into_inner(recycled.held)?.file)));
+            .map(|nth| self.spare_segments.remove(nth));
+        let reused = spare.and_then(|spare| Some((spare.generation, Arc::into_inner(spare.segment)?.file)));
         let (from, file) = match reused {
-            Some((old, file)) => (Name::RecycledSegment(old), file),
+            Some((old, file)) => (SegmentName::Spare(old), file),
             None => {
-                let name = Name::New(generation);
+                let name = SegmentName::New(generation);
                 match self.disk.create(&name.to_string(), bytes) {
                     Ok(file) => (name, file),
                     Err(error) => {
-                        // Half a file may exist; if it cannot be deleted now, the next start removes it.
+                        // A partial file may exist. If it cannot be deleted now, the next startup removes it.
                         let _ = self.disk.delete(&name.to_string());
-                        return AllocatedSegment::Refused(Error::io("create", self.label(name))(error));
+                        return AllocationResult::Retryable(Error::io("create", self.describe_file(name))(error));
                     }
                 }
             }
         };
         debug!(
             generation,
-            recycled = matches!(from, Name::RecycledSegment(_)),
-            "segment prepared"
+            spare = matches!(from, SegmentName::Spare(_)),
+            "prepared log segment"
         );
-        match self.activate(from, head, file.as_ref()) {
-            Ok(()) => AllocatedSegment::Ready(Arc::new(Segment::new(self.disk.as_ref(), head, file))),
-            Err(error) => AllocatedSegment::Broken(error),
+        match self.write_header_and_rename(from, header, file.as_ref()) {
+            Ok(()) => AllocationResult::Ready(Arc::new(LogSegment::new(self.disk.as_ref(), header, file))),
+            Err(error) => AllocationResult::Fatal(error),
         }
     }
 
-    /// Writes the head, then renames the file, both durably.
-    fn activate(&self, from: Name, head: SegmentHead, file: &dyn File) -> Result<(), Error> {
-        let to = Name::Log(head.generation);
-        file.write_at(&head.encode(), 0)
-            .map_err(Error::io("write the head of", self.label(from)))?;
-        file.sync().map_err(Error::io("flush the head of", self.label(from)))?;
+    /// Writes the header and then renames the file to `.log`, making each step durable.
+    fn write_header_and_rename(
+        &self,
+        from: SegmentName,
+        header: SegmentHeader,
+        file: &dyn LogFile,
+    ) -> Result<(), Error> {
+        let to = SegmentName::Log(header.generation);
+        file.write_at(&header.encode(), 0)
+            .map_err(Error::io("write the header of", self.describe_file(from)))?;
+        file.sync()
+            .map_err(Error::io("fsync the header of", self.describe_file(from)))?;
         self.disk
             .rename(&from.to_string(), &to.to_string())
-            .map_err(Error::io("rename", self.label(from)))?;
+            .map_err(Error::io("rename", self.describe_file(from)))?;
         self.disk
             .sync_dir()
-            .map_err(Error::io("flush the directory of", self.label(to)))
+            .map_err(Error::io("fsync the directory of", self.describe_file(to)))
     }
 
     /// Renames retired segments for reuse, or deletes them.
-    fn recycle(&mut self, retired: Vec<Arc<Segment>>) -> Result<(), Error> {
+    fn recycle(&mut self, retired: Vec<Arc<LogSegment>>) -> Result<(), Error> {
         for segment in retired {
             let generation = segment.generation();
-            let name = Name::Log(generation);
-            let bytes = segment.head.bytes;
-            if bytes == self.options.segment_bytes && self.recycled_segments.len() < self.options.spares_max {
-                let to = Name::RecycledSegment(generation).to_string();
+            let name = SegmentName::Log(generation);
+            let bytes = segment.header.bytes;
+            if bytes == self.options.segment_bytes && self.spare_segments.len() < self.options.spare_segments_max {
+                let to = SegmentName::Spare(generation).to_string();
                 self.disk
                     .rename(&name.to_string(), &to)
-                    .map_err(Error::io("rename", self.label(name)))?;
-                self.recycled_segments.push(RecycledSegment {
+                    .map_err(Error::io("rename", self.describe_file(name)))?;
+                self.spare_segments.push(SpareSegment {
                     generation,
                     bytes,
-                    held: segment,
+                    segment,
                 });
             } else {
                 self.disk
                     .delete(&name.to_string())
-                    .map_err(Error::io("delete", self.label(name)))?;
+                    .map_err(Error::io("delete", self.describe_file(name)))?;
             }
         }
-        // The new names must be durable before the head of such a file is written.
+        // The renames must be durable before a spare file's header is overwritten.
         self.disk.sync_dir().map_err(Error::io(
-            "flush the directory of",
-            self.label(Name::Log(self.generation)),
+            "fsync the directory of",
+            self.describe_file(SegmentName::Log(self.generation)),
         ))
     }
 
-    fn label(&self, name: Name) -> String {
+    fn describe_file(&self, name: SegmentName) -> String {
         self.disk.describe(&name.to_string())
     }
 }
 
 impl Drop for SegmentAllocator {
     fn drop(&mut self) {
-        // The flusher must not wait for a thread that has ended.
+        // Prevent the flusher from waiting for a thread that has exited.
         self.segment_pool.set_has_thread(false);
     }
 }

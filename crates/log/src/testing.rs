@@ -1,4 +1,5 @@
-//! Simulates a disk that loses, tears and fails writes, for this crate's tests and for the simulator.
+//! An in-memory disk that can lose writes, persist them partially, or fail them. Used by this crate's tests and by the
+//! simulator.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -7,74 +8,75 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::disk::{Disk, File};
+use crate::disk::{LogDisk, LogFile};
 
-/// The unit in which unflushed bytes persist.
+/// The unit of atomic writes. After a crash, each sector is either persisted or lost as a whole.
 const SECTOR_BYTES: usize = 512;
 
-/// A directory in memory. Clones share it.
+/// An in-memory log directory with fault injection. Clones share the same directory.
 ///
-/// The disk behaves as badly as a real one may, but does not lie unless [`MemDisk::lie`] is called:
-/// * After a crash, each sector of 512 bytes that was written and not flushed has any of its versions since the last
-///   flush: sectors persist independently and in any order.
-/// * After a failed flush the kernel believes the pages to be clean. They can be read, and later flushes do not write them, but a
-///   crash may still lose them.
-/// * Names persist in order, as in journalled file systems: after a crash, some first part of the renames, creations
-///   and deletions since the last flush of the directory has happened.
+/// It models the worst behavior of a real disk, but honors fsync unless [`MemDisk::set_ignore_syncs`] is enabled:
+/// * After a crash, each 512-byte sector with unsynced writes contains any of its versions since the last fsync.
+///   Sectors persist independently and in any order.
+/// * After a failed fsync, the dirty pages are marked clean. They remain readable and later fsyncs skip them, so a
+///   crash can still lose them.
+/// * Directory changes persist in order, as on a journaling file system. After a crash, some prefix of the renames,
+///   creations and deletions since the last directory fsync has taken effect.
 ///
-/// Files that were open before a crash refuse all calls afterwards, like those of a dead process. A restart without a crash
-/// ([`MemDisk::restart`]) keeps all that was written, like the page cache after `kill -9`.
+/// File handles that were opened before a crash fail all later calls, because their process no longer exists.
+/// [`MemDisk::restart`] keeps all written data, as the page cache does after `kill -9`.
 #[derive(Debug, Clone, Default)]
-pub struct MemDisk(Arc<Mutex<State>>);
+pub struct MemDisk(Arc<Mutex<MemDiskState>>);
 
 #[derive(Debug, Default)]
-struct State {
-    /// Names as a reader sees them.
+struct MemDiskState {
+    /// The directory as the process sees it, mapping names to indexes in `files`.
     names: BTreeMap<String, usize>,
-    /// Names that a crash cannot undo.
+    /// The directory entries that survive any crash.
     durable_names: BTreeMap<String, usize>,
-    /// Changes of names since the directory was flushed.
-    changes: Vec<Change>,
-    files: Vec<Content>,
-    /// Number of crashes and restarts.
-    life: u64,
+    /// Directory changes since the last directory fsync.
+    changes: Vec<DirChange>,
+    files: Vec<FileContent>,
+    /// Incremented by each crash or restart, to invalidate open file handles.
+    incarnation: u64,
     syncs: u64,
     faults: Faults,
 }
 
 #[derive(Debug, Default)]
 struct Faults {
-    /// Calls that still succeed; `None` means all.
+    /// Number of writes that will still succeed, or `None` for no limit. The next two fields do the same for fsyncs and
+    /// file creations.
     writes_left: Option<u64>,
     syncs_left: Option<u64>,
     creates_left: Option<u64>,
-    /// Flushes return success, and do nothing.
-    lying: bool,
+    /// If set, fsyncs report success without persisting anything.
+    ignore_syncs: bool,
 }
 
 #[derive(Debug, Clone)]
-enum Change {
+enum DirChange {
     Create(String, usize),
     Rename(String, String),
     Delete(String),
 }
 
 #[derive(Debug, Default)]
-struct Content {
+struct FileContent {
     durable: Vec<u8>,
     current: Vec<u8>,
-    /// Versions of each sector that were written since it was last flushed, oldest first.
+    /// The versions of each sector written since its last fsync, oldest first.
     unflushed: BTreeMap<usize, Vec<Vec<u8>>>,
-    /// Versions of the sectors that a failed flush left: later flushes do not write them.
+    /// Sector versions left behind by a failed fsync. Later fsyncs do not write them.
     abandoned: BTreeMap<usize, Vec<Vec<u8>>>,
-    /// First byte of the last flush that wrote anything.
+    /// Offset of the first sector written by the last fsync that wrote anything.
     flushed_from: usize,
 }
 
 struct MemFile {
     disk: MemDisk,
     file: usize,
-    life: u64,
+    incarnation: u64,
 }
 
 impl MemDisk {
@@ -83,11 +85,12 @@ impl MemDisk {
         MemDisk::default()
     }
 
-    /// Simulates a loss of power: each sector that was not flushed persists or not. `choose(n)` returns a number below `n`.
+    /// Simulates a power failure, in which each unsynced sector may or may not persist. `choose` makes the random
+    /// decisions: `choose(n)` must return a number below `n`.
     pub fn crash(&self, choose: &mut dyn FnMut(u64) -> u64) {
         let mut state = self.0.lock();
-        let kept = pick(choose, state.changes.len() + 1);
-        let changes: Vec<Change> = state.changes.drain(..).take(kept).collect();
+        let kept = choose_index(choose, state.changes.len() + 1);
+        let changes: Vec<DirChange> = state.changes.drain(..).take(kept).collect();
         for change in changes {
             change.apply(&mut state.durable_names);
         }
@@ -95,49 +98,49 @@ impl MemDisk {
         for content in &mut state.files {
             content.crash(choose);
         }
-        state.life += 1;
+        state.incarnation += 1;
         state.faults = Faults {
-            lying: state.faults.lying,
+            ignore_syncs: state.faults.ignore_syncs,
             ..Faults::default()
         };
     }
 
-    /// Simulates a restart of the process. The operating system goes on, and keeps all that was written.
+    /// Simulates a process restart. The operating system keeps running, so no written data is lost.
     pub fn restart(&self) {
         let mut state = self.0.lock();
-        state.life += 1;
+        state.incarnation += 1;
         state.faults = Faults {
-            lying: state.faults.lying,
+            ignore_syncs: state.faults.ignore_syncs,
             ..Faults::default()
         };
     }
 
-    /// Lets every write fail after `count` more, the first of them half done.
+    /// Makes all writes fail after the next `count`. A failed write still writes the first half of its data.
     pub fn fail_writes_after(&self, count: u64) {
         self.0.lock().faults.writes_left = Some(count);
     }
 
-    /// Lets every flush of files and names fail after `count` more.
+    /// Makes all file and directory fsyncs fail after the next `count`.
     pub fn fail_syncs_after(&self, count: u64) {
         self.0.lock().faults.syncs_left = Some(count);
     }
 
-    /// Lets every creation fail after `count` more, as on a full disk.
+    /// Makes all file creations fail after the next `count`, as on a full disk.
     pub fn fail_creates_after(&self, count: u64) {
         self.0.lock().faults.creates_left = Some(count);
     }
 
-    /// Lets flushes return success and do nothing, or ends that.
-    pub fn lie(&self, lying: bool) {
-        self.0.lock().faults.lying = lying;
+    /// Sets whether fsyncs report success without persisting anything.
+    pub fn set_ignore_syncs(&self, ignore_syncs: bool) {
+        self.0.lock().faults.ignore_syncs = ignore_syncs;
     }
 
-    /// Flips one bit, durably.
+    /// Flips one bit of the byte at `offset` in the file `name`. The change survives a crash.
     ///
     /// # Panics
     ///
-    /// If there is no such file, or it is shorter.
-    pub fn flip(&self, name: &str, offset: usize, bit: u8) {
+    /// Panics if the file does not exist or is too short.
+    pub fn flip_bit(&self, name: &str, offset: usize, bit: u8) {
         let mut state = self.0.lock();
         let file = state.names[name];
         let content = &mut state.files[file];
@@ -145,17 +148,17 @@ impl MemDisk {
         content.durable[offset] ^= 1 << bit;
     }
 
-    /// Overwrites bytes, durably.
+    /// Durably overwrites the bytes at `offset`.
     ///
     /// # Panics
     ///
-    /// If there is no such file, or it is shorter.
+    /// Panics if the file does not exist or is too short.
     pub fn overwrite(&self, name: &str, offset: usize, bytes: &[u8]) {
         let mut state = self.0.lock();
         let file = state.names[name];
         let content = &mut state.files[file];
-        for held in [&mut content.current, &mut content.durable] {
-            held[offset..offset + bytes.len()].copy_from_slice(bytes);
+        for copy in [&mut content.current, &mut content.durable] {
+            copy[offset..offset + bytes.len()].copy_from_slice(bytes);
         }
     }
 
@@ -169,80 +172,80 @@ impl MemDisk {
             .collect()
     }
 
-    /// Returns the bytes of a file, as a reader sees them.
+    /// Returns the content of a file, including unsynced writes.
     ///
     /// # Panics
     ///
-    /// If there is no such file.
-    pub fn bytes(&self, name: &str) -> Vec<u8> {
+    /// Panics if the file does not exist.
+    pub fn file_content(&self, name: &str) -> Vec<u8> {
         let state = self.0.lock();
         state.files[state.names[name]].current.clone()
     }
 
-    /// Returns the offset of the first sector that the last flush of a file wrote.
+    /// Returns the offset of the first sector that the file's last fsync wrote.
     ///
     /// # Panics
     ///
-    /// If there is no such file.
-    pub fn flushed_from(&self, name: &str) -> usize {
+    /// Panics if the file does not exist.
+    pub fn last_fsync_start_offset(&self, name: &str) -> usize {
         let state = self.0.lock();
         state.files[state.names[name]].flushed_from
     }
 
-    /// Creates or replaces a file, durably.
-    pub fn put(&self, name: &str, bytes: Vec<u8>) {
+    /// Durably creates or replaces a file.
+    pub fn put_file(&self, name: &str, bytes: Vec<u8>) {
         let mut state = self.0.lock();
         let file = state.files.len();
-        state.files.push(Content {
+        state.files.push(FileContent {
             durable: bytes.clone(),
             flushed_from: bytes.len(),
             current: bytes,
-            ..Content::default()
+            ..FileContent::default()
         });
         state.names.insert(name.to_owned(), file);
         state.durable_names.insert(name.to_owned(), file);
     }
 
-    /// Returns the number of flushes of files so far.
-    pub fn syncs(&self) -> u64 {
+    /// Returns the number of file fsyncs so far.
+    pub fn sync_count(&self) -> u64 {
         self.0.lock().syncs
     }
 
-    fn handle(&self, state: &State, file: usize) -> Box<dyn File> {
+    fn open_handle(&self, state: &MemDiskState, file: usize) -> Box<dyn LogFile> {
         Box::new(MemFile {
             disk: self.clone(),
             file,
-            life: state.life,
+            incarnation: state.incarnation,
         })
     }
 }
 
-impl Disk for MemDisk {
+impl LogDisk for MemDisk {
     fn list(&self) -> io::Result<Vec<String>> {
         Ok(self.0.lock().names.keys().cloned().collect())
     }
 
-    fn open(&self, name: &str) -> io::Result<Box<dyn File>> {
+    fn open(&self, name: &str) -> io::Result<Box<dyn LogFile>> {
         let state = self.0.lock();
         let file = *state.names.get(name).ok_or(io::ErrorKind::NotFound)?;
-        Ok(self.handle(&state, file))
+        Ok(self.open_handle(&state, file))
     }
 
-    fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn File>> {
+    fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn LogFile>> {
         let mut state = self.0.lock();
         if state.names.contains_key(name) {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
-        spend(&mut state.faults.creates_left, io::ErrorKind::StorageFull)?;
+        consume_or_fail(&mut state.faults.creates_left, io::ErrorKind::StorageFull)?;
         let zeros = vec![0; usize::try_from(bytes).map_err(io::Error::other)?];
         let file = state.files.len();
-        state.files.push(Content {
+        state.files.push(FileContent {
             durable: zeros.clone(),
             current: zeros,
-            ..Content::default()
+            ..FileContent::default()
         });
-        state.change(Change::Create(name.to_owned(), file));
-        Ok(self.handle(&state, file))
+        state.record_change(DirChange::Create(name.to_owned(), file));
+        Ok(self.open_handle(&state, file))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
@@ -250,7 +253,7 @@ impl Disk for MemDisk {
         if !state.names.contains_key(from) {
             return Err(io::ErrorKind::NotFound.into());
         }
-        state.change(Change::Rename(from.to_owned(), to.to_owned()));
+        state.record_change(DirChange::Rename(from.to_owned(), to.to_owned()));
         Ok(())
     }
 
@@ -259,14 +262,14 @@ impl Disk for MemDisk {
         if !state.names.contains_key(name) {
             return Err(io::ErrorKind::NotFound.into());
         }
-        state.change(Change::Delete(name.to_owned()));
+        state.record_change(DirChange::Delete(name.to_owned()));
         Ok(())
     }
 
     fn sync_dir(&self) -> io::Result<()> {
         let mut state = self.0.lock();
-        spend(&mut state.faults.syncs_left, io::ErrorKind::Other)?;
-        if !state.faults.lying {
+        consume_or_fail(&mut state.faults.syncs_left, io::ErrorKind::Other)?;
+        if !state.faults.ignore_syncs {
             state.changes.clear();
             state.durable_names = state.names.clone();
         }
@@ -275,29 +278,29 @@ impl Disk for MemDisk {
 }
 
 impl MemFile {
-    fn state(&self) -> io::Result<MutexGuard<'_, State>> {
+    fn state(&self) -> io::Result<MutexGuard<'_, MemDiskState>> {
         let state = self.disk.0.lock();
-        if state.life == self.life {
+        if state.incarnation == self.incarnation {
             Ok(state)
         } else {
-            Err(io::Error::other("the process that opened this is dead"))
+            Err(io::Error::other("the file handle was opened before a crash or restart"))
         }
     }
 }
 
-impl File for MemFile {
+impl LogFile for MemFile {
     fn read_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
         let state = self.state()?;
         let offset = usize::try_from(offset).map_err(io::Error::other)?;
-        let held = state.files[self.file].current.get(offset..offset + bytes.len());
-        bytes.copy_from_slice(held.ok_or(io::ErrorKind::UnexpectedEof)?);
+        let stored = state.files[self.file].current.get(offset..offset + bytes.len());
+        bytes.copy_from_slice(stored.ok_or(io::ErrorKind::UnexpectedEof)?);
         Ok(())
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let mut state = self.state()?;
         let offset = usize::try_from(offset).map_err(io::Error::other)?;
-        let result = spend(&mut state.faults.writes_left, io::ErrorKind::Other);
+        let result = consume_or_fail(&mut state.faults.writes_left, io::ErrorKind::Other);
         let bytes = if result.is_ok() {
             bytes
         } else {
@@ -310,13 +313,13 @@ impl File for MemFile {
     fn sync(&self) -> io::Result<()> {
         let mut state = self.state()?;
         state.syncs += 1;
-        let result = spend(&mut state.faults.syncs_left, io::ErrorKind::Other);
-        let lying = state.faults.lying;
+        let result = consume_or_fail(&mut state.faults.syncs_left, io::ErrorKind::Other);
+        let ignore_syncs = state.faults.ignore_syncs;
         let content = &mut state.files[self.file];
         match result {
-            Ok(()) if lying => {}
+            Ok(()) if ignore_syncs => {}
             Ok(()) => content.flush(),
-            Err(_) => content.abandon(),
+            Err(_) => content.abandon_unflushed(),
         }
         result
     }
@@ -326,32 +329,32 @@ impl File for MemFile {
     }
 }
 
-impl State {
-    fn change(&mut self, change: Change) {
+impl MemDiskState {
+    fn record_change(&mut self, change: DirChange) {
         change.apply(&mut self.names);
         self.changes.push(change);
     }
 }
 
-impl Change {
+impl DirChange {
     fn apply(&self, names: &mut BTreeMap<String, usize>) {
         match self {
-            Change::Create(name, file) => {
+            DirChange::Create(name, file) => {
                 names.insert(name.clone(), *file);
             }
-            Change::Rename(from, to) => {
+            DirChange::Rename(from, to) => {
                 if let Some(file) = names.remove(from) {
                     names.insert(to.clone(), file);
                 }
             }
-            Change::Delete(name) => {
+            DirChange::Delete(name) => {
                 names.remove(name);
             }
         }
     }
 }
 
-impl Content {
+impl FileContent {
     fn write(&mut self, bytes: &[u8], offset: usize) {
         let end = offset + bytes.len();
         if self.current.len() < end {
@@ -359,7 +362,7 @@ impl Content {
         }
         self.current[offset..end].copy_from_slice(bytes);
         for sector in offset / SECTOR_BYTES..end.div_ceil(SECTOR_BYTES) {
-            let version = self.current[span(sector, self.current.len())].to_vec();
+            let version = self.current[sector_byte_range(sector, self.current.len())].to_vec();
             self.unflushed.entry(sector).or_default().push(version);
         }
     }
@@ -370,7 +373,7 @@ impl Content {
             self.flushed_from = first * SECTOR_BYTES;
         }
         for (sector, mut versions) in std::mem::take(&mut self.unflushed) {
-            // The page is written as a whole, with the changes that a failed flush had left.
+            // The whole sector is written, including any changes left behind by a failed fsync.
             self.abandoned.remove(&sector);
             if let Some(version) = versions.pop() {
                 self.persist(sector, &version);
@@ -378,7 +381,7 @@ impl Content {
         }
     }
 
-    fn abandon(&mut self) {
+    fn abandon_unflushed(&mut self) {
         for (sector, versions) in std::mem::take(&mut self.unflushed) {
             self.abandoned.entry(sector).or_default().extend(versions);
         }
@@ -391,11 +394,11 @@ impl Content {
             candidates.entry(sector).or_default().extend(versions);
         }
         for (sector, versions) in candidates {
-            // As likely as not, nothing of it persisted.
+            // Half of the time, all unsynced versions of the sector are lost.
             let chosen = if choose(2) == 0 {
                 versions.len()
             } else {
-                pick(choose, versions.len())
+                choose_index(choose, versions.len())
             };
             if let Some(version) = versions.get(chosen) {
                 self.persist(sector, version);
@@ -405,16 +408,18 @@ impl Content {
     }
 
     fn persist(&mut self, sector: usize, version: &[u8]) {
-        let span = span(sector, self.durable.len());
-        self.durable[span.start..span.start + version.len()].copy_from_slice(version);
+        let range = sector_byte_range(sector, self.durable.len());
+        self.durable[range.start..range.start + version.len()].copy_from_slice(version);
     }
 }
 
-fn span(sector: usize, length: usize) -> Range<usize> {
+fn sector_byte_range(sector: usize, length: usize) -> Range<usize> {
     sector * SECTOR_BYTES..length.min((sector + 1) * SECTOR_BYTES)
 }
 
-fn spend(left: &mut Option<u64>, kind: io::ErrorKind) -> io::Result<()> {
+/// Decrements `left`, the number of calls that may still succeed. Returns an error of `kind` if no calls are left.
+/// `None` means that there is no limit.
+fn consume_or_fail(left: &mut Option<u64>, kind: io::ErrorKind) -> io::Result<()> {
     match left {
         None => Ok(()),
         Some(0) => Err(io::Error::new(kind, "injected fault")),
@@ -426,6 +431,6 @@ fn spend(left: &mut Option<u64>, kind: io::ErrorKind) -> io::Result<()> {
 }
 
 /// Chooses a number below `count`.
-fn pick(choose: &mut dyn FnMut(u64) -> u64, count: usize) -> usize {
+fn choose_index(choose: &mut dyn FnMut(u64) -> u64, count: usize) -> usize {
     usize::try_from(choose(count as u64)).unwrap_or(0)
 }

@@ -1,18 +1,21 @@
-//! Dials other nodes, accepts their connections on one port for all channels, and moves frames between sockets and queues.
+//! Dials peers, accepts their connections for all channels on one port, and moves frames between sockets and queues.
 //!
 //! ```text
-//!  accept ──► a stranger's slot ──► TLS, if any, hellos and proofs ─┬─ a secret is proved ──► a member's slot ──► frames
-//!             (5 s at most)                                         ├─ none, to be admitted ──► frames, until the 5 s are over
-//!                                                                   └─ none ──► closed
+//!  accept ──► unauthenticated slot ──► TLS, handshake ─┬─ authenticated ──► member slot ──► frames
+//!             (at most 5 s)                            ├─ admission channel ──► frames, for the rest of the 5 s
+//!                                                      └─ otherwise ──► closed
 //!
-//!  Duplex.tx ──queue──► write_frames: all that waits in one vectored write ──► socket
+//!  Duplex.tx ──queue──► write_frames: all queued frames in one vectored write ──► socket
 //!  Duplex.rx ◄──queue── read_frames: one large buffer, split without copying ◄── socket
 //! ```
 //!
+//! Authenticated and unauthenticated connections have separate limits. For example, a port scanner that opens thousands
+//! of idle connections evicts its own older connections, and cannot lock out cluster members.
+//!
 //! Invariants:
-//! * A connection that has proved a secret is never closed in favour of one that has not.
-//! * Queued frames are bounded in bytes as well as in number (D12). A reader that does not keep up blocks the sender through the
-//!   socket.
+//! * An authenticated connection is never closed in favor of an unauthenticated one.
+//! * Queued frames are bounded in both bytes and count (D12). A slow reader applies backpressure to the sender through
+//!   the socket.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -33,59 +36,69 @@ use tokio::task::JoinSet;
 use tokio::time::timeout_at;
 use tracing::{debug, warn};
 
-use crate::frame::{self, Broken, Hello, Splitter};
+use crate::frame::{self, ConnectionError, FrameDecoder, Hello};
 use crate::secret::{self, FrameKeys, NodeSecrets, PendingProof};
-use crate::{BoundPort, BoxFuture, BulkRuntime, Channel, ClusterId, Counters, Duplex, FRAMES_MAX, count, tls};
+use crate::{
+    BoundPort, BoxFuture, BulkRuntime, Channel, ClusterId, Duplex, ListenerCounters, QUEUED_FRAMES_MAX,
+    increment_counter, tls,
+};
 
-/// A silent connection is probed after this time, and then as often, three times.
+/// Idle time before the first TCP keepalive probe, and the interval between probes. The connection is closed after
+/// three unanswered probes.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Longest time for the peer's machine to acknowledge bytes; after it the connection breaks.
-const UNACKNOWLEDGED_TIME_MAX: Duration = Duration::from_secs(15);
+/// How long sent data may remain unacknowledged before the kernel closes the connection (the `TCP_USER_TIMEOUT` socket
+/// option).
+const TCP_USER_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Connections of members that are open at once; further ones are closed and counted.
+/// Maximum number of authenticated connections. Further connections are closed and counted.
 pub const CONNECTIONS_MAX: usize = 512;
 
-/// Connections that have proved no secret, or not yet. A further one takes the slot of the oldest connection from the
-/// address that has the most. So an address with many connections loses them first. A member needs its slot for some
-/// milliseconds only.
-const STRANGERS_MAX: usize = 64;
+/// Maximum number of unauthenticated connections, including connections that are still in the handshake.
+///
+/// At the limit, a new connection evicts the oldest connection of the IP address that has the most connections. Cluster
+/// members are unlikely to be evicted, because their handshake takes only a few milliseconds.
+const UNAUTHENTICATED_CONNECTIONS_MAX: usize = 64;
 
-/// The longest life of a connection that has proved no secret.
-const STRANGER_TIME_MAX: Duration = Duration::from_secs(5);
+/// Maximum lifetime of an unauthenticated connection.
+const UNAUTHENTICATED_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Shortest time between two log lines for the same refusal: peers try many times a second.
-const REFUSAL_PAUSE: Duration = Duration::from_secs(10);
+/// Minimum interval between identical warnings about rejected connections. A rejected peer retries many times per
+/// second, which would otherwise flood the log.
+const REJECTION_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Pause before accepting again when the process has no file descriptors left.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Delay after a failed accept, e.g. when the process has run out of file descriptors.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Bytes of received frames in the queue of a duplex; one longer frame may wait alone. Reading stops while the queue is full.
-const WAITING_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Maximum bytes in a receive queue, except that a single larger frame may be queued on its own. Reading pauses while
+/// the queue is full.
+const QUEUED_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// Bytes after which no further frame joins a write: the cost of a system call is small beside so many.
-const GATHERED_BYTES_MAX: usize = 256 * 1024;
+/// Size limit for batching: no more frames are added to a vectored write once it is this large, because the system call
+/// overhead is then already negligible.
+const WRITE_BATCH_BYTES_MAX: usize = 256 * 1024;
 
-/// Frames in each queue of the bulk channel. They are large, so that joining them would save little.
-const BULK_FRAMES_MAX: usize = 4;
+/// Queue capacity, in frames, on the bulk channel. Bulk frames are large, so a longer queue would gain little from
+/// batching.
+const BULK_QUEUED_FRAMES_MAX: usize = 4;
 
-/// Longest time for sending the frames that were queued before the reading half was dropped.
-const DRAIN_TIME_MAX: Duration = Duration::from_secs(5);
+/// Time limit for sending the frames that are still queued after the local `Duplex::rx` has been dropped.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A transport that opens connections to other nodes: sockets, or the simulator's network.
+/// A transport that opens connections to other nodes, over TCP or the simulator's network.
 pub trait Dial: fmt::Debug + Send + Sync + 'static {
-    /// Connects to the inter-node port at `address`, `host:port`.
+    /// Connects to the inter-node port at `address` (`host:port`).
     ///
     /// # Errors
     ///
-    /// The connection failed, or the peer did not answer as a node.
+    /// Fails if the connection or the handshake fails.
     fn dial(&self, address: &str, channel: Channel) -> BoxFuture<'static, io::Result<Duplex>>;
 
-    /// Sets the cluster to which this node belongs from now on, for transports whose hellos name it.
-    fn belong_to(&self, _cluster: u64) {}
+    /// Sets the cluster ID for future handshakes. Transports without a handshake ignore it.
+    fn set_cluster_id(&self, _cluster: u64) {}
 }
 
-/// Opens TCP connections to other nodes. Names are resolved each time, so that a peer may change its address behind its name.
+/// Opens TCP connections to other nodes. Host names are resolved on every dial, so a peer's IP address may change.
 #[derive(Clone, Debug)]
 pub struct TcpTransport {
     dial_timeout: Duration,
@@ -96,7 +109,7 @@ pub struct TcpTransport {
 }
 
 impl TcpTransport {
-    /// Creates the transport of a node with these secrets. A dial, proofs included, takes at most `dial_timeout`.
+    /// Creates a transport that authenticates with `secrets`. `dial_timeout` covers both connecting and the handshake.
     pub fn new(dial_timeout: Duration, bulk: BulkRuntime, secrets: NodeSecrets) -> Self {
         Self {
             dial_timeout,
@@ -107,50 +120,50 @@ impl TcpTransport {
         }
     }
 
-    /// Sets the cluster that hellos name.
+    /// Sets the cluster ID to send in the hello of each connection.
     pub fn with_cluster(self, cluster: ClusterId) -> Self {
         Self { cluster, ..self }
     }
 
-    /// Sets TLS for all connections; `None` means none.
+    /// Enables TLS for all connections, or disables it if `tls` is `None`.
     pub fn with_tls(self, tls: Option<tls::Connector>) -> Self {
         Self { tls, ..self }
     }
 
-    async fn open(&self, address: &str, channel: Channel) -> Result<Duplex, Broken> {
+    async fn open_connection(&self, address: &str, channel: Channel) -> Result<Duplex, ConnectionError> {
         let mut socket = TcpStream::connect(address).await?;
-        tune(&socket)?;
+        configure_socket(&socket)?;
         let Some(tls) = &self.tls else {
-            let keys = self.greet(&mut socket, channel).await?;
+            let keys = self.handshake(&mut socket, channel).await?;
             let (reader, writer) = socket.into_split();
             return Ok(spawn_connection((reader, writer), channel, keys, address));
         };
-        let mut socket = tls.connect(address, socket).await.map_err(before_hello)?;
-        let keys = self.greet(&mut socket, channel).await?;
+        let mut socket = tls.connect(address, socket).await.map_err(classify_handshake_error)?;
+        let keys = self.handshake(&mut socket, channel).await?;
         Ok(spawn_connection(tokio::io::split(socket), channel, keys, address))
     }
 
-    /// Exchanges hellos and proofs. Returns the keys of the connection if its frames are encrypted.
-    async fn greet<S>(&self, socket: &mut S, channel: Channel) -> Result<Option<FrameKeys>, Broken>
+    /// Exchanges hellos and authenticates both sides. Returns the keys if the connection's frames are encrypted.
+    async fn handshake<S>(&self, socket: &mut S, channel: Channel) -> Result<Option<FrameKeys>, ConnectionError>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
         let hello = Hello {
-            cluster: self.cluster.now(),
-            is_guarded: self.secrets.has_file(),
+            cluster: self.cluster.current(),
+            has_secret_file: self.secrets.has_file(),
             ..Hello::new(channel)
         };
         send_hello(socket, hello).await?;
         let hello = match read_hello(socket).await {
-            Err(Broken::Io(error)) => return Err(before_hello(error)),
+            Err(ConnectionError::Io(error)) => return Err(classify_handshake_error(error)),
             read => read?,
         };
-        hello.version()?;
-        self.cluster.check(hello.cluster)?;
+        hello.negotiate_version()?;
+        self.cluster.check_peer(hello.cluster)?;
         if hello.channel()? != channel {
-            return Err(Broken::Channel(hello.channel));
+            return Err(ConnectionError::UnknownChannel(hello.channel));
         }
-        secret::dial(&self.secrets, channel, hello, socket).await
+        secret::authenticate_as_dialer(&self.secrets, channel, hello, socket).await
     }
 }
 
@@ -159,46 +172,48 @@ impl Dial for TcpTransport {
         let address = address.to_owned();
         let transport = self.clone();
         let opening = async move {
-            match tokio::time::timeout(transport.dial_timeout, transport.open(&address, channel)).await {
+            match tokio::time::timeout(transport.dial_timeout, transport.open_connection(&address, channel)).await {
                 Ok(opened) => Ok(opened?),
                 Err(_) => Err(io::Error::new(
                     io::ErrorKind::TimedOut,
-                    format!("dial {address}: timed out"),
+                    format!("could not connect to {address}: timed out"),
                 )),
             }
         };
         match channel {
             Channel::Bulk => {
                 let bulk = self.bulk;
-                Box::pin(async move { run_on(&bulk(), opening).await? })
+                Box::pin(async move { run_on_runtime(&bulk(), opening).await? })
             }
             Channel::Control | Channel::Append | Channel::Service | Channel::Admission => Box::pin(opening),
         }
     }
 
-    fn belong_to(&self, cluster: u64) {
+    fn set_cluster_id(&self, cluster: u64) {
         self.cluster.set(cluster);
     }
 }
 
-/// Converts a failure that came before the peer's hello.
-fn before_hello(error: io::Error) -> Broken {
+/// Classifies an error that occurred before the peer's hello arrived.
+fn classify_handshake_error(error: io::Error) -> ConnectionError {
     match error.kind() {
-        io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => Broken::Silent,
-        _ => tls::convert_error(error),
+        io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => {
+            ConnectionError::NoHello
+        }
+        _ => tls::classify_tls_error(error),
     }
 }
 
-/// Starts a task that moves the frames of a connection. Returns the duplex for them.
+/// Spawns the task that transfers a connection's frames, and returns the connection's duplex.
 fn spawn_connection<R, W>((reader, writer): (R, W), channel: Channel, keys: Option<FrameKeys>, address: &str) -> Duplex
 where
     R: AsyncRead + Unpin + Send + 'static,
     W: AsyncWrite + Unpin + Send + 'static,
 {
-    let (duplex, queues) = pair(channel);
+    let (duplex, queues) = create_duplex(channel);
     let address = address.to_owned();
     tokio::spawn(async move {
-        if let Err(error) = move_frames(reader, writer, channel, queues).await {
+        if let Err(error) = transfer_frames(reader, writer, channel, queues).await {
             debug!(peer = %address, ?channel, %error, "connection broken");
         }
     });
@@ -208,198 +223,217 @@ where
     }
 }
 
-/// The bound inter-node port.
+/// Accepts connections on the inter-node port.
 #[derive(Debug)]
-pub struct Listener {
+pub struct PeerListener {
     socket: BoundPort,
-    port: Port,
+    state: ListenerState,
 }
 
-/// The state of a port that all its connections share.
+/// State that is shared by all connections of a listener.
 #[derive(Clone, Debug)]
-struct Port {
+struct ListenerState {
     bulk: BulkRuntime,
-    counters: Arc<Counters>,
+    counters: Arc<ListenerCounters>,
     cluster: ClusterId,
     tls: Option<tls::Acceptor>,
     secrets: NodeSecrets,
-    strangers: Strangers,
-    members: Arc<Semaphore>,
-    refused: Arc<Mutex<Option<(Instant, String)>>>,
+    unauthenticated: UnauthenticatedPool,
+    member_permits: Arc<Semaphore>,
+    last_rejection: Arc<Mutex<Option<(Instant, String)>>>,
 }
 
-impl Listener {
-    /// Binds `address`, `host:port`, for a node with these secrets.
+impl PeerListener {
+    /// Binds `address` (`host:port`). Peers are authenticated with `secrets`.
     ///
     /// # Errors
     ///
-    /// The address cannot be resolved, or is in use.
+    /// Fails if the address cannot be resolved or is in use.
     pub async fn bind(
         address: &str,
         bulk: BulkRuntime,
-        counters: Arc<Counters>,
+        counters: Arc<ListenerCounters>,
         secrets: NodeSecrets,
     ) -> io::Result<Self> {
         let socket = BoundPort::bind(address).await?;
         Ok(Self {
             socket,
-            port: Port {
+            state: ListenerState {
                 bulk,
                 counters,
                 cluster: ClusterId::default(),
                 tls: None,
                 secrets,
-                strangers: Strangers::default(),
-                members: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
-                refused: Arc::default(),
+                unauthenticated: UnauthenticatedPool::default(),
+                member_permits: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+                last_rejection: Arc::default(),
             },
         })
     }
 
-    /// Sets the cluster that hellos name.
+    /// Sets the cluster ID to send in the hello of each connection.
     pub fn with_cluster(mut self, cluster: ClusterId) -> Self {
-        self.port.cluster = cluster;
+        self.state.cluster = cluster;
         self
     }
 
-    /// Sets TLS for all connections; `None` means none.
+    /// Enables TLS for all connections, or disables it if `tls` is `None`.
     pub fn with_tls(mut self, tls: Option<tls::Acceptor>) -> Self {
-        self.port.tls = tls;
+        self.state.tls = tls;
         self
     }
 
-    /// Sets the number of connections of members; [`CONNECTIONS_MAX`] without this.
+    /// Sets the limit on authenticated connections. The default is [`CONNECTIONS_MAX`].
     pub fn with_connections_max(mut self, connections_max: usize) -> Self {
-        self.port.members = Arc::new(Semaphore::new(connections_max));
+        self.state.member_permits = Arc::new(Semaphore::new(connections_max));
         self
     }
 
     /// Returns the bound address.
-    ///
-    /// # Errors
-    ///
-    /// The socket's.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         self.socket.local_addr()
     }
 
-    /// Serves connections for ever. `accept` receives the duplex of each, and must not block.
+    /// Accepts connections forever. `accept` is called with each connection's duplex, and must not block.
     ///
     /// Dropping the future closes the port and every connection that it accepted.
-    pub async fn serve(self, accept: impl Fn(Channel, Duplex, SocketAddr) + Send + Sync + 'static) {
-        let accept = Arc::new(accept);
+    pub fn serve(self, accept: impl Fn(Channel, Duplex, SocketAddr) + Send + Sync + 'static) -> BoxFuture<'static, ()> {
+        self.serve_boxed(Arc::new(accept))
+    }
+
+    /// Boxes the accept loop. This function is neither generic nor `async`, so that the connection code is compiled
+    /// once in this crate instead of in each caller.
+    fn serve_boxed(self, accept: Arc<AcceptFn>) -> BoxFuture<'static, ()> {
+        Box::pin(self.accept_connections(accept))
+    }
+
+    async fn accept_connections(self, accept: Arc<AcceptFn>) {
         let mut connections = JoinSet::new();
         loop {
             let (socket, peer) = tokio::select! {
                 accepted = self.socket.accept() => match accepted {
                     Ok(accepted) => accepted,
                     Err(error) => {
-                        warn!(%error, "accept failed");
-                        tokio::time::sleep(ACCEPT_PAUSE).await;
+                        warn!(%error, "could not accept connection");
+                        tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                         continue;
                     }
                 },
                 Some(_) = connections.join_next() => continue,
             };
-            let (port, accept) = (self.port.clone(), Arc::clone(&accept));
-            let slot = port.strangers.enter(peer.ip());
-            connections.spawn(async move { port.serve(socket, peer, slot, &*accept).await });
+            let (state, accept) = (self.state.clone(), Arc::clone(&accept));
+            let slot = state.unauthenticated.acquire(peer.ip());
+            connections.spawn(async move { state.serve_connection(socket, peer, slot, &*accept).await });
         }
     }
 }
 
-impl Port {
-    /// Serves one connection to its end, and logs why it broke.
-    async fn serve<A>(self, socket: TcpStream, peer: SocketAddr, slot: StrangerSlot, accept: &A)
-    where
-        A: Fn(Channel, Duplex, SocketAddr),
-    {
+/// A callback that receives the channel, the duplex and the peer's address of each accepted connection.
+type AcceptFn = dyn Fn(Channel, Duplex, SocketAddr) + Send + Sync;
+
+impl ListenerState {
+    /// Serves one connection until it closes, and logs any error.
+    async fn serve_connection(self, socket: TcpStream, peer: SocketAddr, slot: UnauthenticatedSlot, accept: &AcceptFn) {
         let accept = |channel, duplex| accept(channel, duplex, peer);
-        match self.handle(socket, slot, accept).await {
+        match self.handle_connection(socket, slot, accept).await {
             Ok(()) => {}
-            Err(error @ (Broken::Full | Broken::Crowded)) => {
-                count(&self.counters.conn_rejected);
+            Err(error @ (ConnectionError::TooManyConnections | ConnectionError::Evicted)) => {
+                increment_counter(&self.counters.conn_rejected);
                 debug!(%peer, %error, "connection closed");
             }
-            // A cluster calls a node that was a member once, and is about to join anew.
-            Err(error @ Broken::Stranger) if self.cluster.now() == 0 => debug!(%peer, %error, "connection refused"),
+            // This node does not belong to a cluster, so the rejection is expected and needs no warning. For example,
+            // after a member's data directory is emptied, its old cluster keeps contacting it until it rejoins.
+            Err(error @ ConnectionError::Unauthenticated) if self.cluster.current() == 0 => {
+                debug!(%peer, %error, "connection rejected")
+            }
             Err(
-                error @ (Broken::Version { .. }
-                | Broken::Cluster { .. }
-                | Broken::Tls(_)
-                | Broken::Stranger
-                | Broken::Secret
-                | Broken::Unguarded),
-            ) if self.is_news(&error) => warn!(%peer, %error, "connection refused"),
+                error @ (ConnectionError::VersionMismatch { .. }
+                | ConnectionError::ClusterMismatch { .. }
+                | ConnectionError::Tls(_)
+                | ConnectionError::Unauthenticated
+                | ConnectionError::SecretMismatch
+                | ConnectionError::MissingSecretFile),
+            ) if self.should_warn(&error) => warn!(%peer, %error, "connection rejected"),
             Err(error) => debug!(%peer, %error, "connection broken"),
         }
     }
 
-    /// Checks whether a refusal is to be logged: the last one was different, or long ago.
-    fn is_news(&self, error: &Broken) -> bool {
+    /// Rate-limits rejection warnings. Returns true unless the previous warning was identical and recent.
+    fn should_warn(&self, error: &ConnectionError) -> bool {
         let text = error.to_string();
-        let mut refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_known = |(at, last): &(Instant, String)| *last == text && at.elapsed() < REFUSAL_PAUSE;
-        if refused.as_ref().is_some_and(is_known) {
+        let mut last_rejection = self.last_rejection.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_repeat = |(at, last): &(Instant, String)| *last == text && at.elapsed() < REJECTION_LOG_INTERVAL;
+        if last_rejection.as_ref().is_some_and(is_repeat) {
             return false;
         }
-        *refused = Some((Instant::now(), text));
+        *last_rejection = Some((Instant::now(), text));
         true
     }
 
-    async fn handle(
+    async fn handle_connection(
         &self,
         mut socket: TcpStream,
-        slot: StrangerSlot,
+        slot: UnauthenticatedSlot,
         accept: impl Fn(Channel, Duplex),
-    ) -> Result<(), Broken> {
-        tune(&socket)?;
+    ) -> Result<(), ConnectionError> {
+        configure_socket(&socket)?;
         let Some(tls) = &self.tls else {
-            let greeted = slot.hold(self.greet(&mut socket)).await;
-            let (channel, queues, slot) = self.welcome(greeted, slot, accept)?;
+            let handshake_result = slot.run(self.handshake(&mut socket)).await;
+            let (channel, queues, slot) = self.establish_connection(handshake_result, slot, accept)?;
             if channel != Channel::Bulk {
                 let (reader, writer) = socket.into_split();
-                return slot.hold(move_frames(reader, writer, channel, queues)).await;
+                return slot.run(transfer_frames(reader, writer, channel, queues)).await;
             }
+            // Move the socket to the bulk runtime by deregistering it here and registering it there.
             let socket = socket.into_std()?;
-            let moving = async move {
+            let transfer = async move {
                 let (reader, writer) = TcpStream::from_std(socket)?.into_split();
-                move_frames(reader, writer, channel, queues).await
+                transfer_frames(reader, writer, channel, queues).await
             };
-            return slot.hold(async { run_on(&(self.bulk)(), moving).await? }).await;
+            return slot
+                .run(async { run_on_runtime(&(self.bulk)(), transfer).await? })
+                .await;
         };
         let mut socket = slot
-            .hold(async { tls.accept(socket).await.map_err(tls::convert_error) })
+            .run(async { tls.accept(socket).await.map_err(tls::classify_tls_error) })
             .await?;
-        self.counters.tls_cert_fetched.store(tls.reads(), Ordering::Relaxed);
-        let greeted = slot.hold(self.greet(&mut socket)).await;
-        let (channel, queues, slot) = self.welcome(greeted, slot, accept)?;
+        self.counters
+            .tls_cert_fetched
+            .store(tls.load_count(), Ordering::Relaxed);
+        let handshake_result = slot.run(self.handshake(&mut socket)).await;
+        let (channel, queues, slot) = self.establish_connection(handshake_result, slot, accept)?;
         let (reader, writer) = tokio::io::split(socket);
-        let moving = move_frames(reader, writer, channel, queues);
+        let transfer = transfer_frames(reader, writer, channel, queues);
         if channel == Channel::Bulk {
-            // This runtime only wakes the socket. The work, encryption above all, is done on the other.
-            return slot.hold(async { run_on(&(self.bulk)(), moving).await? }).await;
+            // The socket stays registered with this runtime, but the work, mainly encryption, runs on the bulk runtime.
+            return slot
+                .run(async { run_on_runtime(&(self.bulk)(), transfer).await? })
+                .await;
         }
-        slot.hold(moving).await
+        slot.run(transfer).await
     }
 
-    /// Counts a connection, and passes its duplex to `accept` if it may stay.
-    fn welcome(
+    /// Updates the counters and, if the handshake succeeded, passes the connection's duplex to `accept`.
+    fn establish_connection(
         &self,
-        greeted: Result<Greeted, Broken>,
-        slot: StrangerSlot,
+        handshake_result: Result<Handshake, ConnectionError>,
+        slot: UnauthenticatedSlot,
         accept: impl Fn(Channel, Duplex),
-    ) -> Result<(Channel, Queues, ConnectionSlot), Broken> {
-        if let Err(Broken::Channel(_)) = &greeted {
-            count(&self.counters.unregistered_handlers);
+    ) -> Result<(Channel, Queues, ConnectionSlot), ConnectionError> {
+        if let Err(ConnectionError::UnknownChannel(_)) = &handshake_result {
+            increment_counter(&self.counters.unregistered_handlers);
         }
-        let Greeted { channel, member, keys } = greeted?;
-        count(&self.counters.connections_handled);
+        let Handshake {
+            channel,
+            member_permit: member,
+            keys,
+        } = handshake_result?;
+        increment_counter(&self.counters.connections_handled);
         let slot = match member {
             Some(permit) => ConnectionSlot::Member(permit),
-            None => ConnectionSlot::Stranger(slot),
+            None => ConnectionSlot::Unauthenticated(slot),
         };
-        let (duplex, queues) = pair(channel);
+        let (duplex, queues) = create_duplex(channel);
         let duplex = match keys {
             Some(keys) => keys.wrap(duplex),
             None => duplex,
@@ -408,158 +442,148 @@ impl Port {
         Ok((channel, queues, slot))
     }
 
-    /// Exchanges hellos and proofs. The hello is sent before the version is checked, so that the peer can name both in its error.
-    async fn greet<S: AsyncRead + AsyncWrite + Unpin>(&self, socket: &mut S) -> Result<Greeted, Broken> {
-        let theirs = read_hello(socket).await?;
-        let ours = Hello {
-            channel: theirs.channel,
-            cluster: self.cluster.now(),
-            is_guarded: self.secrets.has_file(),
+    /// Exchanges hellos and authenticates both sides. The local hello is sent before the version is checked, so that
+    /// the peer can report both version ranges in its error.
+    async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(&self, socket: &mut S) -> Result<Handshake, ConnectionError> {
+        let remote = read_hello(socket).await?;
+        let local = Hello {
+            channel: remote.channel,
+            cluster: self.cluster.current(),
+            has_secret_file: self.secrets.has_file(),
             ..Hello::new(Channel::Service)
         };
-        send_hello(socket, ours).await?;
-        theirs.version()?;
-        self.cluster.check(theirs.cluster)?;
-        let channel = theirs.channel()?;
-        let caller = PendingProof::meet(&self.secrets, channel, theirs, socket).await?;
-        let member = if caller.is_member() {
-            let Ok(permit) = Arc::clone(&self.members).try_acquire_owned() else {
-                return Err(caller.refuse(socket).await);
+        send_hello(socket, local).await?;
+        remote.negotiate_version()?;
+        self.cluster.check_peer(remote.cluster)?;
+        let channel = remote.channel()?;
+        let pending = PendingProof::receive(&self.secrets, channel, remote, socket).await?;
+        let member = if pending.is_authenticated() {
+            let Ok(permit) = Arc::clone(&self.member_permits).try_acquire_owned() else {
+                return Err(pending.reject(socket).await);
             };
             Some(permit)
         } else {
             None
         };
-        let keys = caller.answer(socket).await?;
-        Ok(Greeted { channel, member, keys })
+        let keys = pending.respond(socket).await?;
+        Ok(Handshake {
+            channel,
+            member_permit: member,
+            keys,
+        })
     }
 }
 
-/// A connection whose hello and proofs are valid.
-struct Greeted {
+/// The result of a successful handshake.
+struct Handshake {
     channel: Channel,
-    /// The slot of a peer that has proved a secret.
-    member: Option<OwnedSemaphorePermit>,
+    /// The permit that counts toward [`CONNECTIONS_MAX`], if the peer is authenticated.
+    member_permit: Option<OwnedSemaphorePermit>,
     keys: Option<FrameKeys>,
 }
 
-/// The slot of a connection that frames pass through.
+/// The slot that an established connection occupies, which counts toward either the authenticated or the
+/// unauthenticated connection limit.
 enum ConnectionSlot {
-    Stranger(StrangerSlot),
+    Unauthenticated(UnauthenticatedSlot),
     Member(OwnedSemaphorePermit),
 }
 
 impl ConnectionSlot {
-    /// Runs `work` to its end, or for as long as a stranger may stay.
-    async fn hold<R>(self, work: impl Future<Output = Result<R, Broken>>) -> Result<R, Broken> {
+    /// Runs `work` to completion, subject to timeout and eviction if the connection is unauthenticated.
+    async fn run<R>(self, work: impl Future<Output = Result<R, ConnectionError>>) -> Result<R, ConnectionError> {
         match self {
-            Self::Stranger(slot) => slot.hold(work).await,
+            Self::Unauthenticated(slot) => slot.run(work).await,
             Self::Member(_permit) => work.await,
         }
     }
 }
 
-/// Connections that have proved no secret, oldest first.
+/// The unauthenticated connections, oldest first.
 #[derive(Clone, Debug, Default)]
-struct Strangers(Arc<Mutex<Vec<Stranger>>>);
+struct UnauthenticatedPool(Arc<Mutex<Vec<PoolEntry>>>);
 
 #[derive(Debug)]
-struct Stranger {
+struct PoolEntry {
     from: IpAddr,
-    /// Tells the connection to close; also identifies it.
-    leave: Arc<Notify>,
+    /// Signals eviction. The address of this `Arc` also identifies the connection.
+    evict: Arc<Notify>,
 }
 
-/// The slot of one of the [`Strangers`]; dropping it frees the slot.
-struct StrangerSlot {
-    strangers: Strangers,
-    leave: Arc<Notify>,
-    until: tokio::time::Instant,
+/// A slot in the [`UnauthenticatedPool`], released on drop.
+struct UnauthenticatedSlot {
+    pool: UnauthenticatedPool,
+    evict: Arc<Notify>,
+    deadline: tokio::time::Instant,
 }
 
-impl Strangers {
-    /// Gives a slot to a connection from this address. If none is free, another connection loses its own.
-    fn enter(&self, from: IpAddr) -> StrangerSlot {
-        let from = network(from);
-        let leave = Arc::new(Notify::new());
-        let mut strangers = self.lock();
-        if strangers.len() >= STRANGERS_MAX {
-            let same = |from: IpAddr| strangers.iter().filter(|other| other.from == from).count();
-            // `max_by_key` returns the last of several equal ones: here the oldest.
-            let crowding = (0..strangers.len()).rev().max_by_key(|at| same(strangers[*at].from));
-            if let Some(at) = crowding {
-                strangers.remove(at).leave.notify_one();
+impl UnauthenticatedPool {
+    /// Allocates a slot for a connection from `from`, evicting another connection if the pool is full.
+    fn acquire(&self, from: IpAddr) -> UnauthenticatedSlot {
+        let from = network_prefix(from);
+        let evict = Arc::new(Notify::new());
+        let mut entries = self.lock();
+        if entries.len() >= UNAUTHENTICATED_CONNECTIONS_MAX {
+            let same = |from: IpAddr| entries.iter().filter(|other| other.from == from).count();
+            // `max_by_key` returns the last of several maxima, which is the oldest because the order is reversed.
+            let victim = (0..entries.len()).rev().max_by_key(|at| same(entries[*at].from));
+            if let Some(at) = victim {
+                entries.remove(at).evict.notify_one();
             }
         }
-        strangers.push(Stranger {
+        entries.push(PoolEntry {
             from,
-            leave: Arc::clone(&leave),
+            evict: Arc::clone(&evict),
         });
-        StrangerSlot {
-            strangers: self.clone(),
-            leave,
-            until: tokio::time::Instant::now() + STRANGER_TIME_MAX,
+        UnauthenticatedSlot {
+            pool: self.clone(),
+            evict,
+            deadline: tokio::time::Instant::now() + UNAUTHENTICATED_TIMEOUT,
         }
     }
 
-    /// Locks the list. No code panics while it is locked, so the data behind a poisoned lock is sound.
-    fn lock(&self) -> MutexGuard<'_, Vec<Stranger>> {
+    /// Locks the list. Poisoning is ignored because no code panics while holding this lock.
+    fn lock(&self) -> MutexGuard<'_, Vec<PoolEntry>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl StrangerSlot {
-    /// Runs `work` to its end, or until the time of a stranger is over or another connection needs the slot.
-    async fn hold<R>(&self, work: impl Future<Output = Result<R, Broken>>) -> Result<R, Broken> {
+impl UnauthenticatedSlot {
+    /// Runs `work` until it completes, the slot expires, or the connection is evicted.
+    async fn run<R>(&self, work: impl Future<Output = Result<R, ConnectionError>>) -> Result<R, ConnectionError> {
         tokio::select! {
-            worked = timeout_at(self.until, work) => worked.unwrap_or(Err(Broken::Slow)),
-            () = self.leave.notified() => Err(Broken::Crowded),
+            result = timeout_at(self.deadline, work) => result.unwrap_or(Err(ConnectionError::AuthTimeout)),
+            () = self.evict.notified() => Err(ConnectionError::Evicted),
         }
     }
 }
 
-impl Drop for StrangerSlot {
+impl Drop for UnauthenticatedSlot {
     fn drop(&mut self) {
-        self.strangers
-            .lock()
-            .retain(|stranger| !Arc::ptr_eq(&stranger.leave, &self.leave));
+        self.pool.lock().retain(|entry| !Arc::ptr_eq(&entry.evict, &self.evict));
     }
 }
 
-/// Returns the network of an address: a host has many IPv6 addresses, which share their first half.
-fn network(address: IpAddr) -> IpAddr {
+/// Reduces an IPv6 address to its /64 prefix, because one host can use many addresses with the same prefix.
+fn network_prefix(address: IpAddr) -> IpAddr {
     match address {
         IpAddr::V4(_) => address,
         IpAddr::V6(address) => IpAddr::V6((address.to_bits() & !u128::from(u64::MAX)).into()),
     }
 }
 
-/// Sends this side's hello.
-///
-/// # Errors
-///
-/// The socket's.
-pub(crate) async fn send_hello<W: AsyncWrite + Unpin>(writer: &mut W, hello: Hello) -> Result<(), Broken> {
+pub(crate) async fn send_hello<W: AsyncWrite + Unpin>(writer: &mut W, hello: Hello) -> Result<(), ConnectionError> {
     Ok(writer.write_all(&hello.encode()).await?)
 }
 
-/// Reads the other side's hello.
-///
-/// # Errors
-///
-/// Those of [`Hello::decode`] and the socket's.
-pub(crate) async fn read_hello<R: AsyncRead + Unpin>(reader: &mut R) -> Result<Hello, Broken> {
+pub(crate) async fn read_hello<R: AsyncRead + Unpin>(reader: &mut R) -> Result<Hello, ConnectionError> {
     let mut bytes = [0; frame::HELLO_BYTES];
     reader.read_exact(&mut bytes).await?;
     Hello::decode(&bytes)
 }
 
-/// Sets what every connection between nodes has: no delay, and an end when the peer's machine is gone.
-///
-/// # Errors
-///
-/// The socket's.
-fn tune(socket: &TcpStream) -> io::Result<()> {
+/// Disables Nagle's algorithm, and enables the timeouts that detect a dead peer.
+fn configure_socket(socket: &TcpStream) -> io::Result<()> {
     socket.set_nodelay(true)?;
     let keepalive = TcpKeepalive::new()
         .with_time(KEEPALIVE_INTERVAL)
@@ -568,25 +592,29 @@ fn tune(socket: &TcpStream) -> io::Result<()> {
     let socket = SockRef::from(socket);
     socket.set_tcp_keepalive(&keepalive)?;
     #[cfg(target_os = "linux")]
-    socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED_TIME_MAX))?;
+    socket.set_tcp_user_timeout(Some(TCP_USER_TIMEOUT))?;
     Ok(())
 }
 
-/// Runs `work` on `runtime` until it ends or this future is dropped. Sockets and tasks that `work` creates belong there too.
+/// Runs `work` on `runtime` until it completes or this future is dropped. Sockets and tasks that `work` creates also
+/// belong to that runtime.
 ///
 /// # Errors
 ///
-/// `work` panicked.
-async fn run_on<R: Send + 'static>(runtime: &Handle, work: impl Future<Output = R> + Send + 'static) -> io::Result<R> {
+/// Fails if `work` panics.
+async fn run_on_runtime<R: Send + 'static>(
+    runtime: &Handle,
+    work: impl Future<Output = R> + Send + 'static,
+) -> io::Result<R> {
     let mut task = JoinSet::new();
     task.spawn_on(work, runtime);
     match task.join_next().await {
         Some(ended) => Ok(ended?),
-        None => Err(io::Error::other("a task ended without a result")),
+        None => Err(io::Error::other("connection task exited without a result")),
     }
 }
 
-/// The queues of one connection, as the socket's side holds them.
+/// The ends of a connection's two frame queues that the socket task owns. The [`Duplex`] has the opposite ends.
 #[derive(Debug)]
 pub(crate) struct Queues {
     incoming: mpsc::Sender<Bytes>,
@@ -595,7 +623,7 @@ pub(crate) struct Queues {
 
 #[cfg(test)]
 impl Queues {
-    /// Creates the other end of a stream that uses no socket.
+    /// Converts the queues into the other end of an in-memory stream.
     pub fn into_duplex(self) -> Duplex {
         Duplex {
             tx: self.incoming,
@@ -604,31 +632,28 @@ impl Queues {
     }
 }
 
-/// The reason why reading ended without an error.
+/// Why reading stopped without an error.
 enum ReadEnd {
-    /// The peer closed the connection, between two frames.
+    /// The peer closed the connection on a frame boundary.
     Peer,
-    /// The reading half on this side was dropped.
+    /// The local receiving half was dropped.
     Local,
 }
 
-/// Creates a duplex and the queues behind it.
-pub(crate) fn pair(channel: Channel) -> (Duplex, Queues) {
+/// Creates a duplex, and the opposite ends of its queues for the socket task.
+pub(crate) fn create_duplex(channel: Channel) -> (Duplex, Queues) {
     let frames_max = match channel {
-        Channel::Bulk => BULK_FRAMES_MAX,
-        Channel::Control | Channel::Append | Channel::Service | Channel::Admission => FRAMES_MAX,
+        Channel::Bulk => BULK_QUEUED_FRAMES_MAX,
+        Channel::Control | Channel::Append | Channel::Service | Channel::Admission => QUEUED_FRAMES_MAX,
     };
     let (incoming, rx) = mpsc::channel(frames_max);
     let (tx, outgoing) = mpsc::channel(frames_max);
     (Duplex { tx, rx }, Queues { incoming, outgoing })
 }
 
-/// Moves the frames of a connection both ways, until one side ends it. The halves may be those of TCP or of TLS.
-///
-/// # Errors
-///
-/// The error that broke the connection.
-async fn move_frames<R, W>(reader: R, writer: W, channel: Channel, queues: Queues) -> Result<(), Broken>
+/// Transfers frames in both directions until either side closes the connection. `reader` and `writer` are the halves of
+/// a plain TCP or TLS stream.
+async fn transfer_frames<R, W>(reader: R, writer: W, channel: Channel, queues: Queues) -> Result<(), ConnectionError>
 where
     R: AsyncRead + Unpin,
     W: AsyncWrite + Unpin,
@@ -639,19 +664,24 @@ where
     tokio::select! {
         end = &mut reading => match end? {
             ReadEnd::Peer => Ok(()),
-            ReadEnd::Local => tokio::time::timeout(DRAIN_TIME_MAX, writing).await.unwrap_or(Ok(())),
+            ReadEnd::Local => tokio::time::timeout(DRAIN_TIMEOUT, writing).await.unwrap_or(Ok(())),
         },
         end = &mut writing => end,
     }
 }
 
-/// The lengths of the last frames in a queue, as many as it can hold.
-struct Backlog {
+/// Limits the size of a receive queue in bytes, although the underlying `mpsc` channel only limits the number of
+/// frames.
+///
+/// The budget remembers the lengths of the most recently queued frames. Before the reader queues a new frame, it waits
+/// until enough slots are free to guarantee that the frames still in the queue, plus the new frame, do not exceed
+/// [`QUEUED_BYTES_MAX`].
+struct QueueBudget {
     frames_max: usize,
     lengths: VecDeque<usize>,
 }
 
-impl Backlog {
+impl QueueBudget {
     fn new(frames_max: usize) -> Self {
         Self {
             frames_max,
@@ -659,32 +689,37 @@ impl Backlog {
         }
     }
 
-    /// Returns the number of free entries that the queue must have before a frame of `length` bytes may join it. Counts the frame
+    /// Returns how many queue slots must be free before a frame of `length` bytes may be added, and records the frame
     /// as queued.
-    fn free_for(&mut self, length: usize) -> usize {
+    fn record_frame_and_count_required_slots(&mut self, length: usize) -> usize {
         let mut bytes = length;
         let fits = self.lengths.iter().rev().take_while(|queued| {
             bytes = bytes.saturating_add(**queued);
-            bytes <= WAITING_BYTES_MAX
+            bytes <= QUEUED_BYTES_MAX
         });
-        let stay = fits.count().min(self.frames_max - 1);
+        let may_remain = fits.count().min(self.frames_max - 1);
         if self.lengths.len() == self.frames_max {
             self.lengths.pop_front();
         }
         self.lengths.push_back(length);
-        self.frames_max - stay
+        self.frames_max - may_remain
     }
 }
 
-async fn read_frames<R>(mut reader: R, bytes_max: usize, incoming: mpsc::Sender<Bytes>) -> Result<ReadEnd, Broken>
+async fn read_frames<R>(
+    mut reader: R,
+    bytes_max: usize,
+    incoming: mpsc::Sender<Bytes>,
+) -> Result<ReadEnd, ConnectionError>
 where
     R: AsyncRead + Unpin,
 {
-    let mut splitter = Splitter::new(bytes_max);
-    let mut backlog = Backlog::new(incoming.max_capacity());
+    let mut decoder = FrameDecoder::new(bytes_max);
+    let mut budget = QueueBudget::new(incoming.max_capacity());
     loop {
-        while let Some(frame) = splitter.split()? {
-            let free = backlog.free_for(frame.len());
+        while let Some(frame) = decoder.next_frame()? {
+            let free = budget.record_frame_and_count_required_slots(frame.len());
+            // Reserving several slots waits until the queue has drained far enough. Only one of them is used.
             let Ok(mut permits) = incoming.reserve_many(free).await else {
                 return Ok(ReadEnd::Local);
             };
@@ -693,8 +728,8 @@ where
             }
         }
         tokio::select! {
-            got = reader.read_buf(splitter.room()) => if got? == 0 {
-                splitter.finish()?;
+            got = reader.read_buf(decoder.read_buffer()) => if got? == 0 {
+                decoder.finish()?;
                 return Ok(ReadEnd::Peer);
             },
             () = incoming.closed() => return Ok(ReadEnd::Local),
@@ -702,42 +737,48 @@ where
     }
 }
 
-async fn write_frames<W>(mut writer: W, channel: Channel, mut outgoing: mpsc::Receiver<Bytes>) -> Result<(), Broken>
+async fn write_frames<W>(
+    mut writer: W,
+    channel: Channel,
+    mut outgoing: mpsc::Receiver<Bytes>,
+) -> Result<(), ConnectionError>
 where
     W: AsyncWrite + Unpin,
 {
     let bytes_max = frame::frame_bytes_max(channel);
-    let mut payloads = Vec::with_capacity(FRAMES_MAX);
+    let mut payloads = Vec::with_capacity(QUEUED_FRAMES_MAX);
     while let Some(payload) = outgoing.recv().await {
         if channel == Channel::Service {
-            // Other tasks that are ready may add frames: many small requests share a connection.
+            // Many small requests share this connection. Yield so that other ready tasks can add frames to the batch.
             tokio::task::yield_now().await;
         }
-        let mut gathered = payload.len();
+        let mut batch_bytes = payload.len();
         payloads.push(payload);
-        while gathered < GATHERED_BYTES_MAX
-            && payloads.len() < FRAMES_MAX
+        while batch_bytes < WRITE_BATCH_BYTES_MAX
+            && payloads.len() < QUEUED_FRAMES_MAX
             && let Ok(payload) = outgoing.try_recv()
         {
-            gathered += payload.len();
+            batch_bytes += payload.len();
             payloads.push(payload);
         }
-        // Encrypted frames have the field already.
+        // Debug builds add an unknown protobuf field to each frame when they simulate a newer release. Skip the
+        // admission channel, whose frames are already encrypted here: `FrameKeys::wrap` added the field before
+        // encrypting them.
         #[cfg(debug_assertions)]
         if channel != Channel::Admission {
             crate::add_unknown_field(&mut payloads);
         }
-        let headers: Result<Vec<_>, Broken> = payloads
+        let headers: Result<Vec<_>, ConnectionError> = payloads
             .iter()
-            .map(|payload| frame::header(payload, bytes_max))
+            .map(|payload| frame::encode_header(payload, bytes_max))
             .collect();
-        write_all(&mut writer, &mut frame::slices(&headers?, &payloads)).await?;
+        write_all_vectored(&mut writer, &mut frame::interleave_frames(&headers?, &payloads)).await?;
         payloads.clear();
     }
     Ok(writer.shutdown().await?)
 }
 
-async fn write_all<W: AsyncWrite + Unpin>(writer: &mut W, mut slices: &mut [IoSlice<'_>]) -> io::Result<()> {
+async fn write_all_vectored<W: AsyncWrite + Unpin>(writer: &mut W, mut slices: &mut [IoSlice<'_>]) -> io::Result<()> {
     while !slices.is_empty() {
         let written = writer.write_vectored(slices).await?;
         if written == 0 {

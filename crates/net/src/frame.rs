@@ -1,15 +1,17 @@
-//! Encodes and checks the bytes between nodes: the hello that opens a connection, and the frames that follow.
+//! Encodes and validates the wire format between nodes: the hello that opens a connection, and the frames that follow.
 //!
-//! Works in memory only. The bytes are also drawn in `docs/internals/formats.md`, section "Frames".
+//! This module performs no I/O. The format is also described in docs/internals/formats.md#network-frames. All integers
+//! are little-endian. Each side sends one 20-byte hello, in which `oldest` and `newest` are the range of protocol
+//! versions that the sender supports.
 //!
 //! ```text
-//!  hello   magic "QRLT" │ oldest u8 │ newest u8 │ channel u8 │ guarded u8 │ cluster u64 │ crc32c u32      20 bytes, once each way
-//!  frame   length u32 │ crc32c u32 │ payload                                               little-endian throughout
+//!  hello   magic "QRLT" │ oldest u8 │ newest u8 │ channel u8 │ has secret file u8 │ cluster u64 │ crc32c u32
+//!  frame   length u32 │ crc32c u32 │ payload
 //! ```
 //!
 //! Invariants:
-//! * The checksum of a frame covers its length too, so that a run of zeros is not a run of empty frames.
-//! * [`Splitter`] allocates at most twice the bytes received, whatever length they claim.
+//! * A frame's checksum also covers its length, so that a run of zeros does not decode as empty frames.
+//! * [`FrameDecoder`] allocates at most twice the bytes received, regardless of the length in the header.
 
 use std::io::{self, IoSlice};
 
@@ -17,108 +19,111 @@ use bytes::{Bytes, BytesMut};
 
 use crate::{Channel, FRAME_BYTES_MAX};
 
-/// Bytes of a hello.
+/// Size of an encoded hello.
 pub const HELLO_BYTES: usize = 20;
 
-/// Bytes before the payload of a frame.
+/// Size of a frame header.
 pub const HEADER_BYTES: usize = 8;
 
-/// The newest version of this protocol that this release speaks. It speaks the one before it too, if that was released (D11).
+/// The newest protocol version that this release supports. For rolling upgrades, the preceding version is also
+/// supported, if any release used it (D11).
 pub const VERSION_NEWEST: u8 = 2;
 
-/// The oldest version that was ever released.
+/// The oldest protocol version that any release has used.
 const VERSION_FIRST: u8 = 2;
 
-/// The largest frame on the control and admission channels: votes and heartbeats are a few hundred bytes, a membership
-/// some thousand.
-pub const CONTROL_BYTES_MAX: usize = 1024 * 1024;
+/// Maximum frame size on the control and admission channels. Votes and heartbeats take a few hundred bytes, and a list
+/// of members takes a few thousand.
+pub const CONTROL_FRAME_BYTES_MAX: usize = 1024 * 1024;
 
 const MAGIC: [u8; 4] = *b"QRLT";
 
-/// Free bytes in the buffer for each read. Larger reads save little; every connection holds one such buffer.
-const READ_BYTES: usize = 64 * 1024;
+/// Buffer space to reserve for a read. Larger reads gain little, and every connection has one such buffer.
+const READ_BUFFER_BYTES: usize = 64 * 1024;
 
-/// With fewer free bytes than this, a new buffer is cheaper than another read.
-const ROOM_BYTES_MIN: usize = 4 * 1024;
+/// Minimum spare capacity of the read buffer. Below this size the buffer is grown, because allocating is cheaper than
+/// an extra read system call.
+const READ_BUFFER_SPARE_BYTES_MIN: usize = 4 * 1024;
 
-/// The reason why a connection was broken.
+/// The reason why a connection failed.
 #[derive(Debug, thiserror::Error)]
-pub enum Broken {
-    /// The other side does not speak this protocol.
-    #[error("no hello: the first bytes are {0:02x?}")]
-    Magic([u8; 4]),
-    /// The hello fails its checksum.
-    #[error("hello fails its checksum")]
-    Hello,
-    /// No version in common.
+pub enum ConnectionError {
+    /// The peer uses a different protocol.
+    #[error("peer does not use the Quorlite inter-node protocol: unexpected magic bytes {0:02x?}")]
+    BadMagic([u8; 4]),
+    /// The hello is corrupt.
+    #[error("checksum mismatch in handshake message")]
+    HelloChecksum,
+    /// The nodes have no protocol version in common.
     #[error(
-        "its release is too far from this node's: it speaks versions {oldest} to {newest} of the protocol between nodes, this \
-         node {} to {}; upgrade one release at a time",
-        spoken().0,
-        spoken().1
+        "incompatible release: peer supports protocol versions {oldest} to {newest}, but this node supports {} to \
+         {}; upgrade one release at a time",
+        supported_versions().0,
+        supported_versions().1
     )]
-    Version {
-        /// The peer's oldest.
+    VersionMismatch {
+        /// The oldest version that the peer supports.
         oldest: u8,
-        /// The peer's newest.
+        /// The newest version that the peer supports.
         newest: u8,
     },
     /// The peer belongs to another cluster.
     #[error(
-        "the peer belongs to cluster {theirs:016x}, and this node to {ours:016x}: look at the addresses of both; a node that \
-         is to change its cluster starts with another data directory, and keeps this one"
+        "peer belongs to cluster {remote:016x}, but this node belongs to cluster {local:016x}; check the addresses \
+         of both nodes; to move a node to another cluster, move its data directory aside and start the node with an \
+         empty one"
     )]
-    Cluster {
-        /// The peer's.
-        theirs: u64,
-        /// This node's.
-        ours: u64,
+    ClusterMismatch {
+        /// The peer's cluster ID.
+        remote: u64,
+        /// This node's cluster ID.
+        local: u64,
     },
-    /// The two nodes share no secret, and the channel demands one.
+    /// The channel requires authentication, but the nodes do not share a secret.
     #[error(
-        "the two nodes do not share the secret of a cluster: one of them has not joined yet, or has lost the file \"secret\" of \
-         its data directory; started with -join, it gets the secret from the others"
+        "the nodes do not share a cluster secret: one of them has not joined the cluster yet, or the file \
+         \"secret\" is missing from that node's data directory; start that node with -join to fetch the secret"
     )]
-    Stranger,
-    /// The peer does not know the secret in `-cluster-secret-file`.
-    #[error("the peer does not know the secret in this node's -cluster-secret-file")]
-    Secret,
-    /// All places for connections are taken.
+    Unauthenticated,
+    /// Both nodes have a `-cluster-secret-file`, but the secrets differ.
+    #[error("peer's secret does not match this node's -cluster-secret-file")]
+    SecretMismatch,
+    /// The listener has reached its connection limit.
     #[error("too many connections")]
-    Full,
-    /// Only one side has a `-cluster-secret-file`, and demands a secret that the other does not have.
-    #[error("only one of the two nodes has a -cluster-secret-file: give all nodes of the cluster the same")]
-    Unguarded,
-    /// The hello names a channel that this release does not know.
+    TooManyConnections,
+    /// Only one of the nodes has a `-cluster-secret-file`.
+    #[error("only one of the two nodes has a -cluster-secret-file; configure the same secret on all nodes")]
+    MissingSecretFile,
+    /// The hello specifies a channel that this release does not know.
     #[error("unknown channel {0}")]
-    Channel(u8),
-    /// A frame is longer than its channel allows.
-    #[error("frame of {bytes} bytes, where {bytes_max} are the limit")]
+    UnknownChannel(u8),
+    /// A frame exceeds its channel's size limit.
+    #[error("frame of {bytes} bytes exceeds the limit of {bytes_max} bytes")]
     TooLong {
-        /// The frame's length, as claimed or as given.
+        /// The frame's length, from its header or its payload.
         bytes: usize,
         /// The channel's limit.
         bytes_max: usize,
     },
-    /// A frame fails its checksum.
-    #[error("frame of {0} bytes fails its checksum")]
+    /// A frame is corrupt.
+    #[error("checksum mismatch in frame of {0} bytes")]
     Checksum(usize),
-    /// The connection ended within a frame.
-    #[error("connection ended within a frame, after {0} of its bytes")]
+    /// The connection closed in the middle of a frame.
+    #[error("connection closed after {0} bytes of an incomplete frame")]
     Truncated(usize),
-    /// The connection ended before the other side's hello.
+    /// The connection closed before the peer sent its hello.
     #[error(
-        "closed without a hello: no node of this kind is there, or only one of the two uses TLS (-node-cert on all nodes, or \
-         on none)"
+        "connection closed before handshake: the peer is not a Quorlite node, or only one of the two uses TLS (set \
+         -node-cert on all nodes or on none)"
     )]
-    Silent,
-    /// The peer proved no secret in time.
-    #[error("no proof of a secret in time")]
-    Slow,
-    /// The peer had proved no secret when another connection needed its place.
-    #[error("no proof of a secret, and its place was needed")]
-    Crowded,
-    /// The two sides did not agree on TLS, or do not trust each other.
+    NoHello,
+    /// The peer did not authenticate in time.
+    #[error("authentication timed out")]
+    AuthTimeout,
+    /// An unauthenticated connection was closed to free its slot for a newer connection.
+    #[error("connection was closed because too many connections are waiting to authenticate")]
+    Evicted,
+    /// TLS negotiation or certificate verification failed.
     #[error("TLS: {0}")]
     Tls(io::Error),
     /// The socket failed.
@@ -126,112 +131,111 @@ pub enum Broken {
     Io(#[from] io::Error),
 }
 
-impl From<Broken> for io::Error {
-    fn from(broken: Broken) -> Self {
-        match broken {
-            Broken::Io(error) => error,
-            Broken::Tls(error) => io::Error::new(error.kind(), Broken::Tls(error)),
-            Broken::Slow => io::Error::new(io::ErrorKind::TimedOut, broken),
-            Broken::Full | Broken::Crowded => io::Error::new(io::ErrorKind::ConnectionRefused, broken),
-            Broken::Silent => io::Error::new(io::ErrorKind::UnexpectedEof, broken),
-            Broken::Magic(_)
-            | Broken::Hello
-            | Broken::Version { .. }
-            | Broken::Cluster { .. }
-            | Broken::Stranger
-            | Broken::Secret
-            | Broken::Unguarded
-            | Broken::Channel(_)
-            | Broken::TooLong { .. }
-            | Broken::Checksum(_)
-            | Broken::Truncated(_) => io::Error::new(io::ErrorKind::InvalidData, broken),
+impl From<ConnectionError> for io::Error {
+    fn from(connection_error: ConnectionError) -> Self {
+        match connection_error {
+            ConnectionError::Io(error) => error,
+            ConnectionError::Tls(error) => io::Error::new(error.kind(), ConnectionError::Tls(error)),
+            ConnectionError::AuthTimeout => io::Error::new(io::ErrorKind::TimedOut, connection_error),
+            ConnectionError::TooManyConnections | ConnectionError::Evicted => {
+                io::Error::new(io::ErrorKind::ConnectionRefused, connection_error)
+            }
+            ConnectionError::NoHello => io::Error::new(io::ErrorKind::UnexpectedEof, connection_error),
+            ConnectionError::BadMagic(_)
+            | ConnectionError::HelloChecksum
+            | ConnectionError::VersionMismatch { .. }
+            | ConnectionError::ClusterMismatch { .. }
+            | ConnectionError::Unauthenticated
+            | ConnectionError::SecretMismatch
+            | ConnectionError::MissingSecretFile
+            | ConnectionError::UnknownChannel(_)
+            | ConnectionError::TooLong { .. }
+            | ConnectionError::Checksum(_)
+            | ConnectionError::Truncated(_) => io::Error::new(io::ErrorKind::InvalidData, connection_error),
         }
     }
 }
 
-/// Returns the oldest and the newest version that this process speaks.
-fn spoken() -> (u8, u8) {
+/// Returns the oldest and newest protocol versions that this process supports.
+fn supported_versions() -> (u8, u8) {
     let newest = VERSION_NEWEST;
     #[cfg(debug_assertions)]
-    let newest = newest + crate::releases_ahead();
+    let newest = newest + crate::simulated_release_offset();
     ((newest - 1).max(VERSION_FIRST), newest)
 }
 
-/// The first message on a connection, in both directions.
+/// The first message that each side sends on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hello {
-    /// The oldest version of the protocol that the sender speaks.
+    /// The oldest protocol version that the sender supports.
     pub oldest: u8,
-    /// The newest one.
+    /// The newest protocol version that the sender supports.
     pub newest: u8,
-    /// The purpose of the connection, as [`Channel`] numbers it; the listener repeats it.
+    /// The [`Channel`] discriminant. The listener echoes the dialer's value.
     pub channel: u8,
-    /// The sender has a `-cluster-secret-file`. The proofs follow the hellos.
-    pub is_guarded: bool,
-    /// The sender's cluster; 0 while it is in none.
+    /// True if the sender has a `-cluster-secret-file`. If authentication fails, this flag determines which error is
+    /// reported and whether the admission channel may still be used.
+    pub has_secret_file: bool,
+    /// The sender's cluster ID, or 0 if it has no cluster.
     pub cluster: u64,
 }
 
 impl Hello {
-    /// Creates the hello of this release.
+    /// Creates a hello with this release's protocol versions.
     pub fn new(channel: Channel) -> Self {
-        let (oldest, newest) = spoken();
+        let (oldest, newest) = supported_versions();
         Self {
             oldest,
             newest,
             channel: channel as u8,
-            is_guarded: false,
+            has_secret_file: false,
             cluster: 0,
         }
     }
 
-    /// Returns the hello as bytes.
+    /// Encodes the hello.
     pub fn encode(self) -> [u8; HELLO_BYTES] {
         let mut bytes = [0; HELLO_BYTES];
         bytes[..4].copy_from_slice(&MAGIC);
         bytes[4] = self.oldest;
         bytes[5] = self.newest;
         bytes[6] = self.channel;
-        bytes[7] = u8::from(self.is_guarded);
+        bytes[7] = u8::from(self.has_secret_file);
         bytes[8..16].copy_from_slice(&self.cluster.to_le_bytes());
         let checksum = crc32c::crc32c(&bytes[..16]);
         bytes[16..].copy_from_slice(&checksum.to_le_bytes());
         bytes
     }
 
-    /// Decodes a hello.
-    ///
-    /// # Errors
-    ///
-    /// [`Broken::Magic`], [`Broken::Hello`].
-    pub fn decode(bytes: &[u8; HELLO_BYTES]) -> Result<Self, Broken> {
-        let [m0, m1, m2, m3, oldest, newest, channel, guarded, rest @ ..] = *bytes;
+    /// Decodes a hello, validating its magic bytes and checksum.
+    pub fn decode(bytes: &[u8; HELLO_BYTES]) -> Result<Self, ConnectionError> {
+        let [m0, m1, m2, m3, oldest, newest, channel, has_file, rest @ ..] = *bytes;
         let [i0, i1, i2, i3, i4, i5, i6, i7, c0, c1, c2, c3] = rest;
         if [m0, m1, m2, m3] != MAGIC {
-            return Err(Broken::Magic([m0, m1, m2, m3]));
+            return Err(ConnectionError::BadMagic([m0, m1, m2, m3]));
         }
         if crc32c::crc32c(&bytes[..16]) != u32::from_le_bytes([c0, c1, c2, c3]) {
-            return Err(Broken::Hello);
+            return Err(ConnectionError::HelloChecksum);
         }
         Ok(Self {
             oldest,
             newest,
             channel,
-            is_guarded: guarded != 0,
+            has_secret_file: has_file != 0,
             cluster: u64::from_le_bytes([i0, i1, i2, i3, i4, i5, i6, i7]),
         })
     }
 
-    /// Returns the newest version that both sides speak.
+    /// Returns the newest protocol version that both sides support.
     ///
     /// # Errors
     ///
-    /// [`Broken::Version`] when there is none.
-    pub fn version(self) -> Result<u8, Broken> {
-        let (our_oldest, our_newest) = spoken();
+    /// Returns [`ConnectionError::VersionMismatch`] if there is none.
+    pub fn negotiate_version(self) -> Result<u8, ConnectionError> {
+        let (our_oldest, our_newest) = supported_versions();
         let newest = self.newest.min(our_newest);
         if newest < self.oldest.max(our_oldest) {
-            return Err(Broken::Version {
+            return Err(ConnectionError::VersionMismatch {
                 oldest: self.oldest,
                 newest: self.newest,
             });
@@ -239,39 +243,39 @@ impl Hello {
         Ok(newest)
     }
 
-    /// Returns the channel that the connection is for.
+    /// Returns the connection's channel.
     ///
     /// # Errors
     ///
-    /// [`Broken::Channel`] when this release does not know it.
-    pub fn channel(self) -> Result<Channel, Broken> {
+    /// Returns [`ConnectionError::UnknownChannel`] if this release does not recognize the channel.
+    pub fn channel(self) -> Result<Channel, ConnectionError> {
         match self.channel {
             1 => Ok(Channel::Control),
             2 => Ok(Channel::Append),
             3 => Ok(Channel::Bulk),
             4 => Ok(Channel::Service),
             5 => Ok(Channel::Admission),
-            other => Err(Broken::Channel(other)),
+            other => Err(ConnectionError::UnknownChannel(other)),
         }
     }
 }
 
-/// Returns the size of the largest frame that a channel carries.
+/// Returns the maximum frame size for `channel`.
 pub fn frame_bytes_max(channel: Channel) -> usize {
     match channel {
-        Channel::Control | Channel::Admission => CONTROL_BYTES_MAX,
+        Channel::Control | Channel::Admission => CONTROL_FRAME_BYTES_MAX,
         Channel::Append | Channel::Bulk | Channel::Service => FRAME_BYTES_MAX,
     }
 }
 
-/// Encodes the header that precedes `payload`.
+/// Encodes the frame header for `payload`.
 ///
 /// # Errors
 ///
-/// [`Broken::TooLong`].
-pub fn header(payload: &[u8], bytes_max: usize) -> Result<[u8; HEADER_BYTES], Broken> {
+/// Returns [`ConnectionError::TooLong`] if the payload exceeds `bytes_max`.
+pub fn encode_header(payload: &[u8], bytes_max: usize) -> Result<[u8; HEADER_BYTES], ConnectionError> {
     let bytes = payload.len();
-    let too_long = Broken::TooLong { bytes, bytes_max };
+    let too_long = ConnectionError::TooLong { bytes, bytes_max };
     if bytes > bytes_max {
         return Err(too_long);
     }
@@ -281,12 +285,12 @@ pub fn header(payload: &[u8], bytes_max: usize) -> Result<[u8; HEADER_BYTES], Br
     let length = length.to_le_bytes();
     let mut header = [0; HEADER_BYTES];
     header[..4].copy_from_slice(&length);
-    header[4..].copy_from_slice(&checksum(length, payload).to_le_bytes());
+    header[4..].copy_from_slice(&compute_checksum(length, payload).to_le_bytes());
     Ok(header)
 }
 
-/// Returns headers and payloads in the order in which they are written, without empty payloads.
-pub fn slices<'a>(headers: &'a [[u8; HEADER_BYTES]], payloads: &'a [Bytes]) -> Vec<IoSlice<'a>> {
+/// Interleaves headers and payloads for a vectored write, omitting empty payloads.
+pub fn interleave_frames<'a>(headers: &'a [[u8; HEADER_BYTES]], payloads: &'a [Bytes]) -> Vec<IoSlice<'a>> {
     let pairs = headers.iter().zip(payloads);
     pairs
         .flat_map(|(header, payload)| [&header[..], &payload[..]])
@@ -295,15 +299,15 @@ pub fn slices<'a>(headers: &'a [[u8; HEADER_BYTES]], payloads: &'a [Bytes]) -> V
         .collect()
 }
 
-/// Splits a stream of bytes into frames, without copying them.
+/// Splits a byte stream into frames without copying them.
 #[derive(Debug)]
-pub struct Splitter {
+pub struct FrameDecoder {
     bytes_max: usize,
     buffer: BytesMut,
 }
 
-impl Splitter {
-    /// Creates a splitter for frames of up to `bytes_max` bytes.
+impl FrameDecoder {
+    /// Creates a decoder for frames of up to `bytes_max` bytes.
     pub fn new(bytes_max: usize) -> Self {
         Self {
             bytes_max,
@@ -311,31 +315,33 @@ impl Splitter {
         }
     }
 
-    /// Returns the buffer, with room for the next read.
-    pub fn room(&mut self) -> &mut BytesMut {
-        let held = self.buffer.len();
-        let spare = self.buffer.capacity() - held;
+    /// Returns the buffer, with spare capacity for the next read.
+    pub fn read_buffer(&mut self) -> &mut BytesMut {
+        let buffered = self.buffer.len();
+        let spare = self.buffer.capacity() - buffered;
         let missing = self
-            .length()
-            .map_or(0, |length| (HEADER_BYTES + length).saturating_sub(held));
-        if spare < ROOM_BYTES_MIN.max(missing.min(READ_BYTES)) {
-            // The buffer of a long frame doubles: copying stays linear, and a false length gains nothing.
-            self.buffer.reserve(missing.min(held).max(READ_BYTES));
+            .next_payload_length()
+            .map_or(0, |length| (HEADER_BYTES + length).saturating_sub(buffered));
+        if spare < READ_BUFFER_SPARE_BYTES_MIN.max(missing.min(READ_BUFFER_BYTES)) {
+            // Grow the buffer to at most twice its content, or by one read for a small buffer. The total cost of
+            // copying then stays linear, and a forged length cannot force a large allocation.
+            self.buffer.reserve(missing.min(buffered).max(READ_BUFFER_BYTES));
         }
         &mut self.buffer
     }
 
-    /// Removes the next frame from the buffer, if it is complete.
+    /// Removes and returns the next frame, or `None` if it is incomplete.
     ///
     /// # Errors
     ///
-    /// [`Broken::TooLong`], [`Broken::Checksum`]; the splitter must not be used afterwards.
-    pub fn split(&mut self) -> Result<Option<Bytes>, Broken> {
-        let Some(length) = self.length() else {
+    /// Returns [`ConnectionError::TooLong`] or [`ConnectionError::Checksum`]. The decoder must not be used after an
+    /// error.
+    pub fn next_frame(&mut self) -> Result<Option<Bytes>, ConnectionError> {
+        let Some(length) = self.next_payload_length() else {
             return Ok(None);
         };
         if length > self.bytes_max {
-            return Err(Broken::TooLong {
+            return Err(ConnectionError::TooLong {
                 bytes: length,
                 bytes_max: self.bytes_max,
             });
@@ -346,32 +352,32 @@ impl Splitter {
         let header = self.buffer.split_to(HEADER_BYTES);
         let payload = self.buffer.split_to(length).freeze();
         let expected = u32::from_le_bytes([header[4], header[5], header[6], header[7]]);
-        if checksum([header[0], header[1], header[2], header[3]], &payload) != expected {
-            return Err(Broken::Checksum(length));
+        if compute_checksum([header[0], header[1], header[2], header[3]], &payload) != expected {
+            return Err(ConnectionError::Checksum(length));
         }
         Ok(Some(payload))
     }
 
-    /// Checks that the stream may end here.
+    /// Checks that the stream ended on a frame boundary.
     ///
     /// # Errors
     ///
-    /// [`Broken::Truncated`].
-    pub fn finish(&self) -> Result<(), Broken> {
+    /// Returns [`ConnectionError::Truncated`] if part of a frame remains.
+    pub fn finish(&self) -> Result<(), ConnectionError> {
         if self.buffer.is_empty() {
             Ok(())
         } else {
-            Err(Broken::Truncated(self.buffer.len()))
+            Err(ConnectionError::Truncated(self.buffer.len()))
         }
     }
 
-    fn length(&self) -> Option<usize> {
+    fn next_payload_length(&self) -> Option<usize> {
         let bytes = self.buffer.first_chunk::<4>()?;
-        // All of a header is needed before its length means anything.
+        // Wait for the complete header before using the length.
         (self.buffer.len() >= HEADER_BYTES).then(|| u32::from_le_bytes(*bytes) as usize)
     }
 }
 
-fn checksum(length: [u8; 4], payload: &[u8]) -> u32 {
+fn compute_checksum(length: [u8; 4], payload: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&length), payload)
 }

@@ -1,21 +1,21 @@
-//! Carries frames between nodes: listens on the inter-node port, dials those of other nodes, and moves frames both ways.
+//! The framed transport between nodes: listens on the inter-node port, dials peers, and exchanges checksummed frames.
 //!
-//! This crate owns sockets and bytes. It never decodes the payload of a frame, and knows no other crate of the workspace.
+//! This crate never decodes a frame's payload, and depends on no other crate in the workspace.
 //!
 //! ```text
-//!  dialler ──hello(channel)──────► listener ──► accept(channel, duplex, peer)
-//!          ◄─────────────────hello─
-//!          ◄──proofs of a secret──►
-//!          ◄════════frames════════►             each with its checksum
+//!  dialer ──hello(channel)─────────► listener ──► accept(channel, duplex, peer)
+//!         ◄──────────────────hello──
+//!         ◄──mutual authentication─►
+//!         ◄═══checksummed frames═══►
 //! ```
 //!
 //! Invariants:
-//! * A frame that fails its checksum, or is longer than its channel allows, breaks the connection, and no part of it is
+//! * A frame that fails its checksum or exceeds its channel's size limit closes the connection, and no part of it is
 //!   delivered (D7).
-//! * Memory follows the bytes received, never a length that they claim (D12).
-//! * Bytes that are not this protocol close the connection, and log one line at debug.
-//! * With TLS, no hello and no frame is read before the peer has been verified.
-//! * A peer that has not proved a secret of this node reaches the admission channel only.
+//! * Memory is allocated in proportion to the bytes received, never according to a claimed length (D12).
+//! * Traffic in any other protocol closes the connection and logs one line at debug level.
+//! * With TLS, the peer is verified before any hello or frame is read.
+//! * An unauthenticated peer can use only the admission channel.
 
 pub mod connection;
 pub mod frame;
@@ -37,145 +37,148 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
-pub use crate::connection::{Dial, Listener, TcpTransport};
-pub use crate::frame::Broken;
+pub use crate::connection::{Dial, PeerListener, TcpTransport};
+pub use crate::frame::ConnectionError;
 pub use crate::secret::{ClusterSecret, NodeSecrets};
 
 #[cfg(test)]
 mod tests;
 
-/// Frames that wait in one direction of a duplex. A full queue blocks the sender.
-pub const FRAMES_MAX: usize = 64;
+/// Capacity, in frames, of the send queue and the receive queue of a [`Duplex`]. A full queue blocks the sender.
+pub const QUEUED_FRAMES_MAX: usize = 64;
 
-/// The largest frame, in bytes. A longer one breaks the duplex.
+/// Maximum frame size. A larger frame closes the connection.
 pub const FRAME_BYTES_MAX: usize = 128 * 1024 * 1024;
 
-/// Connections that may wait to be accepted.
-const BACKLOG: u32 = 1024;
+/// The TCP listen backlog.
+const LISTEN_BACKLOG: u32 = 1024;
 
-/// A silent client is probed after this time, and then as often.
+/// Idle time before the first TCP keepalive probe, and the interval between probes.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 
-/// The purpose of a duplex. Each channel has connections of its own, so that bulk transfers never delay a heartbeat.
+/// The purpose of a connection. Each channel uses separate connections, so that a bulk transfer never delays a
+/// heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Channel {
-    /// Votes, pre-votes, heartbeats, transfers, read indexes: one request, one reply, in order.
+    /// Votes, pre-votes, heartbeats, leadership transfers and read indexes. Each request has one response, in order.
     Control = 1,
-    /// Appends: pipelined, replies in request order.
+    /// Pipelined log appends. Responses arrive in request order.
     Append = 2,
     /// Snapshots.
     Bulk = 3,
-    /// Requests between the nodes of a cluster: forwarded operations, joins, descriptions. The store does not use this channel.
+    /// RPCs between cluster members: forwarded operations, joins and node descriptions. Served by `cluster`, not by the
+    /// store.
     Service = 4,
-    /// Requests of nodes that share no cluster yet: to be admitted, and to form one. The only channel that is open to
-    /// peers without a secret; each of their connections lasts a few seconds. The store does not use this channel
-    /// either.
+    /// Join and bootstrap requests between nodes that do not share a cluster yet. This is the only channel that accepts
+    /// unauthenticated peers, whose connections are closed after a few seconds. Served by `cluster`, not by the store.
     Admission = 5,
 }
 
-/// One side of a stream of frames, over any transport.
+/// One end of a bidirectional stream of frames, over any transport.
 ///
-/// Whole frames arrive in order until the stream breaks. Frames that are lost with it are lost silently, as with TCP. Dropping
-/// either half breaks the stream for both sides.
+/// Complete frames arrive in order until the stream closes. As with TCP, frames that are in flight when the stream
+/// closes are lost silently. Dropping either `tx` or `rx` closes the stream for both ends.
 #[derive(Debug)]
 pub struct Duplex {
-    /// Frames to the other side.
+    /// Sends frames to the peer.
     pub tx: mpsc::Sender<Bytes>,
-    /// Frames from the other side; `None` once the stream is broken.
+    /// Receives frames from the peer. Yields `None` once the stream is closed.
     pub rx: mpsc::Receiver<Bytes>,
 }
 
-/// Returns the runtime for connections of [`Channel::Bulk`]. They take seconds of a processor for copies and checksums, which
-/// would delay requests on the same runtime. Called for each such connection.
+/// A function that provides the Tokio runtime for a [`Channel::Bulk`] connection. It is called once per connection.
+/// Bulk transfers need their own runtime because they spend seconds of CPU time on copying and checksums, which would
+/// delay requests on the main runtime.
 pub type BulkRuntime = fn() -> Handle;
 
-/// A future that can be kept in a trait object.
+/// A boxed future, for use in trait objects.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// The cluster of this process, which its hellos name; 0 while it is in none. Clones share the value.
+/// The ID of this node's cluster, or 0 if the node has no cluster. It is sent in the hello that opens each connection.
+/// Clones share the value.
 ///
-/// Nodes of different clusters refuse each other. They meet when an address was given to a node of another cluster, or
-/// when a data directory belongs to a cluster that was abandoned.
+/// Nodes of different clusters reject each other's connections. This matters when an address is reassigned to a node of
+/// another cluster, or when a node starts with the data directory of an abandoned cluster.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterId(Arc<AtomicU64>);
 
 impl ClusterId {
-    /// Sets the cluster to which this process belongs from now on.
+    /// Sets the cluster ID for future handshakes.
     pub fn set(&self, cluster: u64) {
         self.0.store(cluster, Ordering::Relaxed);
     }
 
-    /// Returns the current cluster.
-    pub fn now(&self) -> u64 {
+    /// Returns the current cluster ID.
+    pub fn current(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// Checks the cluster in a peer's hello. A node that is in no cluster yet may speak to all others.
+    /// Validates the cluster ID in a peer's hello. A node without a cluster may connect to any node.
     ///
     /// # Errors
     ///
-    /// [`Broken::Cluster`]
-    pub fn check(&self, theirs: u64) -> Result<(), Broken> {
-        let ours = self.now();
-        if theirs == 0 || ours == 0 || theirs == ours {
+    /// Returns [`ConnectionError::ClusterMismatch`] if the nodes belong to different clusters.
+    pub fn check_peer(&self, remote: u64) -> Result<(), ConnectionError> {
+        let local = self.current();
+        if remote == 0 || local == 0 || remote == local {
             return Ok(());
         }
-        Err(Broken::Cluster { theirs, ours })
+        Err(ConnectionError::ClusterMismatch { remote, local })
     }
 }
 
-/// Counters of the inter-node port, under the names that users know; all start at zero with the process.
+/// Counters for the inter-node port, exposed in `/debug/vars`. They start at zero when the process starts.
 #[derive(Debug, Default)]
-pub struct Counters {
-    /// Connections that were accepted after a valid hello.
+pub struct ListenerCounters {
+    /// Connections accepted after a successful handshake.
     pub connections_handled: AtomicU64,
-    /// Connections whose hello names a channel that this release does not know.
+    /// Connections whose hello specified an unknown channel.
     pub unregistered_handlers: AtomicU64,
-    /// Number of times that the certificate was read.
+    /// Number of times the TLS certificate was loaded.
     pub tls_cert_fetched: AtomicU64,
-    /// Connections closed because too many were open already.
+    /// Connections closed because of a connection limit.
     pub conn_rejected: AtomicU64,
 }
 
-impl Counters {
-    /// Returns the `mux` map of `/debug/vars`.
-    pub fn mux(&self) -> [(&'static str, u64); 3] {
+impl ListenerCounters {
+    /// Returns the names and values of the counters in the `mux` object of `/debug/vars`.
+    pub fn mux_counters(&self) -> [(&'static str, u64); 3] {
         [
-            ("num_connections_handled", read(&self.connections_handled)),
-            ("num_unregistered_handlers", read(&self.unregistered_handlers)),
-            ("num_tls_cert_fetched", read(&self.tls_cert_fetched)),
+            ("num_connections_handled", read_counter(&self.connections_handled)),
+            ("num_unregistered_handlers", read_counter(&self.unregistered_handlers)),
+            ("num_tls_cert_fetched", read_counter(&self.tls_cert_fetched)),
         ]
     }
 }
 
 /// Adds one to `counter`.
-pub fn count(counter: &AtomicU64) {
+pub fn increment_counter(counter: &AtomicU64) {
     counter.fetch_add(1, Ordering::Relaxed);
 }
 
 /// Returns the value of `counter`.
-pub fn read(counter: &AtomicU64) -> u64 {
+pub fn read_counter(counter: &AtomicU64) -> u64 {
     counter.load(Ordering::Relaxed)
 }
 
-/// A listening port. An address that stands for all interfaces covers IPv4 and IPv6, as with Go's servers.
+/// A TCP listener. A wildcard address accepts both IPv4 and IPv6, as it does in Go servers.
 #[derive(Debug)]
 pub struct BoundPort(TcpListener);
 
 impl BoundPort {
-    /// Binds `address`, `host:port`. `0.0.0.0` and `[::]` both mean all interfaces, under IPv4 and IPv6 if the machine has both.
-    /// A name is bound by its first IPv4 address, if it has one.
+    /// Binds `address` (`host:port`). Both `0.0.0.0` and `[::]` listen on all interfaces, on IPv4 and IPv6 if
+    /// available. A host name is bound to its first IPv4 address, if it has one.
     ///
     /// # Errors
     ///
-    /// The address cannot be resolved, or is in use.
+    /// Fails if the address cannot be resolved or is in use.
     pub async fn bind(address: &str) -> io::Result<Self> {
         let mut addresses: Vec<SocketAddr> = tokio::net::lookup_host(address).await?.collect();
         addresses.sort_by_key(SocketAddr::is_ipv6);
         if let Some(any) = addresses.first().filter(|address| address.ip().is_unspecified()) {
-            match bind_both(any.port()) {
-                // No IPv6 here.
+            match bind_dual_stack(any.port()) {
+                // IPv6 is unavailable, so fall back to a plain bind.
                 Err(error) if error.kind() != io::ErrorKind::AddrInUse => {}
                 bound => return bound.map(Self),
             }
@@ -183,51 +186,46 @@ impl BoundPort {
         TcpListener::bind(&*addresses).await.map(Self)
     }
 
-    /// Accepts the next connection. Returns it with the address of the client. Keepalive probes end it when the client's machine
-    /// is gone; otherwise its place and the memory of its request would never be released.
+    /// Accepts a connection and returns it with the client's address.
     ///
-    /// # Errors
-    ///
-    /// The socket's.
+    /// TCP keepalive is enabled, so that the connection closes if the client's machine disappears. Otherwise the
+    /// connection's slot and the memory of its request would never be released.
     pub async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
         let (stream, peer) = self.0.accept().await?;
         let keepalive = TcpKeepalive::new()
             .with_time(KEEPALIVE_INTERVAL)
             .with_interval(KEEPALIVE_INTERVAL);
-        // This fails if the client has hung up meanwhile; the first read then reports it.
+        // Setting keepalive fails if the client has already disconnected. Ignore the error, because the first read will
+        // report the disconnect.
         SockRef::from(&stream).set_tcp_keepalive(&keepalive).ok();
-        // On a port for both, IPv4 clients have addresses such as `::ffff:127.0.0.1`.
+        // A dual-stack socket reports IPv4 clients as mapped addresses such as `::ffff:127.0.0.1`.
         Ok((stream, SocketAddr::new(peer.ip().to_canonical(), peer.port())))
     }
 
     /// Returns the bound address.
-    ///
-    /// # Errors
-    ///
-    /// The socket's.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         self.0.local_addr()
     }
 }
 
 /// Binds one socket for both IPv6 and IPv4.
-fn bind_both(port: u16) -> io::Result<TcpListener> {
+fn bind_dual_stack(port: u16) -> io::Result<TcpListener> {
     let socket = TcpSocket::new_v6()?;
     SockRef::from(&socket).set_only_v6(false)?;
     socket.set_reuseaddr(true)?;
     socket.bind(SocketAddr::from((Ipv6Addr::UNSPECIFIED, port)))?;
-    socket.listen(BACKLOG)
+    socket.listen(LISTEN_BACKLOG)
 }
 
-/// A field of protobuf messages that this release does not know: number 1000, with the value 1.
+/// An encoded protobuf field that this release does not know: field number 1000 with the value 1.
 #[cfg(debug_assertions)]
 const UNKNOWN_FIELD: [u8; 3] = [0xc0, 0x3e, 0x01];
 
-/// Returns the number of releases by which this process pretends to be ahead, so that a test can run nodes of a later
-/// release (D11). The test sets the number in the environment. No released server contains this
-/// (`scripts/nomutations`).
+/// Returns the number of releases by which this process pretends to be newer than it is, so that tests can run
+/// mixed-version clusters (D11). Tests set the value in `QUORLITE_TEST_RELEASES_AHEAD`. `scripts/nomutations` verifies
+/// that release builds do not contain this code.
 #[cfg(debug_assertions)]
-fn releases_ahead() -> u8 {
+fn simulated_release_offset() -> u8 {
     static RELEASES: LazyLock<u8> = LazyLock::new(|| {
         let text = std::env::var("QUORLITE_TEST_RELEASES_AHEAD").ok();
         text.and_then(|text| text.trim().parse().ok()).unwrap_or(0)
@@ -235,10 +233,10 @@ fn releases_ahead() -> u8 {
     *RELEASES
 }
 
-/// Adds [`UNKNOWN_FIELD`] to each message if the process is ahead.
+/// Appends [`UNKNOWN_FIELD`] to each message if this process simulates a newer release.
 #[cfg(debug_assertions)]
 fn add_unknown_field(payloads: &mut [Bytes]) {
-    if releases_ahead() > 0 {
+    if simulated_release_offset() > 0 {
         for payload in payloads {
             *payload = [&payload[..], &UNKNOWN_FIELD].concat().into();
         }

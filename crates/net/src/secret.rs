@@ -1,20 +1,22 @@
-//! Proves on each connection that both ends know a secret of the cluster, without sending it.
+//! Mutual challenge-response authentication: both ends of a connection prove that they know a shared secret, without
+//! sending it.
 //!
 //! ```text
-//!  dialler ──────────────────────────────── hello ──► listener
-//!          ◄── hello, key (32 bytes) ────────────────
-//!          ── key, two proofs (32 bytes each) ──────►   closes if it knows neither secret, except on the admission channel
-//!          ◄── proof ────────────────────────────────
-//!  proof = HMAC-SHA256(secret, side ‖ channel ‖ the listener's key ‖ the dialler's key)
+//!  dialer ──────────────────────────────── hello ──► listener
+//!         ◄── hello, key (32 bytes) ────────────────
+//!         ── key, two proofs (32 bytes each) ──────►   closes if neither is valid, except on the admission channel
+//!         ◄── proof ────────────────────────────────
+//!  proof = HMAC-SHA256(secret, side ‖ channel ‖ listener's key ‖ dialer's key)
 //! ```
 //!
-//! A node has up to two secrets: the one that its cluster drew when it was formed, and the one in `-cluster-secret-file`. A proof
-//! of either counts, so the file can be given to one node after the other. Random bytes stand in for a secret that is missing.
+//! A node has up to two secrets: the secret that was generated when its cluster was formed, and the secret in
+//! `-cluster-secret-file`. A proof of either is accepted, so the file can be rolled out one node at a time. Random
+//! bytes are sent in place of the proof for a missing secret.
 //!
-//! The keys are ephemeral X25519 keys. Nodes that share no secret yet use the admission channel, on which a new member
-//! receives the secret of the cluster. Its frames are encrypted with keys derived from the X25519 agreement, so that an
-//! attacker who only listens learns nothing. Against one who changes the traffic between two nodes, give both a
-//! `-cluster-secret-file`, or use TLS.
+//! The keys are ephemeral X25519 public keys. Nodes that do not share a secret yet use the admission channel, where a
+//! new member receives the cluster secret. Its frames are encrypted with keys derived from the X25519 key agreement,
+//! which protects against passive eavesdropping. To protect against an active man-in-the-middle attack, configure
+//! `-cluster-secret-file` on both nodes or use TLS.
 
 use std::fmt;
 use std::io;
@@ -31,97 +33,98 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 use tracing::debug;
 
-use crate::frame::{Broken, Hello};
-use crate::{Channel, Duplex, FRAMES_MAX};
+use crate::frame::{ConnectionError, Hello};
+use crate::{Channel, Duplex, QUEUED_FRAMES_MAX};
 
 #[cfg(test)]
 mod tests;
 
-/// Bytes of a secret that a cluster draws, of a public key, and of a proof.
+/// Size of a generated secret, a public key and a proof.
 pub const SECRET_BYTES: usize = 32;
 
-/// Shortest secret in a file, in bytes. Shorter ones can be guessed from a proof.
+/// Minimum length of a secret. A shorter secret could be brute-forced from a captured proof.
 const SECRET_BYTES_MIN: usize = 16;
 
-/// Secrets that a node can have.
+/// Maximum number of secrets per node: the generated secret and the secret in `-cluster-secret-file`.
 const SECRETS_MAX: usize = 2;
 
+/// A generated secret, a public key or a proof, all of which have the same size.
 type Block = [u8; SECRET_BYTES];
 
-/// Sent in place of the listener's proof when it accepts no further connection.
-const FULL: Block = [0; SECRET_BYTES];
+/// The value that the listener sends instead of its proof when it has reached its connection limit.
+const TOO_MANY_CONNECTIONS_MARKER: Block = [0; SECRET_BYTES];
 
-/// A secret that the nodes of a cluster share; cheap to clone.
+/// A secret shared by the nodes of a cluster; cheap to clone.
 #[derive(Clone)]
 pub struct ClusterSecret(Arc<[u8]>);
 
-/// A file that holds no secret.
+/// The `-cluster-secret-file` is unreadable or does not contain a valid secret.
 #[derive(Debug, thiserror::Error)]
 #[error("-cluster-secret-file {path}: {what}")]
-pub struct NoSecret {
+pub struct SecretFileError {
     path: String,
     what: String,
 }
 
-/// The secrets of one node, which all its connections use. Clones share them.
+/// A node's secrets, used by all of its connections. Clones share the same state.
 #[derive(Clone, Debug, Default)]
-pub struct NodeSecrets(Arc<Known>);
+pub struct NodeSecrets(Arc<SharedSecrets>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct SharedSecrets {
     /// The secret in `-cluster-secret-file`.
     file: Option<ClusterSecret>,
-    /// The secret that the cluster drew when it was formed.
-    drawn: RwLock<Option<ClusterSecret>>,
+    /// The secret that was generated when the cluster was formed.
+    generated: RwLock<Option<ClusterSecret>>,
 }
 
-/// An end of a connection. The proof of one side is not valid for the other.
+/// One end of a connection. Proofs include the side, which prevents reflection attacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Side {
-    Dialler = 1,
+    Dialer = 1,
     Listener = 2,
 }
 
 impl ClusterSecret {
-    /// Reads the secret in a file, without blanks around it. Blocks on the disk.
+    /// Reads a secret from a file, trimming surrounding whitespace. Performs blocking I/O.
     ///
     /// # Errors
     ///
-    /// [`NoSecret`], which does not tell what the file holds.
-    pub fn read(path: &Path) -> Result<Self, NoSecret> {
-        let refused = |what: String| NoSecret {
+    /// The [`SecretFileError`] never includes the file's content.
+    pub fn read(path: &Path) -> Result<Self, SecretFileError> {
+        let invalid = |what: String| SecretFileError {
             path: path.display().to_string(),
             what,
         };
-        let text = std::fs::read(path).map_err(|error| refused(error.to_string()))?;
+        let text = std::fs::read(path).map_err(|error| invalid(error.to_string()))?;
         Self::new(text.trim_ascii()).ok_or_else(|| {
-            refused(format!(
-                "a secret has at least {SECRET_BYTES_MIN} characters; `quorlited token` makes a good one"
+            invalid(format!(
+                "secret must have at least {SECRET_BYTES_MIN} characters; generate one with `quorlited token`"
             ))
         })
     }
 
-    /// Creates a secret from `bytes`; `None` if they are too few.
+    /// Creates a secret from `bytes`, or returns `None` if it would be too short.
     pub fn new(bytes: &[u8]) -> Option<Self> {
         (bytes.len() >= SECRET_BYTES_MIN).then(|| Self(bytes.into()))
     }
 
-    /// Draws a secret for a new cluster.
+    /// Generates a secret for a new cluster.
     ///
     /// # Errors
     ///
-    /// The machine gives no random numbers.
-    pub fn draw() -> io::Result<Self> {
-        Ok(Self(Arc::new(draw()?)))
+    /// Fails if the system's random number generator fails.
+    pub fn generate() -> io::Result<Self> {
+        Ok(Self(Arc::new(random_block()?)))
     }
 
-    /// Returns the secret itself, for the file that keeps it and for a node that is admitted.
+    /// Returns the raw secret, for storing it or sending it to a joining node.
     pub fn bytes(&self) -> &[u8] {
         &self.0
     }
 
-    /// Derives the key for one purpose. Nothing uses the secret itself as a key.
-    pub fn derive(&self, purpose: &str) -> Block {
+    /// Derives a key for `purpose` with HMAC-SHA256. The secret is never used as a key except through this function.
+    pub fn derive_key(&self, purpose: &str) -> Block {
         let key = hmac::Key::new(HMAC_SHA256, &self.0);
         let mut derived = Block::default();
         derived.copy_from_slice(hmac::sign(&key, purpose.as_bytes()).as_ref());
@@ -129,7 +132,7 @@ impl ClusterSecret {
     }
 
     fn proof_key(&self) -> hmac::Key {
-        hmac::Key::new(HMAC_SHA256, &self.derive("prove membership"))
+        hmac::Key::new(HMAC_SHA256, &self.derive_key("prove membership"))
     }
 }
 
@@ -140,203 +143,220 @@ impl fmt::Debug for ClusterSecret {
 }
 
 impl NodeSecrets {
-    /// Creates the secrets of a node. `file` is the secret in its `-cluster-secret-file`, if it has one.
+    /// Creates a node's secrets. `file` is the secret from `-cluster-secret-file`, if configured.
     pub fn new(file: Option<ClusterSecret>) -> Self {
-        let drawn = RwLock::default();
-        Self(Arc::new(Known { file, drawn }))
+        let generated = RwLock::default();
+        Self(Arc::new(SharedSecrets { file, generated }))
     }
 
-    /// Sets the secret of the node's cluster.
-    pub fn set(&self, secret: ClusterSecret) {
-        *self.0.drawn.write().unwrap_or_else(PoisonError::into_inner) = Some(secret);
+    /// Sets the generated cluster secret.
+    pub fn set_generated(&self, secret: ClusterSecret) {
+        *self.0.generated.write().unwrap_or_else(PoisonError::into_inner) = Some(secret);
     }
 
-    /// Returns the secret of the node's cluster. Every member has the same, whatever its `-cluster-secret-file` says: derive keys
-    /// for other purposes from it.
-    pub fn cluster(&self) -> Option<ClusterSecret> {
-        self.0.drawn.read().unwrap_or_else(PoisonError::into_inner).clone()
+    /// Returns the secret that was generated when the cluster was formed, if this node has it. Use this secret to
+    /// derive keys for other purposes, because it is always the same on all members, unlike the secret in
+    /// `-cluster-secret-file`.
+    pub fn generated(&self) -> Option<ClusterSecret> {
+        self.0.generated.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Checks whether the node has a `-cluster-secret-file`.
+    /// Returns whether the node has a `-cluster-secret-file`.
     pub fn has_file(&self) -> bool {
         self.0.file.is_some()
     }
 
-    /// Checks whether two nodes would prove a secret to each other.
-    pub fn shares(&self, other: &Self) -> bool {
-        let theirs = other.all();
-        let is_known = |ours: &ClusterSecret| theirs.iter().flatten().any(|theirs| theirs.0 == ours.0);
-        self.all().iter().flatten().any(is_known)
+    /// Returns whether two nodes have a secret in common and would therefore authenticate each other.
+    pub fn shares_secret_with(&self, other: &Self) -> bool {
+        let remote = other.all_secrets();
+        let is_known = |local: &ClusterSecret| remote.iter().flatten().any(|remote| remote.0 == local.0);
+        self.all_secrets().iter().flatten().any(is_known)
     }
 
-    fn all(&self) -> [Option<ClusterSecret>; SECRETS_MAX] {
-        [self.0.file.clone(), self.cluster()]
+    fn all_secrets(&self) -> [Option<ClusterSecret>; SECRETS_MAX] {
+        [self.0.file.clone(), self.generated()]
     }
 
-    /// Checks whether a connection may stay open. `is_proved` tells that the peer has proved a secret.
-    fn check(&self, channel: Channel, is_proved: bool, theirs: Hello) -> Result<(), Broken> {
-        match (self.has_file(), theirs.is_guarded) {
-            _ if is_proved => Ok(()),
-            _ if channel != Channel::Admission => Err(Broken::Stranger),
+    /// Decides whether a connection may stay open. An unauthenticated peer may use only the admission channel, and only
+    /// if neither node has a `-cluster-secret-file`.
+    fn check_access(&self, channel: Channel, is_authenticated: bool, remote: Hello) -> Result<(), ConnectionError> {
+        match (self.has_file(), remote.has_secret_file) {
+            _ if is_authenticated => Ok(()),
+            _ if channel != Channel::Admission => Err(ConnectionError::Unauthenticated),
             (false, false) => Ok(()),
-            (true, true) => Err(Broken::Secret),
-            (true, false) | (false, true) => Err(Broken::Unguarded),
+            (true, true) => Err(ConnectionError::SecretMismatch),
+            (true, false) | (false, true) => Err(ConnectionError::MissingSecretFile),
         }
     }
 }
 
-/// The data of a connection that a proof covers.
-struct Subject {
+/// The handshake data that a proof authenticates.
+struct Transcript {
     channel: Channel,
     listener: Block,
-    dialler: Block,
+    dialer: Block,
 }
 
-impl Subject {
-    fn text(&self, side: Side) -> Vec<u8> {
-        [&[side as u8, self.channel as u8][..], &self.listener, &self.dialler].concat()
+impl Transcript {
+    fn message_to_sign(&self, side: Side) -> Vec<u8> {
+        [&[side as u8, self.channel as u8][..], &self.listener, &self.dialer].concat()
     }
 
-    fn prove(&self, side: Side, secret: &ClusterSecret) -> Block {
+    fn compute_proof(&self, side: Side, secret: &ClusterSecret) -> Block {
         let mut proof = Block::default();
-        proof.copy_from_slice(hmac::sign(&secret.proof_key(), &self.text(side)).as_ref());
+        proof.copy_from_slice(hmac::sign(&secret.proof_key(), &self.message_to_sign(side)).as_ref());
         proof
     }
 
-    fn is_proved(&self, side: Side, secret: &ClusterSecret, proof: &Block) -> bool {
-        hmac::verify(&secret.proof_key(), &self.text(side), proof).is_ok()
+    fn verify_proof(&self, side: Side, secret: &ClusterSecret, proof: &Block) -> bool {
+        hmac::verify(&secret.proof_key(), &self.message_to_sign(side), proof).is_ok()
     }
 }
 
-/// Proves this node's secrets to the listener, whose hello is `theirs`, and checks its proof. Returns the keys of the connection
-/// if its frames are encrypted.
+/// Performs the dialer's side of authentication: sends a proof for each secret and verifies the listener's proof.
+/// `remote` is the listener's hello. Returns the keys if the connection's frames are encrypted.
 ///
 /// # Errors
 ///
-/// [`Broken::Stranger`], [`Broken::Secret`], [`Broken::Unguarded`], and the socket's.
-pub(crate) async fn dial<S>(
+/// Returns [`ConnectionError::Unauthenticated`], [`ConnectionError::SecretMismatch`] or
+/// [`ConnectionError::MissingSecretFile`] if authentication fails.
+pub(crate) async fn authenticate_as_dialer<S>(
     secrets: &NodeSecrets,
     channel: Channel,
-    theirs: Hello,
+    remote: Hello,
     socket: &mut S,
-) -> Result<Option<FrameKeys>, Broken>
+) -> Result<Option<FrameKeys>, ConnectionError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     let mut listener = Block::default();
     socket.read_exact(&mut listener).await?;
-    let (private, dialler) = draw_key()?;
-    let subject = Subject {
+    let (private, dialer) = generate_key_pair()?;
+    let transcript = Transcript {
         channel,
         listener,
-        dialler,
+        dialer,
     };
-    let known = secrets.all();
-    let mut message = dialler.to_vec();
+    let known = secrets.all_secrets();
+    let mut message = dialer.to_vec();
     for secret in &known {
-        let proof = secret.as_ref().map(|secret| subject.prove(Side::Dialler, secret));
-        message.extend(proof.map_or_else(draw, Ok)?);
+        let proof = secret
+            .as_ref()
+            .map(|secret| transcript.compute_proof(Side::Dialer, secret));
+        message.extend(proof.map_or_else(random_block, Ok)?);
     }
     socket.write_all(&message).await?;
     let mut proof = Block::default();
-    let is_answered = socket.read_exact(&mut proof).await.is_ok();
-    if is_answered && proof == FULL {
-        return Err(Broken::Full);
+    // A listener that rejects the proofs closes the connection. Defer the read error, so that `check_access` can report
+    // the more specific cause.
+    let has_response = socket.read_exact(&mut proof).await.is_ok();
+    if has_response && proof == TOO_MANY_CONNECTIONS_MARKER {
+        return Err(ConnectionError::TooManyConnections);
     }
-    let is_proved = |secret: &ClusterSecret| subject.is_proved(Side::Listener, secret, &proof);
-    let is_proved = is_answered && known.iter().flatten().any(is_proved);
-    secrets.check(channel, is_proved, theirs)?;
-    if !is_answered {
+    let is_valid = |secret: &ClusterSecret| transcript.verify_proof(Side::Listener, secret, &proof);
+    let is_valid = has_response && known.iter().flatten().any(is_valid);
+    secrets.check_access(channel, is_valid, remote)?;
+    if !has_response {
         return Err(io::Error::from(io::ErrorKind::ConnectionReset).into());
     }
-    FrameKeys::agree(Side::Dialler, private, &subject)
+    FrameKeys::from_key_agreement(Side::Dialer, private, &transcript)
 }
 
-/// A dialler that has sent its proofs, and waits for that of the listener.
+/// The listener's state after it has received the dialer's proofs and before it sends its own.
 pub(crate) struct PendingProof {
     private: EphemeralPrivateKey,
-    subject: Subject,
-    shared: Option<ClusterSecret>,
+    transcript: Transcript,
+    shared_secret: Option<ClusterSecret>,
 }
 
 impl PendingProof {
-    /// Receives the proofs of the dialler, whose hello is `theirs`.
+    /// Sends the listener's key, then receives and verifies the dialer's proofs. `remote` is the dialer's hello.
     ///
     /// # Errors
     ///
-    /// The same as those of [`dial`].
-    pub async fn meet<S>(secrets: &NodeSecrets, channel: Channel, theirs: Hello, socket: &mut S) -> Result<Self, Broken>
+    /// The same as for [`authenticate_as_dialer`].
+    pub async fn receive<S>(
+        secrets: &NodeSecrets,
+        channel: Channel,
+        remote: Hello,
+        socket: &mut S,
+    ) -> Result<Self, ConnectionError>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        let (private, listener) = draw_key()?;
+        let (private, listener) = generate_key_pair()?;
         socket.write_all(&listener).await?;
-        let mut dialler = Block::default();
-        socket.read_exact(&mut dialler).await?;
+        let mut dialer = Block::default();
+        socket.read_exact(&mut dialer).await?;
         let mut proofs = [Block::default(); SECRETS_MAX];
         for proof in &mut proofs {
             socket.read_exact(proof).await?;
         }
-        let subject = Subject {
+        let transcript = Transcript {
             channel,
             listener,
-            dialler,
+            dialer,
         };
-        let is_proved = |secret: &ClusterSecret| {
-            let is_proof = |proof| subject.is_proved(Side::Dialler, secret, proof);
+        let is_valid = |secret: &ClusterSecret| {
+            let is_proof = |proof| transcript.verify_proof(Side::Dialer, secret, proof);
             proofs.iter().any(is_proof)
         };
-        let shared = secrets.all().into_iter().flatten().find(is_proved);
-        secrets.check(channel, shared.is_some(), theirs)?;
+        let shared = secrets.all_secrets().into_iter().flatten().find(is_valid);
+        secrets.check_access(channel, shared.is_some(), remote)?;
         Ok(Self {
             private,
-            subject,
-            shared,
+            transcript,
+            shared_secret: shared,
         })
     }
 
-    /// Checks whether the dialler has proved a secret.
-    pub fn is_member(&self) -> bool {
-        self.shared.is_some()
+    /// Returns whether the dialer is authenticated.
+    pub fn is_authenticated(&self) -> bool {
+        self.shared_secret.is_some()
     }
 
-    /// Tells the dialler that there is no room for its connection. Returns the error with which the connection ends.
-    pub async fn refuse<S: AsyncWrite + Unpin>(self, socket: &mut S) -> Broken {
-        match socket.write_all(&FULL).await {
-            Ok(()) => Broken::Full,
+    /// Notifies the dialer that the connection limit has been reached. Returns the error that closes the connection.
+    pub async fn reject<S: AsyncWrite + Unpin>(self, socket: &mut S) -> ConnectionError {
+        match socket.write_all(&TOO_MANY_CONNECTIONS_MARKER).await {
+            Ok(()) => ConnectionError::TooManyConnections,
             Err(error) => error.into(),
         }
     }
 
-    /// Proves the shared secret to the dialler, if there is one. Returns the keys of the connection if its frames are encrypted.
-    ///
-    /// # Errors
-    ///
-    /// The socket's.
-    pub async fn answer<S: AsyncWrite + Unpin>(self, socket: &mut S) -> Result<Option<FrameKeys>, Broken> {
-        let proof = self.shared.map(|secret| self.subject.prove(Side::Listener, &secret));
-        socket.write_all(&proof.map_or_else(draw, Ok)?).await?;
-        FrameKeys::agree(Side::Listener, self.private, &self.subject)
+    /// Sends the listener's proof for the secret that both nodes share, or random bytes if they share none. Returns the
+    /// keys if the connection's frames are encrypted.
+    pub async fn respond<S: AsyncWrite + Unpin>(self, socket: &mut S) -> Result<Option<FrameKeys>, ConnectionError> {
+        let proof = self
+            .shared_secret
+            .map(|secret| self.transcript.compute_proof(Side::Listener, &secret));
+        socket.write_all(&proof.map_or_else(random_block, Ok)?).await?;
+        FrameKeys::from_key_agreement(Side::Listener, self.private, &self.transcript)
     }
 }
 
-/// The keys of a connection whose frames are encrypted, one for each direction.
+/// The keys of an encrypted connection, one for each direction.
 pub(crate) struct FrameKeys {
-    ours: LessSafeKey,
-    theirs: LessSafeKey,
+    seal_key: LessSafeKey,
+    open_key: LessSafeKey,
 }
 
 impl FrameKeys {
-    fn agree(side: Side, private: EphemeralPrivateKey, subject: &Subject) -> Result<Option<Self>, Broken> {
-        if subject.channel != Channel::Admission {
+    /// Derives the keys from the X25519 key agreement. Returns `None` on every channel except the admission channel,
+    /// because only that channel's frames are encrypted.
+    fn from_key_agreement(
+        side: Side,
+        private: EphemeralPrivateKey,
+        transcript: &Transcript,
+    ) -> Result<Option<Self>, ConnectionError> {
+        if transcript.channel != Channel::Admission {
             return Ok(None);
         }
         let peer = match side {
-            Side::Dialler => subject.listener,
-            Side::Listener => subject.dialler,
+            Side::Dialer => transcript.listener,
+            Side::Listener => transcript.dialer,
         };
         let derive = |shared: &[u8]| {
-            let salt = Salt::new(HKDF_SHA256, &[subject.listener, subject.dialler].concat());
+            let salt = Salt::new(HKDF_SHA256, &[transcript.listener, transcript.dialer].concat());
             let extracted = salt.extract(shared);
             let key = |sender: Side| {
                 let sender = [sender as u8];
@@ -344,29 +364,28 @@ impl FrameKeys {
                 let expanded = extracted.expand(&info, &CHACHA20_POLY1305);
                 expanded.map(|key| LessSafeKey::new(UnboundKey::from(key)))
             };
-            Ok::<_, ring::error::Unspecified>([key(Side::Dialler)?, key(Side::Listener)?])
+            Ok::<_, ring::error::Unspecified>([key(Side::Dialer)?, key(Side::Listener)?])
         };
         let agreed = agree_ephemeral(private, &UnparsedPublicKey::new(&X25519, peer), derive);
-        let [dialler, listener] = agreed.flatten().map_err(|_| Broken::Secret)?;
-        let (ours, theirs) = match side {
-            Side::Dialler => (dialler, listener),
-            Side::Listener => (listener, dialler),
+        let [dialer, listener] = agreed.flatten().map_err(|_| ConnectionError::SecretMismatch)?;
+        let (seal_key, open_key) = match side {
+            Side::Dialer => (dialer, listener),
+            Side::Listener => (listener, dialer),
         };
-        Ok(Some(Self { ours, theirs }))
+        Ok(Some(Self { seal_key, open_key }))
     }
 
-    /// Encrypts the frames that leave through `duplex`, and decrypts those that arrive. A frame that was changed on its
-    /// way breaks the stream.
+    /// Wraps `duplex` to encrypt outgoing frames and decrypt incoming frames. A tampered frame closes the stream.
     pub fn wrap(self, duplex: Duplex) -> Duplex {
         let Duplex {
             tx: out,
             rx: mut incoming,
         } = duplex;
-        let (tx, mut outgoing) = mpsc::channel::<Bytes>(FRAMES_MAX);
-        let (handed_on, rx) = mpsc::channel(FRAMES_MAX);
-        let Self { ours, theirs } = self;
+        let (tx, mut outgoing) = mpsc::channel::<Bytes>(QUEUED_FRAMES_MAX);
+        let (decrypted, rx) = mpsc::channel(QUEUED_FRAMES_MAX);
+        let Self { seal_key, open_key } = self;
         tokio::spawn(async move {
-            let mut number = 0;
+            let mut sequence = 0;
             while let Some(frame) = next_frame(&mut outgoing, &out).await {
                 #[cfg(debug_assertions)]
                 let frame = {
@@ -375,32 +394,32 @@ impl FrameKeys {
                     frame
                 };
                 let mut bytes = frame.to_vec();
-                let sealed = ours.seal_in_place_append_tag(nonce(number), Aad::empty(), &mut bytes);
+                let sealed = seal_key.seal_in_place_append_tag(frame_nonce(sequence), Aad::empty(), &mut bytes);
                 if sealed.is_err() || out.send(bytes.into()).await.is_err() {
                     return;
                 }
-                number += 1;
+                sequence += 1;
             }
         });
         tokio::spawn(async move {
-            let mut number = 0;
-            while let Some(frame) = next_frame(&mut incoming, &handed_on).await {
+            let mut sequence = 0;
+            while let Some(frame) = next_frame(&mut incoming, &decrypted).await {
                 let mut bytes = frame.to_vec();
-                let Ok(plain) = theirs.open_in_place(nonce(number), Aad::empty(), &mut bytes) else {
-                    debug!("a frame was changed on its way");
+                let Ok(plain) = open_key.open_in_place(frame_nonce(sequence), Aad::empty(), &mut bytes) else {
+                    debug!("could not decrypt frame");
                     return;
                 };
-                if handed_on.send(Bytes::copy_from_slice(plain)).await.is_err() {
+                if decrypted.send(Bytes::copy_from_slice(plain)).await.is_err() {
                     return;
                 }
-                number += 1;
+                sequence += 1;
             }
         });
         Duplex { tx, rx }
     }
 }
 
-/// Receives a frame. Returns `None` once either side has closed its end.
+/// Receives a frame from `from`, or returns `None` once `from` or `to` is closed.
 async fn next_frame(from: &mut mpsc::Receiver<Bytes>, to: &mpsc::Sender<Bytes>) -> Option<Bytes> {
     tokio::select! {
         frame = from.recv() => frame,
@@ -408,27 +427,28 @@ async fn next_frame(from: &mut mpsc::Receiver<Bytes>, to: &mpsc::Sender<Bytes>) 
     }
 }
 
-/// The nonce of the frame with this number. Each direction has a key of its own, so none is used twice.
-fn nonce(number: u64) -> Nonce {
+/// Returns the nonce for a frame's sequence number. Each direction has its own key, so a nonce is never reused with the
+/// same key.
+fn frame_nonce(sequence: u64) -> Nonce {
     let mut bytes = [0; NONCE_LEN];
-    bytes[..8].copy_from_slice(&number.to_le_bytes());
+    bytes[..8].copy_from_slice(&sequence.to_le_bytes());
     Nonce::assume_unique_for_key(bytes)
 }
 
-fn draw_key() -> Result<(EphemeralPrivateKey, Block), Broken> {
-    let private = EphemeralPrivateKey::generate(&X25519, &SystemRandom::new()).map_err(|_| no_random_numbers())?;
-    let public = private.compute_public_key().map_err(|_| no_random_numbers())?;
+fn generate_key_pair() -> Result<(EphemeralPrivateKey, Block), ConnectionError> {
+    let private = EphemeralPrivateKey::generate(&X25519, &SystemRandom::new()).map_err(|_| rng_error())?;
+    let public = private.compute_public_key().map_err(|_| rng_error())?;
     let mut bytes = Block::default();
     bytes.copy_from_slice(public.as_ref());
     Ok((private, bytes))
 }
 
-fn draw() -> io::Result<Block> {
+fn random_block() -> io::Result<Block> {
     let mut block = Block::default();
-    SystemRandom::new().fill(&mut block).map_err(|_| no_random_numbers())?;
+    SystemRandom::new().fill(&mut block).map_err(|_| rng_error())?;
     Ok(block)
 }
 
-fn no_random_numbers() -> io::Error {
-    io::Error::other("this machine gives no random numbers")
+fn rng_error() -> io::Error {
+    io::Error::other("system random number generator is unavailable")
 }

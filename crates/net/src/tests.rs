@@ -1,4 +1,4 @@
-//! Tests of the port: frames against every split and damage, connections against garbage.
+//! Tests framing under arbitrary splits and corruption, and connections under invalid input.
 
 mod frames;
 mod ports;

@@ -1,13 +1,16 @@
-//! Encrypts connections with TLS, and verifies the certificates of peers.
+//! Configures TLS and verifies peer certificates.
 //!
 //! ```text
-//!  files ──► Certificate ──┬──► Acceptor    for each port: verifies clients if the options say so
-//!       └──► Authorities ──┴──► Connector   for dialling other nodes: verifies them, and presents the node's own certificate
+//!  files ──► Certificate ──┬──► Acceptor    one per port; optionally verifies client certificates
+//!       └──► TrustStore ───┴──► Connector   dials other nodes; verifies them and presents this node's certificate
 //! ```
 //!
+//! Certificates can be rotated without a restart. If a renewal replaces the certificate before its key, for example,
+//! handshakes continue to use the old pair until both files match.
+//!
 //! Invariants:
-//! * A certificate and its key are read again when their files change. A pair that cannot be used never replaces one that can.
-//! * A peer proves that it holds the key of its certificate, even where any certificate is accepted.
+//! * A certificate and its key are reloaded when their files change. An invalid pair never replaces a valid one.
+//! * A peer must prove possession of its certificate's private key, even if certificate verification is disabled.
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -36,156 +39,150 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 use tracing::{info, warn};
 
-use crate::frame::Broken;
+use crate::frame::ConnectionError;
 
-/// The explanation for a certificate of X.509 version 1, which cannot be traced to its authority.
-const VERSION_1_REFUSED: &str = "it is of X.509 version 1, which cannot be verified: make one of version 3, with \
-                                 `quorlited cert`, or with `openssl x509 -req` and `-extfile`";
+/// The error message for an X.509 version 1 certificate, whose chain cannot be verified.
+const VERSION_1_UNSUPPORTED_MESSAGE: &str = "X.509 version 1 certificates cannot be verified; create a version 3 certificate with `quorlited cert`, or with \
+     `openssl x509 -req` and `-extfile`";
 
-/// The library's error for a certificate of X.509 version 1.
-const VERSION_1: &str = "UnsupportedCertVersion";
+/// The error text that rustls returns for an X.509 version 1 certificate.
+const RUSTLS_VERSION_1_ERROR: &str = "UnsupportedCertVersion";
 
-/// The object identifier of common names, 2.5.4.3, in DER.
-const COMMON_NAME: &[u8] = &[0x55, 0x04, 0x03];
+/// The DER encoding of the common name OID, 2.5.4.3.
+const COMMON_NAME_OID: &[u8] = &[0x55, 0x04, 0x03];
 
-/// Time before the end of a certificate from which on warnings are logged.
-const REMAINING_MIN: Duration = Duration::from_hours(30 * 24);
+/// How long before a certificate expires the server starts to log warnings.
+const EXPIRY_WARNING_THRESHOLD: Duration = Duration::from_hours(30 * 24);
 
-/// Interval between two warnings that a certificate ends soon.
-const WARNING_INTERVAL: Duration = Duration::from_hours(24);
+/// Interval between certificate expiry warnings.
+const EXPIRY_WARNING_INTERVAL: Duration = Duration::from_hours(24);
 
-/// The reason why TLS cannot be set up.
+/// An error in the TLS configuration.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A file cannot be read.
-    #[error("read {path}: {source}")]
+    #[error("could not read {path}: {source}")]
     Read {
         /// The file.
         path: PathBuf,
         /// The cause.
         source: io::Error,
     },
-    /// A file does not hold what it should.
-    #[error("{path} holds no {what} in PEM form")]
+    /// A file does not contain the expected PEM object.
+    #[error("{path} does not contain a {what} in PEM format")]
     Missing {
         /// The file.
         path: PathBuf,
         /// The object that was expected in the file.
         what: &'static str,
     },
-    /// A certificate or key cannot be used, or the two do not belong together.
-    #[error("{path} cannot be used: {source}")]
+    /// A certificate or key is invalid, or the two do not match.
+    #[error("could not use certificate {path}: {source}")]
     Unusable {
-        /// The certificate's file.
+        /// The certificate file.
         path: PathBuf,
         /// The cause.
         source: rustls::Error,
     },
-    /// A key is of a kind that the library cannot use.
+    /// The key type is not supported.
     #[error(
-        "{path} holds {what}, which is not supported: use a key on the curve P-256 or P-384, an RSA key or Ed25519; \
-         `openssl ecparam -name prime256v1 -genkey -noout` makes one"
+        "{path} contains {what}, which is not supported; use a P-256, P-384, RSA or Ed25519 key, e.g. from `openssl \
+         ecparam -name prime256v1 -genkey -noout`"
     )]
-    Key {
+    UnsupportedKey {
         /// The file.
         path: PathBuf,
-        /// The key.
+        /// A description of the key.
         what: &'static str,
     },
-    /// The name that peers must have is not valid.
+    /// The server name to verify is invalid.
     #[error("{0} is neither a host name nor an IP address")]
     ServerName(String),
 }
 
 /// The TLS options of one port.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Options {
-    /// File with the certificate, followed by its chain; PEM.
+pub struct TlsOptions {
+    /// PEM file with the certificate, followed by its chain.
     pub cert: PathBuf,
-    /// File with the certificate's key; PEM.
+    /// PEM file with the certificate's private key.
     pub key: PathBuf,
-    /// File with the trusted authorities; PEM. `None` means those of the system.
+    /// PEM file with the trusted CA certificates, or `None` to use the system's CAs.
     pub ca: Option<PathBuf>,
-    /// Demands a trusted certificate of clients.
+    /// Whether clients must present a trusted certificate (mutual TLS).
     pub verifies_clients: bool,
     /// The common name that a client's certificate must have.
     pub common_name: Option<String>,
 }
 
-/// The certificate that a node demands of those that it dials.
+/// How a node verifies the certificates of the peers that it dials.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Demand {
-    /// Any certificate will do.
-    Nothing,
-    /// A trusted certificate for the host that was dialled.
-    DialledHost,
-    /// A trusted certificate for this name.
+pub enum ServerVerification {
+    /// Accept any certificate.
+    Disabled,
+    /// Require a trusted certificate for the dialed host.
+    DialedHost,
+    /// Require a trusted certificate for this name.
     Name(String),
 }
 
-/// Starts TLS on the connections that a port accepts. Clones share the certificate.
+/// Performs the TLS handshake on accepted connections. Clones share the certificate.
 #[derive(Clone, Debug)]
 pub struct Acceptor {
     config: Arc<ServerConfig>,
     certificate: Arc<Certificate>,
 }
 
-/// Starts TLS on connections to other nodes.
+/// Performs the TLS handshake on connections to other nodes.
 #[derive(Clone, Debug)]
 pub struct Connector {
     config: Arc<ClientConfig>,
-    /// The name that certificates must have, in place of the dialled host.
+    /// The server name to verify instead of the dialed host.
     name: Option<ServerName<'static>>,
 }
 
-impl Options {
-    /// Creates the acceptor of a port that offers `protocols` by ALPN, the preferred one first; empty if the port has only one.
-    ///
-    /// # Errors
-    ///
-    /// [`Error`]
-    pub fn acceptor(&self, protocols: &[&str]) -> Result<Acceptor, Error> {
+impl TlsOptions {
+    /// Creates an acceptor that offers `protocols` through ALPN, in order of preference. Pass an empty list if the port
+    /// has only one protocol.
+    pub fn create_acceptor(&self, protocols: &[&str]) -> Result<Acceptor, Error> {
         let clients = self
-            .authorities(self.verifies_clients)?
+            .load_trust_store(self.verifies_clients)?
             .filter(|_| self.verifies_clients);
-        self.acceptor_with(Certificate::open(&self.cert, &self.key)?, clients, protocols)
+        self.build_acceptor(Certificate::open(&self.cert, &self.key)?, clients, protocols)
     }
 
-    /// Creates both sides of TLS between nodes, which present the same certificate.
-    ///
-    /// # Errors
-    ///
-    /// [`Error`]
-    pub fn between_nodes(&self, demand: &Demand) -> Result<(Acceptor, Connector), Error> {
+    /// Creates the acceptor and the connector for inter-node TLS. Both present the same certificate.
+    pub fn create_inter_node_tls(&self, verification: &ServerVerification) -> Result<(Acceptor, Connector), Error> {
         let certificate = Certificate::open(&self.cert, &self.key)?;
-        let verifies_servers = *demand != Demand::Nothing;
-        let authorities = self.authorities(self.verifies_clients || verifies_servers)?;
+        let verifies_servers = *verification != ServerVerification::Disabled;
+        let authorities = self.load_trust_store(self.verifies_clients || verifies_servers)?;
         let clients = authorities.clone().filter(|_| self.verifies_clients);
         let servers = authorities.filter(|_| verifies_servers);
-        let connector = Connector::new(Arc::clone(&certificate), servers, demand)?;
-        Ok((self.acceptor_with(certificate, clients, &[])?, connector))
+        let connector = Connector::new(Arc::clone(&certificate), servers, verification)?;
+        Ok((self.build_acceptor(certificate, clients, &[])?, connector))
     }
 
-    /// Returns the authorities to trust. A configured file is read, and must be usable, even if no peer `is_verified`.
-    fn authorities(&self, is_verified: bool) -> Result<Option<Arc<Authorities>>, Error> {
+    /// Loads the trusted CAs. A configured CA file is always read and validated. Without one, the system's CAs are
+    /// loaded only if `verifies_peers` is true.
+    fn load_trust_store(&self, verifies_peers: bool) -> Result<Option<Arc<TrustStore>>, Error> {
         Ok(match &self.ca {
-            Some(path) => Some(Arc::new(Authorities::read(path)?)),
-            None => is_verified.then(|| Arc::new(Authorities::of_system())),
+            Some(path) => Some(Arc::new(TrustStore::read(path)?)),
+            None => verifies_peers.then(|| Arc::new(TrustStore::from_system())),
         })
     }
 
-    fn acceptor_with(
+    fn build_acceptor(
         &self,
         certificate: Arc<Certificate>,
-        clients: Option<Arc<Authorities>>,
+        clients: Option<Arc<TrustStore>>,
         protocols: &[&str],
     ) -> Result<Acceptor, Error> {
-        let builder = ServerConfig::builder_with_provider(provider())
+        let builder = ServerConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()
-            .map_err(|source| self.unusable(source))?;
+            .map_err(|source| self.unusable_error(source))?;
         let builder = match clients {
             Some(authorities) => {
-                let check = PeerCheck::new(Some(authorities), self.common_name.clone());
+                let check = PeerVerifier::new(Some(authorities), self.common_name.clone());
                 builder.with_client_cert_verifier(Arc::new(check))
             }
             None => builder.with_no_client_auth(),
@@ -198,7 +195,7 @@ impl Options {
         })
     }
 
-    fn unusable(&self, source: rustls::Error) -> Error {
+    fn unusable_error(&self, source: rustls::Error) -> Error {
         Error::Unusable {
             path: self.cert.clone(),
             source,
@@ -207,11 +204,7 @@ impl Options {
 }
 
 impl Acceptor {
-    /// Starts TLS on an accepted connection.
-    ///
-    /// # Errors
-    ///
-    /// The socket's, and whatever kept the two from agreeing.
+    /// Performs the TLS handshake on an accepted connection.
     pub async fn accept<S>(&self, socket: S) -> io::Result<server::TlsStream<S>>
     where
         S: AsyncRead + AsyncWrite + Unpin,
@@ -219,28 +212,32 @@ impl Acceptor {
         TlsAcceptor::from(Arc::clone(&self.config)).accept(socket).await
     }
 
-    /// Returns the number of times that the certificate was read.
-    pub fn reads(&self) -> u64 {
-        self.certificate.reads()
+    /// Returns how many times the certificate was loaded.
+    pub fn load_count(&self) -> u64 {
+        self.certificate.load_count()
     }
 }
 
 impl Connector {
-    fn new(certificate: Arc<Certificate>, servers: Option<Arc<Authorities>>, demand: &Demand) -> Result<Self, Error> {
-        let name = match demand {
-            Demand::Name(name) => {
+    fn new(
+        certificate: Arc<Certificate>,
+        servers: Option<Arc<TrustStore>>,
+        verification: &ServerVerification,
+    ) -> Result<Self, Error> {
+        let name = match verification {
+            ServerVerification::Name(name) => {
                 Some(ServerName::try_from(name.clone()).map_err(|_| Error::ServerName(name.clone()))?)
             }
-            Demand::Nothing | Demand::DialledHost => None,
+            ServerVerification::Disabled | ServerVerification::DialedHost => None,
         };
-        let config = ClientConfig::builder_with_provider(provider())
+        let config = ClientConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()
             .map_err(|source| Error::Unusable {
                 path: certificate.path().to_owned(),
                 source,
             })?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(PeerCheck::new(servers, None)))
+            .with_custom_certificate_verifier(Arc::new(PeerVerifier::new(servers, None)))
             .with_client_cert_resolver(certificate);
         Ok(Self {
             config: Arc::new(config),
@@ -248,85 +245,88 @@ impl Connector {
         })
     }
 
-    /// Starts TLS on a connection to `address`, `host:port`.
-    ///
-    /// # Errors
-    ///
-    /// The socket's, and whatever kept the two from agreeing.
+    /// Performs the TLS handshake on a connection to `address` (`host:port`).
     pub async fn connect(&self, address: &str, socket: TcpStream) -> io::Result<client::TlsStream<TcpStream>> {
         let name = match &self.name {
             Some(name) => name.clone(),
-            None => server_name(address)?,
+            None => parse_server_name(address)?,
         };
         TlsConnector::from(Arc::clone(&self.config)).connect(name, socket).await
     }
 }
 
-/// Converts an error of a TLS connection: [`Broken::Tls`], which is logged as a warning, if the two sides do not agree, and
-/// [`Broken::Io`] for bytes that are not TLS, or a peer that closes the connection.
-pub(crate) fn convert_error(error: io::Error) -> Broken {
+/// Classifies an error on a TLS connection. Negotiation and verification failures become [`ConnectionError::Tls`],
+/// which is logged as a warning. Non-TLS traffic and disconnects become [`ConnectionError::Io`].
+pub(crate) fn classify_tls_error(error: io::Error) -> ConnectionError {
     match error.get_ref().and_then(|cause| cause.downcast_ref()) {
-        None | Some(rustls::Error::InvalidMessage(_)) => Broken::Io(error),
-        // The text of rustls shows the structure of the error, which users should not see.
+        None | Some(rustls::Error::InvalidMessage(_)) => ConnectionError::Io(error),
+        // For this variant, rustls's message is the `Debug` output of nested error types, so use the message of the
+        // cause instead.
         Some(rustls::Error::InvalidCertificate(CertificateError::Other(cause))) => {
             let text = match cause.to_string() {
-                text if text == VERSION_1 => format!("invalid peer certificate: {VERSION_1_REFUSED}"),
+                text if text == RUSTLS_VERSION_1_ERROR => {
+                    format!("invalid peer certificate: {VERSION_1_UNSUPPORTED_MESSAGE}")
+                }
                 text => format!("invalid peer certificate: {text}"),
             };
-            Broken::Tls(io::Error::new(error.kind(), text))
+            ConnectionError::Tls(io::Error::new(error.kind(), text))
         }
-        Some(_) => Broken::Tls(error),
+        Some(_) => ConnectionError::Tls(error),
     }
 }
 
-/// Returns the host of `address` as certificates name it.
-fn server_name(address: &str) -> io::Result<ServerName<'static>> {
+/// Extracts the TLS server name from `address`.
+fn parse_server_name(address: &str) -> io::Result<ServerName<'static>> {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let host = host.trim_start_matches('[').trim_end_matches(']');
     ServerName::try_from(host.to_owned()).map_err(|_| {
-        let text = format!("{host} is no name that a certificate can have: see -node-verify-server-name");
+        let text = format!(
+            "{host} is not a valid TLS server name; set -node-verify-server-name to the name in the peer's \
+             certificate"
+        );
         io::Error::new(io::ErrorKind::InvalidInput, text)
     })
 }
 
-/// Returns the cryptography of all connections.
+/// Returns the cryptography provider for all connections.
 #[expect(
     deprecated,
-    reason = "rustls prefers a provider with post-quantum keys, which takes a C build of minutes"
+    reason = "rustls prefers a post-quantum provider, whose C code takes minutes to build"
 )]
-fn provider() -> Arc<CryptoProvider> {
+fn crypto_provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// The trusted certificates. Certificates that they have signed are trusted, too.
+/// The trusted CA certificates.
 #[derive(Clone, Debug)]
-pub struct Authorities {
-    /// Verifies the certificates of servers that they have signed.
+pub struct TrustStore {
+    /// Trust anchors for server certificates.
     roots: Arc<RootCertStore>,
-    /// Verifies the certificates of clients that they have signed; `None` if there are no authorities.
+    /// Verifies client certificates, or `None` if there are no CAs.
     clients: Option<Arc<dyn ClientCertVerifier>>,
-    /// The certificates themselves. `openssl req -x509` makes one that is both an authority and the certificate of a
-    /// server, which the rules for chains forbid.
-    listed: Vec<CertificateDer<'static>>,
+    /// The certificates in the CA file. A peer that presents one of them is trusted without chain validation. This is
+    /// needed because `openssl req -x509` creates a self-signed certificate that serves as both CA and server
+    /// certificate, which chain validation would reject.
+    ca_certificates: Vec<CertificateDer<'static>>,
 }
 
-impl Authorities {
-    /// Reads the authorities in a file.
+impl TrustStore {
+    /// Reads CA certificates from a PEM file.
     ///
     /// # Errors
     ///
-    /// [`Error::Read`], [`Error::Missing`], [`Error::Unusable`], [`Error::Key`].
+    /// Fails if the file is unreadable, contains an invalid certificate, or contains no supported certificate.
     pub fn read(path: &Path) -> Result<Self, Error> {
         let listed = read_certificates(path)?;
-        let unusable = listed.iter().filter(|listed| is_on_p521(listed)).count();
+        let unusable = listed.iter().filter(|listed| uses_p521_curve(listed)).count();
         if unusable == listed.len() {
-            return Err(Error::Key {
+            return Err(Error::UnsupportedKey {
                 path: path.to_owned(),
-                what: "an authority whose key is on the curve P-521",
+                what: "a certificate authority with a P-521 key",
             });
         }
         if unusable > 0 {
-            warn!(ca = %path.display(), unusable, "what an authority with a key on the curve P-521 has signed is not believed");
+            warn!(ca = %path.display(), unusable, "certificates signed by a CA with a P-521 key will not be trusted");
         }
         let mut roots = RootCertStore::empty();
         for certificate in &listed {
@@ -338,8 +338,8 @@ impl Authorities {
         Ok(Self::new(roots, listed))
     }
 
-    /// Loads the authorities of the operating system.
-    pub fn of_system() -> Self {
+    /// Loads the operating system's CA certificates.
+    pub fn from_system() -> Self {
         let found = rustls_native_certs::load_native_certs();
         let mut roots = RootCertStore::empty();
         let (usable, _) = roots.add_parsable_certificates(found.certs);
@@ -347,7 +347,7 @@ impl Authorities {
             let errors: Vec<String> = found.errors.iter().map(ToString::to_string).collect();
             warn!(
                 errors = errors.join("; "),
-                "this system has no CA certificates: no peer will be believed without a CA file"
+                "no system CA certificates found; peers cannot be verified without a CA file"
             );
         }
         Self::new(roots, Vec::new())
@@ -355,33 +355,29 @@ impl Authorities {
 
     fn new(roots: RootCertStore, listed: Vec<CertificateDer<'static>>) -> Self {
         let roots = Arc::new(roots);
-        let clients = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider());
+        let clients = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), crypto_provider());
         Self {
             roots,
-            // This fails only without authorities.
+            // This fails only if there are no CAs.
             clients: clients.build().ok(),
-            listed,
+            ca_certificates: listed,
         }
     }
 
-    /// Returns the names of the authorities.
+    /// Returns the subject names of the CAs.
     fn subjects(&self) -> &[DistinguishedName] {
         self.clients
             .as_ref()
             .map_or(&[], |clients| clients.root_hint_subjects())
     }
 
-    /// Checks that `certificate` is trusted for `host`.
-    ///
-    /// # Errors
-    ///
-    /// The reason why it is not.
-    pub fn check(&self, certificate: &CertificateDer<'_>, host: &str) -> Result<(), rustls::Error> {
+    /// Verifies that `certificate` is trusted for `host`.
+    pub fn verify_for_host(&self, certificate: &CertificateDer<'_>, host: &str) -> Result<(), rustls::Error> {
         let name = ServerName::try_from(host).map_err(|_| CertificateError::NotValidForName)?;
         self.check_server(certificate, &[], &name, UnixTime::now())
     }
 
-    /// Checks that a chain of certificates is trusted for the server `name`.
+    /// Verifies a server's certificate chain and name.
     fn check_server(
         &self,
         certificate: &CertificateDer<'_>,
@@ -390,119 +386,118 @@ impl Authorities {
         now: UnixTime,
     ) -> Result<(), rustls::Error> {
         let parsed = ParsedCertificate::try_from(certificate)?;
-        if !self.lists(certificate) {
-            let algorithms = provider().signature_verification_algorithms.all;
+        if !self.contains(certificate) {
+            let algorithms = crypto_provider().signature_verification_algorithms.all;
             verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, algorithms)?;
         }
         verify_server_name(&parsed, name)
     }
 
-    /// Checks that a chain of certificates is trusted for a client.
+    /// Verifies a client's certificate chain.
     fn check_client(
         &self,
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<(), rustls::Error> {
-        if self.lists(certificate) {
+        if self.contains(certificate) {
             return Ok(());
         }
         let clients = self.clients.as_ref().ok_or(CertificateError::UnknownIssuer)?;
         clients.verify_client_cert(certificate, intermediates, now).map(|_| ())
     }
 
-    /// Checks whether `certificate` itself is listed. Its dates do not matter then, like those of any authority.
-    fn lists(&self, certificate: &CertificateDer<'_>) -> bool {
-        self.listed.iter().any(|listed| listed == certificate)
+    /// Returns whether `certificate` is itself one of the CA certificates. As with any trust anchor, its validity
+    /// period is then ignored.
+    fn contains(&self, certificate: &CertificateDer<'_>) -> bool {
+        self.ca_certificates.iter().any(|listed| listed == certificate)
     }
 }
 
-/// A certificate with its key. Each handshake looks at both files, so that a new certificate needs neither restart nor signal.
+/// A certificate and its private key. Each handshake checks both files for changes, so rotation needs no restart or
+/// signal.
 #[derive(Debug)]
 struct Certificate {
     cert: PathBuf,
     key: PathBuf,
-    current: Mutex<Current>,
-    reads: AtomicU64,
+    current: Mutex<LoadedCertificate>,
+    load_count: AtomicU64,
 }
 
 #[derive(Debug)]
-struct Current {
+struct LoadedCertificate {
     pair: Arc<CertifiedKey>,
-    /// Versions of the files that were last read, usable or not: each version is read, and warned of, once.
-    seen: Option<[FileVersion; 2]>,
-    /// Time of the last warning that the certificate ends soon.
-    warned: Option<Instant>,
+    /// The versions of the certificate and key files at the last load attempt, successful or not. Recording failed
+    /// attempts too ensures that an invalid pair is read and reported only once.
+    file_versions: Option<[FileVersion; 2]>,
+    /// When the last expiry warning was logged.
+    last_warning: Option<Instant>,
 }
 
-/// The properties of a file that change when it is written or replaced: inode, length, and time of change in seconds and
+/// File metadata that changes when the file is written or replaced: inode, length, and modification time in seconds and
 /// nanoseconds.
 type FileVersion = (u64, u64, i64, i64);
 
 impl Certificate {
-    /// Reads a certificate and its key.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Read`], [`Error::Missing`], [`Error::Unusable`].
+    /// Loads a certificate and its private key.
     fn open(cert: &Path, key: &Path) -> Result<Arc<Self>, Error> {
-        let seen = versions(cert, key);
-        let pair = read_pair(cert, key)?;
+        let seen = file_versions(cert, key);
+        let pair = read_cert_and_key(cert, key)?;
         if pair
             .cert
             .first()
             .is_some_and(|own| public_key_of_version_1(own).is_some())
         {
-            warn!(cert = %cert.display(), "the certificate is of X.509 version 1, which many clients refuse: make one of version 3");
+            warn!(cert = %cert.display(), "many clients reject X.509 version 1 certificates; create a version 3 certificate");
         }
         let certificate = Self {
             cert: cert.to_owned(),
             key: key.to_owned(),
-            current: Mutex::new(Current {
+            current: Mutex::new(LoadedCertificate {
                 pair,
-                seen,
-                warned: None,
+                file_versions: seen,
+                last_warning: None,
             }),
-            reads: AtomicU64::new(1),
+            load_count: AtomicU64::new(1),
         };
-        certificate.current();
+        certificate.reload_if_changed();
         Ok(Arc::new(certificate))
     }
 
-    /// Returns the path of the certificate's file.
     fn path(&self) -> &Path {
         &self.cert
     }
 
-    /// Returns the number of times that a usable certificate was read.
-    fn reads(&self) -> u64 {
-        self.reads.load(Ordering::Relaxed)
+    /// Returns how many times the certificate was loaded successfully.
+    fn load_count(&self) -> u64 {
+        self.load_count.load(Ordering::Relaxed)
     }
 
-    /// Returns the pair to present now.
-    fn current(&self) -> Arc<CertifiedKey> {
+    /// Returns the certificate and key to present, reloading them if their files have changed.
+    fn reload_if_changed(&self) -> Arc<CertifiedKey> {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-        // The versions are taken before the files are read: a change in between is noticed the next time.
-        let found = versions(&self.cert, &self.key);
-        if found != current.seen {
-            current.seen = found;
-            match read_pair(&self.cert, &self.key) {
+        // Record the file versions before reading the files, so that the next call detects a change that happens during
+        // the read.
+        let found = file_versions(&self.cert, &self.key);
+        if found != current.file_versions {
+            current.file_versions = found;
+            match read_cert_and_key(&self.cert, &self.key) {
                 Ok(pair) => {
-                    info!(cert = %self.cert.display(), "certificate read again");
-                    self.reads.fetch_add(1, Ordering::Relaxed);
+                    info!(cert = %self.cert.display(), "reloaded certificate");
+                    self.load_count.fetch_add(1, Ordering::Relaxed);
                     current.pair = pair;
                 }
-                Err(error) => warn!(%error, "new certificate is of no use, the old one stays"),
+                Err(error) => warn!(%error, "could not reload certificate; keeping the previous certificate"),
             }
         }
-        let is_due = |last: Instant| last.elapsed() >= WARNING_INTERVAL;
-        if current.warned.is_none_or(is_due) {
+        let is_due = |last: Instant| last.elapsed() >= EXPIRY_WARNING_INTERVAL;
+        if current.last_warning.is_none_or(is_due) {
             let now = UnixTime::now().as_secs();
-            let remaining = Duration::from_secs(end_s(&current.pair).saturating_sub(now));
-            if remaining < REMAINING_MIN {
+            let remaining = Duration::from_secs(expires_at_s(&current.pair).saturating_sub(now));
+            if remaining < EXPIRY_WARNING_THRESHOLD {
                 let days = remaining.as_secs() / (24 * 60 * 60);
-                warn!(cert = %self.cert.display(), days, "certificate ends soon: replace it");
-                current.warned = Some(Instant::now());
+                warn!(cert = %self.cert.display(), days, "certificate expires soon; renew it");
+                current.last_warning = Some(Instant::now());
             }
         }
         Arc::clone(&current.pair)
@@ -511,13 +506,13 @@ impl Certificate {
 
 impl ResolvesServerCert for Certificate {
     fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.current())
+        Some(self.reload_if_changed())
     }
 }
 
 impl ResolvesClientCert for Certificate {
     fn resolve(&self, _issuers: &[&[u8]], _schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        Some(self.current())
+        Some(self.reload_if_changed())
     }
 
     fn has_certs(&self) -> bool {
@@ -525,18 +520,20 @@ impl ResolvesClientCert for Certificate {
     }
 }
 
-/// Returns the end of a certificate, in seconds since 1970. The library has no function for it, but names the date in
-/// the error for a certificate that has expired, as all have at the end of time.
-pub(crate) fn end_s(pair: &CertifiedKey) -> u64 {
+/// Returns a certificate's expiry time in seconds since the Unix epoch, or `u64::MAX` if it cannot be determined.
+///
+/// rustls has no accessor for the expiry time, but includes it in the error for an expired certificate. This function
+/// therefore verifies the certificate as of the latest possible time.
+pub(crate) fn expires_at_s(pair: &CertifiedKey) -> u64 {
     let end_of_time = UnixTime::since_unix_epoch(Duration::from_secs(u64::MAX));
-    let refused = pair
+    let result = pair
         .end_entity_cert()
         .and_then(ParsedCertificate::try_from)
         .and_then(|parsed| {
-            let nobody = RootCertStore::empty();
-            verify_server_cert_signed_by_trust_anchor(&parsed, &nobody, &[], end_of_time, &[])
+            let no_roots = RootCertStore::empty();
+            verify_server_cert_signed_by_trust_anchor(&parsed, &no_roots, &[], end_of_time, &[])
         });
-    match refused {
+    match result {
         Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
             not_after.as_secs()
         }
@@ -544,34 +541,34 @@ pub(crate) fn end_s(pair: &CertifiedKey) -> u64 {
     }
 }
 
-fn versions(cert: &Path, key: &Path) -> Option<[FileVersion; 2]> {
-    Some([version(cert)?, version(key)?])
+fn file_versions(cert: &Path, key: &Path) -> Option<[FileVersion; 2]> {
+    Some([file_version(cert)?, file_version(key)?])
 }
 
-fn version(path: &Path) -> Option<FileVersion> {
+fn file_version(path: &Path) -> Option<FileVersion> {
     let file = std::fs::metadata(path).ok()?;
     Some((file.ino(), file.len(), file.mtime(), file.mtime_nsec()))
 }
 
-/// Reads a certificate with its chain, and its private key.
-pub(crate) fn read_pair(cert: &Path, key: &Path) -> Result<Arc<CertifiedKey>, Error> {
+/// Reads a certificate chain and its private key.
+pub(crate) fn read_cert_and_key(cert: &Path, key: &Path) -> Result<Arc<CertifiedKey>, Error> {
     let chain = read_certificates(cert)?;
     let missing = |_| Error::Missing {
         path: key.to_owned(),
-        what: "private key without a password",
+        what: "private key without a passphrase",
     };
-    let private = PrivateKeyDer::from_pem_slice(&read(key)?).map_err(missing)?;
-    let what = match is_on_p521(private.secret_der()) {
-        true => "a key on the curve P-521",
-        false => "a key of an unknown kind",
+    let private = PrivateKeyDer::from_pem_slice(&read_file(key)?).map_err(missing)?;
+    let what = match uses_p521_curve(private.secret_der()) {
+        true => "a P-521 key",
+        false => "a key of unknown type",
     };
-    let private = provider().key_provider.load_private_key(private);
-    let private = private.map_err(|_| Error::Key {
+    let private = crypto_provider().key_provider.load_private_key(private);
+    let private = private.map_err(|_| Error::UnsupportedKey {
         path: key.to_owned(),
         what,
     })?;
     let pair = CertifiedKey::new(chain, private);
-    match keys_match(&pair) {
+    match check_keys_match(&pair) {
         Ok(()) | Err(rustls::Error::InconsistentKeys(InconsistentKeys::Unknown)) => Ok(Arc::new(pair)),
         Err(source) => Err(Error::Unusable {
             path: cert.to_owned(),
@@ -580,18 +577,19 @@ pub(crate) fn read_pair(cert: &Path, key: &Path) -> Result<Arc<CertifiedKey>, Er
     }
 }
 
-/// Checks that the key is that of the certificate, whatever version that has.
-fn keys_match(pair: &CertifiedKey) -> Result<(), rustls::Error> {
+/// Checks that the private key matches the certificate. X.509 version 1 certificates are checked here, because rustls
+/// cannot parse them.
+fn check_keys_match(pair: &CertifiedKey) -> Result<(), rustls::Error> {
     match public_key_of_version_1(pair.end_entity_cert()?) {
-        Some(named) if pair.key.public_key().is_some_and(|own| own == named) => Ok(()),
+        Some(certified_key) if pair.key.public_key().is_some_and(|own| own == certified_key) => Ok(()),
         Some(_) => Err(InconsistentKeys::KeyMismatch.into()),
         None => pair.keys_match(),
     }
 }
 
-/// Reads all certificates of a file; at least one.
+/// Reads all certificates in a file. Fails if there are none.
 fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let text = read(path)?;
+    let text = read_file(path)?;
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
     certificates
         .ok()
@@ -602,60 +600,59 @@ fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error>
         })
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, Error> {
+fn read_file(path: &Path) -> Result<Vec<u8>, Error> {
     std::fs::read(path).map_err(|source| Error::Read {
         path: path.to_owned(),
         source,
     })
 }
 
-/// The error for a trusted certificate with another common name.
+/// A trusted certificate does not have the required common name.
 #[derive(Debug, thiserror::Error)]
-#[error("the common name of the certificate is {found:?}, where {demanded:?} is demanded")]
+#[error("certificate has common name {found:?}, expected {expected:?}")]
 struct WrongCommonName {
     found: String,
-    demanded: String,
+    expected: String,
 }
 
-/// Verifies the certificates of peers: servers that this node dials, and clients that connect.
+/// Verifies both server and client certificates.
 #[derive(Debug)]
-struct PeerCheck {
-    /// The trusted authorities; without them any certificate will do.
-    authorities: Option<Arc<Authorities>>,
+struct PeerVerifier {
+    /// The trusted CAs, or `None` to accept any issuer.
+    authorities: Option<Arc<TrustStore>>,
     /// The common name that a certificate must have.
     common_name: Option<String>,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl PeerCheck {
-    /// Creates a check that accepts certificates that `authorities` trust, and that have the `common_name`. Without
-    /// authorities it accepts any issuer.
-    fn new(authorities: Option<Arc<Authorities>>, common_name: Option<String>) -> Self {
+impl PeerVerifier {
+    fn new(authorities: Option<Arc<TrustStore>>, common_name: Option<String>) -> Self {
         Self {
             authorities,
             common_name,
-            algorithms: provider().signature_verification_algorithms,
+            algorithms: crypto_provider().signature_verification_algorithms,
         }
     }
 
     fn check_common_name(&self, certificate: &CertificateDer<'_>) -> Result<(), rustls::Error> {
-        let Some(demanded) = &self.common_name else {
+        let Some(expected) = &self.common_name else {
             return Ok(());
         };
-        let found = common_name(certificate)?;
-        if found == *demanded {
+        let found = parse_common_name(certificate)?;
+        if found == *expected {
             return Ok(());
         }
         let wrong = WrongCommonName {
             found,
-            demanded: demanded.clone(),
+            expected: expected.clone(),
         };
         Err(CertificateError::Other(OtherError(Arc::new(wrong))).into())
     }
 }
 
-/// The methods by which a peer proves to hold the key of its certificate: the same for both directions.
-macro_rules! checks_signatures {
+/// Implements the handshake signature checks, which prove that the peer has its certificate's private key. They are the
+/// same for servers and clients.
+macro_rules! impl_signature_checks {
     () => {
         fn verify_tls12_signature(
             &self,
@@ -684,7 +681,7 @@ macro_rules! checks_signatures {
     };
 }
 
-impl ServerCertVerifier for PeerCheck {
+impl ServerCertVerifier for PeerVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -700,10 +697,10 @@ impl ServerCertVerifier for PeerCheck {
         Ok(ServerCertVerified::assertion())
     }
 
-    checks_signatures!();
+    impl_signature_checks!();
 }
 
-impl ClientCertVerifier for PeerCheck {
+impl ClientCertVerifier for PeerVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         self.authorities
             .as_ref()
@@ -723,72 +720,76 @@ impl ClientCertVerifier for PeerCheck {
         Ok(ClientCertVerified::assertion())
     }
 
-    checks_signatures!();
+    impl_signature_checks!();
 }
 
-/// Returns the public key of a certificate of X.509 version 1; `None` for all others, which the library reads itself.
+/// Extracts the public key from an X.509 version 1 certificate. Returns `None` for other versions, which rustls parses
+/// itself.
 ///
 /// ```text
 ///  SEQUENCE { SEQUENCE { serial, algorithm, issuer, dates, subject, key }, algorithm, signature }
 /// ```
 fn public_key_of_version_1<'c>(certificate: &'c CertificateDer<'_>) -> Option<SubjectPublicKeyInfoDer<'c>> {
-    const FIELDS_BEFORE: usize = 5;
+    const FIELDS_BEFORE_KEY: usize = 5;
     match ParsedCertificate::try_from(certificate) {
-        Err(rustls::Error::InvalidCertificate(CertificateError::Other(cause))) if cause.to_string() == VERSION_1 => {}
+        Err(rustls::Error::InvalidCertificate(CertificateError::Other(cause)))
+            if cause.to_string() == RUSTLS_VERSION_1_ERROR => {}
         _ => return None,
     }
-    let (signed, _) = element(certificate)?;
-    let (mut fields, _) = element(signed)?;
-    for _ in 0..FIELDS_BEFORE {
-        fields = element(fields)?.1;
+    let (signed, _) = split_der_element(certificate)?;
+    let (mut fields, _) = split_der_element(signed)?;
+    for _ in 0..FIELDS_BEFORE_KEY {
+        fields = split_der_element(fields)?.1;
     }
-    let (_, behind) = element(fields)?;
-    Some(SubjectPublicKeyInfoDer::from(&fields[..fields.len() - behind.len()]))
+    let (_, rest) = split_der_element(fields)?;
+    Some(SubjectPublicKeyInfoDer::from(&fields[..fields.len() - rest.len()]))
 }
 
-/// Checks whether a key, or that of a certificate, is on the curve P-521, which the library does not support.
-fn is_on_p521(der: &[u8]) -> bool {
-    /// The object identifier 1.3.132.0.35, with its head.
-    const P521: &[u8] = &[0x06, 0x05, 0x2b, 0x81, 0x04, 0x00, 0x23];
-    der.windows(P521.len()).any(|window| window == P521)
+/// Returns whether a DER-encoded key or certificate uses the P-521 curve, which the `ring` provider does not support.
+fn uses_p521_curve(der: &[u8]) -> bool {
+    /// The OID 1.3.132.0.35, including its tag and length.
+    const P521_CURVE_OID: &[u8] = &[0x06, 0x05, 0x2b, 0x81, 0x04, 0x00, 0x23];
+    der.windows(P521_CURVE_OID.len()).any(|window| window == P521_CURVE_OID)
 }
 
-/// Returns the common name of a certificate's subject; empty when it has none.
-pub(crate) fn common_name(certificate: &CertificateDer<'_>) -> Result<String, rustls::Error> {
-    // Only a store of authorities returns the subjects of its certificates.
+/// Returns the common name in a certificate's subject, or an empty string if there is none.
+pub(crate) fn parse_common_name(certificate: &CertificateDer<'_>) -> Result<String, rustls::Error> {
+    // rustls exposes a certificate's subject only through a root store.
     let mut subjects = RootCertStore::empty();
     subjects.add(certificate.clone())?;
     let subject = subjects.subjects().pop();
-    let name = subject.as_ref().and_then(|subject| common_name_of(subject.as_ref()));
+    let name = subject
+        .as_ref()
+        .and_then(|subject| common_name_in_subject(subject.as_ref()));
     Ok(name.unwrap_or_default())
 }
 
-/// Finds the last common name in a subject, in DER.
+/// Returns the last common name in a DER-encoded subject.
 ///
 /// ```text
 ///  SEQUENCE { SET { SEQUENCE { identifier, text }, … }, … }
 /// ```
-pub(crate) fn common_name_of(subject: &[u8]) -> Option<String> {
-    let (mut names, _) = element(subject)?;
+pub(crate) fn common_name_in_subject(subject: &[u8]) -> Option<String> {
+    let (mut names, _) = split_der_element(subject)?;
     let mut found = None;
     while !names.is_empty() {
-        let (mut attributes, rest) = element(names)?;
+        let (mut attributes, rest) = split_der_element(names)?;
         names = rest;
         while !attributes.is_empty() {
-            let (attribute, rest) = element(attributes)?;
+            let (attribute, rest) = split_der_element(attributes)?;
             attributes = rest;
-            let (identifier, text) = element(attribute)?;
-            if identifier == COMMON_NAME {
-                found = Some(String::from_utf8_lossy(element(text)?.0).into_owned());
+            let (identifier, text) = split_der_element(attribute)?;
+            if identifier == COMMON_NAME_OID {
+                found = Some(String::from_utf8_lossy(split_der_element(text)?.0).into_owned());
             }
         }
     }
     found
 }
 
-/// Returns the content of the first element of `der`, and the bytes after the element. The length of a certificate fits into two
-/// bytes.
-fn element(der: &[u8]) -> Option<(&[u8], &[u8])> {
+/// Splits `der` into the content of its first element and the remaining bytes. Elements of up to 65,535 bytes are
+/// supported, which is enough for a certificate.
+fn split_der_element(der: &[u8]) -> Option<(&[u8], &[u8])> {
     let (&[_tag, length], rest) = der.split_first_chunk()?;
     let (length, rest) = match length {
         0..=0x7f => (usize::from(length), rest),

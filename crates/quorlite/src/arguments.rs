@@ -1,9 +1,15 @@
-//! Parses command lines against a table of flags, and generates the man page and the completion scripts from such a
-//! table.
+//! Command-line parsing, and generation of the man page and shell completion scripts.
 //!
-//! All sub-commands share one grammar: `--name VALUE`, `--name=VALUE`, `-x VALUE`, `-xVALUE`, `-x=VALUE`, booleans
-//! alone or `=false`, single-letter booleans combined, `--` ends the flags. A separate value may not begin with a dash.
-//! The parser knows no flag by name, and converts values only to numbers and durations.
+//! Each subcommand declares a table of [`CliFlag`]s. All subcommands use the same syntax:
+//!
+//! ```text
+//! --port 4001   --port=4001   -p 4001   -p4001   -p=4001    a flag with a value
+//! --insecure    --insecure=false   -iv                      boolean flags; short ones can be combined
+//! --                                                        ends the flags
+//! ```
+//!
+//! A value in a separate argument must not start with a dash. The parser stores values as strings, and converts them to
+//! numbers or durations on request.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -11,8 +17,8 @@ use std::io::Write as _;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use crate::output::MODES;
-use crate::shell::FLAGS;
+use crate::output::OUTPUT_MODE_NAMES;
+use crate::shell::SHELL_FLAGS;
 use crate::shell::commands::COMMANDS;
 use crate::{Error, sql};
 
@@ -22,107 +28,98 @@ mod tests {
     mod manual;
 }
 
-/// A flag of a command.
-pub struct Flag {
-    /// Name after two dashes.
+/// The definition of a command-line flag.
+pub struct CliFlag {
+    /// Long name, without the leading `--`.
     pub long: &'static str,
-    /// Letter after one dash.
+    /// Short name, without the leading `-`.
     pub short: Option<char>,
-    /// Name of the value in the usage; `None` for a boolean.
+    /// Placeholder for the value in the help text, e.g. `FILE`. `None` for a boolean flag.
     pub value: Option<&'static str>,
-    /// A line of help.
+    /// One-line description.
     pub help: &'static str,
 }
 
 /// A parsed command line.
 #[derive(Debug, Default)]
-pub struct Arguments {
-    /// Arguments that are no flags, in order.
-    pub words: Vec<String>,
+pub struct CliArgs {
+    /// Positional arguments, in order.
+    pub positional: Vec<String>,
     values: BTreeMap<&'static str, Vec<String>>,
 }
 
-impl Arguments {
-    /// Parses `line` against `table`; the last one of a repeated flag wins, unless [`Arguments::all`] are asked for.
+impl CliArgs {
+    /// Parses `args` using the flag definitions in `table`. If a flag is repeated, [`CliArgs::value`] returns its last
+    /// value, and [`CliArgs::values_of`] returns every value.
     ///
     /// # Errors
     ///
-    /// [`Error::Usage`] for a flag that is not in the table, or that lacks its value.
-    pub fn parse(table: &'static [Flag], line: &[String]) -> Result<Arguments, Error> {
-        let mut parsed = Arguments::default();
-        let mut rest = line.iter().map(String::as_str);
-        while let Some(word) = rest.next() {
-            if word == "--" {
-                parsed.words.extend(rest.by_ref().map(str::to_owned));
-            } else if let Some(long) = word.strip_prefix("--") {
-                parsed.long(table, long, &mut rest)?;
-            } else if let Some(letters) = word.strip_prefix('-').filter(|letters| !letters.is_empty()) {
-                parsed.short(table, letters, &mut rest)?;
+    /// [`Error::Usage`] for an unknown flag or a missing value.
+    pub fn parse(table: &'static [CliFlag], args: &[String]) -> Result<CliArgs, Error> {
+        let mut parsed = CliArgs::default();
+        let mut rest = args.iter().map(String::as_str);
+        while let Some(arg) = rest.next() {
+            if arg == "--" {
+                parsed.positional.extend(rest.by_ref().map(str::to_owned));
+            } else if let Some(long) = arg.strip_prefix("--") {
+                parsed.parse_long_flag(table, long, &mut rest)?;
+            } else if let Some(letters) = arg.strip_prefix('-').filter(|letters| !letters.is_empty()) {
+                parsed.parse_short_flags(table, letters, &mut rest)?;
             } else {
-                parsed.words.push(word.to_owned());
+                parsed.positional.push(arg.to_owned());
             }
         }
         Ok(parsed)
     }
 
-    /// Checks that no flag was given twice. The shell and `rqbench` take the last one, as rqlite does.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Usage`] names the flag.
-    pub fn refuse_repetitions(&self) -> Result<(), Error> {
+    /// Fails if any flag was given more than once. The shell, `quorlite bench` and `rqbench` skip this check and use
+    /// the last value, as rqlite's tools do.
+    pub fn reject_duplicates(&self) -> Result<(), Error> {
         match self.values.iter().find(|(_, values)| values.len() > 1) {
-            Some((flag, _)) => Err(Error::Usage(format!("option --{flag} is given twice"))),
+            Some((flag, _)) => Err(Error::Usage(format!("option --{flag} was given more than once"))),
             None => Ok(()),
         }
     }
 
-    /// Returns the text given for `flag`, if it was given.
-    pub fn text(&self, flag: &str) -> Option<&str> {
-        self.all(flag).last().map(String::as_str)
+    /// Returns the last value of `flag`, if any.
+    pub fn value(&self, flag: &str) -> Option<&str> {
+        self.values_of(flag).last().map(String::as_str)
     }
 
-    /// Returns all texts given for `flag`, in order.
-    pub fn all(&self, flag: &str) -> &[String] {
+    /// Returns all values of `flag`, in order.
+    pub fn values_of(&self, flag: &str) -> &[String] {
         self.values.get(flag).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns whether the boolean `flag` was given, and not as `=false`.
+    /// Returns whether the boolean `flag` was given with any value other than `false`.
     pub fn is_set(&self, flag: &str) -> bool {
-        self.text(flag).is_some_and(|value| value != "false")
+        self.value(flag).is_some_and(|value| value != "false")
     }
 
-    /// Returns the number given for `flag`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Usage`] if it is not one, or not of the type asked for.
+    /// Parses the value of `flag` as a number. Returns `None` if the flag was not given, and fails if the value is
+    /// malformed or out of range for `T`.
     pub fn number<T: std::str::FromStr>(&self, flag: &str) -> Result<Option<T>, Error> {
-        let Some(text) = self.text(flag) else {
+        let Some(text) = self.value(flag) else {
             return Ok(None);
         };
         text.parse()
             .map(Some)
-            .map_err(|_| Error::Usage(format!("--{flag}: {text:?} is not a number that fits")))
+            .map_err(|_| Error::Usage(format!("--{flag}: invalid or out-of-range number {text:?}")))
     }
 
-    /// Returns the duration given for `flag`: Go's text (`1m30s`, `250ms`) or plain seconds.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Usage`] if it is neither.
+    /// Parses the value of `flag` as a Go duration (`1m30s`, `250ms`) or a number of seconds.
     pub fn duration(&self, flag: &str) -> Result<Option<Duration>, Error> {
-        let Some(text) = self.text(flag) else {
+        let Some(text) = self.value(flag) else {
             return Ok(None);
         };
-        duration(text)
+        parse_duration(text)
             .map(Some)
-            .ok_or_else(|| Error::Usage(format!("--{flag}: {text:?} is not a duration")))
+            .ok_or_else(|| Error::Usage(format!("--{flag}: invalid duration {text:?}")))
     }
 
-    fn long<'a>(
+    fn parse_long_flag<'a>(
         &mut self,
-        table: &'static [Flag],
+        table: &'static [CliFlag],
         word: &str,
         rest: &mut impl Iterator<Item = &'a str>,
     ) -> Result<(), Error> {
@@ -133,13 +130,13 @@ impl Arguments {
         let flag = table
             .iter()
             .find(|flag| flag.long == name)
-            .ok_or_else(|| undefined_long(table, name))?;
-        self.put(flag, value, rest)
+            .ok_or_else(|| undefined_long_flag_error(table, name))?;
+        self.store_value(flag, value, rest)
     }
 
-    fn short<'a>(
+    fn parse_short_flags<'a>(
         &mut self,
-        table: &'static [Flag],
+        table: &'static [CliFlag],
         letters: &str,
         rest: &mut impl Iterator<Item = &'a str>,
     ) -> Result<(), Error> {
@@ -147,22 +144,26 @@ impl Arguments {
         while let Some(letter) = tail.chars().next() {
             tail = &tail[letter.len_utf8()..];
             let flag = table.iter().find(|flag| flag.short == Some(letter));
-            let flag = flag.ok_or_else(|| undefined(&format!("-{letter}")))?;
+            let flag = flag.ok_or_else(|| undefined_flag_error(&format!("-{letter}")))?;
             let attached = tail
                 .strip_prefix('=')
                 .or((flag.value.is_some() && !tail.is_empty()).then_some(tail));
-            let ends = attached.is_some() || flag.value.is_some();
-            self.put(flag, attached, rest)?;
-            if ends {
+            // A value consumes the rest of the argument. Only boolean flags can be followed by more letters, as in
+            // `-iv`.
+            let consumes_rest = attached.is_some() || flag.value.is_some();
+            self.store_value(flag, attached, rest)?;
+            if consumes_rest {
                 break;
             }
         }
         Ok(())
     }
 
-    fn put<'a>(
+    /// Stores the value of `flag`. `attached` is a value from the same argument as the flag, e.g. `4001` in `-p4001`.
+    /// Without an attached value, a non-boolean flag consumes the next argument in `rest`.
+    fn store_value<'a>(
         &mut self,
-        flag: &'static Flag,
+        flag: &'static CliFlag,
         attached: Option<&str>,
         rest: &mut impl Iterator<Item = &'a str>,
     ) -> Result<(), Error> {
@@ -172,15 +173,15 @@ impl Arguments {
             (None, Some(_)) => rest
                 .next()
                 .filter(|value| !value.starts_with('-'))
-                .ok_or_else(|| Error::Usage(format!("option --{} needs a value", flag.long)))?,
+                .ok_or_else(|| Error::Usage(format!("option --{} requires a value", flag.long)))?,
         };
         self.values.entry(flag.long).or_default().push(value.to_owned());
         Ok(())
     }
 }
 
-/// Formats the table as lines of help, one per flag.
-pub fn help(table: &[Flag]) -> String {
+/// Formats the help text, one line per flag.
+pub fn format_help(table: &[CliFlag]) -> String {
     let mut text = String::new();
     for flag in table {
         let short = flag
@@ -195,20 +196,21 @@ pub fn help(table: &[Flag]) -> String {
     text
 }
 
-fn undefined_long(table: &[Flag], name: &str) -> Error {
-    let nearest = sql::nearest(name, table.iter().map(|flag| flag.long));
-    let advice = nearest
+fn undefined_long_flag_error(table: &[CliFlag], name: &str) -> Error {
+    let nearest = sql::closest_match(name, table.iter().map(|flag| flag.long));
+    let hint = nearest
         .map(|nearest| format!(": did you mean --{nearest}?"))
         .unwrap_or_default();
-    undefined(&format!("--{name}{advice}"))
+    undefined_flag_error(&format!("--{name}{hint}"))
 }
 
-fn undefined(flag: &str) -> Error {
+fn undefined_flag_error(flag: &str) -> Error {
     Error::Usage(format!("undefined option {flag}"))
 }
 
-/// Parses Go's duration text, without a sign, or plain seconds.
-fn duration(text: &str) -> Option<Duration> {
+/// Parses a non-negative duration in Go's syntax (e.g. `1m30s`), or a plain number of seconds. Returns `None` if `text`
+/// is neither.
+fn parse_duration(text: &str) -> Option<Duration> {
     if let Ok(seconds) = text.parse::<f64>() {
         return Duration::try_from_secs_f64(seconds).ok();
     }
@@ -235,25 +237,21 @@ fn duration(text: &str) -> Option<Duration> {
     (!text.is_empty()).then_some(total)
 }
 
-/// Runs `quorlite generate`: prints the man page or a completion script, made from the shell's tables of flags and
-/// commands.
-///
-/// # Errors
-///
-/// There is no such thing to generate.
-pub fn generate(words: &[String]) -> anyhow::Result<ExitCode> {
-    let text = match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
-        ["man"] => man(),
-        ["bash"] => bash(),
-        ["zsh"] => zsh(),
-        ["fish"] => fish(),
+/// Runs `quorlite generate`, which prints the man page or a completion script. Both are generated from the shell's flag
+/// and dot command tables.
+pub fn run_generate_command(args: &[String]) -> anyhow::Result<ExitCode> {
+    let text = match args.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
+        ["man"] => generate_man_page(),
+        ["bash"] => generate_bash_completion(),
+        ["zsh"] => generate_zsh_completion(),
+        ["fish"] => generate_fish_completion(),
         _ => return Err(Error::Usage("usage: quorlite generate man | bash | zsh | fish".to_owned()).into()),
     };
     std::io::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
-fn man() -> String {
+fn generate_man_page() -> String {
     let mut text = format!(
         ".TH QUORLITE 1 \"\" \"quorlite {}\" \"User Commands\"\n\
          .SH NAME\nquorlite \\- shell for Quorlite and rqlite clusters\n\
@@ -266,11 +264,15 @@ fn man() -> String {
          A script stops at its first error and exits with 1.\n.SH OPTIONS\n",
         env!("CARGO_PKG_VERSION")
     );
-    for flag in FLAGS {
+    for flag in SHELL_FLAGS {
         let short = flag.short.map(|letter| format!("\\-{letter}, ")).unwrap_or_default();
         let value = flag.value.map(|value| format!(" \\fI{value}\\fR")).unwrap_or_default();
         let long = flag.long.replace('-', "\\-");
-        let _ = writeln!(text, ".TP\n\\fB{short}\\-\\-{long}\\fR{value}\n{}", escaped(flag.help));
+        let _ = writeln!(
+            text,
+            ".TP\n\\fB{short}\\-\\-{long}\\fR{value}\n{}",
+            escape_roff(flag.help)
+        );
     }
     text.push_str(".SH COMMANDS\n");
     for command in COMMANDS {
@@ -278,22 +280,33 @@ fn man() -> String {
         let _ = writeln!(
             text,
             ".TP\n\\fB\\&{name}\\fR {}\n{}",
-            escaped(arguments),
-            escaped(command.help)
+            escape_roff(arguments),
+            escape_roff(command.help)
         );
     }
     text.push_str(
-        ".SH ENVIRONMENT\n.TP\n\\fBRQLITE_HOST\\fR\n[[SCHEME:]//]HOST[:PORT] of the node, if no flag names one\n\
-         .TP\n\\fBQUORLITE_USER\\fR, \\fBQUORLITE_PASSWORD\\fR\nthe user, if no flag names one, and the password, if none is named with the user\n\
-         .TP\n\\fBRQLITE_HISTFILESIZE\\fR\nentries that ~/.rqlite_history keeps (100); 0 for none\n\
-         .TP\n\\fBHTTP_PROXY\\fR, \\fBHTTPS_PROXY\\fR, \\fBNO_PROXY\\fR\nproxies\n\
-         .TP\n\\fBPAGER\\fR, \\fBEDITOR\\fR\nprograms for long results and for .edit\n",
+        ".SH ENVIRONMENT\n\
+         .TP\n\
+         \\fBRQLITE_HOST\\fR\n\
+         [[SCHEME:]//]HOST[:PORT] of the node, unless set by a flag\n\
+         .TP\n\
+         \\fBQUORLITE_USER\\fR, \\fBQUORLITE_PASSWORD\\fR\n\
+         default user name and password\n\
+         .TP\n\
+         \\fBRQLITE_HISTFILESIZE\\fR\n\
+         number of entries to keep in ~/.rqlite_history (default 100); 0 disables the file\n\
+         .TP\n\
+         \\fBHTTP_PROXY\\fR, \\fBHTTPS_PROXY\\fR, \\fBNO_PROXY\\fR\n\
+         proxy settings\n\
+         .TP\n\
+         \\fBPAGER\\fR, \\fBEDITOR\\fR\n\
+         pager for long results, and editor for .edit\n",
     );
     text
 }
 
-/// Escapes text for the man page. A dot at the start of a line would be a request to the formatter.
-fn escaped(text: &str) -> String {
+/// Escapes text for the man page. roff treats a line that starts with a dot or an apostrophe as a directive.
+fn escape_roff(text: &str) -> String {
     let text = text.replace('\\', "\\e").replace('-', "\\-");
     if text.starts_with(['.', '\'']) {
         format!("\\&{text}")
@@ -302,27 +315,31 @@ fn escaped(text: &str) -> String {
     }
 }
 
-/// Returns the words to offer for a flag's value.
-fn choices(flag: &Flag) -> Option<String> {
+/// Returns the completion candidates for a flag's value, separated by spaces.
+fn value_choices(flag: &CliFlag) -> Option<String> {
     match flag.value? {
-        "MODE" => Some(MODES.join(" ")),
+        "MODE" => Some(OUTPUT_MODE_NAMES.join(" ")),
         "SCHEME" => Some("http https".to_owned()),
         _ => None,
     }
 }
 
-fn bash() -> String {
-    let flags: Vec<String> = FLAGS.iter().map(|flag| format!("--{}", flag.long)).collect();
+fn generate_bash_completion() -> String {
+    let flags: Vec<String> = SHELL_FLAGS.iter().map(|flag| format!("--{}", flag.long)).collect();
     let mut cases = String::new();
-    for flag in FLAGS {
-        let reply = match (choices(flag), flag.value) {
+    for flag in SHELL_FLAGS {
+        let completion = match (value_choices(flag), flag.value) {
             (Some(choices), _) => format!("compgen -W '{choices}' -- \"$word\""),
             (None, Some("FILE")) => "compgen -f -- \"$word\"".to_owned(),
             (None, Some(_)) => "true".to_owned(),
             (None, None) => continue,
         };
         let short = flag.short.map(|letter| format!("|-{letter}")).unwrap_or_default();
-        let _ = writeln!(cases, "    --{}{short}) COMPREPLY=($({reply})); return ;;", flag.long);
+        let _ = writeln!(
+            cases,
+            "    --{}{short}) COMPREPLY=($({completion})); return ;;",
+            flag.long
+        );
     }
     format!(
         "_quorlite() {{\n  local word=${{COMP_WORDS[COMP_CWORD]}}\n  case ${{COMP_WORDS[COMP_CWORD-1]}} in\n{cases}  esac\n  \
@@ -331,11 +348,11 @@ fn bash() -> String {
     )
 }
 
-fn zsh() -> String {
+fn generate_zsh_completion() -> String {
     let mut text = "#compdef quorlite rqlite\n_arguments \\\n".to_owned();
-    for flag in FLAGS {
+    for flag in SHELL_FLAGS {
         let help = flag.help.replace('\'', "'\\''").replace(':', "\\:");
-        let value = match (choices(flag), flag.value) {
+        let value = match (value_choices(flag), flag.value) {
             (Some(choices), Some(value)) => format!(":{value}:({choices})"),
             (None, Some("FILE")) => ":file:_files".to_owned(),
             (_, Some(value)) => format!(":{}:", value.replace(':', "\\:")),
@@ -354,11 +371,11 @@ fn zsh() -> String {
     text
 }
 
-fn fish() -> String {
+fn generate_fish_completion() -> String {
     let mut text = String::new();
-    for flag in FLAGS {
+    for flag in SHELL_FLAGS {
         let short = flag.short.map(|letter| format!(" -s {letter}")).unwrap_or_default();
-        let value = match (choices(flag), flag.value) {
+        let value = match (value_choices(flag), flag.value) {
             (Some(choices), _) => format!(" -x -a '{choices}'"),
             (None, Some("FILE")) => " -r -F".to_owned(),
             (None, Some(_)) => " -x".to_owned(),

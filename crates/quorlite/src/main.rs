@@ -1,11 +1,12 @@
-//! The `quorlite` command: starts the tool that the program's name or the first word asks for, and sets the exit code.
+//! The `quorlite` command-line tool.
 //!
-//! Each tool owns its options and its output.
+//! The program name (`rqlite`, `rqbench`) or the first argument (e.g. `bench`, `proxy`) selects a subcommand. The
+//! default is the SQL shell. Each subcommand parses its own options and writes its own output.
 
+mod admin;
 mod arguments;
 mod bench;
 mod client;
-mod operate;
 mod output;
 mod proxy;
 mod results;
@@ -19,29 +20,27 @@ use std::path::Path;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    let mut words = std::env::args_os();
-    let program = words.next().unwrap_or_default();
-    // Other text is refused, not converted: it may be SQL or a password.
-    let Ok(words) = words
-        .map(OsString::into_string)
-        .collect::<Result<Vec<String>, OsString>>()
-    else {
+    let mut args = std::env::args_os();
+    let program = args.next().unwrap_or_default();
+    // Reject invalid UTF-8 instead of converting it lossily, because an argument may be SQL or a password.
+    let args: Result<Vec<String>, OsString> = args.map(OsString::into_string).collect();
+    let Ok(args) = args else {
         let _ = writeln!(std::io::stderr(), "quorlite: the arguments must be UTF-8");
         return ExitCode::from(2);
     };
     let name = Path::new(&program).file_stem().unwrap_or_default();
-    let outcome = match (name.to_str(), words.split_first()) {
-        (Some("rqlite"), _) => return shell::main(shell::Name::Rqlite, &words),
-        (Some("rqbench"), _) => bench::rqbench(&words),
+    let result = match (name.to_str(), args.split_first()) {
+        (Some("rqlite"), _) => return shell::main(shell::ProgramName::Rqlite, &args),
+        (Some("rqbench"), _) => bench::run_rqbench(&args),
         (_, Some((command, rest))) if command == "bench" => bench::main(rest),
-        (_, Some((command, rest))) if command == "generate" => arguments::generate(rest),
+        (_, Some((command, rest))) if command == "generate" => arguments::run_generate_command(rest),
         (_, Some((command, rest))) if command == "proxy" => proxy::main(rest),
-        (_, Some((command, rest))) if command == "rolling-restart" => operate::rolling_restart(rest),
+        (_, Some((command, rest))) if command == "rolling-restart" => admin::run_rolling_restart_command(rest),
         (_, Some((command, rest))) if command == "run" => run::main(rest),
-        (_, Some((command, rest))) if command == "settings" => operate::settings(rest),
-        _ => return shell::main(shell::Name::Quorlite, &words),
+        (_, Some((command, rest))) if command == "settings" => admin::run_settings_command(rest),
+        _ => return shell::main(shell::ProgramName::Quorlite, &args),
     };
-    outcome.unwrap_or_else(|error| {
+    result.unwrap_or_else(|error| {
         let _ = writeln!(std::io::stderr(), "quorlite: {error:#}");
         match error.downcast_ref::<Error>() {
             Some(error) => error.exit_code(),
@@ -50,27 +49,27 @@ fn main() -> ExitCode {
     })
 }
 
-/// An error that ended a command without a result.
+/// An error that terminates a subcommand.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The command line does not say what to do.
+    /// The command line is invalid.
     #[error("{0}")]
     Usage(String),
-    /// The tables that a work needs could not be made or filled.
-    #[error("prepare the tables at {address}: {failure}")]
+    /// The benchmark's tables could not be created or populated.
+    #[error("could not prepare the benchmark tables at {address}: {failure}")]
     Setup {
-        /// The node that was asked.
+        /// The node that received the request.
         address: String,
-        /// The server's answer.
-        failure: bench::Failure,
+        /// The cause.
+        failure: bench::BenchFailure,
     },
-    /// The acknowledged writes could not be counted.
-    #[error("count the acknowledged writes: {0}")]
-    Verify(bench::Failure),
+    /// `quorlite bench --verify` could not count the acknowledged writes in the database.
+    #[error("could not count the acknowledged writes: {0}")]
+    Verify(bench::BenchFailure),
 }
 
 impl Error {
-    /// Returns 2 for a command line that makes no sense, and 1 for everything that went wrong later.
+    /// Returns the process exit code: 2 for a usage error and 1 for any other error.
     pub fn exit_code(&self) -> ExitCode {
         match self {
             Error::Usage(_) => ExitCode::from(2),

@@ -1,12 +1,14 @@
-//! Reads results of the data endpoints row by row, in constant memory.
+//! A streaming parser for the JSON responses of `/db/query`, `/db/execute` and `/db/request`.
+//!
+//! A query result can be larger than memory, so the parser passes each row to a [`ResultSink`] as soon as it arrives.
 //!
 //! ```text
-//!  {"results":[ELEMENT, …], "error":"…", …}
-//!  ELEMENT: {"columns":[…],"types":[…],"values":[ROW, …],"error":"…","time":…}     a table
-//!           {"last_insert_id":N,"rows_affected":N,"time":…}                        a count
+//!  {"results":[RESULT, …], "error":"…", …}
+//!  RESULT: {"columns":[…],"types":[…],"values":[ROW, …],"error":"…","time":…}     a query
+//!          {"last_insert_id":N,"rows_affected":N,"time":…}                        a write
 //! ```
 //!
-//! The server closes the arrays and adds `error` when something fails after rows have left.
+//! If an error occurs after some rows were sent, the server closes the open arrays and appends `error`.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -15,106 +17,99 @@ use std::io::{self, BufReader, Read};
 use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
-use crate::client::Failure;
+use crate::client::ClientError;
 use crate::sql;
 
 #[cfg(test)]
 mod tests;
 
-/// Bytes that are read at a time.
-const READ_BYTES: usize = 64 * 1024;
+/// Size of the read buffer.
+const READ_BUFFER_BYTES: usize = 64 * 1024;
 
-/// An element of `results` without its rows.
+/// The result of one statement, without its rows.
 #[derive(Debug, Default, Clone, PartialEq)]
-pub struct Element {
-    /// The element is a table, with or without rows.
+pub struct ResultSummary {
+    /// Whether the statement returned a result set, which may be empty.
     pub is_table: bool,
-    /// Names of the columns.
+    /// Column names.
     pub columns: Vec<String>,
-    /// Their types, in lower case; empty if unknown.
+    /// Column types in lower case; empty if unknown.
     pub types: Vec<String>,
-    /// Error of the statement, maybe after some rows.
+    /// The statement's error, which may follow some rows.
     pub error: Option<String>,
-    /// Rows that a write changed.
+    /// Number of rows that a write changed.
     pub rows_affected: i64,
-    /// Row id of the last insert on this connection.
+    /// Rowid of the most recently inserted row, as reported by the server.
     pub last_insert_id: i64,
-    /// Seconds, if they were asked for.
+    /// Execution time in seconds, if timings were requested.
     pub time: Option<f64>,
     /// A warning about a statement that succeeded.
     pub warning: Option<String>,
 }
 
-/// A receiver of results, in their order.
-pub trait Sink {
-    /// Begins a table. `element` has its columns and types.
-    ///
-    /// # Errors
-    ///
-    /// An error of the sink ends the reading.
-    fn head(&mut self, element: &Element) -> io::Result<()>;
+/// Receives results in order while a response is parsed. An error from any method stops the parser.
+pub trait ResultSink {
+    /// Starts a result set. `summary` contains the column names and types.
+    fn begin_table(&mut self, summary: &ResultSummary) -> io::Result<()>;
 
-    /// Adds a row to the table.
-    ///
-    /// # Errors
-    ///
-    /// An error of the sink ends the reading.
-    fn row(&mut self, cells: &[Cell<'_>]) -> io::Result<()>;
+    /// Receives one row of the current result set.
+    fn push_row(&mut self, cells: &[CellValue<'_>]) -> io::Result<()>;
 
-    /// Ends an element, a table or not.
-    ///
-    /// # Errors
-    ///
-    /// An error of the sink ends the reading.
-    fn end(&mut self, element: Element) -> io::Result<()>;
+    /// Ends a statement's result, whether or not it had a result set.
+    fn end_result(&mut self, summary: ResultSummary) -> io::Result<()>;
 }
 
-/// Reads an answer to its end, and returns the number of its elements.
+/// Parses a whole response into `sink`, and returns the number of results.
 ///
 /// # Errors
 ///
-/// [`Failure::Request`] if the request failed as a whole, [`Failure::Json`], or an error of the sink or the connection.
-pub fn read(from: impl Read, sink: &mut dyn Sink) -> Result<usize, Failure> {
-    let mut state = State {
+/// [`ClientError::Request`] if the whole request failed, [`ClientError::Json`] if the response is malformed, or an I/O
+/// error from the sink or the connection.
+pub fn parse_response(reader: impl Read, sink: &mut dyn ResultSink) -> Result<usize, ClientError> {
+    let mut state = ParserState {
         sink,
-        stopped: None,
-        elements: 0,
+        sink_error: None,
+        result_count: 0,
         error: None,
     };
-    let mut json = serde_json::Deserializer::from_reader(BufReader::with_capacity(READ_BYTES, from));
-    let outcome = Envelope(&mut state).deserialize(&mut json);
-    if let Some(error) = state.stopped {
+    let mut json = serde_json::Deserializer::from_reader(BufReader::with_capacity(READ_BUFFER_BYTES, reader));
+    let result = ResponseVisitor(&mut state).deserialize(&mut json);
+    if let Some(error) = state.sink_error {
         return Err(error.into());
     }
-    match (outcome, state.error) {
+    match (result, state.error) {
         (Err(error), _) if error.is_io() => Err(io::Error::from(error).into()),
-        (Err(error), _) => Err(Failure::Json(error)),
-        (Ok(()), Some(error)) => Err(Failure::Request(error)),
-        (Ok(()), None) => Ok(state.elements),
+        (Err(error), _) => Err(ClientError::Json(error)),
+        (Ok(()), Some(error)) => Err(ClientError::Request(error)),
+        (Ok(()), None) => Ok(state.result_count),
     }
 }
 
-/// State of one reading, shared by the visitors of all levels.
-struct State<'s> {
-    sink: &'s mut dyn Sink,
-    /// The sink's error, if it stopped the results.
-    stopped: Option<io::Error>,
-    elements: usize,
+/// Parser state, shared by the visitors at all nesting levels.
+struct ParserState<'s> {
+    sink: &'s mut dyn ResultSink,
+    /// The error that a sink method returned, which stopped the parser. The error is stored here because a serde error
+    /// can carry only a message.
+    sink_error: Option<io::Error>,
+    result_count: usize,
     error: Option<String>,
 }
 
-impl State<'_> {
-    fn tell<E: serde::de::Error>(&mut self, tell: impl FnOnce(&mut dyn Sink) -> io::Result<()>) -> Result<(), E> {
-        tell(self.sink).map_err(|error| {
-            self.stopped = Some(error);
-            E::custom("stopped")
+impl ParserState<'_> {
+    fn call_sink<E: serde::de::Error>(
+        &mut self,
+        callback: impl FnOnce(&mut dyn ResultSink) -> io::Result<()>,
+    ) -> Result<(), E> {
+        callback(self.sink).map_err(|error| {
+            self.sink_error = Some(error);
+            E::custom("parsing stopped because the results could not be processed")
         })
     }
 }
 
-struct Envelope<'a, 's>(&'a mut State<'s>);
+struct ResponseVisitor<'a, 's>(&'a mut ParserState<'s>);
 
-impl<'de> DeserializeSeed<'de> for Envelope<'_, '_> {
+impl<'de> DeserializeSeed<'de> for ResponseVisitor<'_, '_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
@@ -122,7 +117,7 @@ impl<'de> DeserializeSeed<'de> for Envelope<'_, '_> {
     }
 }
 
-impl<'de> Visitor<'de> for Envelope<'_, '_> {
+impl<'de> Visitor<'de> for ResponseVisitor<'_, '_> {
     type Value = ();
 
     fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -132,7 +127,7 @@ impl<'de> Visitor<'de> for Envelope<'_, '_> {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
         while let Some(key) = map.next_key::<String>()? {
             match key.as_str() {
-                "results" => map.next_value_seed(Elements(self.0))?,
+                "results" => map.next_value_seed(ResultsVisitor(self.0))?,
                 "error" => self.0.error = map.next_value()?,
                 _ => {
                     map.next_value::<IgnoredAny>()?;
@@ -143,9 +138,9 @@ impl<'de> Visitor<'de> for Envelope<'_, '_> {
     }
 }
 
-struct Elements<'a, 's>(&'a mut State<'s>);
+struct ResultsVisitor<'a, 's>(&'a mut ParserState<'s>);
 
-impl<'de> DeserializeSeed<'de> for Elements<'_, '_> {
+impl<'de> DeserializeSeed<'de> for ResultsVisitor<'_, '_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
@@ -153,7 +148,7 @@ impl<'de> DeserializeSeed<'de> for Elements<'_, '_> {
     }
 }
 
-impl<'de> Visitor<'de> for Elements<'_, '_> {
+impl<'de> Visitor<'de> for ResultsVisitor<'_, '_> {
     type Value = ();
 
     fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -161,16 +156,16 @@ impl<'de> Visitor<'de> for Elements<'_, '_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<(), A::Error> {
-        while seq.next_element_seed(OneElement(self.0))?.is_some() {
-            self.0.elements += 1;
+        while seq.next_element_seed(ResultVisitor(self.0))?.is_some() {
+            self.0.result_count += 1;
         }
         Ok(())
     }
 }
 
-struct OneElement<'a, 's>(&'a mut State<'s>);
+struct ResultVisitor<'a, 's>(&'a mut ParserState<'s>);
 
-impl<'de> DeserializeSeed<'de> for OneElement<'_, '_> {
+impl<'de> DeserializeSeed<'de> for ResultVisitor<'_, '_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
@@ -178,7 +173,7 @@ impl<'de> DeserializeSeed<'de> for OneElement<'_, '_> {
     }
 }
 
-impl<'de> Visitor<'de> for OneElement<'_, '_> {
+impl<'de> Visitor<'de> for ResultVisitor<'_, '_> {
     type Value = ();
 
     fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -187,38 +182,38 @@ impl<'de> Visitor<'de> for OneElement<'_, '_> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
         let state = self.0;
-        let mut element = Element::default();
+        let mut summary = ResultSummary::default();
         let mut has_rows = false;
         while let Some(key) = map.next_key::<String>()? {
             match key.as_str() {
-                "columns" => element.columns = map.next_value()?,
-                "types" => element.types = map.next_value()?,
+                "columns" => summary.columns = map.next_value()?,
+                "types" => summary.types = map.next_value()?,
                 "values" => {
-                    state.tell(|sink| sink.head(&element))?;
+                    state.call_sink(|sink| sink.begin_table(&summary))?;
                     has_rows = true;
-                    map.next_value_seed(Rows(state))?;
+                    map.next_value_seed(RowsVisitor(state))?;
                 }
-                "error" => element.error = map.next_value()?,
-                "rows_affected" => element.rows_affected = map.next_value()?,
-                "last_insert_id" => element.last_insert_id = map.next_value()?,
-                "time" => element.time = map.next_value()?,
-                "warning" => element.warning = map.next_value()?,
+                "error" => summary.error = map.next_value()?,
+                "rows_affected" => summary.rows_affected = map.next_value()?,
+                "last_insert_id" => summary.last_insert_id = map.next_value()?,
+                "time" => summary.time = map.next_value()?,
+                "warning" => summary.warning = map.next_value()?,
                 _ => {
                     map.next_value::<IgnoredAny>()?;
                 }
             }
         }
-        element.is_table = has_rows || !element.columns.is_empty();
-        if element.is_table && !has_rows {
-            state.tell(|sink| sink.head(&element))?;
+        summary.is_table = has_rows || !summary.columns.is_empty();
+        if summary.is_table && !has_rows {
+            state.call_sink(|sink| sink.begin_table(&summary))?;
         }
-        state.tell(|sink| sink.end(element))
+        state.call_sink(|sink| sink.end_result(summary))
     }
 }
 
-struct Rows<'a, 's>(&'a mut State<'s>);
+struct RowsVisitor<'a, 's>(&'a mut ParserState<'s>);
 
-impl<'de> DeserializeSeed<'de> for Rows<'_, '_> {
+impl<'de> DeserializeSeed<'de> for RowsVisitor<'_, '_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
@@ -226,7 +221,7 @@ impl<'de> DeserializeSeed<'de> for Rows<'_, '_> {
     }
 }
 
-impl<'de> Visitor<'de> for Rows<'_, '_> {
+impl<'de> Visitor<'de> for RowsVisitor<'_, '_> {
     type Value = ();
 
     fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -236,78 +231,74 @@ impl<'de> Visitor<'de> for Rows<'_, '_> {
     fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<(), A::Error> {
         while let Some(row) = seq.next_element::<Box<RawValue>>()? {
             let raw: Vec<&RawValue> = serde_json::from_str(row.get()).map_err(A::Error::custom)?;
-            let cells: Result<Vec<Cell<'_>>, _> = raw.iter().map(|raw| Cell::parse(raw.get())).collect();
+            let cells: Result<Vec<CellValue<'_>>, _> = raw.iter().map(|raw| CellValue::parse(raw.get())).collect();
             let cells = cells.map_err(A::Error::custom)?;
-            self.0.tell(|sink| sink.row(&cells))?;
+            self.0.call_sink(|sink| sink.push_row(&cells))?;
         }
         Ok(())
     }
 }
 
-/// A value of a result, read from the server's JSON. Numbers keep their text.
+/// A value in a result row. Numbers keep the server's original formatting.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Cell<'a> {
+pub enum CellValue<'a> {
     /// NULL.
     Null,
     /// INTEGER or REAL.
     Number(&'a str),
-    /// `true` or `false`, from columns declared boolean.
+    /// `true` or `false`, from a column declared as boolean.
     Bool(bool),
-    /// TEXT; also a BLOB in Base64, which only the column's type tells apart.
+    /// TEXT, or a Base64-encoded BLOB. Only the column type distinguishes the two.
     Text(Cow<'a, str>),
-    /// A BLOB that was asked for as an array.
+    /// A BLOB that was requested as a byte array.
     Blob(Vec<u8>),
 }
 
-impl<'a> Cell<'a> {
+impl<'a> CellValue<'a> {
     /// Parses one JSON value.
-    ///
-    /// # Errors
-    ///
-    /// `json` is not the value of a cell.
-    pub fn parse(json: &'a str) -> Result<Cell<'a>, serde_json::Error> {
+    pub fn parse(json: &'a str) -> Result<CellValue<'a>, serde_json::Error> {
         Ok(match json.as_bytes().first() {
-            Some(b'n') => Cell::Null,
-            Some(b't') => Cell::Bool(true),
-            Some(b'f') => Cell::Bool(false),
-            Some(b'[') => Cell::Blob(serde_json::from_str(json)?),
-            Some(b'"') if !json.contains('\\') => Cell::Text(Cow::Borrowed(&json[1..json.len() - 1])),
-            Some(b'"') => Cell::Text(Cow::Owned(serde_json::from_str(json)?)),
-            _ => Cell::Number(json),
+            Some(b'n') => CellValue::Null,
+            Some(b't') => CellValue::Bool(true),
+            Some(b'f') => CellValue::Bool(false),
+            Some(b'[') => CellValue::Blob(serde_json::from_str(json)?),
+            Some(b'"') if !json.contains('\\') => CellValue::Text(Cow::Borrowed(&json[1..json.len() - 1])),
+            Some(b'"') => CellValue::Text(Cow::Owned(serde_json::from_str(json)?)),
+            _ => CellValue::Number(json),
         })
     }
 
-    /// Formats the value for people and for CSV, with `null` for NULL.
-    pub fn text<'b>(&'b self, null: &'b str) -> Cow<'b, str> {
+    /// Formats the value for display or CSV. NULL is formatted as `null_text`.
+    pub fn to_text<'b>(&'b self, null_text: &'b str) -> Cow<'b, str> {
         match self {
-            Cell::Null => Cow::Borrowed(null),
-            Cell::Number(text) => Cow::Borrowed(text),
-            Cell::Bool(true) => Cow::Borrowed("true"),
-            Cell::Bool(false) => Cow::Borrowed("false"),
-            Cell::Text(text) => Cow::Borrowed(text),
-            Cell::Blob(bytes) => Cow::Owned(format!("{bytes:?}").replace(' ', "")),
+            CellValue::Null => Cow::Borrowed(null_text),
+            CellValue::Number(text) => Cow::Borrowed(text),
+            CellValue::Bool(true) => Cow::Borrowed("true"),
+            CellValue::Bool(false) => Cow::Borrowed("false"),
+            CellValue::Text(text) => Cow::Borrowed(text),
+            CellValue::Blob(bytes) => Cow::Owned(format!("{bytes:?}").replace(' ', "")),
         }
     }
 
     /// Formats the value as JSON.
-    pub fn json(&self) -> Cow<'_, str> {
+    pub fn to_json(&self) -> Cow<'_, str> {
         match self {
-            Cell::Text(text) => Cow::Owned(serde_json::Value::from(text.as_ref()).to_string()),
-            _ => self.text("null"),
+            CellValue::Text(text) => Cow::Owned(serde_json::Value::from(text.as_ref()).to_string()),
+            _ => self.to_text("null"),
         }
     }
 
-    /// Formats the value as a literal of SQL.
-    pub fn sql(&self) -> Cow<'_, str> {
+    /// Formats the value as a SQL literal.
+    pub fn to_sql(&self) -> Cow<'_, str> {
         match self {
-            Cell::Bool(value) => Cow::Borrowed(if *value { "1" } else { "0" }),
-            Cell::Text(text) => Cow::Owned(sql::literal(text)),
-            Cell::Blob(bytes) => Cow::Owned(format!("X'{}'", hex(bytes))),
-            Cell::Null | Cell::Number(_) => self.text("NULL"),
+            CellValue::Bool(value) => Cow::Borrowed(if *value { "1" } else { "0" }),
+            CellValue::Text(text) => Cow::Owned(sql::quote_literal(text)),
+            CellValue::Blob(bytes) => Cow::Owned(format!("X'{}'", to_hex(bytes))),
+            CellValue::Null | CellValue::Number(_) => self.to_text("NULL"),
         }
     }
 }
 
-fn hex(bytes: &[u8]) -> String {
+fn to_hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02X}")).collect()
 }

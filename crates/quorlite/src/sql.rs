@@ -1,12 +1,14 @@
-//! Splits SQL text into tokens and statements, and finds the place of an error in it.
+//! A SQL tokenizer for the shell.
 //!
-//! Knows the words of SQL and not its grammar. That is enough to end, split, colour and complete statements.
+//! The shell has no SQL parser. Tokens are enough to detect the end of a statement, split a script, highlight and
+//! complete input, and locate an error. For example, `SELECT ';' -- ;` is an incomplete statement, because both
+//! semicolons are inside other tokens.
 
 #[cfg(test)]
 mod tests;
 
-/// Words that statements begin with.
-const VERBS: &[&str] = &[
+/// Keywords that can start a statement.
+const STATEMENT_KEYWORDS: &[&str] = &[
     "ALTER",
     "ANALYZE",
     "ATTACH",
@@ -32,8 +34,8 @@ const VERBS: &[&str] = &[
     "WITH",
 ];
 
-/// PRAGMAs that change how later statements work.
-const SWITCHES: &[&str] = &[
+/// Session PRAGMAs: the PRAGMAs that change the behavior of later statements, and that the shell therefore remembers.
+const SESSION_PRAGMAS: &[&str] = &[
     "case_sensitive_like",
     "foreign_keys",
     "ignore_check_constraints",
@@ -43,10 +45,11 @@ const SWITCHES: &[&str] = &[
 
 /// A statement that begins or ends a transaction or a savepoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Control<'t> {
-    /// `BEGIN`, of whatever kind, or `START TRANSACTION`.
+pub enum TransactionControl<'t> {
+    /// Any form of `BEGIN`, or `START TRANSACTION`.
     Begin,
-    /// `BEGIN`, `START` or `SAVEPOINT` with a syntax error. The statements behind it were meant to be part of a transaction.
+    /// A `BEGIN`, `START` or `SAVEPOINT` statement with a syntax error. The user intended the following statements to
+    /// run in a transaction, so the shell must not run them in autocommit mode.
     InvalidBegin,
     /// `COMMIT` or `END`.
     Commit,
@@ -60,8 +63,8 @@ pub enum Control<'t> {
     RollbackTo(&'t str),
 }
 
-/// Returns `name` as SQL takes it: quoted if necessary.
-pub fn name(name: &str) -> String {
+/// Quotes the identifier `name` if necessary.
+pub fn quote_identifier(name: &str) -> String {
     let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
         && name.starts_with(|c: char| !c.is_ascii_digit())
         && !is_keyword(name);
@@ -72,8 +75,8 @@ pub fn name(name: &str) -> String {
     }
 }
 
-/// Returns `text` as a literal. SQL ends at a NUL character, which therefore becomes an expression.
-pub fn literal(text: &str) -> String {
+/// Formats `text` as a string literal. A NUL character would terminate the SQL, so it is concatenated as `char(0)`.
+pub fn quote_literal(text: &str) -> String {
     let quoted = format!("'{}'", text.replace('\'', "''"));
     if quoted.contains('\0') {
         return format!("({})", quoted.replace('\0', "'||char(0)||'"));
@@ -81,28 +84,28 @@ pub fn literal(text: &str) -> String {
     quoted
 }
 
-/// Splits `text` into its statements, each without its semicolon. Also returns whether the last one has ended.
+/// Splits `text` into statements without their semicolons. Also returns whether the last statement is complete.
 ///
-/// Semicolons in the body of a trigger end nothing: a trigger ends with `;` `END` `;`.
-pub fn split(text: &str) -> (Vec<&str>, bool) {
+/// Semicolons in a trigger body do not end the statement. A trigger ends with `; END;`.
+pub fn split_statements(text: &str) -> (Vec<&str>, bool) {
     let mut statements = Vec::new();
     let mut words: Vec<&str> = Vec::new();
     let mut start = 0;
-    let mut has_ended = true;
+    let mut is_complete = true;
     for token in tokens(text) {
         match token.kind {
-            Kind::Space | Kind::Comment { is_open: false } => continue,
-            Kind::Comment { is_open: true } | Kind::Quoted { is_open: true } => {
-                has_ended = false;
+            TokenKind::Space | TokenKind::Comment { is_unterminated: false } => continue,
+            TokenKind::Comment { is_unterminated: true } | TokenKind::Quoted { is_unterminated: true } => {
+                is_complete = false;
                 continue;
             }
             _ => {}
         }
         let word = token.text(text);
-        let ends = word == ";" && (!is_trigger(&words) || ends_trigger(&words));
-        if !ends {
+        let is_terminator = word == ";" && (!is_trigger(&words) || is_trigger_complete(&words));
+        if !is_terminator {
             words.push(word);
-            has_ended = false;
+            is_complete = false;
             continue;
         }
         if !words.is_empty() {
@@ -110,39 +113,41 @@ pub fn split(text: &str) -> (Vec<&str>, bool) {
         }
         words.clear();
         start = token.end;
-        has_ended = true;
+        is_complete = true;
     }
     if !words.is_empty() {
         statements.push(text[start..].trim());
     }
-    (statements, has_ended)
+    (statements, is_complete)
 }
 
-/// Returns whether the last statement of `text`, which has no semicolon, visibly goes on in the line `next`: that line
-/// does not begin as a statement or dot command does, or a comment is open, or the statement is a trigger without its
-/// `END`.
-pub fn goes_on(text: &str, next: &str) -> bool {
+/// Returns whether the last statement of `text` has no terminator and clearly continues in `next`, the input that
+/// follows.
+///
+/// The statement continues if a block comment is still open, if the statement is a trigger that has not reached its
+/// `END`, or if `next` looks like the middle of a statement (e.g. it starts with `WHERE`).
+pub fn statement_continues_in(text: &str, next: &str) -> bool {
     if tokens(text)
         .last()
-        .is_some_and(|token| token.kind == Kind::Comment { is_open: true })
+        .is_some_and(|token| token.kind == TokenKind::Comment { is_unterminated: true })
     {
         return true;
     }
-    let (statements, has_ended) = split(text);
-    let Some(last) = statements.last().filter(|_| !has_ended) else {
+    let (statements, is_complete) = split_statements(text);
+    let Some(last) = statements.last().filter(|_| !is_complete) else {
         return false;
     };
-    let Some(first) = tokens(next).find(is_word) else {
+    let Some(first) = tokens(next).find(is_significant) else {
         return false;
     };
     let words: Vec<&str> = words(last).collect();
     let count = |symbol: &str| words.iter().filter(|word| **word == symbol).count();
     let word = first.text(next);
     match first.kind {
-        Kind::Symbol if [".", ";", "\\"].contains(&word) => false,
-        _ if is_trigger(&words) && !ends_trigger(&words) => true,
-        Kind::Word if is_one_of(word, VERBS) => false,
-        Kind::Word => is_keyword(word) || count("(") > count(")"),
+        TokenKind::Symbol if [".", ";", "\\"].contains(&word) => false,
+        _ if is_trigger(&words) && !is_trigger_complete(&words) => true,
+        TokenKind::Word if is_one_of(word, STATEMENT_KEYWORDS) => false,
+        TokenKind::Word => is_keyword(word) || count("(") > count(")"),
         _ => true,
     }
 }
@@ -152,12 +157,13 @@ pub fn is_blank(text: &str) -> bool {
     words(text).next().is_none()
 }
 
-fn is_word(token: &Token) -> bool {
-    !matches!(token.kind, Kind::Space | Kind::Comment { .. })
+fn is_significant(token: &Token) -> bool {
+    !matches!(token.kind, TokenKind::Space | TokenKind::Comment { .. })
 }
 
+/// Returns the text of every token except whitespace and comments.
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    tokens(text).filter(is_word).map(|token| token.text(text))
+    tokens(text).filter(is_significant).map(|token| token.text(text))
 }
 
 fn is_trigger(words: &[&str]) -> bool {
@@ -165,12 +171,13 @@ fn is_trigger(words: &[&str]) -> bool {
     is(0, "CREATE") && (is(1, "TRIGGER") || ((is(1, "TEMP") || is(1, "TEMPORARY")) && is(2, "TRIGGER")))
 }
 
-fn ends_trigger(words: &[&str]) -> bool {
+fn is_trigger_complete(words: &[&str]) -> bool {
     matches!(words, [.., ";", end] if end.eq_ignore_ascii_case("END"))
 }
 
-/// Words that may follow BEGIN or START. Most are PostgreSQL's, and change nothing here.
-const MODES: &[&str] = &[
+/// Words that may follow BEGIN or START. The list includes PostgreSQL's transaction options, which the shell accepts
+/// and ignores, except for `READ ONLY`.
+const BEGIN_MODIFIERS: &[&str] = &[
     ",",
     "COMMITTED",
     "CONCURRENT",
@@ -192,9 +199,11 @@ const MODES: &[&str] = &[
     "WRITE",
 ];
 
-/// Returns the effect of `statement` on the transaction, if it has one. The body of a trigger has none, nor has a COMMIT or
-/// ROLLBACK with another statement behind a lost semicolon: SQLite refuses that.
-pub fn control(statement: &str) -> Option<Control<'_>> {
+/// Classifies `statement` if it is a transaction control statement.
+///
+/// Returns `None` for a trigger definition, and for a COMMIT or ROLLBACK that runs into the next statement because a
+/// semicolon is missing. SQLite rejects the latter as a syntax error.
+pub fn parse_transaction_control(statement: &str) -> Option<TransactionControl<'_>> {
     let mut words = words(statement);
     let first = words.next()?.to_ascii_uppercase();
     let rest = |skipped: &[&str]| -> Vec<&str> {
@@ -203,41 +212,45 @@ pub fn control(statement: &str) -> Option<Control<'_>> {
         while let Some(word) = rest.next_if(|word| is_one_of(word, skipped)) {
             is_after_transaction = word.eq_ignore_ascii_case("TRANSACTION");
         }
-        // SQLite allows a name here, and ignores it.
+        // SQLite allows a name after TRANSACTION and ignores it.
         rest.next_if(|word| is_after_transaction && !is_keyword(word));
-        // No such statement is longer than `TO SAVEPOINT name`.
+        // The longest valid remainder is `TO SAVEPOINT name`, so a fourth word is enough to detect extra text.
         rest.take(4).collect()
     };
     match first.as_str() {
-        "BEGIN" | "START" => match rest(MODES)[..] {
-            [] => Some(Control::Begin),
-            _ => Some(Control::InvalidBegin),
+        "BEGIN" | "START" => match rest(BEGIN_MODIFIERS)[..] {
+            [] => Some(TransactionControl::Begin),
+            _ => Some(TransactionControl::InvalidBegin),
         },
         "SAVEPOINT" => match rest(&[])[..] {
-            [name] => Some(Control::Savepoint(unquoted(name))),
-            _ => Some(Control::InvalidBegin),
+            [name] => Some(TransactionControl::Savepoint(unquote(name))),
+            _ => Some(TransactionControl::InvalidBegin),
         },
-        "COMMIT" | "END" => rest(&["TRANSACTION", "WORK"]).is_empty().then_some(Control::Commit),
-        "RELEASE" => savepoint(&rest(&[])).map(Control::Release),
+        "COMMIT" | "END" => rest(&["TRANSACTION", "WORK"])
+            .is_empty()
+            .then_some(TransactionControl::Commit),
+        "RELEASE" => parse_savepoint_name(&rest(&[])).map(TransactionControl::Release),
         "ROLLBACK" | "ABORT" => match &rest(&["TRANSACTION", "WORK"])[..] {
-            [] => Some(Control::Rollback),
-            [to, words @ ..] if to.eq_ignore_ascii_case("TO") => savepoint(words).map(Control::RollbackTo),
+            [] => Some(TransactionControl::Rollback),
+            [to, words @ ..] if to.eq_ignore_ascii_case("TO") => {
+                parse_savepoint_name(words).map(TransactionControl::RollbackTo)
+            }
             _ => None,
         },
         _ => None,
     }
 }
 
-/// Returns the name in the words `[SAVEPOINT] name`.
-fn savepoint<'t>(words: &[&'t str]) -> Option<&'t str> {
+/// Parses `[SAVEPOINT] name` and returns the name.
+fn parse_savepoint_name<'t>(words: &[&'t str]) -> Option<&'t str> {
     match words {
-        [name] => Some(unquoted(name)),
-        [keyword, name] if keyword.eq_ignore_ascii_case("SAVEPOINT") => Some(unquoted(name)),
+        [name] => Some(unquote(name)),
+        [keyword, name] if keyword.eq_ignore_ascii_case("SAVEPOINT") => Some(unquote(name)),
         _ => None,
     }
 }
 
-fn unquoted(name: &str) -> &str {
+fn unquote(name: &str) -> &str {
     name.trim_matches(['"', '\'', '`', '[', ']'])
 }
 
@@ -245,83 +258,94 @@ fn is_one_of(word: &str, known: &[&str]) -> bool {
     known.iter().any(|known| known.eq_ignore_ascii_case(word))
 }
 
-/// Returns whether `statement`, which begins or ends a transaction, is known to PostgreSQL and not to SQLite.
-pub fn is_foreign(statement: &str) -> bool {
-    begins_with(statement, &["START", "ABORT"])
+/// Returns whether the transaction control `statement` uses PostgreSQL syntax that SQLite does not support.
+pub fn uses_postgres_only_syntax(statement: &str) -> bool {
+    starts_with_keyword(statement, &["START", "ABORT"])
         || words(statement).any(|word| is_one_of(word, &["WORK", "ISOLATION", "READ"]))
 }
 
-/// Returns the mode in which the API begins the transaction of the BEGIN `statement`.
+/// Returns the `mode` to send to `/db/transaction` for the BEGIN `statement`, e.g. `write` for `BEGIN IMMEDIATE`.
 pub fn transaction_mode(statement: &str) -> &'static str {
     let words: Vec<String> = words(statement).map(str::to_ascii_uppercase).collect();
     match words.get(1).map(String::as_str) {
         Some("IMMEDIATE" | "EXCLUSIVE") => "write",
         Some("CONCURRENT") => "concurrent",
         Some("READONLY") => "read",
-        // As PostgreSQL has it.
+        // PostgreSQL syntax.
         _ if words.windows(2).any(|pair| pair == ["READ", "ONLY"]) => "read",
         _ => "deferred",
     }
 }
 
-/// Returns the name of the PRAGMA that `statement` sets, if that changes how later statements work.
-pub fn switch(statement: &str) -> Option<String> {
+/// If `statement` sets a PRAGMA that affects later statements, returns the PRAGMA's name.
+pub fn session_pragma_name(statement: &str) -> Option<String> {
     let words: Vec<&str> = words(statement).take(5).collect();
     let ([pragma, name, "=" | "(", ..] | [pragma, _, ".", name, "=" | "("]) = words.as_slice() else {
         return None;
     };
     let name = name.to_ascii_lowercase();
-    (pragma.eq_ignore_ascii_case("PRAGMA") && SWITCHES.contains(&name.as_str())).then_some(name)
+    (pragma.eq_ignore_ascii_case("PRAGMA") && SESSION_PRAGMAS.contains(&name.as_str())).then_some(name)
 }
 
-/// Returns whether `statement`, which sets a PRAGMA, switches it on.
-pub fn is_on(statement: &str) -> bool {
+/// Returns whether the PRAGMA assignment `statement` turns its setting on, as in `PRAGMA foreign_keys=ON`.
+pub fn pragma_enables_setting(statement: &str) -> bool {
     let value = words(statement).skip_while(|word| !["=", "("].contains(word)).nth(1);
     let value = value.unwrap_or_default().trim_matches(['\'', '"']);
     is_one_of(value, &["ON", "YES", "TRUE"]) || value.parse::<i64>().is_ok_and(|number| number != 0)
 }
 
-/// Returns whether `statement` is the PRAGMA after which a dump writes its virtual tables into the schema.
-pub fn opens_schema(statement: &str) -> bool {
+/// Returns whether `statement` is `PRAGMA writable_schema`. SQL dumps use this PRAGMA to insert the definitions of
+/// virtual tables directly into `sqlite_schema`.
+pub fn is_writable_schema_pragma(statement: &str) -> bool {
     let mut words = words(statement);
     let mut next_is = |word: &str| words.next().is_some_and(|found| found.eq_ignore_ascii_case(word));
     next_is("PRAGMA") && next_is("writable_schema")
 }
 
-/// Returns whether `statement` is a write whose effect can depend on a PRAGMA that [`switch`] recognizes.
+/// Returns whether the effect of `statement` can depend on one of the `SESSION_PRAGMAS`. This is assumed for every
+/// write except PRAGMA and VACUUM.
 pub fn depends_on_pragmas(statement: &str) -> bool {
-    !only_reads(statement) && !begins_with(statement, &["PRAGMA", "VACUUM"])
+    !is_read_only(statement) && !starts_with_keyword(statement, &["PRAGMA", "VACUUM"])
 }
 
-/// Returns whether `statement` changes tables or columns.
+/// Returns whether `statement` starts with CREATE, DROP or ALTER, and therefore may change the schema.
 pub fn changes_schema(statement: &str) -> bool {
-    begins_with(statement, &["CREATE", "DROP", "ALTER"])
+    starts_with_keyword(statement, &["CREATE", "DROP", "ALTER"])
 }
 
-/// Returns whether each statement of `text` begins as queries do. One that begins with `WITH` may still write.
-pub fn may_only_read(text: &str) -> bool {
-    const QUERIES: [&str; 5] = ["SELECT", "WITH", "VALUES", "EXPLAIN", "PRAGMA"];
-    split(text).0.iter().all(|statement| begins_with(statement, &QUERIES))
+/// Returns whether every statement in `text` starts with SELECT, WITH, VALUES, EXPLAIN or PRAGMA. Such a statement may
+/// still write, e.g. `WITH … DELETE`; [`is_read_only`] is the stricter check.
+pub fn looks_like_query(text: &str) -> bool {
+    const QUERY_KEYWORDS: [&str; 5] = ["SELECT", "WITH", "VALUES", "EXPLAIN", "PRAGMA"];
+    split_statements(text)
+        .0
+        .iter()
+        .all(|statement| starts_with_keyword(statement, &QUERY_KEYWORDS))
 }
 
-/// Returns whether `statement` is a query, and not one that begins with `WITH` and writes.
-pub fn only_reads(statement: &str) -> bool {
+/// Returns whether `statement` is a query. Excludes PRAGMA assignments and `WITH` statements that write.
+pub fn is_read_only(statement: &str) -> bool {
     let changes = |word| is_one_of(word, &["INTO", "UPDATE", "DELETE"]);
-    let is_setting = begins_with(statement, &["PRAGMA"]) && words(statement).any(|word| word == "=");
-    may_only_read(statement) && !is_setting && !(begins_with(statement, &["WITH"]) && words(statement).any(changes))
+    let is_setting = starts_with_keyword(statement, &["PRAGMA"]) && words(statement).any(|word| word == "=");
+    looks_like_query(statement)
+        && !is_setting
+        && !(starts_with_keyword(statement, &["WITH"]) && words(statement).any(changes))
 }
 
-/// Returns whether the last statement of `text` before its COMMIT can change rows. For other statements the server
-/// returns the count of an earlier one.
+/// Returns whether the last statement in `text`, ignoring transaction control, can change rows. For other statements,
+/// `rows_affected` in the response is left over from an earlier write, so the shell must not display it.
 pub fn changes_rows(text: &str) -> bool {
-    const WRITES: [&str; 5] = ["INSERT", "UPDATE", "DELETE", "REPLACE", "WITH"];
-    let (statements, _) = split(text);
-    let last = statements.iter().rfind(|statement| control(statement).is_none());
-    last.is_some_and(|statement| begins_with(statement, &WRITES))
+    const WRITE_KEYWORDS: [&str; 5] = ["INSERT", "UPDATE", "DELETE", "REPLACE", "WITH"];
+    let (statements, _) = split_statements(text);
+    let last = statements
+        .iter()
+        .rfind(|statement| parse_transaction_control(statement).is_none());
+    last.is_some_and(|statement| starts_with_keyword(statement, &WRITE_KEYWORDS))
 }
 
-fn begins_with(statement: &str, words: &[&str]) -> bool {
-    let first = tokens(statement).find(|token| token.kind == Kind::Word);
+/// Returns whether the first word of `statement` is one of `words`, ignoring case.
+fn starts_with_keyword(statement: &str, words: &[&str]) -> bool {
+    let first = tokens(statement).find(|token| token.kind == TokenKind::Word);
     let first = first.map_or("", |token| token.text(statement));
     words.iter().any(|word| first.eq_ignore_ascii_case(word))
 }
@@ -345,7 +369,7 @@ pub const KEYWORDS: &[&str] = &[
     "WHERE", "WINDOW", "WITH", "WITHOUT",
 ];
 
-/// The functions that are used most, sorted.
+/// Commonly used SQL functions, sorted.
 #[rustfmt::skip]
 pub const FUNCTIONS: &[&str] = &[
     "abs", "avg", "ceil", "char", "coalesce", "concat", "concat_ws", "count", "date", "datetime", "dense_rank", "exp",
@@ -359,17 +383,17 @@ pub const FUNCTIONS: &[&str] = &[
     "unhex", "unicode", "unixepoch", "upper", "zeroblob",
 ];
 
-/// Returns whether `word` is a keyword, in any case.
+/// Returns whether `word` is a keyword, ignoring case.
 pub fn is_keyword(word: &str) -> bool {
     KEYWORDS.binary_search(&word.to_ascii_uppercase().as_str()).is_ok()
 }
 
-/// Least similarity of a name to the one that is suggested for it.
+/// Minimum similarity, from 0 to 1, for a "did you mean" suggestion.
 const SIMILARITY_MIN: f64 = 0.6;
 
-/// The part of a statement that SQLite's message is about.
+/// The part of a statement that a SQLite error message refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fault<'m> {
+pub enum ErrorSubject<'m> {
     /// `near "X": syntax error`
     Syntax(&'m str),
     /// `no such table: X`
@@ -378,68 +402,72 @@ pub enum Fault<'m> {
     Column(&'m str),
     /// `no such function: X`
     Function(&'m str),
-    /// The statement stops too early.
-    End,
+    /// `incomplete input`
+    EndOfInput,
 }
 
-/// Finds the part of a statement that `message` is about, if it names one.
-pub fn fault(message: &str) -> Option<Fault<'_>> {
+/// Extracts the token or name that the SQLite error `message` refers to, if any.
+pub fn parse_error_subject(message: &str) -> Option<ErrorSubject<'_>> {
     if message == "incomplete input" {
-        return Some(Fault::End);
+        return Some(ErrorSubject::EndOfInput);
     }
     if let Some(rest) = message.strip_prefix("near \"") {
-        return rest.strip_suffix("\": syntax error").map(Fault::Syntax);
+        return rest.strip_suffix("\": syntax error").map(ErrorSubject::Syntax);
     }
     if let Some(rest) = message.strip_prefix("unrecognized token: \"") {
-        return rest.strip_suffix('"').map(Fault::Syntax);
+        return rest.strip_suffix('"').map(ErrorSubject::Syntax);
     }
     if let Some((_, column)) = message.split_once(" has no column named ") {
-        return Some(Fault::Column(column));
+        return Some(ErrorSubject::Column(column));
     }
     let (what, name) = message.split_once(": ")?;
-    // SQLite adds advice after some names.
+    // SQLite appends a hint after some names.
     let name = name.split(" - ").next().unwrap_or(name);
     let bare = name.rsplit('.').next().unwrap_or(name);
     match what {
-        "no such table" => Some(Fault::Table(bare)),
-        "no such column" | "ambiguous column name" => Some(Fault::Column(bare)),
-        "no such function" => Some(Fault::Function(bare)),
+        "no such table" => Some(ErrorSubject::Table(bare)),
+        "no such column" | "ambiguous column name" => Some(ErrorSubject::Column(bare)),
+        "no such function" => Some(ErrorSubject::Function(bare)),
         _ => None,
     }
 }
 
-/// Returns the places in `sql` that `fault` may be about, as ranges of bytes.
-pub fn places(sql: &str, fault: Fault<'_>) -> Vec<(usize, usize)> {
-    let (Fault::Syntax(name) | Fault::Table(name) | Fault::Column(name) | Fault::Function(name)) = fault else {
+/// Returns the byte ranges in `sql` that may have caused the error.
+pub fn find_error_spans(sql: &str, subject: ErrorSubject<'_>) -> Vec<(usize, usize)> {
+    let (ErrorSubject::Syntax(name)
+    | ErrorSubject::Table(name)
+    | ErrorSubject::Column(name)
+    | ErrorSubject::Function(name)) = subject
+    else {
         let end = sql.trim_end().len();
         return vec![(end, end + 1)];
     };
     let found = tokens(sql).filter(|token| {
         let text = token.text(sql);
         let bare = text.trim_matches(|c| "\"`[]".contains(c));
-        !matches!(token.kind, Kind::Comment { .. })
+        !matches!(token.kind, TokenKind::Comment { .. })
             && (text.eq_ignore_ascii_case(name) || bare.eq_ignore_ascii_case(name))
     });
     found.map(|token| (token.start, token.end)).collect()
 }
 
-/// Returns the candidate that is most like `name`, if one is similar enough.
-pub fn nearest<'c>(name: &str, candidates: impl Iterator<Item = &'c str>) -> Option<&'c str> {
+/// Returns the candidate that is most similar to `name`, if any is similar enough.
+pub fn closest_match<'c>(name: &str, candidates: impl Iterator<Item = &'c str>) -> Option<&'c str> {
     let name = name.to_lowercase();
-    let rated = candidates.map(|candidate| {
+    let scored = candidates.map(|candidate| {
         (
             strsim::normalized_damerau_levenshtein(&name, &candidate.to_lowercase()),
             candidate,
         )
     });
-    let best = rated.max_by(|one, other| one.0.total_cmp(&other.0));
+    let best = scored.max_by(|a, b| a.0.total_cmp(&b.0));
     best.filter(|(similarity, _)| *similarity >= SIMILARITY_MIN)
         .map(|(_, candidate)| candidate)
 }
 
-/// Returns the line of `sql` that holds `place`, and a line with marks under it.
-pub fn marked(sql: &str, place: (usize, usize)) -> String {
-    let (from, to) = place;
+/// Returns the line of `sql` that contains `span`, followed by a line of carets under the span.
+pub fn underline_span(sql: &str, span: (usize, usize)) -> String {
+    let (from, to) = span;
     let from = from.min(sql.len());
     let line_start = sql[..from].rfind('\n').map_or(0, |at| at + 1);
     let line_end = sql[from..].find('\n').map_or(sql.len(), |at| from + at);
@@ -447,42 +475,42 @@ pub fn marked(sql: &str, place: (usize, usize)) -> String {
         .chars()
         .map(|c| if c == '\t' { '\t' } else { ' ' })
         .collect();
-    let marks = "^".repeat(
+    let carets = "^".repeat(
         sql.get(from..to.min(line_end))
             .map_or(1, |text| text.chars().count())
             .max(1),
     );
-    format!("  {}\n  {before}{marks}", &sql[line_start..line_end])
+    format!("  {}\n  {before}{carets}", &sql[line_start..line_end])
 }
 
 /// The kind of a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
-    /// Blanks and line ends.
+pub enum TokenKind {
+    /// Whitespace, including newlines.
     Space,
     /// `-- …` or `/* … */`.
     Comment {
-        /// The end is missing.
-        is_open: bool,
+        /// The comment is unterminated.
+        is_unterminated: bool,
     },
-    /// A keyword or a bare name.
+    /// A keyword or an unquoted identifier.
     Word,
-    /// `'…'`, or a name in `"…"`, `` `…` `` or `[…]`.
+    /// A string literal, or an identifier in `"…"`, `` `…` `` or `[…]`.
     Quoted {
-        /// The end is missing.
-        is_open: bool,
+        /// The closing quote is missing.
+        is_unterminated: bool,
     },
     /// A number.
     Number,
-    /// Anything else, one character.
+    /// Any other single character.
     Symbol,
 }
 
-/// A piece of a text.
+/// A token and its byte range in the SQL text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Token {
     /// Kind of the token.
-    pub kind: Kind,
+    pub kind: TokenKind,
     /// Offset of the first byte.
     pub start: usize,
     /// Offset after the last byte.
@@ -496,7 +524,7 @@ impl Token {
     }
 }
 
-/// Splits `text` into tokens, by the rules of <https://sqlite.org/lang_expr.html>. Each byte belongs to exactly one.
+/// Splits `text` into tokens, following <https://sqlite.org/lang_expr.html>. Every byte belongs to exactly one token.
 pub fn tokens(text: &str) -> impl Iterator<Item = Token> + '_ {
     let mut start = 0;
     std::iter::from_fn(move || {
@@ -512,25 +540,35 @@ pub fn tokens(text: &str) -> impl Iterator<Item = Token> + '_ {
     })
 }
 
-fn next_token(rest: &str) -> Option<(Kind, usize)> {
+/// Returns the kind and the length in bytes of the first token in `rest`, or `None` if `rest` is empty.
+fn next_token(rest: &str) -> Option<(TokenKind, usize)> {
     let first = rest.chars().next()?;
-    let run = |is_part: fn(char) -> bool| rest.find(|c| !is_part(c)).unwrap_or(rest.len());
+    let scan_while = |is_part: fn(char) -> bool| rest.find(|c| !is_part(c)).unwrap_or(rest.len());
     Some(match first {
-        c if c.is_ascii_whitespace() => (Kind::Space, run(|c| c.is_ascii_whitespace())),
+        c if c.is_ascii_whitespace() => (TokenKind::Space, scan_while(|c| c.is_ascii_whitespace())),
         '-' if rest.starts_with("--") => {
             let end = rest.find('\n').unwrap_or(rest.len());
-            (Kind::Comment { is_open: false }, end)
+            (TokenKind::Comment { is_unterminated: false }, end)
         }
         '/' if rest.starts_with("/*") => {
             let end = rest[2..].find("*/");
-            let is_open = end.is_none();
-            (Kind::Comment { is_open }, end.map_or(rest.len(), |end| end + 4))
+            let is_unterminated = end.is_none();
+            (
+                TokenKind::Comment { is_unterminated },
+                end.map_or(rest.len(), |end| end + 4),
+            )
         }
-        '\'' | '"' | '`' => quoted(rest, first),
-        '[' => quoted(rest, ']'),
-        c if c.is_ascii_digit() => (Kind::Number, run(|c| c.is_ascii_alphanumeric() || c == '.' || c == '_')),
-        c if is_word_character(c) => (Kind::Word, run(|c| is_word_character(c) || c.is_ascii_digit())),
-        c => (Kind::Symbol, c.len_utf8()),
+        '\'' | '"' | '`' => scan_quoted(rest, first),
+        '[' => scan_quoted(rest, ']'),
+        c if c.is_ascii_digit() => (
+            TokenKind::Number,
+            scan_while(|c| c.is_ascii_alphanumeric() || c == '.' || c == '_'),
+        ),
+        c if is_word_character(c) => (
+            TokenKind::Word,
+            scan_while(|c| is_word_character(c) || c.is_ascii_digit()),
+        ),
+        c => (TokenKind::Symbol, c.len_utf8()),
     })
 }
 
@@ -538,15 +576,15 @@ fn is_word_character(c: char) -> bool {
     c.is_ascii_alphabetic() || c == '_' || c == '$' || !c.is_ascii()
 }
 
-/// Reads a quoted token up to `end`. A doubled `end` is part of the text, except in brackets.
-fn quoted(rest: &str, end: char) -> (Kind, usize) {
+/// Scans a quoted token up to the closing character `end`. Doubling `end` escapes it, except in brackets.
+fn scan_quoted(rest: &str, end: char) -> (TokenKind, usize) {
     let mut at = 1;
     while let Some(found) = rest[at..].find(end) {
         at += found + 1;
         if end == ']' || !rest[at..].starts_with(end) {
-            return (Kind::Quoted { is_open: false }, at);
+            return (TokenKind::Quoted { is_unterminated: false }, at);
         }
         at += 1;
     }
-    (Kind::Quoted { is_open: true }, rest.len())
+    (TokenKind::Quoted { is_unterminated: true }, rest.len())
 }

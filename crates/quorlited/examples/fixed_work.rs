@@ -1,10 +1,11 @@
-//! Fixed work for `scripts/instructions` to count: `fixed_work WORK REQUESTS`.
+//! A deterministic workload whose CPU instructions are counted by `scripts/instructions`. Usage: `fixed_work WORK
+//! REQUESTS`, where `WORK` names the workload (e.g. `write`) and `REQUESTS` is the number of requests.
 //!
-//! A whole node, from the socket to SQLite and back, in one thread: flushes of the log and apply run inline, so that
-//! how threads meet does not show in the count. The client is a few lines, and the same for every work.
+//! Runs a complete node, from the socket to SQLite and back, on a single thread. Log entries are flushed and applied
+//! inline, so that thread scheduling does not affect the count. All workloads share the same minimal client.
 //!
 //! ```text
-//!  prepared requests ──► loopback socket ──► hyper ──► route ──► consensus ──► log ──► SQLite ──► answers, read and checked
+//!  prepared requests ──► loopback socket ──► hyper ──► route ──► consensus ──► log ──► SQLite ──► checked responses
 //! ```
 
 use std::io;
@@ -13,117 +14,121 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use cluster::{Client as Peers, Counters};
-use http::server::{self, Listener};
-use http::{ApiState, Options};
+use cluster::{PeerClient as Peers, RpcCounters};
+use http::server::{self, HttpListener};
+use http::{ApiOptions, ApiState};
 use net::{BoxFuture, Channel, Dial, Duplex};
 use service::{Service, queue, read};
 use store::Node;
 use store::config::Config;
-use store::environment::{Clock, Environment, Machine, Random, Runner, log_disk};
+use store::environment::{Clock, Environment, HostMachine, Random, Runner, open_log_disk};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-/// The server's.
+/// The same allocator as the server.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Rows that the reads find.
-const ROWS: u64 = 1000;
+/// Number of rows loaded before the workload starts.
+const INITIAL_ROWS: u64 = 1000;
 
-/// Rows of a bulk request, and of a scan.
+/// Number of rows per bulk insert or scan.
 const BULK_ROWS: u64 = 500;
 
-/// Clients of the work that has many.
-const CLIENTS: u64 = 64;
+/// Number of clients in the concurrent write workload.
+const CONCURRENT_CLIENTS: u64 = 64;
 
-/// Every answer whose number is a multiple of this is searched for an error.
-const CHECKED: u64 = 16;
+/// Only one in this many response bodies is searched for an error, because searching adds to the instruction count.
+const ERROR_CHECK_INTERVAL: u64 = 16;
 
-/// A transport that reaches no other node: this one is alone.
+/// A transport that fails every connection, because the node has no peers.
 #[derive(Debug)]
-struct Nobody;
+struct NoPeers;
 
-impl Dial for Nobody {
+impl Dial for NoPeers {
     fn dial(&self, _: &str, _: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
         Box::pin(std::future::ready(Err(io::ErrorKind::ConnectionRefused.into())))
     }
 }
 
-/// The same moments in each run; a flush takes none.
-struct Ticks(AtomicU64);
+/// A deterministic clock that advances by one microsecond per reading, and reports that log flushes take no time.
+struct CountingClock(AtomicU64);
 
-impl Clock for Ticks {
+impl Clock for CountingClock {
     fn now_us(&self) -> i64 {
         1_700_000_000_000_000 + self.0.fetch_add(1, Ordering::Relaxed) as i64
     }
 
-    fn flush_time(&self, _: u64) -> Duration {
+    fn simulated_flush_delay(&self, _: u64) -> Duration {
         Duration::ZERO
     }
 }
 
-/// The same numbers in each run.
-struct Steps(AtomicU64);
+/// A deterministic random number generator.
+struct CountingRandom(AtomicU64);
 
-impl Random for Steps {
+impl Random for CountingRandom {
     fn next(&self) -> u64 {
         self.0.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed)
     }
 }
 
-/// A kind of work.
 #[derive(Clone, Copy)]
-struct Work {
+struct Workload {
     target: &'static str,
-    /// The body of the request with that number.
+    /// Builds the body of the nth request.
     body: fn(u64) -> String,
     clients: u64,
 }
 
-fn work(name: &str) -> Result<Work> {
-    let read = |target| Work {
+fn workload_by_name(name: &str) -> Result<Workload> {
+    let read = |target| Workload {
         target,
-        body: |number| format!("[[\"SELECT v FROM bench WHERE k = ?\", {}]]", number * 7919 % ROWS),
+        body: |number| {
+            format!(
+                "[[\"SELECT v FROM bench WHERE k = ?\", {}]]",
+                number * 7919 % INITIAL_ROWS
+            )
+        },
         clients: 1,
     };
-    let write = |clients| Work {
+    let write = |clients| Workload {
         target: "/db/execute",
-        body: |number| insert(1_000_000 + number, 1),
+        body: |number| build_insert_body(1_000_000 + number, 1),
         clients,
     };
     Ok(match name {
         "write" => write(1),
-        "writes" => write(CLIENTS),
-        "bulk" => Work {
+        "writes" => write(CONCURRENT_CLIENTS),
+        "bulk" => Workload {
             target: "/db/execute",
-            body: |number| insert(1_000_000 + number * BULK_ROWS, BULK_ROWS),
+            body: |number| build_insert_body(1_000_000 + number * BULK_ROWS, BULK_ROWS),
             clients: 1,
         },
         "read-none" => read("/db/query?level=none"),
         "read-weak" => read("/db/query"),
         "read-linearizable" => read("/db/query?level=linearizable"),
-        "scan" => Work {
+        "scan" => Workload {
             target: "/db/query?level=none",
             body: |_| format!("[\"SELECT k, v, k, v, k FROM bench LIMIT {BULK_ROWS}\"]"),
             clients: 1,
         },
-        _ => bail!("no such work: {name}"),
+        _ => bail!("unknown workload: {name}"),
     })
 }
 
-fn insert(first: u64, rows: u64) -> String {
+fn build_insert_body(first: u64, rows: u64) -> String {
     let row =
         |k| format!("[\"INSERT INTO bench(k, v) VALUES(?, ?)\", {k}, \"forty characters of text, more or less..\"]");
     let rows: Vec<String> = (first..first + rows).map(row).collect();
     format!("[{}]", rows.join(","))
 }
 
-/// Returns the default configuration, but for the heartbeat: the number of heartbeats in a run would depend on the
-/// speed of the machine.
-fn config(dir: &std::path::Path) -> Config {
+/// Returns the default configuration with a very long heartbeat interval. Otherwise the number of heartbeats in a run
+/// would depend on the machine's speed.
+fn store_config(dir: &std::path::Path) -> Config {
     Config {
         heartbeat_interval: TIMEOUT,
         election_timeout: 4 * TIMEOUT,
@@ -131,25 +136,25 @@ fn config(dir: &std::path::Path) -> Config {
     }
 }
 
-async fn open(dir: &std::path::Path) -> Result<Node> {
+async fn open_single_node(dir: &std::path::Path) -> Result<Node> {
     let environment = Environment {
-        transport: Arc::new(Nobody),
-        disk: log_disk(dir)?,
-        clock: Arc::new(Ticks(AtomicU64::new(0))),
-        random: Arc::new(Steps(AtomicU64::new(1))),
+        transport: Arc::new(NoPeers),
+        disk: open_log_disk(dir)?,
+        clock: Arc::new(CountingClock(AtomicU64::new(0))),
+        random: Arc::new(CountingRandom(AtomicU64::new(1))),
         runner: Runner::Inline,
-        machine: Machine::default(),
-        guard: Arc::default(),
+        machine: HostMachine::default(),
+        crash_guard: Arc::default(),
     };
-    let node = Node::open(config(dir), environment).await?;
+    let node = Node::open(store_config(dir), environment).await?;
     node.initialize(vec![node.peer().clone()]).await?;
-    node.ready(TIMEOUT).await?;
+    node.wait_ready(TIMEOUT).await?;
     Ok(node)
 }
 
-/// Returns the options that the server has with its default flags.
-fn api_options(dir: &std::path::Path) -> Options {
-    Options {
+/// Returns HTTP options that match the server's default flags.
+fn api_options(dir: &std::path::Path) -> ApiOptions {
+    ApiOptions {
         bind: "localhost:4001".to_owned(),
         is_loopback: true,
         advertised: "localhost:4001".to_owned(),
@@ -159,43 +164,43 @@ fn api_options(dir: &std::path::Path) -> Options {
         allow_origin: None,
         atomic_requests: true,
         body_bytes_max: 128 << 20,
-        store: config(dir),
+        store: store_config(dir),
         connect_timeout: Duration::from_secs(30),
         log_level: "WARN".to_owned(),
         is_in_kubernetes: false,
-        command: Vec::new(),
+        command_line: Vec::new(),
     }
 }
 
-/// Returns the options of the service with default flags.
-fn service_options() -> service::Options {
-    service::Options {
+/// Returns service options that match the server's default flags, except for a lower limit on read connections.
+fn service_options() -> service::ServiceOptions {
+    service::ServiceOptions {
         api_url: "http://localhost:4001".to_owned(),
-        queue: queue::Options {
+        queue: queue::QueueOptions {
             capacity: 1024,
             batch_size: 128,
             timeout: Duration::from_millis(50),
             transaction: false,
         },
-        reads: read::Limits {
+        reads: read::ReadLimits {
             result_bytes_max: 0,
             count_max: 1024,
             readers_max: 32,
-            stall_max: Duration::from_secs(30),
+            stall_timeout: Duration::from_secs(30),
             runner: Runner::Threads,
         },
-        transaction_idle_max: Duration::from_secs(600),
-        slow: Duration::ZERO,
+        transaction_idle_timeout: Duration::from_secs(600),
+        slow_query_threshold: Duration::ZERO,
     }
 }
 
-/// A connection that sends prepared bytes and reads answers.
+/// A minimal HTTP client that sends prepared requests.
 ///
-/// All answers of a connection have one form; its first one tells which.
+/// All responses on a connection use the same transfer encoding, which is detected from the first response.
 struct Client {
     socket: TcpStream,
     buffer: Vec<u8>,
-    answers: u64,
+    response_count: u64,
     is_chunked: bool,
 }
 
@@ -206,44 +211,42 @@ impl Client {
         Ok(Self {
             socket,
             buffer: Vec::with_capacity(1 << 20),
-            answers: 0,
+            response_count: 0,
             is_chunked: false,
         })
     }
 
-    async fn ask(&mut self, request: &[u8]) -> Result<()> {
+    async fn send(&mut self, request: &[u8]) -> Result<()> {
         self.socket.write_all(request).await?;
         self.buffer.clear();
-        while !self.is_complete() {
-            ensure!(
-                self.socket.read_buf(&mut self.buffer).await? > 0,
-                "the connection ended"
-            );
-            if self.answers == 0 {
-                self.is_chunked = contains(&self.buffer, b"chunked");
+        while !self.has_complete_response() {
+            ensure!(self.socket.read_buf(&mut self.buffer).await? > 0, "connection closed");
+            if self.response_count == 0 {
+                self.is_chunked = contains_bytes(&self.buffer, b"chunked");
             }
         }
-        // To look through every answer would be a part of what is counted.
-        self.answers += 1;
-        let is_checked = self.answers.is_multiple_of(CHECKED);
-        let is_fine = self.buffer.starts_with(b"HTTP/1.1 200") && !(is_checked && contains(&self.buffer, b"\"error\""));
-        ensure!(is_fine, "{}", String::from_utf8_lossy(&self.buffer));
+        // Searching every response would inflate the instruction count.
+        self.response_count += 1;
+        let is_checked = self.response_count.is_multiple_of(ERROR_CHECK_INTERVAL);
+        let is_success =
+            self.buffer.starts_with(b"HTTP/1.1 200") && !(is_checked && contains_bytes(&self.buffer, b"\"error\""));
+        ensure!(is_success, "{}", String::from_utf8_lossy(&self.buffer));
         Ok(())
     }
 
-    /// Returns whether the answer is complete: it ends with its outermost brace, and in chunks also with the last of
-    /// them.
-    fn is_complete(&self) -> bool {
+    /// Returns whether the buffer contains a complete response: the closing brace of the JSON body and, if the response
+    /// is chunked, the final chunk.
+    fn has_complete_response(&self) -> bool {
         let body = self.buffer.strip_suffix(b"\r\n0\r\n\r\n").unwrap_or(&self.buffer);
         body.ends_with(b"]}") && (!self.is_chunked || body.len() < self.buffer.len())
     }
 }
 
-fn contains(text: &[u8], part: &[u8]) -> bool {
+fn contains_bytes(text: &[u8], part: &[u8]) -> bool {
     text.windows(part.len()).any(|window| window == part)
 }
 
-fn request(target: &str, body: &str) -> Vec<u8> {
+fn build_http_request(target: &str, body: &str) -> Vec<u8> {
     let length = body.len();
     format!(
         "POST {target} HTTP/1.1\r\nhost: localhost:4001\r\ncontent-type: application/json\r\ncontent-length: {length}\r\n\r\n{body}"
@@ -251,32 +254,36 @@ fn request(target: &str, body: &str) -> Vec<u8> {
     .into_bytes()
 }
 
-async fn run(work: Work, requests: u64) -> Result<()> {
+async fn run_workload(work: Workload, requests: u64) -> Result<()> {
     let dir = tempfile::tempdir()?;
-    let node = open(dir.path()).await?;
+    let node = open_single_node(dir.path()).await?;
     let service = Service::new(service_options());
-    let peers = Peers::new(Nobody, Arc::new(Counters::new(Arc::default())));
+    let peers = Peers::new(NoPeers, Arc::new(RpcCounters::new(Arc::default())));
     service.open(node.clone(), Arc::new(peers), 1);
     let api = Arc::new(ApiState::new(api_options(dir.path()), service));
-    let listener = Listener::bind("127.0.0.1:0").await?;
+    let listener = HttpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?;
-    let (_stopper, stop) = server::stop();
+    let (_stopper, stop) = server::shutdown_channel();
     let server = tokio::spawn(listener.serve(api, stop));
 
     let mut client = Client::connect(address).await?;
     client
-        .ask(&request(
+        .send(&build_http_request(
             "/db/execute",
             r#"["CREATE TABLE bench(k INTEGER PRIMARY KEY, v TEXT)"]"#,
         ))
         .await?;
-    client.ask(&request("/db/execute", &insert(0, ROWS))).await?;
+    client
+        .send(&build_http_request("/db/execute", &build_insert_body(0, INITIAL_ROWS)))
+        .await?;
     let tasks: Vec<_> = (0..work.clients)
         .map(|client| {
             tokio::spawn(async move {
                 let mut connection = Client::connect(address).await?;
                 for number in (client..requests).step_by(work.clients as usize) {
-                    connection.ask(&request(work.target, &(work.body)(number))).await?;
+                    connection
+                        .send(&build_http_request(work.target, &(work.body)(number)))
+                        .await?;
                 }
                 Ok::<(), anyhow::Error>(())
             })
@@ -291,11 +298,11 @@ async fn run(work: Work, requests: u64) -> Result<()> {
 }
 
 fn main() -> Result<()> {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let [name, requests] = words.as_slice() else {
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let [name, requests] = args.as_slice() else {
         bail!("usage: fixed_work WORK REQUESTS");
     };
-    let (work, requests) = (work(name)?, requests.parse().context("REQUESTS")?);
+    let (work, requests) = (workload_by_name(name)?, requests.parse().context("REQUESTS")?);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(run(work, requests))
+    runtime.block_on(run_workload(work, requests))
 }

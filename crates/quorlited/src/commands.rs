@@ -1,4 +1,4 @@
-//! Subcommands that work on files and need no running server, such as `quorlited check`.
+//! Offline subcommands, such as `quorlited check`, which work on files and do not need a running server.
 
 pub mod cert;
 pub mod check;

@@ -1,7 +1,8 @@
-//! Validates the flags together, and derives the configuration from them.
+//! Validates the command-line flags and converts them into the server's configuration.
 //!
-//! No other part reads flags: each gets its part of [`Config`]. The rules of validation are checked in the order of the
-//! specification, and the first one that is broken is reported.
+//! The rest of the server never reads flags. Each component receives its own part of [`Config`]. Validation stops at
+//! the first error. The checks run in the same order as in rqlite, so that both servers report the same error for a
+//! command line with several mistakes.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -10,230 +11,231 @@ use std::time::Duration;
 use http::duration;
 use net::tls;
 use service::{queue, read};
-use store::config::SilenceLimits;
+use store::config::ReapTimeouts;
 use store::environment::Runner;
 
 use crate::extensions;
-use crate::flags::{Flag, Parsed, Support, TABLE, Value, default_of};
+use crate::flags::{ALL_FLAGS, Flag, FlagSupport, FlagValue, ParsedArgs, default_value};
 
 #[cfg(test)]
 mod tests;
 
-/// All settings that a process is given at start.
+/// The validated configuration of a server process.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// For the store.
+    /// Store settings.
     pub store: store::config::Config,
-    /// Shared libraries that extend SQLite, and folders and archives of them.
+    /// Paths of SQLite extensions: shared libraries, or directories and archives that contain them.
     pub extension_paths: Vec<PathBuf>,
-    /// For the service.
-    pub service: service::Options,
-    /// The file of users; `None` allows everything.
-    pub users: Option<PathBuf>,
-    /// The file that records who did what.
+    /// Service layer settings.
+    pub service: service::ServiceOptions,
+    /// The path to the users file. `None` disables authentication.
+    pub users_file: Option<PathBuf>,
+    /// The path to the audit log, if it is enabled.
     pub audit_log: Option<PathBuf>,
-    /// For the HTTP API.
-    pub http: Http,
-    /// For the inter-node port, joining and forming.
-    pub cluster: Cluster,
-    /// The files of `-auto-backup` and `-auto-restore`.
-    pub backups: BackupFiles,
-    /// The value of `-cdc-config`; empty without change data capture.
+    /// HTTP API settings.
+    pub http: HttpConfig,
+    /// Settings for the inter-node port and for joining or bootstrapping a cluster.
+    pub cluster: ClusterConfig,
+    /// Paths of the automatic backup and restore configurations.
+    pub backups: BackupConfigPaths,
+    /// The value of `-cdc-config`. Empty if CDC is disabled.
     pub cdc: String,
-    /// For the graceful stop.
-    pub stop: Stop,
+    /// Graceful shutdown settings.
+    pub shutdown: ShutdownConfig,
     /// The log level: `-raft-log-level` in upper case.
     pub log_level: String,
-    /// The process runs in a Kubernetes pod.
+    /// Whether the process runs in a Kubernetes pod.
     pub is_in_kubernetes: bool,
-    /// Flags that were given and have no effect, with the reason; to be logged.
-    pub remarks: Vec<String>,
+    /// Warnings to log at startup, one for each flag that is set but has no effect.
+    pub warnings: Vec<String>,
 }
 
 /// Configuration of the HTTP API.
 #[derive(Clone, Debug)]
-pub struct Http {
+pub struct HttpConfig {
     /// The address to listen on.
     pub bind: String,
-    /// The address told to nodes and clients.
+    /// The address advertised to clients and other nodes.
     pub advertised: String,
-    /// HTTPS, if there is any.
-    pub tls: Option<tls::Options>,
-    /// The web sites whose pages may use the API, separated by commas.
+    /// TLS settings. `None` serves plain HTTP.
+    pub tls: Option<tls::TlsOptions>,
+    /// Comma-separated origins that are allowed to make cross-origin (CORS) requests.
     pub allow_origin: Option<String>,
-    /// Write requests are atomic unless they say otherwise.
+    /// Whether write requests run in one transaction by default.
     pub atomic_requests: bool,
-    /// Bytes of one request's body.
+    /// Maximum size of a request body. Does not apply to database loads.
     pub body_bytes_max: usize,
 }
 
-/// Configuration of the inter-node port, joining and forming.
+/// Configuration of the inter-node port, and of how the node joins or bootstraps a cluster.
 #[derive(Clone, Debug)]
-pub struct Cluster {
+pub struct ClusterConfig {
     /// The address to listen on.
     pub bind: String,
-    /// TLS between nodes, if there is any.
-    pub tls: Option<tls::Options>,
-    /// Requirements for the certificates of other nodes.
-    pub demand: tls::Demand,
-    /// Longest dial of a peer.
+    /// TLS settings for connections between nodes. `None` disables TLS.
+    pub tls: Option<tls::TlsOptions>,
+    /// How the certificates of other nodes are verified.
+    pub peer_verification: tls::ServerVerification,
+    /// Timeout for connecting to another node.
     pub connect_timeout: Duration,
-    /// Addresses of the nodes to join through.
+    /// Raft addresses of the nodes to contact when joining.
     pub join: Vec<String>,
-    /// Rounds over the join list.
+    /// Number of join attempts. Each attempt tries every address in `join`.
     pub join_attempts: u32,
-    /// Pause between rounds.
+    /// Delay between join attempts.
     pub join_interval: Duration,
-    /// The file with the secret that all nodes share.
-    pub secret: Option<PathBuf>,
-    /// The user, of the file of users, as whom the node joins; empty for none.
+    /// The path to the file with the pre-shared cluster secret.
+    pub secret_file: Option<PathBuf>,
+    /// The user from the users file whose credentials the node presents when it joins. Empty to join without
+    /// credentials.
     pub join_as: String,
-    /// Nodes that form a new cluster together; 0 = do not wait for others.
+    /// Number of nodes that bootstrap a new cluster together. If this is 0, the node does not wait for other nodes.
     pub bootstrap_expect: u32,
-    /// Longest wait for the cluster to form.
+    /// Timeout for bootstrapping the cluster.
     pub bootstrap_expect_timeout: Duration,
-    /// The source that is asked for other nodes.
-    pub discovery: Option<discovery::Options>,
+    /// Node discovery settings, if discovery is enabled.
+    pub discovery: Option<discovery::DiscoveryOptions>,
 }
 
-/// The files of `-auto-backup` and `-auto-restore`.
+/// Paths of the configuration files for automatic backup and restore.
 #[derive(Clone, Debug, Default)]
-pub struct BackupFiles {
-    /// The file that says which backups to make, and where.
+pub struct BackupConfigPaths {
+    /// The `-auto-backup` file, which specifies the backup schedule and destination.
     pub backup: Option<PathBuf>,
-    /// The file that says what to restore at the first start.
+    /// The `-auto-restore` file, which specifies the backup to restore at first start.
     pub restore: Option<PathBuf>,
 }
 
-/// Settings for a stop on request.
+/// Configuration of graceful shutdown.
 #[derive(Clone, Copy, Debug)]
-pub struct Stop {
-    /// Longest wait for requests in progress.
+pub struct ShutdownConfig {
+    /// Maximum time to wait for in-flight requests.
     pub drain_timeout: Duration,
-    /// Time for which `/readyz` says that the node goes away before it does.
+    /// How long the node keeps serving requests after SIGTERM. During this time `/readyz` fails, so that load balancers
+    /// can stop routing to the node.
     pub delay: Duration,
-    /// A leader hands over first.
-    pub steps_down: bool,
-    /// The node leaves the cluster.
-    pub leaves: bool,
+    /// Whether a leader transfers leadership before it stops.
+    pub transfers_leadership: bool,
+    /// Whether the node removes itself from the cluster before it stops.
+    pub leaves_cluster: bool,
 }
 
-/// The reason why the process does not start; the whole line for standard error.
+/// An invalid command line. The `Display` output is the complete line for standard error.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
-    /// Words stand after the data directory.
+pub enum ConfigError {
+    /// There are arguments after the data directory.
     #[error("arguments after data directory (DIR) are not accepted ([{0}])")]
-    Words(String),
-    /// A rule is broken.
+    ExtraArguments(String),
+    /// A flag value or a combination of flags is invalid.
     #[error("fatal: {0}")]
-    Rule(String),
+    Invalid(String),
 }
 
 impl Config {
-    /// Lets at most `readers_max` read-only connections to the database be open at a time.
+    /// Lowers the limit on concurrent read-only database connections to `readers_max`. Has no effect if the configured
+    /// limit is already lower.
     pub fn limit_readers(&mut self, readers_max: usize) {
         for readers in [&mut self.store.readers_max, &mut self.service.reads.readers_max] {
             *readers = match *readers {
-                // Unlimited.
+                // A configured limit of 0 means unlimited.
                 0 => readers_max,
-                fewer => fewer.min(readers_max),
+                configured => configured.min(readers_max),
             };
         }
     }
 
-    /// Validates and resolves.
-    ///
-    /// # Errors
-    ///
-    /// The first rule that is broken.
-    pub fn resolve(parsed: &Parsed) -> Result<Self, Refused> {
-        let dir = validate(parsed)?;
-        let names = Names::of(parsed);
+    /// Validates the flags and builds the configuration. Returns the first validation error, if any.
+    pub fn from_args(parsed: &ParsedArgs) -> Result<Self, ConfigError> {
+        let dir = validate_flags(parsed)?;
+        let identity = NodeIdentity::from_args(parsed);
         Ok(Self {
-            store: store_config(parsed, &dir, &names)?,
+            store: build_store_config(parsed, &dir, &identity)?,
             extension_paths: parsed.list("extensions-path").into_iter().map(PathBuf::from).collect(),
-            service: service_options(parsed, &names),
-            users: file(parsed, "auth"),
-            audit_log: file(parsed, "audit-log"),
-            http: Http {
-                bind: listening(parsed.text("http-addr")),
-                advertised: names.http_advertised,
-                tls: tls_options(parsed, "http"),
+            service: build_service_options(parsed, &identity),
+            users_file: path_flag_value(parsed, "auth"),
+            audit_log: path_flag_value(parsed, "audit-log"),
+            http: HttpConfig {
+                bind: bind_address(parsed.text("http-addr")),
+                advertised: identity.http_advertised,
+                tls: build_tls_options(parsed, "http"),
                 allow_origin: Some(parsed.text("http-allow-origin")).filter(|origin| !origin.is_empty()),
                 atomic_requests: parsed.bool("atomic-requests"),
                 body_bytes_max: usize::try_from(parsed.uint("http-max-body")).unwrap_or(usize::MAX),
             },
-            cluster: Cluster {
-                bind: listening(parsed.text("raft-addr")),
-                tls: tls_options(parsed, "node"),
-                demand: demand(parsed),
-                connect_timeout: duration::from_ns(parsed.ns("cluster-connect-timeout")),
+            cluster: ClusterConfig {
+                bind: bind_address(parsed.text("raft-addr")),
+                tls: build_tls_options(parsed, "node"),
+                peer_verification: peer_verification_from_flags(parsed),
+                connect_timeout: duration::from_ns(parsed.duration_ns("cluster-connect-timeout")),
                 join: parsed
                     .list("join")
                     .iter()
                     .map(|entry| entry.trim().to_owned())
                     .collect(),
-                join_attempts: clamp(parsed.int("join-attempts")),
-                join_interval: duration::from_ns(parsed.ns("join-interval")),
-                secret: file(parsed, "cluster-secret-file"),
+                join_attempts: clamp_to_u32(parsed.int("join-attempts")),
+                join_interval: duration::from_ns(parsed.duration_ns("join-interval")),
+                secret_file: path_flag_value(parsed, "cluster-secret-file"),
                 join_as: parsed.text("join-as"),
-                bootstrap_expect: clamp(parsed.int("bootstrap-expect")),
-                bootstrap_expect_timeout: duration::from_ns(parsed.ns("bootstrap-expect-timeout")),
-                discovery: discovery_options(parsed),
+                bootstrap_expect: clamp_to_u32(parsed.int("bootstrap-expect")),
+                bootstrap_expect_timeout: duration::from_ns(parsed.duration_ns("bootstrap-expect-timeout")),
+                discovery: build_discovery_options(parsed),
             },
             cdc: parsed.text("cdc-config"),
-            backups: BackupFiles {
-                backup: file(parsed, "auto-backup"),
-                restore: file(parsed, "auto-restore"),
+            backups: BackupConfigPaths {
+                backup: path_flag_value(parsed, "auto-backup"),
+                restore: path_flag_value(parsed, "auto-restore"),
             },
-            stop: Stop {
-                drain_timeout: duration::from_ns(parsed.ns("drain-timeout")),
-                delay: duration::from_ns(parsed.ns("stop-delay")),
-                steps_down: parsed.bool("raft-shutdown-stepdown"),
-                leaves: parsed.bool("raft-cluster-remove-shutdown"),
+            shutdown: ShutdownConfig {
+                drain_timeout: duration::from_ns(parsed.duration_ns("drain-timeout")),
+                delay: duration::from_ns(parsed.duration_ns("stop-delay")),
+                transfers_leadership: parsed.bool("raft-shutdown-stepdown"),
+                leaves_cluster: parsed.bool("raft-cluster-remove-shutdown"),
             },
             log_level: parsed.text("raft-log-level").to_ascii_uppercase(),
             is_in_kubernetes: std::env::var_os("KUBERNETES_SERVICE_HOST").is_some(),
-            remarks: remarks(parsed),
+            warnings: ignored_flag_warnings(parsed),
         })
     }
 }
 
-/// Addresses and the name, with their defaults derived.
-struct Names {
+/// The node's ID and advertised addresses, with defaults applied.
+struct NodeIdentity {
     http_advertised: String,
     raft_advertised: String,
-    node: String,
+    node_id: String,
 }
 
-impl Names {
-    fn of(parsed: &Parsed) -> Self {
-        let or = |name, default: &str| {
+impl NodeIdentity {
+    fn from_args(parsed: &ParsedArgs) -> Self {
+        let flag_or_default = |name, default: &str| {
             let text = parsed.text(name);
             if text.is_empty() { default.to_owned() } else { text }
         };
-        let raft_advertised = or("raft-adv-addr", &parsed.text("raft-addr"));
+        let raft_advertised = flag_or_default("raft-adv-addr", &parsed.text("raft-addr"));
         Self {
-            http_advertised: or("http-adv-addr", &parsed.text("http-addr")),
-            node: or("node-id", &raft_advertised),
+            http_advertised: flag_or_default("http-adv-addr", &parsed.text("http-addr")),
+            node_id: flag_or_default("node-id", &raft_advertised),
             raft_advertised,
         }
     }
 }
 
-fn discovery_options(parsed: &Parsed) -> Option<discovery::Options> {
-    Some(discovery::Options {
-        mode: discovery::Mode::named(&parsed.text("disco-mode"))?,
+/// Returns the node discovery settings, or `None` if `-disco-mode` is not set.
+fn build_discovery_options(parsed: &ParsedArgs) -> Option<discovery::DiscoveryOptions> {
+    Some(discovery::DiscoveryOptions {
+        mode: discovery::DiscoveryMode::from_name(&parsed.text("disco-mode"))?,
         key: parsed.text("disco-key"),
         config: parsed.text("disco-config"),
         port: split_address(&parsed.text("raft-addr")).and_then(|(_, port)| port.parse().ok())?,
     })
 }
 
-/// Returns the TLS settings of the port whose flags begin with `port`.
-fn tls_options(parsed: &Parsed, port: &str) -> Option<tls::Options> {
+/// Returns the TLS settings for one port. `port` is the flag prefix: `http` for the `-http-*` flags, or `node` for the
+/// `-node-*` flags. Returns `None` if no certificate is set.
+fn build_tls_options(parsed: &ParsedArgs, port: &str) -> Option<tls::TlsOptions> {
     let text = |name| Some(parsed.text(&format!("{port}-{name}"))).filter(|text| !text.is_empty());
-    Some(tls::Options {
+    Some(tls::TlsOptions {
         cert: text("cert")?.into(),
         key: text("key")?.into(),
         ca: text("ca-cert").map(PathBuf::from),
@@ -242,109 +244,119 @@ fn tls_options(parsed: &Parsed, port: &str) -> Option<tls::Options> {
     })
 }
 
-fn demand(parsed: &Parsed) -> tls::Demand {
+fn peer_verification_from_flags(parsed: &ParsedArgs) -> tls::ServerVerification {
     match parsed.text("node-verify-server-name") {
-        _ if parsed.bool("node-no-verify") => tls::Demand::Nothing,
-        name if name.is_empty() => tls::Demand::DialledHost,
-        name => tls::Demand::Name(name),
+        _ if parsed.bool("node-no-verify") => tls::ServerVerification::Disabled,
+        name if name.is_empty() => tls::ServerVerification::DialedHost,
+        name => tls::ServerVerification::Name(name),
     }
 }
 
-fn service_options(parsed: &Parsed, names: &Names) -> service::Options {
+fn build_service_options(parsed: &ParsedArgs, identity: &NodeIdentity) -> service::ServiceOptions {
     let scheme = if parsed.text("http-cert").is_empty() {
         "http"
     } else {
         "https"
     };
-    service::Options {
-        api_url: format!("{scheme}://{}", names.http_advertised),
-        queue: queue::Options {
-            capacity: count(parsed, "write-queue-capacity"),
-            batch_size: count(parsed, "write-queue-batch-size"),
-            timeout: duration::from_ns(parsed.ns("write-queue-timeout")),
+    service::ServiceOptions {
+        api_url: format!("{scheme}://{}", identity.http_advertised),
+        queue: queue::QueueOptions {
+            capacity: count_flag_value(parsed, "write-queue-capacity"),
+            batch_size: count_flag_value(parsed, "write-queue-batch-size"),
+            timeout: duration::from_ns(parsed.duration_ns("write-queue-timeout")),
             transaction: parsed.bool("write-queue-tx"),
         },
-        reads: read::Limits {
+        reads: read::ReadLimits {
             result_bytes_max: parsed.uint("http-max-result"),
-            count_max: count(parsed, "http-max-reads"),
+            count_max: count_flag_value(parsed, "http-max-reads"),
             readers_max: usize::try_from(parsed.int("db-max-ro-conns")).unwrap_or(0),
-            stall_max: duration::from_ns(parsed.ns("http-stall-timeout")),
+            stall_timeout: duration::from_ns(parsed.duration_ns("http-stall-timeout")),
             runner: Runner::Threads,
         },
-        transaction_idle_max: duration::from_ns(parsed.ns("txn-idle-timeout")),
-        slow: duration::from_ns(parsed.ns("slow-query-threshold")),
+        transaction_idle_timeout: duration::from_ns(parsed.duration_ns("txn-idle-timeout")),
+        slow_query_threshold: duration::from_ns(parsed.duration_ns("slow-query-threshold")),
     }
 }
 
-/// Number of heartbeats in an election timeout, if only that is given: three may be lost before an election.
-const HEARTBEATS_PER_TIMEOUT: u32 = 4;
+/// Number of heartbeats per election timeout if `-raft-heartbeat-timeout` is set but `-raft-commit-timeout` is not.
+/// Three consecutive heartbeats can be lost without triggering an election.
+const HEARTBEATS_PER_ELECTION_TIMEOUT: u32 = 4;
 
-/// Returns the configuration of the store.
+/// Builds the store's configuration.
 ///
-/// rqlite's names of the timings differ from ours: `-raft-heartbeat-timeout` sets `election_timeout`, and
-/// `-raft-commit-timeout` sets `heartbeat_interval`; see docs/operations/troubleshooting.md, "Timings".
-fn store_config(parsed: &Parsed, dir: &Path, names: &Names) -> Result<store::config::Config, Refused> {
-    let mut config = store::config::Config::new(dir.to_owned(), names.node.clone(), names.raft_advertised.clone());
-    if let Some(timeout) = positive(parsed.ns("raft-heartbeat-timeout")) {
+/// The timing flags keep rqlite's names, which differ from the field names: `-raft-heartbeat-timeout` sets
+/// `election_timeout`, and `-raft-commit-timeout` sets `heartbeat_interval`. See docs/operations/troubleshooting.md.
+fn build_store_config(
+    parsed: &ParsedArgs,
+    dir: &Path,
+    identity: &NodeIdentity,
+) -> Result<store::config::Config, ConfigError> {
+    let mut config = store::config::Config::new(
+        dir.to_owned(),
+        identity.node_id.clone(),
+        identity.raft_advertised.clone(),
+    );
+    if let Some(timeout) = positive_duration_from_ns(parsed.duration_ns("raft-heartbeat-timeout")) {
         config.election_timeout = timeout;
-        config.heartbeat_interval = timeout / HEARTBEATS_PER_TIMEOUT;
+        config.heartbeat_interval = timeout / HEARTBEATS_PER_ELECTION_TIMEOUT;
     }
-    if let Some(interval) = positive(parsed.ns("raft-commit-timeout")) {
+    if let Some(interval) = positive_duration_from_ns(parsed.duration_ns("raft-commit-timeout")) {
         config.heartbeat_interval = interval;
     }
     if config.heartbeat_interval * 2 > config.election_timeout {
-        return Err(Refused::Rule(format!(
+        return Err(ConfigError::Invalid(format!(
             "-raft-commit-timeout ({}) must be at most half of -raft-heartbeat-timeout ({})",
-            duration::text(config.heartbeat_interval),
-            duration::text(config.election_timeout),
+            duration::format_duration(config.heartbeat_interval),
+            duration::format_duration(config.election_timeout),
         )));
     }
     if let entries @ 1.. = parsed.uint("raft-snap") {
         config.snapshot_entries = entries;
     }
-    config.reaping = SilenceLimits {
-        voter: duration::from_ns(parsed.ns("raft-reap-node-timeout")),
-        replica: duration::from_ns(parsed.ns("raft-reap-read-only-node-timeout")),
+    config.reap_timeouts = ReapTimeouts {
+        voter: duration::from_ns(parsed.duration_ns("raft-reap-node-timeout")),
+        replica: duration::from_ns(parsed.duration_ns("raft-reap-read-only-node-timeout")),
     };
     config.voter = !parsed.bool("raft-non-voter");
     config.foreign_keys = parsed.bool("fk");
-    config.extensions = extensions::built_in(parsed)?;
+    config.extensions = extensions::parse_built_in_extensions(parsed)?;
     config.readers_max = usize::try_from(parsed.int("db-max-ro-conns")).unwrap_or(0);
     config.snapshot_wal_bytes = parsed.uint("raft-snap-wal-size");
-    config.apply_timeout = duration::from_ns(parsed.ns("raft-apply-timeout"));
-    config.read_age_max = duration::from_ns(parsed.ns("db-read-age-max"));
-    config.write_timeout_max = duration::from_ns(parsed.ns("db-write-timeout-max"));
-    config.key_age_max = duration::from_ns(parsed.ns("idempotency-age-max"));
+    config.apply_timeout = duration::from_ns(parsed.duration_ns("raft-apply-timeout"));
+    config.read_age_max = duration::from_ns(parsed.duration_ns("db-read-age-max"));
+    config.write_timeout_max = duration::from_ns(parsed.duration_ns("db-write-timeout-max"));
+    config.key_age_max = duration::from_ns(parsed.duration_ns("idempotency-age-max"));
     config.key_bytes_max = parsed.uint("idempotency-bytes-max");
-    config.changes_age_max = duration::from_ns(parsed.ns("changes-age-max"));
+    config.changes_age_max = duration::from_ns(parsed.duration_ns("changes-age-max"));
     config.changes_bytes_max = parsed.uint("changes-bytes-max");
     config.disk_watermark = parsed.uint("disk-watermark");
-    config.verify_interval = duration::from_ns(parsed.ns("content-hash-interval"));
-    config.transactions.open_max = count(parsed, "txn-max-open");
-    config.transactions.turn_idle_max = duration::from_ns(parsed.ns("txn-turn-idle-timeout"));
-    config.transactions.turn_max = duration::from_ns(parsed.ns("txn-turn-timeout"));
-    config.transactions.write_wait_max = duration::from_ns(parsed.ns("txn-write-wait"));
-    config.vacuum_interval = duration::from_ns(parsed.ns("auto-vacuum-int"));
-    config.analyze_interval = duration::from_ns(parsed.ns("auto-optimize-int"));
+    config.verify_interval = duration::from_ns(parsed.duration_ns("content-hash-interval"));
+    config.transactions.open_max = count_flag_value(parsed, "txn-max-open");
+    config.transactions.write_lock_idle_max = duration::from_ns(parsed.duration_ns("txn-lock-idle-timeout"));
+    config.transactions.write_lock_hold_max = duration::from_ns(parsed.duration_ns("txn-lock-timeout"));
+    config.transactions.write_wait_max = duration::from_ns(parsed.duration_ns("txn-write-wait"));
+    config.vacuum_interval = duration::from_ns(parsed.duration_ns("auto-vacuum-int"));
+    config.analyze_interval = duration::from_ns(parsed.duration_ns("auto-optimize-int"));
     config.compresses_databases = parsed.bool("compress-snap-transport");
     config.stops_when_removed = parsed.bool("raft-remove-shutdown");
     Ok(config)
 }
 
-/// Returns a duration, or `None` for the built-in choice, which zero and less mean.
-fn positive(ns: i64) -> Option<Duration> {
+/// Converts nanoseconds to a duration. Returns `None` for a zero or negative value, in which case the caller keeps its
+/// default.
+fn positive_duration_from_ns(ns: i64) -> Option<Duration> {
     Some(duration::from_ns(ns)).filter(|duration| !duration.is_zero())
 }
 
-/// Returns the file of a flag, if one was given.
-fn file(parsed: &Parsed, name: &str) -> Option<PathBuf> {
+/// Returns the value of a path flag, or `None` if it is not set.
+fn path_flag_value(parsed: &ParsedArgs, name: &str) -> Option<PathBuf> {
     Some(parsed.text(name))
         .filter(|path| !path.is_empty())
         .map(PathBuf::from)
 }
 
-/// Returns an address to listen on. No host means every interface.
-fn listening(address: String) -> String {
+/// Returns the address to bind to. An empty host, as in `:4001`, means all interfaces.
+fn bind_address(address: String) -> String {
     if address.starts_with(':') {
         format!("0.0.0.0{address}")
     } else {
@@ -352,87 +364,90 @@ fn listening(address: String) -> String {
     }
 }
 
-fn count(parsed: &Parsed, name: &str) -> usize {
+/// Returns the value of a signed integer flag as a count. A negative value becomes 0.
+fn count_flag_value(parsed: &ParsedArgs, name: &str) -> usize {
     usize::try_from(parsed.int(name)).unwrap_or(0)
 }
 
-fn clamp(value: i64) -> u32 {
+fn clamp_to_u32(value: i64) -> u32 {
     u32::try_from(value.max(0)).unwrap_or(u32::MAX)
 }
 
-/// Lists the flags that were given and have no effect.
-fn remarks(parsed: &Parsed) -> Vec<String> {
+/// Returns a warning for each flag that is set but has no effect.
+fn ignored_flag_warnings(parsed: &ParsedArgs) -> Vec<String> {
     let no_effect = |flag: &Flag| match flag.support {
-        Support::NoEffect(reason) => parsed
-            .given(flag.name)
+        FlagSupport::Ignored(reason) => parsed
+            .explicit_value(flag.name)
             .map(|_| format!("-{} has no effect: {reason}", flag.name)),
-        Support::Works | Support::Later(_) => None,
+        FlagSupport::Supported | FlagSupport::Unsupported(_) => None,
     };
-    TABLE.iter().filter_map(no_effect).collect()
+    ALL_FLAGS.iter().filter_map(no_effect).collect()
 }
 
-/// Nanoseconds of a millisecond.
-const MILLISECOND: i64 = 1_000_000;
+const NANOS_PER_MILLI: i64 = 1_000_000;
 
-/// Largest number of requests in the queue of writes. Their bytes have another limit.
-const QUEUE_MAX: i64 = 1_000_000;
+/// The largest allowed value of `-write-queue-capacity` and `-write-queue-batch-size`. The total size of the queued
+/// requests in bytes is limited separately.
+const QUEUE_CAPACITY_MAX: i64 = 1_000_000;
 
-/// The result of a rule.
-type Checked = Result<(), Refused>;
+type CheckResult = Result<(), ConfigError>;
 
-/// Checks all rules, in the order in which they are reported. Returns the absolute path of the data directory.
-fn validate(parsed: &Parsed) -> Result<PathBuf, Refused> {
+/// Runs all validation checks in order. Returns the absolute path of the data directory.
+fn validate_flags(parsed: &ParsedArgs) -> Result<PathBuf, ConfigError> {
     check_reap_timeouts(parsed)?;
-    let dir = data_directory(parsed)?;
-    check_extensions(parsed)?;
-    check_certificates(parsed)?;
+    let dir = parse_data_directory(parsed)?;
+    check_extension_paths(parsed)?;
+    check_tls_flags(parsed)?;
     check_addresses(parsed)?;
-    check_joining(parsed)?;
-    refuse_if(
+    check_join_flags(parsed)?;
+    reject_if(
         !parsed.text("cdc-config").is_empty() && parsed.bool("raft-non-voter"),
-        "-cdc-config cannot be used with -raft-non-voter: a read replica streams no changes",
+        "-cdc-config cannot be used with -raft-non-voter: a read replica does not deliver changes",
     )?;
-    check_export(parsed)?;
-    check_discovery(parsed)?;
-    check_timings(parsed)?;
-    check_counts(parsed)?;
-    check_support(parsed)?;
+    check_otlp_flags(parsed)?;
+    check_discovery_flags(parsed)?;
+    check_raft_timing_flags(parsed)?;
+    check_flag_ranges(parsed)?;
+    check_unsupported_flags(parsed)?;
     Ok(dir)
 }
 
-fn refuse_if(broken: bool, reason: impl Into<String>) -> Checked {
-    if broken {
-        Err(Refused::Rule(reason.into()))
+/// Fails with [`ConfigError::Invalid`] and the given `reason` if `is_invalid` is true.
+fn reject_if(is_invalid: bool, reason: impl Into<String>) -> CheckResult {
+    if is_invalid {
+        Err(ConfigError::Invalid(reason.into()))
     } else {
         Ok(())
     }
 }
 
-fn check_reap_timeouts(parsed: &Parsed) -> Checked {
+/// Rejects an explicit zero or negative value for the reap timeouts, after which unreachable nodes are removed from the
+/// cluster.
+fn check_reap_timeouts(parsed: &ParsedArgs) -> CheckResult {
     for name in ["raft-reap-node-timeout", "raft-reap-read-only-node-timeout"] {
-        let given = matches!(parsed.given(name), Some(Value::Duration(ns)) if *ns <= 0);
-        refuse_if(
-            given,
-            format!("-{name} must be greater than 0; leave it out to switch reaping off"),
+        let is_non_positive = matches!(parsed.explicit_value(name), Some(FlagValue::Duration(ns)) if *ns <= 0);
+        reject_if(
+            is_non_positive,
+            format!("-{name} must be greater than 0; omit the flag to disable automatic removal"),
         )?;
     }
     Ok(())
 }
 
-fn data_directory(parsed: &Parsed) -> Result<PathBuf, Refused> {
-    if let [_, surplus @ ..] = parsed.positional.as_slice()
-        && !surplus.is_empty()
+fn parse_data_directory(parsed: &ParsedArgs) -> Result<PathBuf, ConfigError> {
+    if let [_, extra @ ..] = parsed.positional.as_slice()
+        && !extra.is_empty()
     {
-        return Err(Refused::Words(surplus.join(" ")));
+        return Err(ConfigError::ExtraArguments(extra.join(" ")));
     }
-    let word = parsed.positional.first().map(|word| word.trim()).unwrap_or_default();
-    refuse_if(word.is_empty(), "data directory path is required")?;
-    std::path::absolute(word).map_err(|error| Refused::Rule(format!("data directory {word}: {error}")))
+    let arg = parsed.positional.first().map(|arg| arg.trim()).unwrap_or_default();
+    reject_if(arg.is_empty(), "data directory path is required")?;
+    std::path::absolute(arg).map_err(|error| ConfigError::Invalid(format!("invalid data directory {arg}: {error}")))
 }
 
-fn check_extensions(parsed: &Parsed) -> Checked {
+fn check_extension_paths(parsed: &ParsedArgs) -> CheckResult {
     for path in parsed.list("extensions-path") {
-        refuse_if(
+        reject_if(
             !Path::new(&path).exists(),
             format!("extension path {path} does not exist"),
         )?;
@@ -440,11 +455,11 @@ fn check_extensions(parsed: &Parsed) -> Checked {
     Ok(())
 }
 
-fn check_certificates(parsed: &Parsed) -> Checked {
-    let set = |name: &str| !parsed.text(name).is_empty();
+fn check_tls_flags(parsed: &ParsedArgs) -> CheckResult {
+    let is_set = |name: &str| !parsed.text(name).is_empty();
     for (cert, key) in [("http-cert", "http-key"), ("node-cert", "node-key")] {
-        refuse_if(
-            set(cert) != set(key),
+        reject_if(
+            is_set(cert) != is_set(key),
             format!("-{cert} and -{key} must be given together"),
         )?;
     }
@@ -452,192 +467,209 @@ fn check_certificates(parsed: &Parsed) -> Checked {
         ("http-verify-common-name", "http-verify-client"),
         ("node-verify-common-name", "node-verify-client"),
     ] {
-        refuse_if(set(name) && !parsed.bool(verify), format!("-{name} needs -{verify}"))?;
+        reject_if(
+            is_set(name) && !parsed.bool(verify),
+            format!("-{name} requires -{verify}"),
+        )?;
     }
-    // A user who gives one of these takes the port for protected.
-    for (port, names) in [
+    // Without a certificate, TLS is disabled and these flags would have no effect. Reject them, so that the operator
+    // does not wrongly assume that the port is protected.
+    for (port, suffixes) in [
         ("http", &["ca-cert", "verify-client"][..]),
         ("node", &["ca-cert", "verify-client", "no-verify", "verify-server-name"]),
     ] {
-        let is_plain = !set(&format!("{port}-cert"));
-        for name in names.iter().map(|name| format!("{port}-{name}")) {
-            let is_on = parsed.given(&name).is_some_and(|value| *value != Value::Bool(false));
-            refuse_if(
+        let is_plain = !is_set(&format!("{port}-cert"));
+        for name in suffixes.iter().map(|name| format!("{port}-{name}")) {
+            let is_on = parsed
+                .explicit_value(&name)
+                .is_some_and(|value| *value != FlagValue::Bool(false));
+            reject_if(
                 is_plain && is_on,
-                format!("-{name} needs -{port}-cert and -{port}-key: without them there is no TLS"),
+                format!("-{name} requires -{port}-cert and -{port}-key, which enable TLS"),
             )?;
         }
     }
     Ok(())
 }
 
-fn check_addresses(parsed: &Parsed) -> Checked {
+fn check_addresses(parsed: &ParsedArgs) -> CheckResult {
     let (http, raft) = (parsed.text("http-addr"), parsed.text("raft-addr"));
-    let names = Names::of(parsed);
-    refuse_if(
+    let identity = NodeIdentity::from_args(parsed);
+    reject_if(
         http == raft,
-        format!("-raft-addr and -http-addr must differ, both are {raft}"),
+        format!("-raft-addr and -http-addr must differ, but both are {raft}"),
     )?;
-    for (name, text) in [("http-addr", &http), ("http-adv-addr", &names.http_advertised)] {
-        refuse_if(
+    for (name, text) in [("http-addr", &http), ("http-adv-addr", &identity.http_advertised)] {
+        reject_if(
             text.starts_with("http"),
             format!("-{name} must be host:port without a scheme, not {text}"),
         )?;
     }
     for (name, text) in [
         ("http-addr", &http),
-        ("http-adv-addr", &names.http_advertised),
+        ("http-adv-addr", &identity.http_advertised),
         ("raft-addr", &raft),
-        ("raft-adv-addr", &names.raft_advertised),
+        ("raft-adv-addr", &identity.raft_advertised),
     ] {
         let Some((_, port)) = split_address(text) else {
-            return Err(Refused::Rule(format!("-{name} must be host:port, not {text}")));
+            return Err(ConfigError::Invalid(format!("-{name} must be host:port, not {text}")));
         };
         let numeric = port.parse::<u16>().is_ok();
-        refuse_if(
+        reject_if(
             name.starts_with("raft") && !numeric,
             format!("-{name} must have a port number, not {port}"),
         )?;
     }
     for (name, text) in [
-        ("http-adv-addr", &names.http_advertised),
-        ("raft-adv-addr", &names.raft_advertised),
+        ("http-adv-addr", &identity.http_advertised),
+        ("raft-adv-addr", &identity.raft_advertised),
     ] {
         let host = split_address(text).map_or("", |(host, _)| host);
-        refuse_if(
-            is_unspecified(host),
-            format!("advertised address {text} cannot be reached by others: set -{name} to one that can"),
+        reject_if(
+            is_unspecified_address(host),
+            format!(
+                "advertised address {text} is not routable; set -{name} to an address that other machines can reach"
+            ),
         )?;
     }
-    refuse_if(
-        names.http_advertised == names.raft_advertised,
+    reject_if(
+        identity.http_advertised == identity.raft_advertised,
         format!(
-            "advertised HTTP and Raft addresses must differ, both are {}",
-            names.raft_advertised
+            "advertised HTTP and Raft addresses must differ, but both are {}",
+            identity.raft_advertised
         ),
     )
 }
 
-fn check_joining(parsed: &Parsed) -> Checked {
-    let expects = parsed.int("bootstrap-expect") > 0;
-    refuse_if(
-        expects && parsed.bool("raft-non-voter"),
-        "-bootstrap-expect cannot be used with -raft-non-voter: a read replica forms no cluster",
+fn check_join_flags(parsed: &ParsedArgs) -> CheckResult {
+    let is_bootstrap = parsed.int("bootstrap-expect") > 0;
+    reject_if(
+        is_bootstrap && parsed.bool("raft-non-voter"),
+        "-bootstrap-expect cannot be used with -raft-non-voter: a read replica cannot bootstrap a cluster",
     )?;
     let join = parsed.list("join");
     for entry in &join {
-        refuse_if(
+        reject_if(
             entry.trim().starts_with("http://") || entry.trim().starts_with("https://"),
             format!(
-                "-join takes inter-node addresses, host:port, and not URLs such as {entry}: the port is that of the other \
-                 node's -raft-addr, 4002 by default"
+                "-join takes Raft addresses (host:port), not URLs such as {entry}; use the port of the other node's \
+                 -raft-addr, 4002 by default"
             ),
         )?;
-        refuse_if(
-            split_lexically(entry).is_none(),
+        reject_if(
+            split_at_last_colon(entry).is_none(),
             format!("-join entry \"{entry}\" must be host:port"),
         )?;
     }
-    let own = [parsed.text("raft-addr"), Names::of(parsed).raft_advertised];
-    let names_itself = join
+    // With `-bootstrap-expect`, all nodes share one `-join` list, so it may include this node.
+    let own_addresses = [
+        parsed.text("raft-addr"),
+        NodeIdentity::from_args(parsed).raft_advertised,
+    ];
+    let self_entry = join
         .iter()
-        .find(|entry| own.iter().any(|address| address == entry.trim()));
-    if let (Some(entry), false) = (names_itself, expects) {
-        return Err(Refused::Rule(format!(
-            "-join names this node itself ({entry}): a node cannot join itself"
+        .find(|entry| own_addresses.iter().any(|address| address == entry.trim()));
+    if let (Some(entry), false) = (self_entry, is_bootstrap) {
+        return Err(ConfigError::Invalid(format!(
+            "-join contains this node's own address ({entry}): a node cannot join itself"
         )));
     }
-    refuse_if(
-        !join.is_empty() && !expects && !parsed.text("auto-restore").is_empty(),
+    reject_if(
+        !join.is_empty() && !is_bootstrap && !parsed.text("auto-restore").is_empty(),
         "-join cannot be used with -auto-restore: a joining node gets its data from the cluster",
     )?;
-    refuse_if(
+    reject_if(
         !join.is_empty() && !parsed.text("disco-mode").is_empty(),
         "-join cannot be used with -disco-mode: choose one way to find the cluster",
     )
 }
 
-fn check_export(parsed: &Parsed) -> Checked {
-    let set = |name: &str| !parsed.text(name).is_empty();
-    refuse_if(
-        set("otlp-cert") != set("otlp-key"),
+/// Validates the `-otlp-*` flags as rqlite does, even though they have no effect in Quorlite.
+fn check_otlp_flags(parsed: &ParsedArgs) -> CheckResult {
+    let is_set = |name: &str| !parsed.text(name).is_empty();
+    reject_if(
+        is_set("otlp-cert") != is_set("otlp-key"),
         "-otlp-cert and -otlp-key must be given together",
     )?;
     let endpoint = parsed.text("otlp-endpoint");
     let insecure = parsed.bool("otlp-insecure");
-    let secure = parsed.bool("otlp-no-verify") || set("otlp-ca-cert") || set("otlp-cert");
-    refuse_if(
+    let secure = parsed.bool("otlp-no-verify") || is_set("otlp-ca-cert") || is_set("otlp-cert");
+    reject_if(
         endpoint.is_empty() && (insecure || secure),
-        "OTLP TLS flags need -otlp-endpoint",
+        "OTLP TLS flags require -otlp-endpoint",
     )?;
     let is_address = endpoint.is_empty() || (!endpoint.contains("://") && split_address(&endpoint).is_some());
-    refuse_if(
+    reject_if(
         !is_address,
         format!("-otlp-endpoint must be host:port without a scheme, not {endpoint}"),
     )?;
-    let interval_ok = parsed.ns("otlp-interval") > 0 && parsed.ns("otlp-metrics-interval") > 0;
-    refuse_if(!interval_ok, "-otlp-interval must be greater than 0")?;
-    refuse_if(
+    let interval_ok = parsed.duration_ns("otlp-interval") > 0 && parsed.duration_ns("otlp-metrics-interval") > 0;
+    reject_if(!interval_ok, "-otlp-interval must be greater than 0")?;
+    reject_if(
         insecure && secure,
-        "-otlp-insecure cannot be used with other OTLP TLS flags",
+        "-otlp-insecure cannot be used with other OTLP TLS flags (-otlp-no-verify, -otlp-ca-cert or -otlp-cert)",
     )
 }
 
-fn check_discovery(parsed: &Parsed) -> Checked {
+fn check_discovery_flags(parsed: &ParsedArgs) -> CheckResult {
     let mode = parsed.text("disco-mode");
-    let expects = parsed.int("bootstrap-expect") > 0;
+    let is_bootstrap = parsed.int("bootstrap-expect") > 0;
     match mode.as_str() {
         "" => Ok(()),
-        "consul-kv" | "etcd-kv" => refuse_if(
-            expects,
+        "consul-kv" | "etcd-kv" => reject_if(
+            is_bootstrap,
             format!("-bootstrap-expect cannot be used with -disco-mode {mode}"),
         ),
-        "dns" | "dns-srv" => refuse_if(
-            !expects && !parsed.bool("raft-non-voter"),
-            format!("-disco-mode {mode} needs -bootstrap-expect"),
+        "dns" | "dns-srv" => reject_if(
+            !is_bootstrap && !parsed.bool("raft-non-voter"),
+            format!("-disco-mode {mode} requires -bootstrap-expect"),
         ),
-        _ => Err(Refused::Rule(format!(
+        _ => Err(ConfigError::Invalid(format!(
             "-disco-mode must be consul-kv, etcd-kv, dns or dns-srv, not {mode}"
         ))),
     }
 }
 
-/// Checks the timings of consensus. Zero is always allowed.
-fn check_timings(parsed: &Parsed) -> Checked {
-    for (name, least_ms) in [
+/// Validates the Raft timing flags. Zero is always allowed, because it selects the default.
+fn check_raft_timing_flags(parsed: &ParsedArgs) -> CheckResult {
+    for (name, min_ms) in [
         ("raft-heartbeat-timeout", 5),
         ("raft-election-timeout", 5),
         ("raft-leader-lease-timeout", 5),
         ("raft-commit-timeout", 1),
         ("raft-snap-int", 5),
     ] {
-        let ns = parsed.ns(name);
-        refuse_if(
-            ns != 0 && ns < least_ms * MILLISECOND,
-            format!("-{name} must be at least {least_ms}ms"),
+        let ns = parsed.duration_ns(name);
+        reject_if(
+            ns != 0 && ns < min_ms * NANOS_PER_MILLI,
+            format!("-{name} must be at least {min_ms}ms"),
         )?;
     }
-    let (heartbeat, election) = (parsed.ns("raft-heartbeat-timeout"), parsed.ns("raft-election-timeout"));
-    let lease = parsed.ns("raft-leader-lease-timeout");
-    refuse_if(
+    let (heartbeat, election) = (
+        parsed.duration_ns("raft-heartbeat-timeout"),
+        parsed.duration_ns("raft-election-timeout"),
+    );
+    let lease = parsed.duration_ns("raft-leader-lease-timeout");
+    reject_if(
         heartbeat != 0 && lease > heartbeat,
         format!(
             "-raft-leader-lease-timeout ({}) must be at most -raft-heartbeat-timeout ({})",
-            duration::text_ns(lease),
-            duration::text_ns(heartbeat)
+            duration::format_ns(lease),
+            duration::format_ns(heartbeat)
         ),
     )?;
-    refuse_if(
+    reject_if(
         election != 0 && election < heartbeat,
         format!(
             "-raft-election-timeout ({}) must be at least -raft-heartbeat-timeout ({})",
-            duration::text_ns(election),
-            duration::text_ns(heartbeat)
+            duration::format_ns(election),
+            duration::format_ns(heartbeat)
         ),
     )
 }
 
-fn check_counts(parsed: &Parsed) -> Checked {
+/// Checks that the remaining duration and count flags are within their allowed ranges.
+fn check_flag_ranges(parsed: &ParsedArgs) -> CheckResult {
     for name in [
         "raft-apply-timeout",
         "cluster-connect-timeout",
@@ -646,7 +678,7 @@ fn check_counts(parsed: &Parsed) -> Checked {
         "idempotency-age-max",
         "http-stall-timeout",
     ] {
-        refuse_if(parsed.ns(name) <= 0, format!("-{name} must be greater than 0"))?;
+        reject_if(parsed.duration_ns(name) <= 0, format!("-{name} must be greater than 0"))?;
     }
     for name in [
         "join-interval",
@@ -658,65 +690,69 @@ fn check_counts(parsed: &Parsed) -> Checked {
         "content-hash-interval",
         "auto-vacuum-int",
         "auto-optimize-int",
-        "txn-turn-idle-timeout",
-        "txn-turn-timeout",
+        "txn-lock-idle-timeout",
+        "txn-lock-timeout",
         "txn-write-wait",
     ] {
-        refuse_if(parsed.ns(name) < 0, format!("-{name} must not be negative"))?;
+        reject_if(parsed.duration_ns(name) < 0, format!("-{name} must not be negative"))?;
     }
-    refuse_if(
-        parsed.ns("txn-idle-timeout") <= 0,
+    reject_if(
+        parsed.duration_ns("txn-idle-timeout") <= 0,
         "-txn-idle-timeout must be greater than 0",
     )?;
     for name in ["http-max-reads", "txn-max-open"] {
-        refuse_if(parsed.int(name) < 1, format!("-{name} must be greater than 0"))?;
+        reject_if(parsed.int(name) < 1, format!("-{name} must be greater than 0"))?;
     }
-    refuse_if(
+    reject_if(
         parsed.uint("http-max-body") == 0,
         "-http-max-body must be greater than 0",
     )?;
     for name in ["write-queue-capacity", "write-queue-batch-size"] {
-        let allowed = 1..=QUEUE_MAX;
-        refuse_if(
+        let allowed = 1..=QUEUE_CAPACITY_MAX;
+        reject_if(
             !allowed.contains(&parsed.int(name)),
-            format!("-{name} must be from 1 to {QUEUE_MAX}"),
+            format!("-{name} must be between 1 and {QUEUE_CAPACITY_MAX}"),
         )?;
     }
     for name in ["join-attempts", "db-max-ro-conns"] {
-        refuse_if(parsed.int(name) < 0, format!("-{name} must not be negative"))?;
+        reject_if(parsed.int(name) < 0, format!("-{name} must not be negative"))?;
     }
     Ok(())
 }
 
-/// Refuses flags of features that are still to come, unless their value leaves the feature off.
-fn check_support(parsed: &Parsed) -> Checked {
-    for flag in TABLE {
-        let Support::Later(feature) = flag.support else {
+/// Rejects flags that would enable an unimplemented feature.
+fn check_unsupported_flags(parsed: &ParsedArgs) -> CheckResult {
+    for flag in ALL_FLAGS {
+        let FlagSupport::Unsupported(feature) = flag.support else {
             continue;
         };
-        let on = parsed.given(flag.name).is_some_and(|value| !leaves_off(flag, value));
-        refuse_if(
-            on,
-            format!("-{} is not supported yet: {feature} is still to come", flag.name),
+        let is_enabled = parsed
+            .explicit_value(flag.name)
+            .is_some_and(|value| !leaves_feature_disabled(flag, value));
+        reject_if(
+            is_enabled,
+            format!("-{} is not supported yet: {feature} is not implemented", flag.name),
         )?;
     }
     Ok(())
 }
 
-/// Returns whether a feature stays off with this value: the default, zero or empty.
-fn leaves_off(flag: &Flag, value: &Value) -> bool {
-    let nothing = match value {
-        Value::Bool(value) => !value,
-        Value::Text(text) => text.is_empty(),
-        Value::Int(0) | Value::Uint(0) | Value::Duration(0) => true,
-        Value::Int(_) | Value::Uint(_) | Value::Duration(_) => false,
+/// Returns whether `value` leaves the flag's feature disabled, which is the case if the value is the default, false,
+/// zero or empty.
+fn leaves_feature_disabled(flag: &Flag, value: &FlagValue) -> bool {
+    let is_zero = match value {
+        FlagValue::Bool(value) => !value,
+        FlagValue::Text(text) => text.is_empty(),
+        FlagValue::Int(0) | FlagValue::Uint(0) | FlagValue::Duration(0) => true,
+        FlagValue::Int(_) | FlagValue::Uint(_) | FlagValue::Duration(_) => false,
     };
-    nothing || *value == default_of(flag)
+    is_zero || *value == default_value(flag)
 }
 
-/// Splits `host:port` as Go does, and removes brackets from the host. Returns `None` if the text is something else.
+/// Splits `host:port` like Go's `net.SplitHostPort`, removing any brackets around the host. Returns `None` for an
+/// invalid address.
 ///
-/// The host may be empty, an IPv6 address needs brackets, the port may be any text without a colon.
+/// The host may be empty, an IPv6 address requires brackets, and the port may be any string without a colon.
 pub fn split_address(text: &str) -> Option<(&str, &str)> {
     let (host, port) = text.rsplit_once(':')?;
     if let Some(inner) = host.strip_prefix('[') {
@@ -726,14 +762,15 @@ pub fn split_address(text: &str) -> Option<(&str, &str)> {
     (!host.contains([':', '[', ']'])).then_some((host, port))
 }
 
-/// Splits a text at its last colon, also if it is no address: `http://nonsense` is host `http`, port `//nonsense`.
-fn split_lexically(text: &str) -> Option<(&str, &str)> {
+/// Splits a string at its last colon, and returns `None` unless both parts are non-empty. Nothing else is validated:
+/// for example, `http://nonsense` yields host `http` and port `//nonsense`.
+fn split_at_last_colon(text: &str) -> Option<(&str, &str)> {
     let text = text.trim();
     text.rsplit_once(':')
         .filter(|(host, port)| !host.is_empty() && !port.is_empty())
 }
 
-/// Returns whether `host` is `0.0.0.0` or `::`, at which no other machine can reach this one.
-fn is_unspecified(host: &str) -> bool {
+/// Returns whether `host` is `0.0.0.0` or `::`, which other machines cannot connect to.
+fn is_unspecified_address(host: &str) -> bool {
     host.parse::<IpAddr>().is_ok_and(|address| address.is_unspecified())
 }

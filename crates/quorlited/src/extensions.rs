@@ -1,4 +1,5 @@
-//! Finds the SQLite extensions that flags name, and unpacks them into the data directory.
+//! Collects the SQLite extensions named by `-extensions` and `-extensions-path`, and extracts their shared libraries
+//! into the data directory.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -7,156 +8,162 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use flate2::read::MultiGzDecoder;
-use store::config::EXTENSIONS_FOLDER;
-use store::{BuiltIn, Extension, Library};
+use store::config::EXTENSIONS_DIR;
+use store::{BuiltIn, Library, LocalExtension};
 use zip::ZipArchive;
 
-use crate::config::{Config, Refused};
-use crate::flags::Parsed;
+use crate::config::{Config, ConfigError};
+use crate::flags::ParsedArgs;
 
-/// Bytes of all libraries together, unpacked: the largest known, ICU with its data, has some 40 MB.
-const BYTES_MAX: u64 = 1 << 30;
+/// Maximum total size of all libraries after extraction. The largest known extension, ICU with its data, is about 40
+/// MB.
+const LIBRARIES_TOTAL_BYTES_MAX: u64 = 1 << 30;
 
-const ZIP: &[u8] = b"PK\x03\x04";
-const GZIP: &[u8] = b"\x1f\x8b";
+const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
+const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
 
-const FLAT: &str = "an archive holds libraries, and no folders";
+/// The hint that ends the error for an archive that contains a directory.
+const FLAT_ARCHIVE_HINT: &str = "all libraries must be at the top level of the archive";
 
-/// Shared libraries by the names of their files.
-struct Libraries<'a> {
-    folder: &'a Path,
-    found: BTreeMap<String, Library>,
-    /// Bytes that are left of [`BYTES_MAX`].
-    room: u64,
+/// Copies shared libraries into `dir`, and keeps track of them by file name.
+struct LibraryCollector<'a> {
+    dir: &'a Path,
+    libraries: BTreeMap<String, Library>,
+    /// How many more bytes may be extracted before [`LIBRARIES_TOTAL_BYTES_MAX`] is exceeded.
+    remaining_bytes: u64,
 }
 
-/// Returns the built-in extensions that the flags name.
-///
-/// # Errors
-///
-/// There is no extension of that name.
-pub fn built_in(parsed: &Parsed) -> Result<Vec<Extension>, Refused> {
+/// Returns the built-in extensions listed in `-extensions`, or an error for an unknown name.
+pub fn parse_built_in_extensions(parsed: &ParsedArgs) -> Result<Vec<LocalExtension>, ConfigError> {
     let named = BuiltIn::parse(&parsed.list("extensions"));
-    let named = named.map_err(|text| Refused::Rule(format!("-extensions: {text}")))?;
-    Ok(named.into_iter().map(Extension::BuiltIn).collect())
+    let named = named.map_err(|text| ConfigError::Invalid(format!("-extensions: {text}")))?;
+    Ok(named.into_iter().map(LocalExtension::BuiltIn).collect())
 }
 
-/// Returns all extensions that the node offers its cluster. Copies the libraries into the data directory.
-///
-/// # Errors
-///
-/// A path cannot be read, an archive has folders in it, or there are too many bytes.
-pub fn offered(config: &Config) -> anyhow::Result<Vec<Extension>> {
-    let libraries = libraries(&config.extension_paths, &config.store.dir.join(EXTENSIONS_FOLDER))?;
+/// Returns all extensions that are available on this node: the built-in extensions from `-extensions`, and the
+/// libraries from `-extensions-path`, which are first copied into the data directory. See [`extract_libraries`] for the
+/// errors.
+pub fn collect_available_extensions(config: &Config) -> anyhow::Result<Vec<LocalExtension>> {
+    let libraries = extract_libraries(&config.extension_paths, &config.store.dir.join(EXTENSIONS_DIR))?;
     Ok(config.store.extensions.iter().cloned().chain(libraries).collect())
 }
 
-/// Copies the libraries that `paths` hold into `folder`, and returns them. Of two files with the same name the later
-/// one counts.
+/// Copies the shared libraries found in `paths` into `dir`, and returns them as extensions. If two files have the same
+/// name, the later file replaces the earlier one.
 ///
 /// # Errors
 ///
-/// The same as of [`offered`].
-pub fn libraries(paths: &[PathBuf], folder: &Path) -> anyhow::Result<Vec<Extension>> {
-    let mut libraries = Libraries {
-        folder,
-        found: BTreeMap::new(),
-        room: BYTES_MAX,
+/// Fails if a path cannot be read, an archive contains a directory, or the total size exceeds
+/// [`LIBRARIES_TOTAL_BYTES_MAX`].
+pub fn extract_libraries(paths: &[PathBuf], dir: &Path) -> anyhow::Result<Vec<LocalExtension>> {
+    let mut collector = LibraryCollector {
+        dir,
+        libraries: BTreeMap::new(),
+        remaining_bytes: LIBRARIES_TOTAL_BYTES_MAX,
     };
     for path in paths {
-        libraries
-            .take(path)
-            .with_context(|| format!("extension path {}", path.display()))?;
+        collector
+            .add_path(path)
+            .with_context(|| format!("could not load extension path {}", path.display()))?;
     }
-    Ok(libraries.found.into_values().map(Extension::Library).collect())
+    Ok(collector.libraries.into_values().map(LocalExtension::Library).collect())
 }
 
-impl Libraries<'_> {
-    fn take(&mut self, path: &Path) -> anyhow::Result<()> {
+impl LibraryCollector<'_> {
+    /// Adds a directory, a .zip or .tar.gz archive, or a single library. Archives are recognized by their first bytes,
+    /// not by the file name.
+    fn add_path(&mut self, path: &Path) -> anyhow::Result<()> {
         if path.is_dir() {
-            return self.take_folder(path);
+            return self.add_dir(path);
         }
         let mut file = File::open(path)?;
-        let mut head = Vec::new();
-        file.by_ref().take(ZIP.len() as u64).read_to_end(&mut head)?;
+        let mut magic = Vec::new();
+        file.by_ref().take(ZIP_MAGIC.len() as u64).read_to_end(&mut magic)?;
         file.rewind()?;
-        if head == ZIP {
-            self.take_zip(file)
-        } else if head.starts_with(GZIP) {
-            self.take_tar(file)
+        if magic == ZIP_MAGIC {
+            self.add_zip(file)
+        } else if magic.starts_with(GZIP_MAGIC) {
+            self.add_tar(file)
         } else {
-            self.take_file(path)
+            self.add_file(path)
         }
     }
 
-    /// Takes the files of a folder, but not hidden ones and not those in folders below.
-    fn take_folder(&mut self, folder: &Path) -> anyhow::Result<()> {
-        for entry in fs::read_dir(folder)? {
+    /// Adds the files in a directory, skipping hidden files and subdirectories.
+    fn add_dir(&mut self, dir: &Path) -> anyhow::Result<()> {
+        for entry in fs::read_dir(dir)? {
             let path = entry?.path();
             let is_hidden = path
                 .file_name()
                 .is_some_and(|name| name.to_string_lossy().starts_with('.'));
             if path.is_file() && !is_hidden {
-                self.take_file(&path)?;
+                self.add_file(&path)?;
             }
         }
         Ok(())
     }
 
-    fn take_file(&mut self, path: &Path) -> anyhow::Result<()> {
-        let name = path.file_name().context("it names no file")?.to_string_lossy();
-        self.keep(&name, &mut File::open(path)?)
+    fn add_file(&mut self, path: &Path) -> anyhow::Result<()> {
+        let name = path
+            .file_name()
+            .context("extension library path has no file name")?
+            .to_string_lossy();
+        self.add_library(&name, &mut File::open(path)?)
     }
 
-    fn take_zip(&mut self, file: File) -> anyhow::Result<()> {
+    fn add_zip(&mut self, file: File) -> anyhow::Result<()> {
         let mut archive = ZipArchive::new(file)?;
-        for nth in 0..archive.len() {
-            let mut member = archive.by_index(nth)?;
+        for index in 0..archive.len() {
+            let mut member = archive.by_index(index)?;
             let name = member.name()?.to_string();
-            self.keep(&name, &mut member)?;
+            self.add_library(&name, &mut member)?;
         }
         Ok(())
     }
 
-    fn take_tar(&mut self, file: File) -> anyhow::Result<()> {
+    fn add_tar(&mut self, file: File) -> anyhow::Result<()> {
         let mut archive = tar::Archive::new(MultiGzDecoder::new(file));
         for member in archive.entries()? {
             let mut member = member?;
             let name = String::from_utf8_lossy(&member.path_bytes()).into_owned();
             ensure!(
                 member.header().entry_type().is_file(),
-                "{name} in it is no file: {FLAT}"
+                "archive entry {name} is not a regular file; {FLAT_ARCHIVE_HINT}"
             );
-            self.keep(&name, &mut member)?;
+            self.add_library(&name, &mut member)?;
         }
         Ok(())
     }
 
-    fn keep(&mut self, name: &str, content: &mut dyn Read) -> anyhow::Result<()> {
+    fn add_library(&mut self, name: &str, content: &mut dyn Read) -> anyhow::Result<()> {
+        // Archive entry names are untrusted. Rejecting separators and `..` also prevents path traversal.
         if name.is_empty() || name == ".." || name.contains(['/', '\\']) {
-            bail!("{name} in it lies in a folder: {FLAT}");
+            bail!("archive entry {name} is inside a directory; {FLAT_ARCHIVE_HINT}");
         }
         let mut bytes = Vec::new();
-        content.take(self.room + 1).read_to_end(&mut bytes)?;
-        let room = self.room.checked_sub(bytes.len() as u64);
-        self.room = room.with_context(|| format!("all libraries together have more than {BYTES_MAX} bytes"))?;
-        let library = Library::keep(self.folder, name, &bytes)?;
-        self.found.insert(name.to_owned(), library);
+        // Read one byte past the limit to detect oversized input without extracting all of it.
+        content.take(self.remaining_bytes + 1).read_to_end(&mut bytes)?;
+        let remaining_bytes = self.remaining_bytes.checked_sub(bytes.len() as u64);
+        self.remaining_bytes = remaining_bytes
+            .with_context(|| format!("total size of extension libraries exceeds {LIBRARIES_TOTAL_BYTES_MAX} bytes"))?;
+        let library = Library::store(self.dir, name, &bytes)?;
+        self.libraries.insert(name.to_owned(), library);
         Ok(())
     }
 }
 
-/// Returns the flags of a node that offers `extensions`, with a blank before each. The libraries came from `paths`.
-pub fn flags(extensions: &[Extension], paths: &[PathBuf]) -> String {
+/// Formats the `-extensions` and `-extensions-path` flags that make `extensions` available on a node. Each flag is
+/// preceded by a space, e.g. ` -extensions=vec`. `paths` are the locations that the libraries were loaded from.
+pub fn format_extension_flags(extensions: &[LocalExtension], paths: &[PathBuf]) -> String {
     let (libraries, built_in): (Vec<_>, Vec<_>) = extensions
         .iter()
-        .partition(|extension| matches!(extension, Extension::Library(_)));
+        .partition(|extension| matches!(extension, LocalExtension::Library(_)));
     let flag = |name: &str, values: Vec<String>| match values.is_empty() {
         true => String::new(),
         false => format!(" -{name}={}", values.join(",")),
     };
     let paths = paths.iter().filter(|_| !libraries.is_empty());
-    let names = built_in.iter().map(|extension| extension.described().name);
+    let names = built_in.iter().map(|extension| extension.descriptor().name);
     flag("extensions", names.collect())
         + &flag(
             "extensions-path",

@@ -1,10 +1,14 @@
-//! The flags of the server: their table, their parser with the grammar of Go's `flag` package, and the usage text.
+//! The server's command-line flags: the flag table, the parser and the help text.
 //!
-//! Knows names, kinds and defaults of flags. The rules between flags are in [`crate::config`].
+//! The parser follows the syntax of Go's `flag` package, so that scripts written for rqlite keep working. For example,
+//! `-node-id n1`, `--node-id n1` and `-node-id=n1` are equivalent, and the first positional argument ends flag parsing.
+//!
+//! This module knows only the name, type and default of each flag. [`crate::config`] validates combinations of flags.
+//! `docs/reference/configuration.md` is generated from [`ALL_FLAGS`].
 //!
 //! ```text
-//!  words ──parse──► Parsed: values by name, positional words ──► config ──► Config
-//!    └────────────► Misuse: a request for help, or an error with its text
+//!  arguments ──parse──► ParsedArgs: flag values, positional arguments ──► Config
+//!      └──────────────► FlagError: a help request or a usage error
 //! ```
 
 use std::collections::BTreeMap;
@@ -14,130 +18,131 @@ use std::path::Path;
 use http::duration;
 use store::node::is_data_directory;
 
-use self::Kind::{Bool, Duration, Int, Text, Uint};
+use self::FlagType::{Bool, Duration, Int, Text, Uint};
 
 #[cfg(test)]
 mod tests;
 
 /// A flag's value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Value {
-    /// See [`Kind::Bool`].
+pub enum FlagValue {
+    /// See [`FlagType::Bool`].
     Bool(bool),
-    /// See [`Kind::Text`].
+    /// See [`FlagType::Text`].
     Text(String),
-    /// See [`Kind::Int`].
+    /// See [`FlagType::Int`].
     Int(i64),
-    /// See [`Kind::Uint`].
+    /// See [`FlagType::Uint`].
     Uint(u64),
-    /// Nanoseconds; see [`Kind::Duration`].
+    /// A duration in nanoseconds; see [`FlagType::Duration`].
     Duration(i64),
 }
 
 /// A parsed command line.
 #[derive(Clone, Debug, Default)]
-pub struct Parsed {
-    given: BTreeMap<&'static str, Value>,
-    /// The first word that is no flag, and all that follow it.
+pub struct ParsedArgs {
+    values: BTreeMap<&'static str, FlagValue>,
+    /// The first argument that is not a flag, and all arguments after it.
     pub positional: Vec<String>,
 }
 
-/// The reason why a command line starts nothing.
+/// The reason why parsing stopped before the end of the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Misuse {
-    /// `-h` or `-help`: usage, exit 0.
+pub enum FlagError {
+    /// `-h` or `-help` was given. The caller prints the help text and exits with status 0.
     Help,
-    /// Wrong flags: this line, which scripts know, and perhaps a second one that helps; exit 2.
+    /// An invalid flag or value (exit status 2). The first line of the message matches the text of Go's `flag` package,
+    /// because scripts written for rqlite depend on that text. An optional second line gives a hint.
     Usage(String),
 }
 
-/// Parses the words after the program's name, from left to right.
-///
-/// # Errors
-///
-/// [`Misuse`] at the first word that is wrong, or asks for help.
-pub fn parse<I: IntoIterator<Item = String>>(words: I) -> Result<Parsed, Misuse> {
-    let mut words = words.into_iter();
-    let mut parsed = Parsed::default();
-    while let Some(word) = words.next() {
-        if word == "--" {
+/// Parses the arguments after the program name from left to right, stopping at the first invalid flag or help request.
+pub fn parse<I: IntoIterator<Item = String>>(args: I) -> Result<ParsedArgs, FlagError> {
+    let mut args = args.into_iter();
+    let mut parsed = ParsedArgs::default();
+    while let Some(arg) = args.next() {
+        if arg == "--" {
             break;
         }
-        let Some(body) = word.strip_prefix('-').filter(|body| !body.is_empty()) else {
-            parsed.positional.push(word);
+        let Some(body) = arg.strip_prefix('-').filter(|body| !body.is_empty()) else {
+            parsed.positional.push(arg);
             break;
         };
         let body = body.strip_prefix('-').unwrap_or(body);
         if body.is_empty() || body.starts_with(['-', '=']) {
-            return Err(Misuse::Usage(format!("bad flag syntax: {word}")));
+            return Err(FlagError::Usage(format!("bad flag syntax: {arg}")));
         }
         let (name, attached) = match body.split_once('=') {
             Some((name, value)) => (name, Some(value.to_owned())),
             None => (body, None),
         };
-        let flag = find(name)?;
+        let flag = find_flag(name)?;
         let value = match (flag.kind, attached) {
             (_, Some(value)) => value,
-            (Kind::Bool, None) => "true".to_owned(),
-            (Kind::Text | Kind::Int | Kind::Uint | Kind::Duration, None) => words
+            // A boolean flag never consumes the next argument: in `-fk false`, `false` is positional.
+            (FlagType::Bool, None) => "true".to_owned(),
+            (FlagType::Text | FlagType::Int | FlagType::Uint | FlagType::Duration, None) => args
                 .next()
-                .ok_or_else(|| Misuse::Usage(format!("flag needs an argument: -{name}")))?,
+                .ok_or_else(|| FlagError::Usage(format!("flag needs an argument: -{name}")))?,
         };
-        parsed.given.insert(flag.name, value_of(flag, &value)?);
+        parsed.values.insert(flag.name, parse_value(flag, &value)?);
     }
-    parsed.positional.extend(words);
+    parsed.positional.extend(args);
     Ok(parsed)
 }
 
-impl Parsed {
-    /// Returns the value that was given, if one was. An empty text counts as not given.
-    pub fn given(&self, name: &str) -> Option<&Value> {
-        self.given
+impl ParsedArgs {
+    /// Returns the flag's value if the flag was set on the command line. A flag set to an empty string counts as not
+    /// set.
+    pub fn explicit_value(&self, name: &str) -> Option<&FlagValue> {
+        self.values
             .get(name)
-            .filter(|value| **value != Value::Text(String::new()))
+            .filter(|value| **value != FlagValue::Text(String::new()))
     }
 
-    /// Returns the value of a text flag.
+    /// Returns the value of a string flag, or its default. Like the other typed getters, panics if `name` is not in
+    /// [`ALL_FLAGS`] or has a different type.
     pub fn text(&self, name: &str) -> String {
         match self.value(name) {
-            Value::Text(text) => text,
-            other => unreachable!("-{name} is no text flag but {other:?}"),
+            FlagValue::Text(text) => text,
+            other => unreachable!("-{name} is not a string flag: {other:?}"),
         }
     }
 
     /// Returns the value of a boolean flag.
     pub fn bool(&self, name: &str) -> bool {
         match self.value(name) {
-            Value::Bool(value) => value,
-            other => unreachable!("-{name} is no boolean flag but {other:?}"),
+            FlagValue::Bool(value) => value,
+            other => unreachable!("-{name} is not a boolean flag: {other:?}"),
         }
     }
 
     /// Returns the value of a signed integer flag.
     pub fn int(&self, name: &str) -> i64 {
         match self.value(name) {
-            Value::Int(value) => value,
-            other => unreachable!("-{name} is no integer flag but {other:?}"),
+            FlagValue::Int(value) => value,
+            other => unreachable!("-{name} is not a signed integer flag: {other:?}"),
         }
     }
 
     /// Returns the value of an unsigned integer flag.
     pub fn uint(&self, name: &str) -> u64 {
         match self.value(name) {
-            Value::Uint(value) => value,
-            other => unreachable!("-{name} is no unsigned flag but {other:?}"),
+            FlagValue::Uint(value) => value,
+            other => unreachable!("-{name} is not an unsigned integer flag: {other:?}"),
         }
     }
 
     /// Returns the value of a duration flag in nanoseconds.
-    pub fn ns(&self, name: &str) -> i64 {
+    pub fn duration_ns(&self, name: &str) -> i64 {
         match self.value(name) {
-            Value::Duration(value) => value,
-            other => unreachable!("-{name} is no duration flag but {other:?}"),
+            FlagValue::Duration(value) => value,
+            other => unreachable!("-{name} is not a duration flag: {other:?}"),
         }
     }
 
-    /// Returns the entries of a list flag, not trimmed. There are none if the flag is empty.
+    /// Splits the value of a comma-separated flag into its entries, without trimming them. An empty value has no
+    /// entries.
     pub fn list(&self, name: &str) -> Vec<String> {
         let text = self.text(name);
         if text.is_empty() {
@@ -146,77 +151,80 @@ impl Parsed {
         text.split(',').map(str::to_owned).collect()
     }
 
-    fn value(&self, name: &str) -> Value {
-        if let Some(value) = self.given(name) {
+    fn value(&self, name: &str) -> FlagValue {
+        if let Some(value) = self.explicit_value(name) {
             return value.clone();
         }
-        match Flag::named(name) {
-            Some(flag) => default_of(flag),
-            None => unreachable!("-{name} is not in the table"),
+        match Flag::from_name(name) {
+            Some(flag) => default_value(flag),
+            None => unreachable!("-{name} is not in the flag table"),
         }
     }
 }
 
-/// Returns the default of a flag.
-pub fn default_of(flag: &Flag) -> Value {
-    match value_of(flag, flag.default) {
+/// Returns the parsed default value of a flag.
+pub fn default_value(flag: &Flag) -> FlagValue {
+    match parse_value(flag, flag.default) {
         Ok(value) => value,
-        Err(misuse) => unreachable!("the default of -{}: {misuse:?}", flag.name),
+        Err(error) => unreachable!("invalid default for -{}: {error:?}", flag.name),
     }
 }
 
-fn find(name: &str) -> Result<&'static Flag, Misuse> {
-    match TABLE.iter().find(|flag| flag.name == name) {
+fn find_flag(name: &str) -> Result<&'static Flag, FlagError> {
+    match ALL_FLAGS.iter().find(|flag| flag.name == name) {
         Some(flag) => Ok(flag),
-        None if name == "h" || name == "help" => Err(Misuse::Help),
+        None if name == "h" || name == "help" => Err(FlagError::Help),
         None => {
-            let meant = nearest(name).map_or(String::new(), |flag| format!("\nDid you mean -{flag}?"));
-            Err(Misuse::Usage(format!("flag provided but not defined: -{name}{meant}")))
+            let suggestion = most_similar_flag(name).map_or(String::new(), |flag| format!("\nDid you mean -{flag}?"));
+            Err(FlagError::Usage(format!(
+                "flag provided but not defined: -{name}{suggestion}"
+            )))
         }
     }
 }
 
-/// Returns the flag that is most like `name`, if one is similar enough.
-fn nearest(name: &str) -> Option<&'static str> {
+/// Returns the name of the flag with the smallest edit distance to `name`, or `None` if no flag is similar enough to
+/// suggest.
+fn most_similar_flag(name: &str) -> Option<&'static str> {
     const SIMILARITY_MIN: f64 = 0.6;
-    let rated = TABLE
+    let scored = ALL_FLAGS
         .iter()
         .map(|flag| (strsim::normalized_damerau_levenshtein(name, flag.name), flag.name));
-    let best = rated.max_by(|one, other| one.0.total_cmp(&other.0));
+    let best = scored.max_by(|one, other| one.0.total_cmp(&other.0));
     best.filter(|(similarity, _)| *similarity >= SIMILARITY_MIN)
         .map(|(_, flag)| flag)
 }
 
-fn value_of(flag: &Flag, text: &str) -> Result<Value, Misuse> {
+fn parse_value(flag: &Flag, text: &str) -> Result<FlagValue, FlagError> {
     let name = flag.name;
-    let invalid = |reason| Misuse::Usage(format!("invalid value \"{text}\" for flag -{name}: {reason}"));
+    let invalid = |reason| FlagError::Usage(format!("invalid value \"{text}\" for flag -{name}: {reason}"));
     match flag.kind {
-        Kind::Text => Ok(Value::Text(text.to_owned())),
-        Kind::Bool => match text {
-            "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(Value::Bool(true)),
-            "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(Value::Bool(false)),
-            _ => Err(Misuse::Usage(format!(
+        FlagType::Text => Ok(FlagValue::Text(text.to_owned())),
+        FlagType::Bool => match text {
+            "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(FlagValue::Bool(true)),
+            "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(FlagValue::Bool(false)),
+            _ => Err(FlagError::Usage(format!(
                 "invalid boolean value \"{text}\" for -{name}: parse error"
             ))),
         },
-        Kind::Int => signed(text).map(Value::Int).map_err(invalid),
-        Kind::Uint => unsigned(text).map(Value::Uint).map_err(invalid),
-        Kind::Duration => duration::parse_ns(text)
-            .map(Value::Duration)
-            .ok_or_else(|| invalid("parse error\nA duration has a unit, such as 10s, 500ms or 1h30m.")),
+        FlagType::Int => parse_signed(text).map(FlagValue::Int).map_err(invalid),
+        FlagType::Uint => parse_unsigned(text).map(FlagValue::Uint).map_err(invalid),
+        FlagType::Duration => duration::parse_ns(text)
+            .map(FlagValue::Duration)
+            .ok_or_else(|| invalid("parse error\nA duration requires a unit, e.g. 10s, 500ms or 1h30m.")),
     }
 }
 
-/// The texts of Go's `strconv` for a number that cannot be parsed.
+/// The messages that Go's `strconv` package uses for invalid numbers.
 const PARSE_ERROR: &str = "parse error";
 const RANGE_ERROR: &str = "value out of range";
 
-fn signed(text: &str) -> Result<i64, &'static str> {
+fn parse_signed(text: &str) -> Result<i64, &'static str> {
     let (negative, body) = match text.strip_prefix('-') {
         Some(body) => (true, body),
         None => (false, text.strip_prefix('+').unwrap_or(text)),
     };
-    let magnitude = unsigned(body)?;
+    let magnitude = parse_unsigned(body)?;
     let value = if negative {
         0i64.checked_sub_unsigned(magnitude)
     } else {
@@ -225,9 +233,9 @@ fn signed(text: &str) -> Result<i64, &'static str> {
     value.ok_or(RANGE_ERROR)
 }
 
-/// Parses a number: decimal, or with the prefix `0x`, `0o`, `0b` or Go's bare `0`. `_` may stand between digits and
-/// after the prefix.
-fn unsigned(text: &str) -> Result<u64, &'static str> {
+/// Parses a decimal number, or a number with the prefix `0x`, `0o`, `0b` or `0` (octal, as in Go). Underscores are
+/// allowed between digits and after the prefix.
+fn parse_unsigned(text: &str) -> Result<u64, &'static str> {
     let (radix, digits) = match text.as_bytes() {
         [b'0', b'x' | b'X', ..] => (16, &text[2..]),
         [b'0', b'o' | b'O', ..] => (8, &text[2..]),
@@ -249,57 +257,66 @@ fn unsigned(text: &str) -> Result<u64, &'static str> {
     u64::from_str_radix(&body.replace('_', ""), radix).map_err(|_| RANGE_ERROR)
 }
 
-/// A flag of the command line.
+/// The definition of a command-line flag.
 #[derive(Clone, Copy, Debug)]
 pub struct Flag {
-    /// Name without the dash.
+    /// The name, without the leading dash.
     pub name: &'static str,
-    /// The form of the flag's value.
-    pub kind: Kind,
-    /// The default, in the syntax of the command line.
+    /// The type of the flag's value.
+    pub kind: FlagType,
+    /// The default value, in command-line syntax.
     pub default: &'static str,
-    /// A line for the usage text.
+    /// The description shown in `-h` and in the configuration reference.
     pub help: &'static str,
-    /// The support for the flag in this release.
-    pub support: Support,
+    /// Whether this release implements the flag.
+    pub support: FlagSupport,
 }
 
-/// The form of a flag's value.
+/// The type of a flag's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// `-x`, `-x=true`, `-x=0`.
+pub enum FlagType {
+    /// A boolean: `-x`, `-x=true` or `-x=0`.
     Bool,
-    /// Any text.
+    /// A string.
     Text,
     /// A signed 64-bit integer.
     Int,
     /// An unsigned 64-bit integer.
     Uint,
-    /// Go's duration text.
+    /// A duration in Go's syntax, e.g. `1h30m`.
     Duration,
 }
 
-/// The support for a flag in this release.
+/// Whether this release implements a flag. Some flags exist only for compatibility with rqlite.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Support {
-    /// The flag works.
-    Works,
-    /// The flag is checked and then has no effect, for this reason; giving it is logged.
-    NoEffect(&'static str),
-    /// The feature is still to come: only the default, zero and empty are taken.
-    Later(&'static str),
+pub enum FlagSupport {
+    /// The flag is implemented.
+    Supported,
+    /// The flag is accepted and validated but has no effect, for the given reason. Setting the flag logs a warning at
+    /// startup.
+    Ignored(&'static str),
+    /// The named feature is not implemented. Startup fails unless the value is the default, zero or empty.
+    Unsupported(&'static str),
 }
 
-const OTLP: Support = Support::NoEffect(
-    "nothing is exported; /metrics has the figures, and a Collector reads them with its prometheus receiver",
+const OTLP_IGNORED: FlagSupport = FlagSupport::Ignored(
+    "OTLP export is not implemented; scrape /metrics with the OpenTelemetry Collector's prometheus receiver instead",
 );
-const PROFILE: Support = Support::Later("profiling");
+const PROFILING_UNSUPPORTED: FlagSupport = FlagSupport::Unsupported("profiling");
 
-const fn works(name: &'static str, kind: Kind, default: &'static str, help: &'static str) -> Flag {
-    flag(name, kind, default, help, Support::Works)
+/// Defines a flag that this release implements.
+const fn supported_flag(name: &'static str, kind: FlagType, default: &'static str, help: &'static str) -> Flag {
+    flag_with_support(name, kind, default, help, FlagSupport::Supported)
 }
 
-const fn flag(name: &'static str, kind: Kind, default: &'static str, help: &'static str, support: Support) -> Flag {
+/// Defines a flag with an explicit support level.
+const fn flag_with_support(
+    name: &'static str,
+    kind: FlagType,
+    default: &'static str,
+    help: &'static str,
+    support: FlagSupport,
+) -> Flag {
     Flag {
         name,
         kind,
@@ -309,184 +326,211 @@ const fn flag(name: &'static str, kind: Kind, default: &'static str, help: &'sta
     }
 }
 
-/// The headings of the usage text, by the first flag of each group.
-pub const GROUPS: &[(&str, &str)] = &[
+/// The sections of the help text. Each pair contains the name of the section's first flag and the section's heading.
+pub const HELP_SECTIONS: &[(&str, &str)] = &[
     ("version", "Node, HTTP API and security"),
     ("raft-addr", "Cluster"),
     ("raft-log-level", "Consensus and database"),
-    ("auto-backup", "Backup, change streams and observation"),
+    ("auto-backup", "Backups, change data capture and observability"),
 ];
 
-/// All flags, in the order of the usage text.
+/// All flags, in the order of the help text.
 #[rustfmt::skip]
-pub const TABLE: &[Flag] = &[
+pub const ALL_FLAGS: &[Flag] = &[
     // General, HTTP and security.
-    works("version", Bool, "false", "print the version and exit"),
-    works("node-id", Text, "", "unique, permanent name of this node; if empty, the advertised Raft address"),
-    works("http-addr", Text, "localhost:4001", "HTTP API bind address"),
-    works("http-adv-addr", Text, "", "HTTP address told to nodes and clients; if empty, the bind address"),
-    works("http-allow-origin", Text, "", "comma-separated web sites whose pages may use the API, such as https://app.example, or * for all (unsafe); also names by which a reverse proxy asks this node"),
-    works("auth", Text, "", "file of users and permissions; if empty, everything is allowed"),
-    works("http-cert", Text, "", "certificate of the HTTP API, which is HTTPS then; read again when it changes"),
-    works("http-key", Text, "", "key of the HTTP API's certificate"),
-    works("http-ca-cert", Text, "", "CA bundle that checks HTTP client certificates; if empty, that of the system"),
-    works("http-verify-client", Bool, "false", "demand and verify HTTP client certificates"),
-    works("http-verify-common-name", Text, "", "common name demanded of HTTP client certificates"),
-    works("node-cert", Text, "", "certificate of this node for other nodes, which makes TLS of all connections between them; read again when it changes"),
-    works("node-key", Text, "", "key of the inter-node port's certificate"),
-    works("node-ca-cert", Text, "", "CA bundle that checks other nodes' certificates; if empty, that of the system"),
-    works("node-no-verify", Bool, "false", "accept any certificate of other nodes"),
-    works("node-verify-client", Bool, "false", "demand and verify certificates of connecting nodes"),
-    works("node-verify-server-name", Text, "", "host name demanded of other nodes' certificates; if empty, the host that is dialled"),
-    works("node-verify-common-name", Text, "", "common name demanded of connecting nodes"),
-    works("audit-log", Text, "", "file to which a line is added for each administrative action; if empty, none is"),
-    works("atomic-requests", Bool, "true", "all statements of a write request succeed or fail together, unless the request says otherwise"),
-    works("http-max-body", Uint, "134217728", "longest request body, in bytes, but for loads"),
-    works("http-max-result", Uint, "0", "longest result of a read, in bytes; 0 = unlimited"),
-    works("http-max-reads", Int, "1024", "reads that run or wait at a time; beyond them 503"),
-    works("http-stall-timeout", Duration, "30s", "a client that for longer takes nothing of its result, or sends nothing of its request, is cut"),
-    works("slow-query-threshold", Duration, "0s", "log statements that take at least this long; 0 = none"),
-    works("drain-timeout", Duration, "10s", "longest wait for requests in progress at graceful shutdown"),
-    works("stop-delay", Duration, "1s", "after SIGTERM, /readyz answers 503 for this long while everything else is still served, so that load balancers move away"),
+    supported_flag("version", Bool, "false", "print the version and exit"),
+    supported_flag("node-id", Text, "", "unique, permanent ID of this node; defaults to the advertised Raft address"),
+    supported_flag("http-addr", Text, "localhost:4001", "HTTP API bind address"),
+    supported_flag("http-adv-addr", Text, "", "HTTP API address that this node advertises to clients and other nodes; defaults to -http-addr"),
+    supported_flag("http-allow-origin", Text, "", "comma-separated origins allowed to use the API from a browser (CORS), e.g. https://app.example, or * for \
+         any origin (unsafe); the host names of these origins are also accepted in the Host header, e.g. from a \
+         reverse proxy"),
+    supported_flag("auth", Text, "", "path to the JSON file of users and permissions; if not set, authentication is disabled and every request \
+         is allowed"),
+    supported_flag("http-cert", Text, "", "path to the TLS certificate for the HTTP API; enables HTTPS; the certificate is reloaded when the file \
+         changes"),
+    supported_flag("http-key", Text, "", "path to the private key for -http-cert"),
+    supported_flag("http-ca-cert", Text, "", "path to the CA certificates used to verify HTTP client certificates; defaults to the system trust store"),
+    supported_flag("http-verify-client", Bool, "false", "require HTTP clients to present a valid certificate (mutual TLS)"),
+    supported_flag("http-verify-common-name", Text, "", "common name (CN) that HTTP client certificates must have; requires -http-verify-client"),
+    supported_flag("node-cert", Text, "", "path to this node's TLS certificate; enables TLS between nodes; the certificate is reloaded when the file \
+         changes"),
+    supported_flag("node-key", Text, "", "path to the private key for -node-cert"),
+    supported_flag("node-ca-cert", Text, "", "path to the CA certificates used to verify other nodes' certificates; defaults to the system trust store"),
+    supported_flag("node-no-verify", Bool, "false", "skip certificate verification when connecting to other nodes (insecure)"),
+    supported_flag("node-verify-client", Bool, "false", "require connecting nodes to present a valid certificate (mutual TLS)"),
+    supported_flag("node-verify-server-name", Text, "", "host name that other nodes' certificates must be valid for; defaults to the host that this node connects to"),
+    supported_flag("node-verify-common-name", Text, "", "common name (CN) that the certificates of connecting nodes must have; requires -node-verify-client"),
+    supported_flag("audit-log", Text, "", "path to the audit log, which records one line per administrative action; disabled if not set"),
+    supported_flag("atomic-requests", Bool, "true", "run all statements of a write request in one transaction, unless the request sets atomic=false"),
+    supported_flag("http-max-body", Uint, "134217728", "maximum size of a request body in bytes; does not apply to loading a SQLite file or SQL dump"),
+    supported_flag("http-max-result", Uint, "0", "maximum size of a query result in bytes; 0 means unlimited"),
+    supported_flag("http-max-reads", Int, "1024", "maximum number of running and waiting reads; additional reads are rejected with status 503"),
+    supported_flag("http-stall-timeout", Duration, "30s", "disconnect a client that makes no progress for this long while sending its request or receiving the response"),
+    supported_flag("slow-query-threshold", Duration, "0s", "log statements that run for at least this long; 0 disables the slow query log"),
+    supported_flag("drain-timeout", Duration, "10s", "maximum time to wait for in-flight requests during graceful shutdown"),
+    supported_flag("stop-delay", Duration, "1s", "time to keep serving requests after SIGTERM while /readyz returns 503, so that load balancers can stop \
+         routing to this node"),
     // Clustering.
-    works("raft-addr", Text, "localhost:4002", "inter-node bind address"),
-    works("raft-adv-addr", Text, "", "inter-node address told to other nodes; if empty, the bind address"),
-    works("join", Text, "", "comma-separated inter-node addresses of nodes to join through"),
-    works("join-attempts", Int, "5", "rounds over the join list"),
-    works("join-interval", Duration, "3s", "pause between rounds"),
-    works("cluster-secret-file", Text, "", "file with a secret that nodes need to join, beside the one that every cluster draws for itself"),
-    works("join-as", Text, "", "user of the -auth file as whom this node joins and leaves"),
-    works("bootstrap-expect", Int, "0", "nodes that must announce themselves before a new cluster is formed"),
-    works("bootstrap-expect-timeout", Duration, "120s", "give up if not in a cluster by then"),
-    works("disco-mode", Text, "", "consul-kv, etcd-kv, dns or dns-srv; if empty, no discovery"),
-    works("disco-key", Text, "rqlite", "key prefix in Consul or etcd"),
-    works("disco-config", Text, "", "discovery configuration: a file, or JSON"),
-    works("raft-non-voter", Bool, "false", "run as a read replica"),
-    works("raft-remove-shutdown", Bool, "false", "stop Raft when this node is removed while it leads"),
-    works("raft-cluster-remove-shutdown", Bool, "false", "leave the cluster at graceful shutdown"),
-    works("raft-shutdown-stepdown", Bool, "true", "hand leadership over at graceful shutdown"),
-    works("raft-reap-node-timeout", Duration, "0s", "remove a voter that is unreachable for longer; 0 = never"),
-    works("raft-reap-read-only-node-timeout", Duration, "0s", "remove a read replica that is unreachable for longer; 0 = never"),
-    works("cluster-connect-timeout", Duration, "30s", "dial timeout towards other nodes"),
+    supported_flag("raft-addr", Text, "localhost:4002", "bind address for Raft and all other traffic between nodes"),
+    supported_flag("raft-adv-addr", Text, "", "Raft address that this node advertises to other nodes; defaults to -raft-addr"),
+    supported_flag("join", Text, "", "comma-separated Raft addresses (host:port) of the nodes to contact when joining or bootstrapping a cluster"),
+    supported_flag("join-attempts", Int, "5", "number of attempts to join the cluster before exiting; each attempt tries every -join address"),
+    supported_flag("join-interval", Duration, "3s", "delay between join attempts"),
+    supported_flag("cluster-secret-file", Text, "", "path to a file with a pre-shared secret that a node must have in order to join the cluster; this is in \
+         addition to the internal secret that every cluster generates"),
+    supported_flag("join-as", Text, "", "user from the -auth file whose credentials this node uses to join and leave the cluster"),
+    supported_flag("bootstrap-expect", Int, "0", "number of nodes that must find each other before they bootstrap a new cluster together; 0 disables waiting \
+         for other nodes"),
+    supported_flag("bootstrap-expect-timeout", Duration, "120s", "exit if this node has not bootstrapped or joined a cluster within this time"),
+    supported_flag("disco-mode", Text, "", "node discovery method: consul-kv, etcd-kv, dns or dns-srv; disabled if not set"),
+    supported_flag("disco-key", Text, "rqlite", "key prefix for discovery in Consul or etcd; use a different prefix for each cluster"),
+    supported_flag("disco-config", Text, "", "discovery configuration, as inline JSON or the path to a JSON file"),
+    supported_flag("raft-non-voter", Bool, "false", "run as a read replica, which receives all writes but does not vote or become the leader"),
+    supported_flag("raft-remove-shutdown", Bool, "false", "stop Raft on this node if the node is removed from the cluster while it is the leader; the process keeps \
+         running"),
+    supported_flag("raft-cluster-remove-shutdown", Bool, "false", "remove this node from the cluster during graceful shutdown"),
+    supported_flag("raft-shutdown-stepdown", Bool, "true", "transfer leadership to another voter during graceful shutdown"),
+    supported_flag("raft-reap-node-timeout", Duration, "0s", "automatically remove a voter that has been unreachable for this long; disabled if not set"),
+    supported_flag("raft-reap-read-only-node-timeout", Duration, "0s", "automatically remove a read replica that has been unreachable for this long; disabled if not set"),
+    supported_flag("cluster-connect-timeout", Duration, "30s", "timeout for connecting to another node"),
     // Raft and database tuning.
-    works("raft-log-level", Text, "WARN", "ERROR, WARN, INFO or DEBUG"),
-    works("raft-heartbeat-timeout", Duration, "0s", "silence of the leader after which an election is due: it begins after 1.5 to 2 times this; 0 = the built-in choice"),
-    flag("raft-election-timeout", Duration, "0s", "at least -raft-heartbeat-timeout", Support::NoEffect("a candidate waits as long as a follower does: see -raft-heartbeat-timeout")),
-    works("raft-commit-timeout", Duration, "0s", "the leader is heard at least this often; 0 = the built-in choice, or a quarter of -raft-heartbeat-timeout"),
-    flag("raft-leader-lease-timeout", Duration, "0s", "at most -raft-heartbeat-timeout", Support::NoEffect("the lease follows from -raft-heartbeat-timeout")),
-    works("raft-apply-timeout", Duration, "10s", "longest wait of a write to be taken into the log"),
-    works("raft-snap", Uint, "8192", "log entries since the last snapshot that trigger one"),
-    works("raft-snap-wal-size", Uint, "4194304", "WAL bytes at which a checkpoint begins; 0 = 8 MiB"),
-    flag("raft-snap-int", Duration, "10s", "0, or at least 5ms", Support::NoEffect("both triggers are checked after every batch of entries")),
-    works("compress-snap-transport", Bool, "false", "compress databases that this node sends to others"),
-    works("fk", Bool, "false", "enforce foreign keys, in a cluster that this node forms; later: quorlite settings"),
-    works("disk-watermark", Uint, "67108864", "below this many free bytes of disk, writes are refused"),
-    works("content-hash-interval", Duration, "24h0m0s", "all nodes hash and check their content, and compare it, this often; 0 = only when asked"),
-    works("db-read-age-max", Duration, "1m0s", "a read that runs longer is cut, so that checkpoints can go on"),
-    works("db-write-timeout-max", Duration, "1m0s", "longest db_timeout of a write; a longer one is cut to this"),
-    works("idempotency-age-max", Duration, "24h0m0s", "how long idempotency keys are remembered"),
-    works("idempotency-bytes-max", Uint, "268435456", "bytes that idempotency keys and their replies may take in the database"),
-    works("txn-idle-timeout", Duration, "10m0s", "a transaction over several requests is aborted after this long without one"),
-    works("txn-max-open", Int, "256", "transactions over several requests that are open on this node at a time; beyond them 503"),
-    works("txn-turn-idle-timeout", Duration, "5s", "one that writes lets others write after this long without a request, if they wait"),
-    works("txn-turn-timeout", Duration, "30s", "one that writes lets others write after this long in any case, if they wait"),
-    works("txn-write-wait", Duration, "1s", "longest wait of an ordinary write for a transaction that writes"),
-    works("db-max-ro-conns", Int, "256", "most concurrent read-only connections; 0 = unlimited"),
-    works("auto-vacuum-int", Duration, "0s", "the leader has all nodes run VACUUM this often; 0 = never"),
-    works("auto-optimize-int", Duration, "0s", "the leader has all nodes run ANALYZE this often; 0 = never"),
-    works("extensions", Text, "", "comma-separated built-in SQLite extensions: regexp, uuid, vec (docs/guides/extensions.md)"),
-    works("extensions-path", Text, "", "comma-separated SQLite extensions to load: shared libraries, folders of them, .zip or .tar.gz (docs/guides/extensions.md)"),
-    works("write-queue-capacity", Int, "1024", "queued writes: length of the queue"),
-    works("write-queue-batch-size", Int, "128", "queued writes: requests merged into one"),
-    works("write-queue-timeout", Duration, "50ms", "queued writes: longest wait for a batch to fill"),
-    works("write-queue-tx", Bool, "false", "queued writes: one transaction per batch"),
+    supported_flag("raft-log-level", Text, "WARN", "log level: ERROR, WARN, INFO or DEBUG; informational messages such as leader changes are logged at every \
+         level except ERROR"),
+    supported_flag("raft-heartbeat-timeout", Duration, "0s", "leader failure timeout: a follower starts an election if it receives no heartbeat for 1.5 to 2 times this \
+         duration; 0 means 400ms"),
+    flag_with_support("raft-election-timeout", Duration, "0s", "election timeout for candidates; must be at least -raft-heartbeat-timeout", FlagSupport::Ignored("candidates use the same timeout as followers; set -raft-heartbeat-timeout instead")),
+    supported_flag("raft-commit-timeout", Duration, "0s", "interval between the leader's heartbeats, at most half of -raft-heartbeat-timeout; 0 means a quarter of \
+         -raft-heartbeat-timeout (100ms by default)"),
+    flag_with_support("raft-leader-lease-timeout", Duration, "0s", "leader lease duration; must be at most -raft-heartbeat-timeout", FlagSupport::Ignored("the leader lease is derived from -raft-heartbeat-timeout")),
+    supported_flag("raft-apply-timeout", Duration, "10s", "maximum time that a write waits to be appended to the Raft log"),
+    supported_flag("raft-snap", Uint, "8192", "number of new Raft log entries that triggers a snapshot and log compaction"),
+    supported_flag("raft-snap-wal-size", Uint, "4194304", "size of the SQLite WAL in bytes that triggers a checkpoint; 0 means 8 MiB"),
+    flag_with_support("raft-snap-int", Duration, "10s", "interval between checks of the snapshot thresholds; must be 0 or at least 5ms", FlagSupport::Ignored("the snapshot and checkpoint thresholds are checked after every batch of entries")),
+    supported_flag("compress-snap-transport", Bool, "false", "compress the database snapshots that this node sends to other nodes"),
+    supported_flag("fk", Bool, "false", "enforce foreign key constraints; applies only when this node creates a cluster (use quorlite settings \
+         afterward)"),
+    supported_flag("disk-watermark", Uint, "67108864", "minimum free disk space in bytes; writes are rejected when less is available"),
+    supported_flag("content-hash-interval", Duration, "24h0m0s", "interval between consistency checks, in which all nodes verify their databases and compare content hashes; \
+         0 disables scheduled checks"),
+    supported_flag("db-read-age-max", Duration, "1m0s", "maximum duration of a read; longer reads are canceled so that they do not block WAL checkpoints"),
+    supported_flag("db-write-timeout-max", Duration, "1m0s", "upper limit for the db_timeout parameter of a write request; larger values are reduced to this limit"),
+    supported_flag("idempotency-age-max", Duration, "24h0m0s", "retention period for idempotency keys"),
+    supported_flag("idempotency-bytes-max", Uint, "268435456", "maximum size in bytes of the idempotency keys and responses stored in the database; the oldest keys are \
+         removed first"),
+    supported_flag("txn-idle-timeout", Duration, "10m0s", "abort an interactive transaction that receives no request for this long"),
+    supported_flag("txn-max-open", Int, "256", "maximum number of open interactive transactions on this node; additional transactions are rejected with \
+         status 503"),
+    supported_flag("txn-lock-idle-timeout", Duration, "5s", "maximum time that an idle interactive transaction keeps the write lock while other transactions are \
+         waiting for the lock"),
+    supported_flag("txn-lock-timeout", Duration, "30s", "maximum total time that an interactive transaction keeps the write lock while other transactions are \
+         waiting for the lock"),
+    supported_flag("txn-write-wait", Duration, "1s", "maximum time that a write outside a transaction waits for an interactive transaction to release the write \
+         lock; the write then proceeds without the lock"),
+    supported_flag("db-max-ro-conns", Int, "256", "maximum number of concurrent read-only SQLite connections; 0 means unlimited"),
+    supported_flag("auto-vacuum-int", Duration, "0s", "interval at which the leader runs VACUUM on all nodes; 0 disables automatic VACUUM"),
+    supported_flag("auto-optimize-int", Duration, "0s", "interval at which the leader runs ANALYZE on all nodes; 0 disables automatic ANALYZE"),
+    supported_flag("extensions", Text, "", "comma-separated built-in SQLite extensions to load: regexp, uuid, vec (see docs/guides/extensions.md)"),
+    supported_flag("extensions-path", Text, "", "comma-separated paths of SQLite extensions to load; each path is a shared library, or a directory, .zip or \
+         .tar.gz archive of shared libraries (see docs/guides/extensions.md)"),
+    supported_flag("write-queue-capacity", Int, "1024", "maximum number of requests that can wait in the write queue (/db/execute?queue)"),
+    supported_flag("write-queue-batch-size", Int, "128", "maximum number of queued write requests that are combined into one batch"),
+    supported_flag("write-queue-timeout", Duration, "50ms", "maximum time to wait for more queued writes before a partial batch is submitted"),
+    supported_flag("write-queue-tx", Bool, "false", "run each batch of queued writes in one transaction"),
     // Data protection, streaming, observability.
-    works("auto-backup", Text, "", "make backups as this file says (docs/operations/backup-and-restore.md)"),
-    works("auto-restore", Text, "", "restore the backup that this file names, if the node is new"),
-    works("cdc-config", Text, "", "send row changes: URL of a webhook, stdout, or a file that says more (docs/guides/change-data-capture.md)"),
-    works("changes-age-max", Duration, "24h0m0s", "how long captured row changes are kept for /db/changes; what -cdc-config has not delivered stays longer"),
-    works("changes-bytes-max", Uint, "0", "bytes that captured row changes may take on the disk, the oldest go first; 0 = unlimited"),
-    flag("otlp-endpoint", Text, "", "OpenTelemetry Collector, host:port", OTLP),
-    flag("otlp-interval", Duration, "30s", "export period", OTLP),
-    flag("otlp-metrics-interval", Duration, "30s", "another name of -otlp-interval", OTLP),
-    flag("otlp-insecure", Bool, "false", "export without TLS", OTLP),
-    flag("otlp-no-verify", Bool, "false", "do not check the Collector's certificate", OTLP),
-    flag("otlp-ca-cert", Text, "", "CA that checks the Collector", OTLP),
-    flag("otlp-cert", Text, "", "client certificate for the Collector", OTLP),
-    flag("otlp-key", Text, "", "key of the client certificate for the Collector", OTLP),
-    flag("cpu-profile", Text, "", "file for a CPU profile", PROFILE),
-    flag("mem-profile", Text, "", "file for a memory profile", PROFILE),
-    flag("trace-profile", Text, "", "file for a trace", PROFILE),
+    supported_flag("auto-backup", Text, "", "path to the configuration file for automatic backups and log archiving (see \
+         docs/operations/backup-and-restore.md)"),
+    supported_flag("auto-restore", Text, "", "path to a configuration file that specifies the backup to restore when a new node first starts"),
+    supported_flag("cdc-config", Text, "", "destination for change data capture (CDC): a webhook URL, stdout, or the path to a configuration file (see \
+         docs/guides/change-data-capture.md)"),
+    supported_flag("changes-age-max", Duration, "24h0m0s", "retention period for row changes in the change feed (/db/changes); changes that CDC has not yet delivered \
+         are kept longer"),
+    supported_flag("changes-bytes-max", Uint, "0", "maximum disk space in bytes for captured row changes; the oldest changes are deleted first; 0 means \
+         unlimited"),
+    flag_with_support("otlp-endpoint", Text, "", "address (host:port) of the OpenTelemetry Collector", OTLP_IGNORED),
+    flag_with_support("otlp-interval", Duration, "30s", "interval between OTLP metric exports", OTLP_IGNORED),
+    flag_with_support("otlp-metrics-interval", Duration, "30s", "alias for -otlp-interval", OTLP_IGNORED),
+    flag_with_support("otlp-insecure", Bool, "false", "connect to the OpenTelemetry Collector without TLS", OTLP_IGNORED),
+    flag_with_support("otlp-no-verify", Bool, "false", "skip verification of the OpenTelemetry Collector's certificate", OTLP_IGNORED),
+    flag_with_support("otlp-ca-cert", Text, "", "path to the CA certificates used to verify the OpenTelemetry Collector", OTLP_IGNORED),
+    flag_with_support("otlp-cert", Text, "", "path to the client certificate for the OpenTelemetry Collector", OTLP_IGNORED),
+    flag_with_support("otlp-key", Text, "", "path to the private key for -otlp-cert", OTLP_IGNORED),
+    flag_with_support("cpu-profile", Text, "", "path to write a CPU profile to", PROFILING_UNSUPPORTED),
+    flag_with_support("mem-profile", Text, "", "path to write a memory profile to", PROFILING_UNSUPPORTED),
+    flag_with_support("trace-profile", Text, "", "path to write an execution trace to", PROFILING_UNSUPPORTED),
 ];
 
 impl Flag {
-    /// Returns the flag of that name.
-    pub fn named(name: &str) -> Option<&'static Flag> {
-        TABLE.iter().find(|flag| flag.name == name)
+    /// Looks up a flag by name.
+    pub fn from_name(name: &str) -> Option<&'static Flag> {
+        ALL_FLAGS.iter().find(|flag| flag.name == name)
     }
 }
 
-/// The introduction to the usage text: the purpose of the program, and how to start it.
-pub const INTRO: &str = "quorlited keeps a SQLite database the same on several machines and serves it over HTTP.
+/// The start of the help text: what the program does, its subcommands, and examples.
+pub const HELP_INTRO: &str = "\
+quorlited is the Quorlite server. It replicates a SQLite database across a cluster and serves it over HTTP.
 
 Usage: quorlited [flags] <data directory>
-       quorlited check [--json] <data directory>    looks at the files of a node that does not run
-       quorlited backup check FILE                  tries the file of -auto-backup or -auto-restore
-       quorlited backup key FILE                    makes a key for encrypted backups
+       quorlited check [--json] <data directory>     check a stopped node's files for corruption
+       quorlited backup check FILE                   test an -auto-backup or -auto-restore configuration
+       quorlited backup key FILE                     generate a key for encrypted backups
        quorlited restore --from FILE [--at TIME] <data directory>
-                                                    builds a data directory as of a past moment, from an archive
-       quorlited recover --only-me <data directory>  lets the last node of a cluster go on alone
-       quorlited cert <directory> <host>...          makes certificates for encryption
-       quorlited password                           reads a password, prints its hash for the -auth file
-       quorlited token                              makes a token for a program, and its hash for the -auth file
-A data directory that is called as one of these is written ./check.
+                                                     restore to a point in time from the log archive
+       quorlited recover --single-node <data directory>
+                                                     recover from quorum loss with this node as the only member
+       quorlited cert <directory> <host>...          generate TLS certificates
+       quorlited password                            read a password and print its hash for the -auth file
+       quorlited token                               generate an API token and its hash for the -auth file
+If the data directory has the same name as a subcommand, write it as a path, e.g. ./check.
 
 Examples:
-  quorlited data                                    a node of its own, on http://localhost:4001
+  quorlited data                                     start a single node on http://localhost:4001
   quorlited -node-id n2 -http-addr host2:4001 -raft-addr host2:4002 -join host1:4002 data
-                                                    a further node of the cluster that host1 is in
+                                                     add a node to the cluster that host1 belongs to
 ";
 
-/// The last line of a refusal.
-pub const SEE_HELP: &str = "quorlited -h lists all flags.";
+/// The hint that ends a usage error.
+pub const HELP_HINT: &str = "Run quorlited -h to list all flags.";
 
-/// Returns the text for the words `help` and `version`, which users try instead of flags. A node whose data directory
-/// has such a name is still started by it.
-pub fn asked(positional: &[String]) -> Option<String> {
+/// Returns the output for `quorlited help` or `quorlited version`, which users often try instead of `-h` and
+/// `-version`. Returns `None` for any other arguments. Also returns `None` if a data directory named `help` or
+/// `version` exists, so that the node stored there still starts.
+pub fn help_or_version_text(positional: &[String]) -> Option<String> {
     match positional {
-        [word] if is_data_directory(Path::new(word)) => None,
-        [word] if word == "version" => Some(version_line()),
-        [word] if word == "help" => Some(usage()),
+        [arg] if is_data_directory(Path::new(arg)) => None,
+        [arg] if arg == "version" => Some(version_line()),
+        [arg] if arg == "help" => Some(format_help_text()),
         _ => None,
     }
 }
 
-/// Returns the usage text: introduction, examples, and all flags by their groups.
-pub fn usage() -> String {
-    let mut text = INTRO.to_owned();
-    for flag in TABLE {
+/// Returns the help text: the introduction, followed by all flags grouped into sections.
+pub fn format_help_text() -> String {
+    let mut text = HELP_INTRO.to_owned();
+    for flag in ALL_FLAGS {
         // Writing to a String cannot fail.
-        if let Some((_, title)) = GROUPS.iter().find(|(first, _)| *first == flag.name) {
+        if let Some((_, title)) = HELP_SECTIONS.iter().find(|(first, _)| *first == flag.name) {
             let _ = writeln!(text, "\n{title}:");
         }
         let kind = match flag.kind {
-            Kind::Bool => "",
-            Kind::Text => " string",
-            Kind::Int => " int",
-            Kind::Uint => " uint",
-            Kind::Duration => " duration",
+            FlagType::Bool => "",
+            FlagType::Text => " string",
+            FlagType::Int => " int",
+            FlagType::Uint => " uint",
+            FlagType::Duration => " duration",
         };
-        let later = match flag.support {
-            Support::Works => String::new(),
-            Support::NoEffect(reason) => format!(" (no effect: {reason})"),
-            Support::Later(_) => " (still to come)".to_owned(),
+        let note = match flag.support {
+            FlagSupport::Supported => String::new(),
+            FlagSupport::Ignored(reason) => format!(" (no effect: {reason})"),
+            FlagSupport::Unsupported(_) => " (not supported yet)".to_owned(),
         };
         let _ = writeln!(
             text,
-            "  -{}{kind}\n    \t{}{later}{}",
+            "  -{}{kind}\n    \t{}{note}{}",
             flag.name,
             flag.help,
-            default_text(flag)
+            format_default(flag)
         );
     }
     text
@@ -504,11 +548,15 @@ pub fn version_line() -> String {
     )
 }
 
-fn default_text(flag: &Flag) -> String {
-    match default_of(flag) {
-        Value::Bool(false) | Value::Int(0) | Value::Uint(0) | Value::Duration(0) => String::new(),
-        Value::Text(text) if text.is_empty() => String::new(),
-        Value::Text(text) => format!(" (default \"{text}\")"),
-        Value::Bool(_) | Value::Int(_) | Value::Uint(_) | Value::Duration(_) => format!(" (default {})", flag.default),
+/// Formats the ` (default: …)` suffix for the help text. As in Go, the suffix is omitted if the default is false, zero
+/// or empty.
+fn format_default(flag: &Flag) -> String {
+    match default_value(flag) {
+        FlagValue::Bool(false) | FlagValue::Int(0) | FlagValue::Uint(0) | FlagValue::Duration(0) => String::new(),
+        FlagValue::Text(text) if text.is_empty() => String::new(),
+        FlagValue::Text(text) => format!(" (default: \"{text}\")"),
+        FlagValue::Bool(_) | FlagValue::Int(_) | FlagValue::Uint(_) | FlagValue::Duration(_) => {
+            format!(" (default: {})", flag.default)
+        }
     }
 }

@@ -1,6 +1,6 @@
-//! Wires the server together: flags, configuration, start and stop.
+//! The Quorlite server: flags, configuration, startup, shutdown and offline subcommands.
 //!
-//! A library so that its parts can be tested and fuzzed; the binary is `main.rs`.
+//! This is a library so that tests and fuzz targets can use it. The binary is in `main.rs`.
 
 pub mod commands;
 pub mod config;
@@ -16,20 +16,22 @@ use store::node::is_data_directory;
 
 use crate::commands::{cert, check, recover, restore};
 
-/// Runs the subcommand that the first word names, and returns its exit code. Returns `None` if the words are for a server.
+/// Runs the subcommand named by the first argument and returns its exit code. Returns `None` if the arguments should
+/// start a server instead.
 ///
-/// A node whose data directory has the name of a subcommand is still started by that word alone.
-pub fn subcommand(words: &[String]) -> Option<ExitCode> {
-    if let [word] = words
-        && is_data_directory(Path::new(word))
+/// An existing data directory takes precedence over a subcommand with the same name. For example, `quorlited check`
+/// starts a node if `./check` is a data directory.
+pub fn run_subcommand(args: &[String]) -> Option<ExitCode> {
+    if let [arg] = args
+        && is_data_directory(Path::new(arg))
     {
         return None;
     }
-    check::asked(words)
+    check::parse_args(args)
         .map(check::run)
-        .or_else(|| recover::asked(words).map(recover::run))
-        .or_else(|| cert::run_cert(words))
-        .or_else(|| cert::run_secret(words))
-        .or_else(|| server::run_backup_command(words))
-        .or_else(|| restore::run(words))
+        .or_else(|| recover::parse_args(args).map(recover::run))
+        .or_else(|| cert::run_cert(args))
+        .or_else(|| cert::run_password_or_token(args))
+        .or_else(|| server::run_backup_command(args))
+        .or_else(|| restore::run(args))
 }

@@ -1,78 +1,78 @@
-//! The binary of the server: reads the command line, and starts a subcommand or the server.
+//! The `quorlited` binary. Parses the command line and runs a subcommand or the server.
 
 use std::io::{self, Write};
 use std::process::ExitCode;
 
 use quorlited::config::Config;
-use quorlited::flags::{self, INTRO, Misuse, SEE_HELP};
-use quorlited::{process, server, subcommand};
+use quorlited::flags::{self, FlagError, HELP_HINT, HELP_INTRO};
+use quorlited::{process, run_subcommand, server};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Exit code of a start that was refused, or a run that failed.
-const FAILED: u8 = 1;
+/// Exit code for an invalid configuration or a fatal error.
+const EXIT_FAILURE: u8 = 1;
 
-/// Exit code of flags that cannot be read.
-const MISUSED: u8 = 2;
+/// Exit code for flags that could not be parsed.
+const EXIT_USAGE: u8 = 2;
 
 fn main() -> ExitCode {
-    process::allow_deep_stack();
-    let words: Vec<String> = std::env::args_os()
+    process::raise_main_stack_limit();
+    let args: Vec<String> = std::env::args_os()
         .skip(1)
-        .map(|word| word.to_string_lossy().into_owned())
+        .map(|arg| arg.to_string_lossy().into_owned())
         .collect();
-    if words.is_empty() {
+    if args.is_empty() {
         let fatal = "fatal: the data directory path argument is missing";
-        return say(&format!("{fatal}\n\n{INTRO}\n{SEE_HELP}"), FAILED);
+        return print_stderr(&format!("{fatal}\n\n{HELP_INTRO}\n{HELP_HINT}"), EXIT_FAILURE);
     }
-    if let Some(code) = subcommand(&words) {
+    if let Some(code) = run_subcommand(&args) {
         return code;
     }
-    let parsed = match flags::parse(words) {
+    let parsed = match flags::parse(args) {
         Ok(parsed) => parsed,
-        Err(Misuse::Help) => return print(&flags::usage()),
-        Err(Misuse::Usage(text)) => {
-            let between = if text.contains('\n') { " " } else { "\n" };
-            return say(&format!("{text}{between}{SEE_HELP}"), MISUSED);
+        Err(FlagError::Help) => return print_stdout(&flags::format_help_text()),
+        Err(FlagError::Usage(text)) => {
+            let separator = if text.contains('\n') { " " } else { "\n" };
+            return print_stderr(&format!("{text}{separator}{HELP_HINT}"), EXIT_USAGE);
         }
     };
     if parsed.bool("version") {
-        return say(&flags::version_line(), 0);
+        return print_stderr(&flags::version_line(), 0);
     }
-    if let Some(text) = flags::asked(&parsed.positional) {
-        return print(&text);
+    if let Some(text) = flags::help_or_version_text(&parsed.positional) {
+        return print_stdout(&text);
     }
-    let config = match Config::resolve(&parsed) {
+    let config = match Config::from_args(&parsed) {
         Ok(config) => config,
-        Err(refused) => return say(&refused.to_string(), FAILED),
+        Err(config_error) => return print_stderr(&config_error.to_string(), EXIT_FAILURE),
     };
-    match start(config) {
+    match run_server(config) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => say(&format!("fatal: {error}"), FAILED),
+        Err(error) => print_stderr(&format!("fatal: {error}"), EXIT_FAILURE),
     }
 }
 
-fn start(config: Config) -> anyhow::Result<()> {
+fn run_server(config: Config) -> anyhow::Result<()> {
     process::start_logging(&config.log_level)?;
-    // Any of its threads may run SQLite.
+    // Any runtime thread may run SQLite, so all of them need a large stack.
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.thread_stack_size(store::STACK_BYTES).enable_all().build()?;
-    let ran = runtime.block_on(server::run(config));
-    // Tasks that still run were told to stop, and had time to do so.
+    let result = runtime.block_on(server::run_quorlited(config));
+    // Do not wait for remaining tasks: the shutdown sequence has already given them time to stop.
     runtime.shutdown_background();
-    Ok(ran?)
+    Ok(result?)
 }
 
-/// Prints a text that was asked for on standard output.
-fn print(text: &str) -> ExitCode {
+/// Prints `text` to standard output and returns a successful exit code.
+fn print_stdout(text: &str) -> ExitCode {
     let _ = writeln!(io::stdout(), "{}", text.trim_end());
     ExitCode::SUCCESS
 }
 
-/// Prints a text on standard error, and returns `code`. If standard error is closed, the exit code still reports the
-/// failure.
-fn say(text: &str, code: u8) -> ExitCode {
+/// Prints `text` to standard error and returns `code`. Write errors are ignored, because the exit code still reports
+/// the result.
+fn print_stderr(text: &str, code: u8) -> ExitCode {
     let _ = writeln!(io::stderr(), "{}", text.trim_end());
     ExitCode::from(code)
 }

@@ -1,4 +1,5 @@
-//! The process and its machine: clock, randomness, limits, logging, signals, the service manager, and the command line.
+//! Operating system integration: the clock, random numbers, resource limits, logging, signals, systemd notifications
+//! and the command line.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -11,7 +12,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use rustix::process::{Resource, getrlimit, setrlimit};
 use serde_json::Value;
 use store::environment::crash_guard::CrashGuard;
-use store::environment::{Clock, Machine, Random};
+use store::environment::{Clock, HostMachine, Random};
 use store::supervisor;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tracing::level_filters::LevelFilter;
@@ -33,37 +34,34 @@ pub struct WallClock;
 
 impl Clock for WallClock {
     fn now_us(&self) -> i64 {
-        // A clock before 1970 counts as 1970: nobody writes then.
+        // Clamp a clock that is set before 1970 to the Unix epoch.
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         i64::try_from(since.as_micros()).unwrap_or(i64::MAX)
     }
 }
 
-/// Describes this machine. What cannot be read is left empty.
-pub fn this_machine() -> Machine {
-    Machine {
-        boot: fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default(),
-        memory: memory_bytes(),
+/// Returns this machine's boot ID and memory limit. The boot ID is empty if it cannot be read.
+pub fn detect_machine() -> HostMachine {
+    HostMachine {
+        boot_id: fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default(),
+        memory_bytes: memory_limit_bytes(),
     }
 }
 
-/// Increment of the state of [`SeededStream`].
+/// The constant that [`SplitMix64`] adds to its state at each step.
 const GOLDEN_GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// A random generator with a seed from the operating system. Cheap enough for every write, but not for secrets.
+/// A pseudorandom number generator seeded by the operating system. It is fast enough to call for every write, but is
+/// not cryptographically secure.
 ///
 /// Source: Steele, Lea, Flood, "Fast splittable pseudorandom number generators" (SplitMix64).
 #[derive(Debug)]
-pub struct SeededStream {
+pub struct SplitMix64 {
     state: AtomicU64,
 }
 
-impl SeededStream {
-    /// Creates a generator.
-    ///
-    /// # Errors
-    ///
-    /// `/dev/urandom` cannot be read.
+impl SplitMix64 {
+    /// Creates a generator with a seed from `/dev/urandom`.
     pub fn from_system() -> io::Result<Self> {
         let mut seed = [0; 8];
         File::open("/dev/urandom")?.read_exact(&mut seed)?;
@@ -73,7 +71,7 @@ impl SeededStream {
     }
 }
 
-impl Random for SeededStream {
+impl Random for SplitMix64 {
     fn next(&self) -> u64 {
         let state = self
             .state
@@ -85,25 +83,28 @@ impl Random for SeededStream {
     }
 }
 
-/// Largest number of files that is shared out: more than any machine has connections for.
-const FILES_MAX: usize = 1 << 24;
+/// Upper bound on the number of file descriptors that [`FileDescriptorBudget`] distributes. It applies if the real open
+/// file limit is huge or unlimited. No machine can handle this many connections.
+const OPEN_FILES_MAX: usize = 1 << 24;
 
-/// Numbers of files that the parts of the server may open. The rest of the process's limit is for the store: without a
-/// descriptor it cannot read the entries that it must apply.
+/// Divides the process's file descriptor limit among the server's components.
+///
+/// HTTP connections get half of the limit, inter-node connections an eighth, and database readers a quarter. The
+/// remaining eighth is reserved for the store. Without this reserve, a flood of connections could use up every
+/// descriptor, and the store could not read the log entries that it must apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FileShares {
-    /// Connections to the HTTP port.
+pub struct FileDescriptorBudget {
+    /// Maximum number of HTTP connections.
     pub http: usize,
-    /// Connections to the inter-node port.
+    /// Maximum number of inbound connections from other nodes.
     pub inter_node: usize,
-    /// Read-only connections to the database, each of two files.
+    /// Maximum number of read-only database connections. Each uses two descriptors.
     pub readers: usize,
 }
 
-impl FileShares {
-    /// Shares out `files`.
-    fn of(files: u64) -> Self {
-        let files = usize::try_from(files).unwrap_or(usize::MAX).min(FILES_MAX);
+impl FileDescriptorBudget {
+    fn from_limit(files: u64) -> Self {
+        let files = usize::try_from(files).unwrap_or(usize::MAX).min(OPEN_FILES_MAX);
         Self {
             http: files / 2,
             inter_node: files / 8,
@@ -112,48 +113,52 @@ impl FileShares {
     }
 }
 
-/// Raises the limit of open files as far as the system allows, and shares it out.
-pub fn allow_many_files() -> FileShares {
+/// Raises the soft limit on open files to the hard limit, and returns each component's share of the resulting limit.
+pub fn raise_open_file_limit() -> FileDescriptorBudget {
     let mut limit = getrlimit(Resource::Nofile);
     limit.current = limit.maximum;
     if let Err(error) = setrlimit(Resource::Nofile, limit) {
-        warn!(%error, "limit of open files not raised");
+        warn!(%error, "could not raise the open file limit");
     }
-    // None: unlimited.
-    FileShares::of(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX))
+    // `None` means unlimited.
+    FileDescriptorBudget::from_limit(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX))
 }
 
-/// Raises the limit of the main thread's stack to that of the other threads that run SQLite: subcommands run it there.
-pub fn allow_deep_stack() {
+/// Raises the main thread's stack limit to the stack size of the other threads that run SQLite, because subcommands run
+/// SQLite on the main thread.
+pub fn raise_main_stack_limit() {
     let mut limit = getrlimit(Resource::Stack);
     let wanted = store::STACK_BYTES as u64;
     if limit.current.is_some_and(|current| current < wanted) {
         limit.current = Some(limit.maximum.map_or(wanted, |maximum| maximum.min(wanted)));
-        // A smaller stack is enough for all but the deepest statements.
+        // Ignore errors: only very deeply nested statements need the larger stack.
         let _ = setrlimit(Resource::Stack, limit);
     }
 }
 
-/// Returns the memory that this process may take: the machine's, or that of its container.
-pub fn memory_bytes() -> u64 {
+/// Returns the memory available to this process: the physical memory or the cgroup limit, whichever is lower.
+pub fn memory_limit_bytes() -> u64 {
     let system = rustix::system::sysinfo();
-    let machine = u64::from(system.mem_unit) * system.totalram as u64;
-    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    memory_limits(&groups).iter().fold(machine, |least, path| {
-        let limit = fs::read_to_string(path).ok();
-        // "max" where there is none.
-        limit
-            .and_then(|text| text.trim().parse().ok())
-            .map_or(least, |limit: u64| least.min(limit))
-    })
+    let physical_bytes = u64::from(system.mem_unit) * system.totalram as u64;
+    let cgroups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    cgroup_memory_limit_paths(&cgroups)
+        .iter()
+        .fold(physical_bytes, |lowest, path| {
+            let limit = fs::read_to_string(path).ok();
+            // In a cgroup without a limit, the file contains "max", which fails to parse and is skipped.
+            limit
+                .and_then(|text| text.trim().parse().ok())
+                .map_or(lowest, |limit: u64| lowest.min(limit))
+        })
 }
 
-/// Returns the files that may hold a limit on memory, given what `/proc/self/cgroup` holds: those of the process's own
-/// group and of all groups around it, in both versions of control groups. In a container its own group is mounted as
-/// the root.
-fn memory_limits(groups: &str) -> Vec<PathBuf> {
+/// Returns the paths that may contain a memory limit, given the contents of `/proc/self/cgroup`.
+///
+/// The list covers the process's cgroup and all of its ancestors, for both cgroup v1 and v2. It includes the root,
+/// because that is where a container's own cgroup is mounted.
+fn cgroup_memory_limit_paths(cgroups: &str) -> Vec<PathBuf> {
     let mut files = Vec::new();
-    for line in groups.lines() {
+    for line in cgroups.lines() {
         let mut parts = line.splitn(3, ':').skip(1);
         let (Some(controllers), Some(path)) = (parts.next(), parts.next()) else {
             continue;
@@ -171,18 +176,21 @@ fn memory_limits(groups: &str) -> Vec<PathBuf> {
     files
 }
 
-/// Starts to log events to standard error, one line each, at the level of `-raft-log-level`, and to count panics.
+/// Starts logging to standard error at the given `-raft-log-level`, and installs the panic hook that counts panics.
 ///
-/// State changes are logged at every level but `ERROR`. Consensus logs one step less than everything else: its reports
-/// of lost connections are routine.
+/// Quorlite's own INFO messages, such as leader changes, are logged at every level except `ERROR`. The Raft library
+/// logs one level less verbosely than requested (e.g. only errors at `WARN`), because the library logs routine events
+/// such as lost connections at a high severity.
 ///
 /// # Errors
 ///
-/// A logger is installed already.
+/// Fails if a logger is already installed.
 pub fn start_logging(level: &str) -> Result<(), TryInitError> {
-    supervisor::count_panics();
-    let (ours, consensus) = levels(level);
-    let filter = Targets::new().with_default(ours).with_target("openraft", consensus);
+    supervisor::install_panic_counter();
+    let (server_level, raft_level) = log_levels(level);
+    let filter = Targets::new()
+        .with_default(server_level)
+        .with_target("openraft", raft_level);
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(io::stderr)
         .with_ansi(false)
@@ -190,8 +198,9 @@ pub fn start_logging(level: &str) -> Result<(), TryInitError> {
     tracing_subscriber::registry().with(lines).try_init()
 }
 
-/// Returns the level of all events, and that of consensus. A text that is no level means the default, `WARN`.
-fn levels(level: &str) -> (Level, LevelFilter) {
+/// Returns the log levels for Quorlite and for the Raft library. An unrecognized `level` is treated as the default,
+/// `WARN`.
+fn log_levels(level: &str) -> (Level, LevelFilter) {
     match level {
         "ERROR" => (Level::ERROR, LevelFilter::OFF),
         "INFO" => (Level::INFO, LevelFilter::WARN),
@@ -200,23 +209,20 @@ fn levels(level: &str) -> (Level, LevelFilter) {
     }
 }
 
-/// The name of the signal by which supervisors stop a process.
+/// The name of the signal that service managers send to stop a process.
 pub const SIGTERM: &str = "SIGTERM";
 
-/// The signals that ask for a graceful stop: SIGTERM and SIGINT.
-pub struct Signals {
-    /// The guard against entries that end the process. Each signal is reported to it, as another reason of an end.
+/// Handlers for the graceful shutdown signals, SIGTERM and SIGINT.
+pub struct ShutdownSignals {
+    /// The crash guard is notified of each signal, so that the next startup does not mistake the exit for a crash
+    /// caused by the log entry that was being applied.
     guard: Arc<CrashGuard>,
     terminate: Signal,
     interrupt: Signal,
 }
 
-impl Signals {
-    /// Handles both signals from now on, and reports them to `guard`.
-    ///
-    /// # Errors
-    ///
-    /// The operating system refused.
+impl ShutdownSignals {
+    /// Installs both signal handlers. [`Self::next`] reports each signal to `guard`.
     pub fn install(guard: Arc<CrashGuard>) -> io::Result<Self> {
         Ok(Self {
             guard,
@@ -231,95 +237,98 @@ impl Signals {
             _ = self.terminate.recv() => SIGTERM,
             _ = self.interrupt.recv() => "SIGINT",
         };
-        self.guard.expect_end();
+        self.guard.expect_exit();
         name
     }
 
-    /// Logs further signals, and does nothing else.
-    pub fn only_log(mut self) {
+    /// Spawns a task that logs all further signals and otherwise ignores them. Called once shutdown has begun.
+    pub fn ignore_further_signals(mut self) {
         tokio::spawn(async move {
             loop {
                 let name = self.next().await;
-                info!(signal = name, "already stopping");
+                info!(signal = name, "ignoring signal because shutdown is already in progress");
             }
         });
     }
 }
 
-/// A message to the service manager.
+/// A state change to report to systemd.
 #[derive(Clone, Copy, Debug)]
-pub enum Notice {
-    /// The node is in its cluster, and takes requests.
-    Serving,
-    /// The node was asked to stop.
+pub enum ServiceState {
+    /// The node has joined its cluster and accepts requests.
+    Ready,
+    /// Graceful shutdown has started.
     Stopping,
 }
 
-/// Sends `notice` to the service manager that started this process, if `NOTIFY_SOCKET` names its socket.
+/// Reports `state` to systemd, if `NOTIFY_SOCKET` is set. See sd_notify(3).
 ///
-/// systemd counts a service of `Type=notify` as started only after [`Notice::Serving`]. Source: sd_notify(3). Does not
-/// block. A failure is logged, and the node serves all the same.
-pub fn notify(notice: Notice) {
+/// systemd considers a `Type=notify` service started only after [`ServiceState::Ready`]. This function does not block,
+/// and only logs failures.
+pub fn notify_systemd(state: ServiceState) {
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else {
         return;
     };
-    let text = match notice {
-        Notice::Serving => "READY=1",
-        Notice::Stopping => "STOPPING=1",
+    let text = match state {
+        ServiceState::Ready => "READY=1",
+        ServiceState::Stopping => "STOPPING=1",
     };
-    let sent = || -> io::Result<usize> {
-        let from = UnixDatagram::unbound()?;
-        from.set_nonblocking(true)?;
-        from.send_to(text.as_bytes(), &socket)
+    let send = || -> io::Result<usize> {
+        let sender = UnixDatagram::unbound()?;
+        sender.set_nonblocking(true)?;
+        sender.send_to(text.as_bytes(), &socket)
     };
-    if let Err(error) = sent() {
-        warn!(%error, socket = %socket.display(), text, "the service manager was not told");
+    if let Err(error) = send() {
+        warn!(%error, socket = %socket.display(), text, "could not notify systemd (NOTIFY_SOCKET)");
     }
 }
 
-/// Members of `-disco-config` that hold a secret.
-const SECRETS: [&str; 3] = ["token", "password", "key_pem"];
+/// Keys in the `-disco-config` JSON whose values are secret.
+const SECRET_JSON_KEYS: [&str; 3] = ["token", "password", "key_pem"];
 
-/// Text in place of a secret.
-const HIDDEN: &str = "(hidden)";
+/// The placeholder for a redacted secret.
+const REDACTED_PLACEHOLDER: &str = "(hidden)";
 
-/// Returns the words with which the process was started, the program's name first, but without secrets: the log and
-/// `/debug/vars` show them to people who may not know those. Bytes that are no UTF-8 become U+FFFD.
-pub fn command_line() -> Vec<String> {
-    let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
-    words.map(without_secrets).collect()
+/// Returns the process's command line, including the program name, with secrets redacted. Redaction is needed because
+/// the command line appears in the log and in `/debug/vars`, whose readers may not be authorized to see the secrets.
+/// Invalid UTF-8 is replaced with U+FFFD.
+pub fn redacted_command_line() -> Vec<String> {
+    let args = std::env::args_os().map(|arg| arg.to_string_lossy().into_owned());
+    args.map(redact_argument).collect()
 }
 
-/// Hides the secrets in a word. They stand only in JSON, which is the whole word or the value of a flag.
-fn without_secrets(word: String) -> String {
-    let (flag, json) = word.split_at(word.find('{').unwrap_or(word.len()));
+/// Redacts the secrets in one command-line argument. Secrets occur only in inline JSON, as for `-disco-config`. The
+/// JSON is either the whole argument or follows `-flag=`.
+fn redact_argument(arg: String) -> String {
+    let (flag, json) = arg.split_at(arg.find('{').unwrap_or(arg.len()));
     if json.is_empty() {
-        return word;
+        return arg;
     }
     match serde_json::from_str(json) {
         Ok(mut config) => {
-            hide(&mut config);
+            redact_json(&mut config);
             format!("{flag}{config}")
         }
-        // The start fails at this JSON, and reports the place.
-        Err(_) => format!("{flag}{HIDDEN}"),
+        // Invalid JSON may still contain a secret, so redact all of it. Startup will fail and report the position of
+        // the error.
+        Err(_) => format!("{flag}{REDACTED_PLACEHOLDER}"),
     }
 }
 
-/// Hides the secrets in `config`, but not the names of environment variables that hold them.
-fn hide(config: &mut Value) {
+/// Redacts secrets recursively. References to environment variables, such as `$CONSUL_TOKEN`, are kept.
+fn redact_json(config: &mut Value) {
     match config {
         Value::Object(members) => {
             for (name, member) in members {
                 match member {
-                    Value::String(text) if SECRETS.contains(&name.as_str()) && !text.starts_with('$') => {
-                        HIDDEN.clone_into(text);
+                    Value::String(text) if SECRET_JSON_KEYS.contains(&name.as_str()) && !text.starts_with('$') => {
+                        REDACTED_PLACEHOLDER.clone_into(text);
                     }
-                    member => hide(member),
+                    member => redact_json(member),
                 }
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(hide),
+        Value::Array(items) => items.iter_mut().for_each(redact_json),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }

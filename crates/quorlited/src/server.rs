@@ -1,18 +1,21 @@
-//! Starts and stops the parts of a server, in their order.
+//! Starts and stops the server's components in order.
 //!
 //! ```text
-//!  start   banner ─► both ports bound ─► HTTP answers "not open" ─► store opens ─► a new node fetches its backup
-//!                 ─► inter-node port serves ─► join, form or resume ─► run
-//!  stop    backup given up ─► leave, if asked ─► hand leadership over ─► no new HTTP, drain ─► rest archived
-//!                 ─► inter-node port closed ─► store closed
+//!  startup   print banner ─► bind both ports ─► serve HTTP ("store not open") ─► open store
+//!            ─► download backup (new node only) ─► serve inter-node port ─► join, bootstrap or resume ─► run
+//!  shutdown  cancel backup ─► leave cluster (optional) ─► transfer leadership ─► stop accepting HTTP and drain
+//!            ─► archive remaining entries ─► close inter-node port ─► close store
 //! ```
 //!
-//! `JoinMethod` chooses how the node comes into a cluster, and `Backups` runs automatic backups and restores.
+//! `JoinMethod` determines how the node enters a cluster, and `BackupConfigs` starts automatic backups and restores.
 //!
-//! Invariants:
-//! * HTTP is there before the store is (docs/operations/upgrades.md, "Start").
-//! * Leadership is handed over while HTTP still answers: what comes meanwhile is forwarded.
-//! * The drain is bounded, and so is the end of the store.
+//! The order provides these guarantees:
+//!
+//! * HTTP is served before the store opens, so that health checks get a response during a long log replay
+//!   (docs/operations/upgrades.md, "Startup sequence").
+//! * Leadership is transferred while HTTP is still served, so requests that arrive during the transfer are forwarded to
+//!   the new leader.
+//! * Draining requests and closing the store both have timeouts, so neither can delay the exit indefinitely.
 
 use std::io::{self, Write};
 use std::net::SocketAddr;
@@ -21,182 +24,183 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use auth::{Access, AuditLog};
-use backup::archive::{Archiver, Past};
+use auth::{AccessControl, AuditLog};
+use backup::archive::{Archiver, PastStateBuilder};
 use backup::{AutoBackup, AutoRestore, Restore, Uploader};
-use cluster::join::{self, Attempts};
+use cluster::join::{self, JoinOptions};
 use cluster::registry::{self, Registry};
-use cluster::{Bootstrap, Client, Formation, Plan, SecretFile, Server, search};
-use discovery::Found;
-use http::server::{self, Stopper};
-use http::{ApiState, Options};
+use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, SecretFile, search};
+use discovery::DiscoveryBackend;
+use http::server::{self, ShutdownHandle};
+use http::{ApiOptions, ApiState};
 use net::{Channel, ClusterId, ClusterSecret, Duplex, NodeSecrets, TcpTransport, tls};
 use service::{Service, VERSION};
 use store::Node;
 use store::environment::crash_guard::CrashGuard;
-use store::environment::{self, Environment, Random, Runner, log_disk};
-use store::error::chain;
-use store::member::NamedMember;
+use store::environment::{self, Environment, Random, Runner, open_log_disk};
+use store::error::error_chain;
+use store::member::RecoveryMember;
 use store::node::is_data_directory;
-use store::supervisor::{fatal_panic, restart_on_panic, stop_on_panic};
+use store::supervisor::{restart_on_panic, stop_on_panic, wait_for_fatal_panic};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::error::Elapsed;
 use tracing::{info, warn};
 
 use crate::commands::recover;
-use crate::config::{BackupFiles, Config, Http, Stop};
+use crate::config::{BackupConfigPaths, Config, HttpConfig, ShutdownConfig};
 use crate::extensions;
 use crate::process::{
-    self, FileShares, Notice, SIGTERM, SeededStream, Signals, WallClock, allow_many_files, memory_bytes, this_machine,
+    self, FileDescriptorBudget, SIGTERM, ServiceState, ShutdownSignals, SplitMix64, WallClock, detect_machine,
+    memory_limit_bytes, raise_open_file_limit,
 };
 
 #[cfg(test)]
 mod tests;
 
-/// Longest wait for the transfer of leadership before the node stops without one.
-const HANDOVER_TIME_MAX: Duration = Duration::from_secs(5);
+/// Timeout for transferring leadership at shutdown. If the transfer takes longer, the node continues to shut down.
+const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Longest wait for the store to close: it finishes the write that is being applied, which may run for hours.
-const CLOSE_TIME_MAX: Duration = Duration::from_secs(5);
+/// Timeout for closing the store at shutdown. Closing waits for the write that is being applied, and without a timeout
+/// a long-running write could delay the exit for hours.
+const STORE_CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The reason why the server ended other than by request. Each text includes its causes.
+/// A fatal server error. The message already contains the whole chain of causes, so callers only need to print it.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// Signals, or the machine's randomness.
-    #[error("{what}: {source}")]
-    Machine {
+pub enum ServerError {
+    /// An operating system call failed, e.g. to install signal handlers or to read a random seed.
+    #[error("could not {operation}: {source}")]
+    System {
         /// The operation that failed.
-        what: &'static str,
+        operation: &'static str,
         /// The cause.
         source: io::Error,
     },
-    /// The file of users cannot be used.
+    /// The users file could not be loaded.
     #[error(transparent)]
     Users(#[from] auth::Error),
-    /// The file of the cluster's secret cannot be used.
+    /// The cluster secret file could not be loaded.
     #[error(transparent)]
-    Secret(#[from] net::secret::NoSecret),
+    Secret(#[from] net::secret::SecretFileError),
     /// A port could not be bound.
-    #[error("listen on {address} ({flag}): {source}")]
+    #[error("could not listen on {address} ({flag}): {source}")]
     Bind {
-        /// The address.
+        /// The bind address.
         address: String,
-        /// The flag that names it.
+        /// The flag that sets the address.
         flag: &'static str,
         /// The cause.
         source: io::Error,
     },
-    /// A certificate, key or CA file is of no use.
-    #[error("TLS of the {port}: {source}")]
+    /// A certificate, key or CA file could not be loaded.
+    #[error("could not configure TLS for the {port}: {source}")]
     Tls {
-        /// Which port it is for.
+        /// The port's description, e.g. `HTTP API`.
         port: &'static str,
         /// The cause.
         source: net::tls::Error,
     },
-    /// The file that names other members is of no use.
+    /// `raft/peers.json` is invalid or could not be accessed.
     #[error(transparent)]
-    PeersFile(#[from] recover::Error),
-    /// The store could not be opened.
+    PeersFile(#[from] recover::PeersFileError),
+    /// The store or its SQLite extensions could not be opened. Contains the complete error message.
     #[error("{0}")]
     Open(String),
-    /// A file of `-auto-backup` or `-auto-restore` is wrong, or there is nothing to restore.
+    /// The `-auto-backup` or `-auto-restore` configuration is invalid, or no backup could be restored.
     #[error(transparent)]
     Backup(#[from] backup::Error),
-    /// The configuration of change data capture is of no use.
+    /// The CDC configuration is invalid.
     #[error(transparent)]
     Cdc(#[from] cdc::Error),
-    /// The configuration of discovery is of no use.
+    /// The discovery configuration is invalid.
     #[error(transparent)]
     Discovery(#[from] discovery::Error),
-    /// The node could not come into a cluster, or leave it.
-    #[error("{}", chain(.0))]
+    /// The node could not join, bootstrap or leave a cluster.
+    #[error("{}", error_chain(.0))]
     Cluster(#[from] cluster::Error),
-    /// A signal came before the node was in a cluster.
-    #[error("{0} came before this node was in a cluster")]
+    /// The named shutdown signal arrived during startup, before the node had opened its store and joined a cluster.
+    #[error("received {0} before this node joined a cluster")]
     Interrupted(&'static str),
-    /// A task panicked without which the node serves nothing.
-    #[error("the {0} panicked, which is a fault of this program: the lines above say where")]
+    /// The named task panicked, and the server cannot run without it.
+    #[error("the {0} panicked; this is a bug (see the panic message above)")]
     Panicked(&'static str),
-    /// The node stopped itself to protect data.
+    /// The node stopped itself to protect data, e.g. after a failed fsync. Contains the reason.
     #[error("node stopped to protect data: {0}")]
     Stopped(String),
 }
 
-/// The parts of a server that runs.
-struct Running {
+/// The components of a running server.
+struct RunningServer {
     node: Node,
     service: Service,
     api: Arc<ApiState>,
+    /// The task that accepts connections from other nodes.
     inter_node: JoinHandle<()>,
+    /// The task that accepts HTTP connections.
     http: JoinHandle<()>,
-    http_stopper: Stopper,
+    http_shutdown: ShutdownHandle,
     backups: RunningBackups,
-    /// Sends row changes, if the configuration asks for it.
-    cdc: Option<Task>,
+    /// The CDC delivery task, if CDC is enabled.
+    cdc: Option<BackgroundTask>,
 }
 
-/// Runs a server until it is asked to stop.
-///
-/// # Errors
-///
-/// [`Error`]; the process then exits with 1.
-pub async fn run(mut config: Config) -> Result<(), Error> {
-    let guard = Arc::<CrashGuard>::default();
-    let mut signals = Signals::install(Arc::clone(&guard)).map_err(machine("handle signals"))?;
-    announce(&config);
-    let files = allow_many_files();
-    config.store.limits.entry_memory_max = store::share_memory(memory_bytes());
-    config.limit_readers(files.readers);
-    store::keep_free_space(config.store.disk_watermark / 2);
-    let backups = Backups::read(&config.backups)?;
-    let cdc = read_cdc(&config)?;
-    let access = Arc::new(access(&config)?);
-    let cluster = ClusterId::default();
-    let secrets = NodeSecrets::new(secret_in_file(&config)?);
-    let secret = SecretFile::open(&config.store.dir, secrets.clone())?;
-    let ports = Ports::bind(&config, (&cluster, &secrets), files).await?;
+/// Runs the server until it receives a shutdown signal or fails. On an error, the process exits with status 1.
+pub async fn run_quorlited(mut config: Config) -> Result<(), ServerError> {
+    let crash_guard = Arc::<CrashGuard>::default();
+    let mut signals =
+        ShutdownSignals::install(Arc::clone(&crash_guard)).map_err(map_system_error("install signal handlers"))?;
+    log_startup(&config);
+    let fd_budget = apply_resource_limits(&mut config);
+    let backups = BackupConfigs::read(&config.backups)?;
+    let cdc = read_cdc_config(&config)?;
+    let access = Arc::new(load_access_control(&config)?);
+    let cluster_id = ClusterId::default();
+    let secrets = NodeSecrets::new(read_cluster_secret(&config)?);
+    let secret_file = SecretFile::open(&config.store.dir, secrets.clone())?;
+    let listeners = Listeners::bind(&config, (&cluster_id, &secrets), fd_budget).await?;
     let service = Service::with_access(config.service.clone(), Arc::clone(&access));
-    let join_method = JoinMethod::choose(&config, &service)?;
-    let api = Arc::new(ApiState::new(api_options(&config, &ports), service.clone()));
-    let (http_stopper, stop) = server::stop();
-    let http = start_serving("HTTP listener", ports.http.serve(Arc::clone(&api), stop));
+    let join_method = JoinMethod::from_config(&config, &service)?;
+    let api = Arc::new(ApiState::new(build_api_options(&config, &listeners), service.clone()));
+    let (http_shutdown, stop) = server::shutdown_channel();
+    let http = spawn_listener("HTTP listener", listeners.http.serve(Arc::clone(&api), stop));
 
-    let random = Arc::new(SeededStream::from_system().map_err(machine("read random numbers"))?);
-    let transport = TcpTransport::new(config.cluster.connect_timeout, environment::runtime, secrets)
-        .with_cluster(cluster)
-        .with_tls(ports.connector);
-    let environment = environment(&config, transport.clone(), &random, &guard)?;
-    let recovery = recover::read_peers(&config.store.dir)?;
-    let has_other_members = recovery.is_some();
-    let node = open(store_config(&config, recovery, &backups)?, environment, &mut signals).await?;
-    recover::make_peers_folder(&config.store.dir)?;
-    // A file that has come since it was read counts at the next start.
-    if has_other_members {
-        recover::finish_peers(&config.store.dir)?;
+    let random = Arc::new(SplitMix64::from_system().map_err(map_system_error("read a random seed"))?);
+    let transport = TcpTransport::new(config.cluster.connect_timeout, environment::transfer_runtime, secrets)
+        .with_cluster(cluster_id)
+        .with_tls(listeners.connector);
+    let environment = build_environment(&config, transport.clone(), &random, &crash_guard)?;
+    let recovery = recover::read_peers_file(&config.store.dir)?;
+    let has_peers_file = recovery.is_some();
+    let store_config = build_store_config(&config, recovery, &backups)?;
+    let node = open_store(store_config, environment, &mut signals).await?;
+    recover::create_peers_file_dir(&config.store.dir)?;
+    // Rename `peers.json` only if the store has just applied it. A file that an operator created after the read above
+    // must keep its name, so that it takes effect at the next startup.
+    if has_peers_file {
+        recover::mark_peers_file_applied(&config.store.dir)?;
     }
 
-    let client = Client::with_access(transport, Arc::new(cluster::Counters::new(ports.counters)), access);
+    let rpc_counters = Arc::new(cluster::RpcCounters::new(listeners.counters));
+    let client = PeerClient::with_access(transport, rpc_counters, access);
     let restore = tokio::select! {
-        fetched = backups.fetch(&config.store.dir, &node, &service, join_method.find_cluster(&node, &client)) => fetched?,
-        name = signals.next() => return Err(Error::Interrupted(name)),
+        fetched = backups.download_backup(&config.store.dir, &node, &service, join_method.find_cluster(&node, &client)) => fetched?,
+        name = signals.next() => return Err(ServerError::Interrupted(name)),
     };
     service.open(node.clone(), Arc::new(client.clone()), random.next());
-    let parts = Parts {
+    let context = JoinContext {
         node: node.clone(),
         client: client.clone(),
         service: service.clone(),
         random,
-        secret,
+        secret: secret_file,
     };
-    let (joining, bootstrap) = join_method.begin(&config, parts)?;
-    let server = Server::new(node.clone(), service.clone(), bootstrap, client);
-    let serving = serve_inter_node(ports.inter_node, node.clone(), server);
-    let inter_node = start_serving("inter-node listener", serving);
+    let (pending_join, bootstrap) = join_method.prepare_join(&config, context)?;
+    let server = PeerServer::new(node.clone(), service.clone(), bootstrap, client);
+    let serving = serve_inter_node(listeners.inter_node, node.clone(), server);
+    let inter_node = spawn_listener("inter-node listener", serving);
     let backups = backups.start(&node, &service);
-    let restoring = restore.map(|restore| tokio::spawn(restore.install(node.clone(), service.clone())));
-    let running = Running {
+    let restore_task = restore.map(|restore| tokio::spawn(restore.install(node.clone(), service.clone())));
+    let running = RunningServer {
         backups,
         cdc: cdc.map(|config| start_cdc(config, &node, &service)),
         node,
@@ -204,207 +208,243 @@ pub async fn run(mut config: Config) -> Result<(), Error> {
         api,
         inter_node,
         http,
-        http_stopper,
+        http_shutdown,
     };
     let reason = tokio::select! {
-        reason = running.live(joining, &config, &mut signals) => reason,
-        error = unrestorable(restoring) => Reason::Failed(error),
-        task = fatal_panic() => Reason::Failed(Error::Panicked(task)),
+        reason = running.serve(pending_join, &config, &mut signals) => reason,
+        error = wait_for_restore_failure(restore_task) => StopReason::Failed(error),
+        task = wait_for_fatal_panic() => StopReason::Failed(ServerError::Panicked(task)),
     };
-    // Also after a failure: the entry that is being applied is not the reason.
-    guard.expect_end();
-    signals.only_log();
-    running.stop(reason, config.stop).await
+    // Mark this exit as intentional in the crash guard, even after a failure. Otherwise the next startup would count
+    // the exit as a crash caused by the log entry that is currently being applied.
+    crash_guard.expect_exit();
+    signals.ignore_further_signals();
+    running.shutdown(reason, config.shutdown).await
 }
 
-/// Reads the configuration of change data capture, if the flags name one.
-fn read_cdc(config: &Config) -> Result<Option<cdc::Config>, Error> {
-    let is_wanted = !config.cdc.is_empty();
-    Ok(is_wanted.then(|| cdc::Config::read(&config.cdc)).transpose()?)
+/// Derives the limits on file descriptors, memory and disk space from the machine, and applies them.
+fn apply_resource_limits(config: &mut Config) -> FileDescriptorBudget {
+    let fd_budget = raise_open_file_limit();
+    config.store.limits.entry_memory_max = store::configure_memory(memory_limit_bytes());
+    config.limit_readers(fd_budget.readers);
+    // Stop SQLite from growing its files once free space falls below half of `-disk-watermark`. The remaining space
+    // lets the node keep appending to the Raft log on a nearly full disk.
+    store::reserve_free_space(config.store.disk_watermark / 2);
+    fd_budget
 }
 
-/// Starts to send row changes to the endpoint of `config`.
-fn start_cdc(config: cdc::Config, node: &Node, service: &Service) -> Task {
+/// Reads the CDC configuration, if `-cdc-config` is set.
+fn read_cdc_config(config: &Config) -> Result<Option<cdc::Config>, ServerError> {
+    let is_enabled = !config.cdc.is_empty();
+    Ok(is_enabled.then(|| cdc::Config::read(&config.cdc)).transpose()?)
+}
+
+/// Starts the task that delivers row changes to the configured endpoint.
+fn start_cdc(config: cdc::Config, node: &Node, service: &Service) -> BackgroundTask {
     let (node, service) = (node.clone(), service.clone());
-    Task::start("change data capture", move |stop| {
-        cdc::Sender::new(config.clone(), node.clone(), service.clone()).run(stop)
+    BackgroundTask::start("change data capture", move |stop| {
+        cdc::CdcSender::new(config.clone(), node.clone(), service.clone()).run(stop)
     })
 }
 
-/// Returns the configuration of the store. `recovery` names the members of `peers.json`, if there is one.
-fn store_config(
+/// Returns `config.store` plus the settings that come from files or from other components. `recovery` contains the
+/// members listed in `peers.json`, if that file exists.
+fn build_store_config(
     config: &Config,
-    recovery: Option<Vec<NamedMember>>,
-    backups: &Backups,
-) -> Result<store::config::Config, Error> {
+    recovery: Option<Vec<RecoveryMember>>,
+    backups: &BackupConfigs,
+) -> Result<store::config::Config, ServerError> {
     Ok(store::config::Config {
         recovery,
-        extensions: extensions::offered(config).map_err(|error| Error::Open(format!("{error:#}")))?,
-        log_bytes_kept: backups.log_bytes_kept(),
+        extensions: extensions::collect_available_extensions(config)
+            .map_err(|error| ServerError::Open(format!("{error:#}")))?,
+        retained_log_bytes: backups.retained_log_bytes(),
         captures_changes: !config.cdc.is_empty(),
         ..config.store.clone()
     })
 }
 
-/// Serves a port. Without it the process is of no use: a panic ends it.
-fn start_serving(name: &'static str, serving: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
+/// Spawns a listener task. The server cannot work without its listeners, so a panic terminates the process.
+fn spawn_listener(name: &'static str, serving: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
     tokio::spawn(stop_on_panic(name, serving))
 }
 
-/// Opens the store, unless a signal comes first. That may take long if much of the log is still to be applied. A stop
-/// meanwhile is as harmless as a crash.
-async fn open(settings: store::config::Config, environment: Environment, signals: &mut Signals) -> Result<Node, Error> {
+/// Opens the store, unless a shutdown signal arrives first. Opening can be slow if many log entries must be replayed.
+/// Interrupting it is safe, because the next startup recovers in the same way as after a crash.
+async fn open_store(
+    settings: store::config::Config,
+    environment: Environment,
+    signals: &mut ShutdownSignals,
+) -> Result<Node, ServerError> {
     tokio::select! {
-        opened = Node::open(settings, environment) => opened.map_err(open_error),
-        name = signals.next() => Err(Error::Interrupted(name)),
+        opened = Node::open(settings, environment) => opened.map_err(to_open_error),
+        name = signals.next() => Err(ServerError::Interrupted(name)),
     }
 }
 
-/// The reason why a server stops.
-enum Reason {
-    /// A signal that asked the server to stop.
+/// The reason why the server is stopping.
+enum StopReason {
+    /// The named signal requested a graceful shutdown.
     Signal(&'static str),
-    /// An error after which the server must not go on.
-    Failed(Error),
+    /// A fatal error occurred.
+    Failed(ServerError),
 }
 
-impl Running {
-    /// Comes into a cluster, then runs until there is a reason to stop.
-    async fn live(&self, joining: Joining, config: &Config, signals: &mut Signals) -> Reason {
-        let formed = tokio::select! {
-            formed = joining.run() => formed.map_err(Error::from),
-            name = signals.next() => Err(Error::Interrupted(name)),
-            reason = self.node.stopped() => Err(Error::Stopped(reason)),
+impl RunningServer {
+    /// Joins, bootstraps or resumes a cluster, and then serves until a signal or a fatal error.
+    async fn serve(&self, pending_join: PendingJoin, config: &Config, signals: &mut ShutdownSignals) -> StopReason {
+        let joined = tokio::select! {
+            joined = pending_join.run() => joined.map_err(ServerError::from),
+            name = signals.next() => Err(ServerError::Interrupted(name)),
+            reason = self.node.wait_stopped() => Err(ServerError::Stopped(reason)),
         };
-        match formed {
+        match joined {
             Ok(()) => {}
-            // The cluster has formed meanwhile, so this is a stop like any other.
-            Err(Error::Interrupted(name)) if self.node.leader().is_some() => return Reason::Signal(name),
-            Err(error) => return Reason::Failed(error),
+            // A signal interrupted the join, but the node already knows a leader and so is a cluster member. Shut down
+            // gracefully instead of failing.
+            Err(ServerError::Interrupted(name)) if self.node.leader().is_some() => return StopReason::Signal(name),
+            Err(error) => return StopReason::Failed(error),
         }
         info!(
             url = config.service.api_url,
             console = format!("{}/console/", config.service.api_url),
-            shell = shell(&config.http),
+            shell = format_shell_command(&config.http),
             "ready to serve"
         );
-        process::notify(Notice::Serving);
+        process::notify_systemd(ServiceState::Ready);
         tokio::select! {
-            name = signals.next() => Reason::Signal(name),
-            reason = self.node.stopped() => Reason::Failed(Error::Stopped(reason)),
+            name = signals.next() => StopReason::Signal(name),
+            reason = self.node.wait_stopped() => StopReason::Failed(ServerError::Stopped(reason)),
             never = search::watch_leader(&self.service) => match never {},
         }
     }
 
-    async fn stop(mut self, reason: Reason, stop: Stop) -> Result<(), Error> {
+    /// Shuts down gracefully after a signal, or aborts the listeners after a fatal error.
+    async fn shutdown(mut self, reason: StopReason, shutdown: ShutdownConfig) -> Result<(), ServerError> {
         let name = match reason {
-            Reason::Signal(name) => name,
-            Reason::Failed(error) => {
+            StopReason::Signal(name) => name,
+            StopReason::Failed(error) => {
                 self.inter_node.abort();
                 self.http.abort();
                 return Err(error);
             }
         };
         info!(signal = name, "stopping");
-        process::notify(Notice::Stopping);
+        process::notify_systemd(ServiceState::Stopping);
         self.api.announce_stop();
+        // Give load balancers time to notice the failing `/readyz`. The delay is skipped for SIGINT (Ctrl-C).
         if name == SIGTERM {
-            tokio::time::sleep(stop.delay).await;
+            tokio::time::sleep(shutdown.delay).await;
         }
-        self.backups.stop_backup().await;
-        if stop.leaves {
+        self.backups.stop_uploader().await;
+        if shutdown.leaves_cluster {
             join::leave(&self.node, &self.service).await?;
             info!("left the cluster");
         }
-        if stop.steps_down {
-            step_down(&self.node).await;
+        if shutdown.transfers_leadership {
+            transfer_leadership_before_shutdown(&self.node).await;
         }
-        self.http_stopper.stop();
+        self.http_shutdown.stop();
         let drained = async {
             if let Err(error) = self.http.await {
-                warn!(%error, "the HTTP listener broke");
+                warn!(%error, "HTTP listener failed");
             }
-            // Queued writes are acknowledged already: they are sent to the current leader.
+            // Clients have already received a response for their queued writes, so submit the remaining writes to the
+            // current leader before exiting.
             self.service.queue().drain().await;
         };
-        if tokio::time::timeout(stop.drain_timeout, drained).await.is_err() {
-            warn!(after = ?stop.drain_timeout, "requests in progress cut");
+        if tokio::time::timeout(shutdown.drain_timeout, drained).await.is_err() {
+            warn!(after = ?shutdown.drain_timeout, "timed out waiting for in-flight requests and queued writes (-drain-timeout); canceling the \
+                 remaining requests and writes");
         }
-        self.backups.end_archive().await;
+        self.backups.stop_archiver().await;
         if let Some(cdc) = self.cdc {
-            // What it has not sent stays on the disk.
+            // A timeout is harmless here: undelivered changes remain on disk and are delivered later.
             cdc.stop().await.ok();
         }
         self.inter_node.abort();
-        let closed = tokio::time::timeout(CLOSE_TIME_MAX, self.node.shutdown());
+        let closed = tokio::time::timeout(STORE_CLOSE_TIMEOUT, self.node.shutdown());
         if closed.await.is_err() {
-            // The process ends as in a crash: committed entries are in the log.
-            warn!(after = ?CLOSE_TIME_MAX, "the store did not close, the next start takes the rest from the log");
+            // Exiting now is equivalent to a crash, which is safe because committed entries are in the log.
+            warn!(after = ?STORE_CLOSE_TIMEOUT, "timed out closing the database; unapplied entries will be replayed from the Raft log at the next \
+                 startup");
         }
         info!("stopped");
         Ok(())
     }
 }
 
-/// Returns once it is certain that a backup cannot be restored.
-async fn unrestorable(restoring: Option<JoinHandle<Result<(), backup::Error>>>) -> Error {
-    match restoring {
+/// Waits for the `-auto-restore` task to fail, and returns its error. Never completes if the restore succeeds or no
+/// restore is running.
+async fn wait_for_restore_failure(restore_task: Option<JoinHandle<Result<(), backup::Error>>>) -> ServerError {
+    match restore_task {
         None => std::future::pending().await,
-        Some(restoring) => match restoring.await {
+        Some(restore_task) => match restore_task.await {
             Ok(Ok(())) => std::future::pending().await,
             Ok(Err(error)) => error.into(),
-            Err(error) => Error::Stopped(format!("the restore broke off: {error}")),
+            Err(error) => ServerError::Stopped(format!("the -auto-restore task failed: {error}")),
         },
     }
 }
 
-/// Transfers leadership to another voter that is ready. A node that is alone keeps it.
-async fn step_down(node: &Node) {
+/// Transfers leadership to another voter, so that the cluster does not have to wait for an election timeout. Does
+/// nothing unless this node is the leader and the cluster has other voters. A failure is only logged.
+async fn transfer_leadership_before_shutdown(node: &Node) {
     let me = node.peer().id;
     let has_others = node.members().iter().any(|member| member.voter && member.peer.id != me);
     if !node.is_leader() || !has_others {
         return;
     }
-    match node.transfer(None, HANDOVER_TIME_MAX).await {
-        Ok(()) => info!("leadership handed over"),
-        Err(error) => warn!(%error, "leadership not handed over"),
+    match node.transfer_leadership(None, LEADERSHIP_TRANSFER_TIMEOUT).await {
+        Ok(()) => info!("transferred leadership"),
+        Err(error) => warn!(%error, "could not transfer leadership"),
     }
 }
 
-/// Both ports, bound.
-struct Ports {
-    inter_node: net::Listener,
-    http: server::Listener,
-    counters: Arc<net::Counters>,
-    /// TLS of connections to other nodes.
+/// The bound HTTP and inter-node listeners.
+struct Listeners {
+    inter_node: net::PeerListener,
+    http: server::HttpListener,
+    counters: Arc<net::ListenerCounters>,
+    /// The TLS connector for outgoing connections to other nodes.
     connector: Option<tls::Connector>,
 }
 
-impl Ports {
+impl Listeners {
+    /// Loads the TLS certificates and binds both ports. Connections are not accepted yet.
     async fn bind(
         config: &Config,
         (cluster, secrets): (&ClusterId, &NodeSecrets),
-        files: FileShares,
-    ) -> Result<Self, Error> {
-        let https = config.http.tls.as_ref().map(|tls| tls.acceptor(server::PROTOCOLS));
-        let https = https.transpose().map_err(tls_error("HTTP API"))?;
-        let between_nodes = config.cluster.tls.as_ref();
-        let between_nodes = between_nodes.map(|tls| tls.between_nodes(&config.cluster.demand));
-        let (acceptor, connector) = between_nodes.transpose().map_err(tls_error("inter-node port"))?.unzip();
-        let counters = Arc::new(net::Counters::default());
+        fd_budget: FileDescriptorBudget,
+    ) -> Result<Self, ServerError> {
+        let https = config
+            .http
+            .tls
+            .as_ref()
+            .map(|tls| tls.create_acceptor(server::ALPN_PROTOCOLS));
+        let https = https.transpose().map_err(map_tls_error("HTTP API"))?;
+        let node_tls = config.cluster.tls.as_ref();
+        let node_tls = node_tls.map(|tls| tls.create_inter_node_tls(&config.cluster.peer_verification));
+        let (acceptor, connector) = node_tls.transpose().map_err(map_tls_error("inter-node port"))?.unzip();
+        let counters = Arc::new(net::ListenerCounters::default());
         let address = &config.cluster.bind;
-        let binding = net::Listener::bind(address, environment::runtime, Arc::clone(&counters), secrets.clone());
+        let binding = net::PeerListener::bind(
+            address,
+            environment::transfer_runtime,
+            Arc::clone(&counters),
+            secrets.clone(),
+        );
         let inter_node = binding
             .await
-            .map_err(bind_error(address, "-raft-addr"))?
-            .with_connections_max(files.inter_node.min(net::connection::CONNECTIONS_MAX))
+            .map_err(map_bind_error(address, "-raft-addr"))?
+            .with_connections_max(fd_budget.inter_node.min(net::connection::CONNECTIONS_MAX))
             .with_cluster(cluster.clone())
             .with_tls(acceptor);
         let address = &config.http.bind;
-        let http = server::Listener::bind(address)
+        let http = server::HttpListener::bind(address)
             .await
-            .map_err(bind_error(address, "-http-addr"))?
-            .with_connections_max(files.http)
+            .map_err(map_bind_error(address, "-http-addr"))?
+            .with_connections_max(fd_budget.http)
             .with_tls(https);
         if let (Ok(http), Ok(inter_node)) = (http.local_addr(), inter_node.local_addr()) {
             info!(%http, %inter_node, "listening");
@@ -418,8 +458,8 @@ impl Ports {
     }
 }
 
-/// Serves the inter-node port until it is aborted.
-async fn serve_inter_node(listener: net::Listener, node: Node, server: Server) {
+/// Accepts connections from other nodes and dispatches them by channel, until the task is aborted.
+async fn serve_inter_node(listener: net::PeerListener, node: Node, server: PeerServer) {
     let accept = move |channel: Channel, duplex: Duplex, from: SocketAddr| match channel {
         Channel::Service | Channel::Admission => {
             let server = server.clone();
@@ -427,49 +467,51 @@ async fn serve_inter_node(listener: net::Listener, node: Node, server: Server) {
         }
         Channel::Control | Channel::Append | Channel::Bulk => {
             let node = node.clone();
-            tokio::spawn(async move { node.accept(channel, duplex).await });
+            tokio::spawn(async move { node.serve_peer_stream(channel, duplex).await });
         }
     };
     listener.serve(accept).await;
 }
 
-fn environment(
+/// Builds the production environment: TCP connections, the real disk and clock, and background threads.
+fn build_environment(
     config: &Config,
     transport: TcpTransport,
-    random: &Arc<SeededStream>,
-    guard: &Arc<CrashGuard>,
-) -> Result<Environment, Error> {
+    random: &Arc<SplitMix64>,
+    crash_guard: &Arc<CrashGuard>,
+) -> Result<Environment, ServerError> {
     Ok(Environment {
         transport: Arc::new(transport),
-        disk: log_disk(&config.store.dir).map_err(open_error)?,
+        disk: open_log_disk(&config.store.dir).map_err(to_open_error)?,
         clock: Arc::new(WallClock),
         random: Arc::clone(random) as Arc<dyn Random>,
         runner: Runner::Threads,
-        machine: this_machine(),
-        guard: Arc::clone(guard),
+        machine: detect_machine(),
+        crash_guard: Arc::clone(crash_guard),
     })
 }
 
-/// Reads the secret of `-cluster-secret-file`, which joining nodes must know as well, if there is one.
-fn secret_in_file(config: &Config) -> Result<Option<ClusterSecret>, Error> {
-    let path = config.cluster.secret.as_ref();
+/// Reads the pre-shared secret from `-cluster-secret-file`, if the flag is set. Joining nodes must have the same
+/// secret.
+fn read_cluster_secret(config: &Config) -> Result<Option<ClusterSecret>, ServerError> {
+    let path = config.cluster.secret_file.as_ref();
     Ok(path.map(|path| ClusterSecret::read(path)).transpose()?)
 }
 
-/// Opens the access control, with its audit log.
-fn access(config: &Config) -> Result<Access, Error> {
-    let access = match &config.users {
-        Some(path) => Access::of_file(path, &config.cluster.join_as)?,
-        None => Access::open(),
+/// Loads the users file and opens the audit log.
+fn load_access_control(config: &Config) -> Result<AccessControl, ServerError> {
+    let access = match &config.users_file {
+        Some(path) => AccessControl::from_file(path, &config.cluster.join_as)?,
+        None => AccessControl::disabled(),
     };
     let audit_log = config.audit_log.as_ref().map(|path| AuditLog::open(path)).transpose();
-    Ok(access.with_audit_log(audit_log.map_err(machine("open the file of -audit-log"))?))
+    Ok(access.with_audit_log(audit_log.map_err(map_system_error("open the audit log (-audit-log)"))?))
 }
 
-fn api_options(config: &Config, ports: &Ports) -> Options {
-    Options {
+fn build_api_options(config: &Config, listeners: &Listeners) -> ApiOptions {
+    ApiOptions {
         bind: config.http.bind.clone(),
-        is_loopback: ports
+        is_loopback: listeners
             .http
             .local_addr()
             .is_ok_and(|address| address.ip().to_canonical().is_loopback()),
@@ -484,169 +526,174 @@ fn api_options(config: &Config, ports: &Ports) -> Options {
         connect_timeout: config.cluster.connect_timeout,
         log_level: config.log_level.clone(),
         is_in_kubernetes: config.is_in_kubernetes,
-        command: process::command_line(),
+        command_line: process::redacted_command_line(),
     }
 }
 
-/// Returns the command that opens a shell on this node.
-fn shell(http: &Http) -> String {
+/// Returns the `quorlite` command that connects to this node.
+fn format_shell_command(http: &HttpConfig) -> String {
     let scheme = if http.tls.is_some() { "-s https " } else { "" };
     format!("quorlite {scheme}-H {}", http.advertised)
 }
 
-/// Prints the banner, and logs what starts: version, command line, node, and flags without effect.
-fn announce(config: &Config) {
-    // A closed standard output is no reason not to serve.
+/// Prints the banner, and logs the version, the command line, the node's identity and any flags that have no effect.
+fn log_startup(config: &Config) {
+    // Keep starting even if standard output is closed.
     let _ = writeln!(io::stdout(), "quorlite {VERSION}: SQLite, replicated");
     info!(
         version = VERSION,
         sqlite = service::node::sqlite_version(),
         os = std::env::consts::OS,
         arch = std::env::consts::ARCH,
-        command = process::command_line().join(" "),
+        command = process::redacted_command_line().join(" "),
         "starting"
     );
     let dir = &config.store.dir;
-    info!(node = %config.store.name, address = %config.store.address, dir = %dir.display(), "node");
+    info!(node = %config.store.name, address = %config.store.address, dir = %dir.display(), "node configuration");
     if !is_data_directory(dir)
         && let Ok(others) = std::fs::read_dir(dir).map(Iterator::count)
         && others > 0
     {
-        info!(dir = %dir.display(), others, "new node in a directory that holds other files");
+        info!(dir = %dir.display(), others, "creating a new node in a non-empty directory");
     }
-    for remark in &config.remarks {
-        warn!(%remark, "flag without effect");
+    for warning in &config.warnings {
+        warn!(%warning, "ignoring flag");
     }
 }
 
-fn machine(what: &'static str) -> impl FnOnce(io::Error) -> Error {
-    move |source| Error::Machine { what, source }
+/// Returns a `map_err` closure that wraps an I/O error in [`ServerError::System`].
+fn map_system_error(operation: &'static str) -> impl FnOnce(io::Error) -> ServerError {
+    move |source| ServerError::System { operation, source }
 }
 
-fn bind_error(address: &str, flag: &'static str) -> impl FnOnce(io::Error) -> Error {
+/// Returns a `map_err` closure that wraps an I/O error in [`ServerError::Bind`].
+fn map_bind_error(address: &str, flag: &'static str) -> impl FnOnce(io::Error) -> ServerError {
     let address = address.to_owned();
-    move |source| Error::Bind { address, flag, source }
+    move |source| ServerError::Bind { address, flag, source }
 }
 
-fn tls_error(port: &'static str) -> impl FnOnce(net::tls::Error) -> Error {
-    move |source| Error::Tls { port, source }
+/// Returns a `map_err` closure that wraps a TLS error in [`ServerError::Tls`].
+fn map_tls_error(port: &'static str) -> impl FnOnce(net::tls::Error) -> ServerError {
+    move |source| ServerError::Tls { port, source }
 }
 
-/// Converts an error of the store, and adds its causes to the text.
-fn open_error(error: store::Error) -> Error {
-    Error::Open(chain(&error))
+/// Converts a store error into [`ServerError::Open`], with the whole chain of causes in the message.
+fn to_open_error(error: store::Error) -> ServerError {
+    ServerError::Open(error_chain(&error))
 }
 
-/// The way in which the node comes into its cluster, as the flags say.
+/// How the node joins, bootstraps or resumes a cluster, as determined by the flags.
 struct JoinMethod {
-    plan: Plan,
-    /// Number of nodes that form the cluster together. 0: this node forms none with others.
-    expect: usize,
-    /// The key that this node keeps up to date while it leads.
+    plan: FormationPlan,
+    /// Number of nodes that bootstrap the cluster together, or 0 if this node does not bootstrap with others.
+    bootstrap_expect: usize,
+    /// The Consul or etcd registry that this node updates while it is the leader.
     registry: Option<Arc<dyn Registry>>,
 }
 
-/// The parts of a server that are needed to bring its node into a cluster.
-struct Parts {
+/// The server components that are needed to join a cluster.
+struct JoinContext {
     node: Node,
-    client: Client,
+    client: PeerClient,
     service: Service,
-    random: Arc<SeededStream>,
+    random: Arc<SplitMix64>,
     secret: SecretFile,
 }
 
-/// A node that comes into its cluster.
-struct Joining {
+/// Everything that is needed to join, bootstrap or resume a cluster. Call [`Self::run`] only after the inter-node port
+/// has started to accept connections.
+struct PendingJoin {
     formation: Formation,
     join_method: JoinMethod,
 }
 
 impl JoinMethod {
-    /// Chooses the way by the flags. Reads the configuration of discovery, if there is one.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Discovery`]
-    fn choose(config: &Config, service: &Service) -> Result<Self, Error> {
+    /// Selects the join method from the flags, and reads the discovery configuration if there is one.
+    fn from_config(config: &Config, service: &Service) -> Result<Self, ServerError> {
         let flags = &config.cluster;
-        let expect = usize::try_from(flags.bootstrap_expect).unwrap_or(usize::MAX);
+        let bootstrap_expect = usize::try_from(flags.bootstrap_expect).unwrap_or(usize::MAX);
         let timeout = flags.bootstrap_expect_timeout;
-        let found = flags.discovery.as_ref();
-        let (plan, registry) = match found.map(|options| discovery::open(options, service)).transpose()? {
+        let discovery_options = flags.discovery.as_ref();
+        let (plan, registry) = match discovery_options
+            .map(|options| discovery::open(options, service))
+            .transpose()?
+        {
             None => {
-                let attempts = Attempts {
+                let join_options = JoinOptions {
                     targets: flags.join.clone(),
                     passes: flags.join_attempts,
                     interval: flags.join_interval,
                 };
-                (Plan::from_flags(attempts, expect, timeout), None)
+                (FormationPlan::from_flags(join_options, bootstrap_expect, timeout), None)
             }
-            Some(Found::Targets(targets)) => (Plan::Bootstrap { targets, timeout }, None),
-            Some(Found::Registry(registry)) => (Plan::Register(Arc::clone(&registry)), Some(registry)),
+            Some(DiscoveryBackend::Targets(targets)) => (FormationPlan::Bootstrap { targets, timeout }, None),
+            Some(DiscoveryBackend::Registry(registry)) => {
+                (FormationPlan::DiscoverLeader(Arc::clone(&registry)), Some(registry))
+            }
         };
-        let expect = if matches!(plan, Plan::Bootstrap { .. }) {
-            expect
+        let bootstrap_expect = if matches!(plan, FormationPlan::Bootstrap { .. }) {
+            bootstrap_expect
         } else {
             0
         };
-        Ok(Self { plan, expect, registry })
+        Ok(Self {
+            plan,
+            bootstrap_expect,
+            registry,
+        })
     }
 
-    /// Returns the address of another node that is in a cluster with a leader, if this way leads there and `node` is
-    /// new.
-    async fn find_cluster(&self, node: &Node, client: &Client) -> Option<String> {
+    /// Looks for an existing cluster that has a leader, and returns the address of one of its members. Returns `None`
+    /// without searching if this node already belongs to a cluster.
+    async fn find_cluster(&self, node: &Node, client: &PeerClient) -> Option<String> {
         match node.is_initialized() {
             true => None,
             false => self.plan.find_cluster(node, client).await,
         }
     }
 
-    /// Prepares the node to come into a cluster, and to answer other nodes that form one.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Cluster`]
-    fn begin(self, config: &Config, parts: Parts) -> Result<(Joining, Arc<Bootstrap>), Error> {
-        let Parts {
+    /// Returns the [`PendingJoin`] that the server runs later, and the `Bootstrap` state that handles bootstrap
+    /// requests from other nodes.
+    fn prepare_join(self, config: &Config, context: JoinContext) -> Result<(PendingJoin, Arc<Bootstrap>), ServerError> {
+        let JoinContext {
             node,
             client,
             service,
             random,
             secret,
-        } = parts;
+        } = context;
         let (dir, me) = (&config.store.dir, node.peer().clone());
-        let bootstrap = Arc::new(Bootstrap::open(dir, me, self.expect, client.clone(), secret)?);
+        let bootstrap = Arc::new(Bootstrap::open(dir, me, self.bootstrap_expect, client.clone(), secret)?);
         let formation = Formation {
             node,
             bootstrap: Arc::clone(&bootstrap),
             client,
             service,
             random,
-            voter: config.store.voter,
+            is_voter: config.store.voter,
         };
-        let joining = Joining {
+        let pending_join = PendingJoin {
             formation,
             join_method: self,
         };
-        Ok((joining, bootstrap))
+        Ok((pending_join, bootstrap))
     }
 }
 
-impl Joining {
-    /// Brings the node into a cluster. From then on the node reports its leadership to discovery, if the flags ask for
-    /// that.
+impl PendingJoin {
+    /// Joins, bootstraps or resumes the cluster. Afterward, starts a background task if the join method needs one:
     ///
-    /// # Errors
-    ///
-    /// The errors of [`Formation::run`].
+    /// * With `-bootstrap-expect` or DNS discovery, the task warns if a `-join` address or a discovered address belongs
+    ///   to a different cluster.
+    /// * With Consul or etcd discovery, the task publishes this node's address while this node is the leader.
     async fn run(self) -> Result<(), cluster::Error> {
         let Formation {
             node, client, service, ..
         } = &self.formation;
         let (node, client, service) = (node.clone(), client.clone(), service.clone());
         let targets = match &self.join_method.plan {
-            Plan::Bootstrap { targets, .. } => Some(Arc::clone(targets)),
-            Plan::Resume | Plan::Join(_) | Plan::Register(_) => None,
+            FormationPlan::Bootstrap { targets, .. } => Some(Arc::clone(targets)),
+            FormationPlan::Resume | FormationPlan::Join(_) | FormationPlan::DiscoverLeader(_) => None,
         };
         self.formation.run(self.join_method.plan).await?;
         if let Some(targets) = targets {
@@ -655,69 +702,64 @@ impl Joining {
             };
             tokio::spawn(restart_on_panic("discovery check", watch));
         } else if let Some(registry) = self.join_method.registry {
-            let report = move || registry::report(node.clone(), client.clone(), service.clone(), Arc::clone(&registry));
+            let report =
+                move || registry::publish_leader(node.clone(), client.clone(), service.clone(), Arc::clone(&registry));
             tokio::spawn(restart_on_panic("discovery report", report));
         }
         Ok(())
     }
 }
 
-/// Longest wait for the end of a backup that is given up, and for that of the archive.
-const END_TIME_MAX: Duration = Duration::from_secs(5);
+/// Timeout for stopping a background task, such as the backup uploader or the log archiver.
+const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The automatic backups and restores that the files of the configuration describe.
-struct Backups {
+/// The parsed automatic backup and restore configurations.
+struct BackupConfigs {
     backup: Option<AutoBackup>,
     restore: Option<AutoRestore>,
 }
 
-/// The tasks that make automatic backups and keep the archive, if the configuration asks for them.
+/// The backup and log archiving tasks, if they are enabled.
 struct RunningBackups {
-    uploader: Option<Task>,
-    archiver: Option<Task>,
+    uploader: Option<BackgroundTask>,
+    archiver: Option<BackgroundTask>,
 }
 
-/// A task that runs until its sender is gone.
-struct Task {
-    stopper: watch::Sender<()>,
+/// A task that restarts after a panic, and stops when `stop_sender` is dropped.
+struct BackgroundTask {
+    stop_sender: watch::Sender<()>,
     handle: JoinHandle<()>,
 }
 
-impl Backups {
-    /// Reads the files that there are.
-    ///
-    /// # Errors
-    ///
-    /// One of the files is wrong.
-    fn read(files: &BackupFiles) -> Result<Self, backup::Error> {
+impl BackupConfigs {
+    /// Reads the `-auto-backup` and `-auto-restore` configuration files, skipping a flag that is not set.
+    fn read(files: &BackupConfigPaths) -> Result<Self, backup::Error> {
         Ok(Self {
             backup: files.backup.as_deref().map(AutoBackup::read).transpose()?,
             restore: files.restore.as_deref().map(AutoRestore::read).transpose()?,
         })
     }
 
-    /// Fetches the backup that is to be restored into this node, if there is one. The node then takes no writes until
-    /// that is done. A new node that finds another one in a `cluster` needs no backup: it gets the data from there,
-    /// even while the object store cannot be reached.
+    /// Downloads the `-auto-restore` backup, if there is one to restore. The node then rejects writes until the restore
+    /// has finished.
     ///
-    /// # Errors
-    ///
-    /// No backup could be fetched, or it is of no use.
-    async fn fetch(
+    /// If the `existing_cluster` future yields the address of a running cluster, the download is skipped, because the
+    /// node will get its data from that cluster. This lets the node start even while the object store is unreachable.
+    async fn download_backup(
         &self,
         dir: &Path,
         node: &Node,
         service: &Service,
-        cluster: impl Future<Output = Option<String>>,
+        existing_cluster: impl Future<Output = Option<String>>,
     ) -> Result<Option<Restore>, backup::Error> {
         let Some(config) = &self.restore else { return Ok(None) };
-        let restore = match cluster.await {
+        let restore = match existing_cluster.await {
             Some(address) => {
                 info!(
                     address,
-                    "a cluster runs already: this node joins it, and fetches no backup"
+                    "found an existing cluster; joining the cluster instead of downloading the -auto-restore backup"
                 );
-                Some(Restore::later(config, dir))
+                Some(Restore::deferred(config, dir))
             }
             None => Restore::fetch(config, dir, node, service).await?,
         };
@@ -725,12 +767,13 @@ impl Backups {
         Ok(restore)
     }
 
-    /// Returns the number of bytes of its log that the node must keep for the archive.
-    fn log_bytes_kept(&self) -> u64 {
-        self.backup.as_ref().map_or(0, AutoBackup::log_bytes_kept)
+    /// Returns how many bytes of the Raft log the node may keep for entries that the log archive still needs. Returns 0
+    /// without `-auto-backup`.
+    fn retained_log_bytes(&self) -> u64 {
+        self.backup.as_ref().map_or(0, AutoBackup::retained_log_bytes)
     }
 
-    /// Starts to make backups, and to keep the archive.
+    /// Starts the backup and log archiving tasks.
     fn start(self, node: &Node, service: &Service) -> RunningBackups {
         let Some(config) = self.backup else {
             return RunningBackups {
@@ -738,12 +781,12 @@ impl Backups {
                 archiver: None,
             };
         };
-        if let Some(past) = Past::new(&config, node.clone()) {
-            service.open_past(Box::new(past));
+        if let Some(past_state_builder) = PastStateBuilder::new(&config, node.clone()) {
+            service.set_log_archive(Box::new(past_state_builder));
         }
-        let archiver = config.keeps_archive().then(|| {
+        let archiver = config.is_archiving_enabled().then(|| {
             let (config, node, service) = (config.clone(), node.clone(), service.clone());
-            Task::start("archive", move |stop| {
+            BackgroundTask::start("archive", move |stop| {
                 let archiver = Archiver::new(&config, node.clone(), service.clone());
                 async move {
                     if let Some(archiver) = archiver {
@@ -753,7 +796,7 @@ impl Backups {
             })
         });
         let service = service.clone();
-        let uploader = Task::start("automatic backups", move |stop| {
+        let uploader = BackgroundTask::start("automatic backups", move |stop| {
             Uploader::new(config.clone(), service.clone()).run(stop)
         });
         RunningBackups {
@@ -764,89 +807,97 @@ impl Backups {
 }
 
 impl RunningBackups {
-    /// Gives up the backup that is being made, and removes its parts.
-    async fn stop_backup(&mut self) {
+    /// Cancels any backup in progress and deletes its partial upload.
+    async fn stop_uploader(&mut self) {
         if let Some(uploader) = self.uploader.take()
             && uploader.stop().await.is_err()
         {
-            warn!("a backup was being made: parts of it may be left in the bucket");
+            warn!("timed out canceling a backup; a partial upload may remain in the bucket");
         }
     }
 
-    /// Archives the last writes, if this node still leads, and ends the archive. The node must still run.
-    async fn end_archive(&mut self) {
+    /// Stops the archiver, which first uploads the remaining entries if this node is still the leader. The store must
+    /// still be open.
+    async fn stop_archiver(&mut self) {
         if let Some(archiver) = self.archiver.take()
             && archiver.stop().await.is_err()
         {
-            warn!("what was written last is not in the archive: it follows once a node leads again");
+            warn!("timed out uploading the latest writes to the log archive; the next leader will upload them");
         }
     }
 }
 
-impl Task {
+impl BackgroundTask {
+    /// Spawns the future that `run` returns, and calls `run` again after a panic. The receiver passed to `run` is
+    /// closed when the task should stop.
     fn start<F: Future<Output = ()> + Send + 'static>(
         name: &'static str,
         mut run: impl FnMut(watch::Receiver<()>) -> F + Send + 'static,
     ) -> Self {
-        let (stopper, stop) = watch::channel(());
-        // On the runtime for transfers, so that packing, encrypting and sending take no time from writes and reads.
-        let handle = environment::runtime().spawn(restart_on_panic(name, move || run(stop.clone())));
-        Self { stopper, handle }
+        let (stop_sender, stop) = watch::channel(());
+        // Use the separate runtime for bulk transfers, so that compression, encryption and uploads do not delay reads
+        // and writes.
+        let handle = environment::transfer_runtime().spawn(restart_on_panic(name, move || run(stop.clone())));
+        Self { stop_sender, handle }
     }
 
-    /// Stops the task, and waits for its end for a limited time.
+    /// Signals the task to stop, and waits up to [`TASK_STOP_TIMEOUT`] for it to finish.
     async fn stop(self) -> Result<(), Elapsed> {
-        drop(self.stopper);
-        tokio::time::timeout(END_TIME_MAX, self.handle).await.map(drop)
+        drop(self.stop_sender);
+        tokio::time::timeout(TASK_STOP_TIMEOUT, self.handle).await.map(drop)
     }
 }
 
-const BACKUP_USAGE: &str = "Usage: quorlited backup check FILE
+const BACKUP_USAGE: &str = "\
+Usage: quorlited backup check FILE
        quorlited backup key FILE
 
-check: tries the configuration of -auto-backup or -auto-restore in FILE: writes a small object, reads it and removes it, or looks
-whether the backup that is to be restored is there. Prints one line. Exit code 0: it works, 1: it does not.
+check: tests the -auto-backup or -auto-restore configuration in FILE. For a backup, it writes, reads and deletes a small
+object. For a restore, it checks that the backup exists. Prints one line. Exit status: 0 on success, 1 on failure.
 
-key: makes a key for encrypted backups, and writes it to FILE, which \"key_file\" of the configuration then names.
+key: generates a key for encrypted backups and writes it to FILE. Set \"key_file\" in the backup configuration to this path.
 ";
 
-/// Returns the words after `backup`, or `None` if the first word is another.
-fn backup_words(words: &[String]) -> Option<&[String]> {
-    match words {
+/// Returns the arguments after `backup`, or `None` if the first argument is something else.
+fn parse_backup_args(args: &[String]) -> Option<&[String]> {
+    match args {
         [first, rest @ ..] if first == "backup" => Some(rest),
         _ => None,
     }
 }
 
-/// Runs `quorlited backup`, and returns its exit code. Returns `None` if the words are for something else.
-pub fn run_backup_command(words: &[String]) -> Option<ExitCode> {
-    let done = match backup_words(words)? {
-        [verb, file] if verb == "check" && !file.starts_with('-') => check_backup(Path::new(file)),
-        [verb, file] if verb == "key" && !file.starts_with('-') => create_key(Path::new(file)),
+/// Runs `quorlited backup` and returns its exit code, or `None` if the arguments do not select this subcommand.
+pub fn run_backup_command(args: &[String]) -> Option<ExitCode> {
+    let result = match parse_backup_args(args)? {
+        [verb, file] if verb == "check" && !file.starts_with('-') => check_backup_config(Path::new(file)),
+        [verb, file] if verb == "key" && !file.starts_with('-') => create_backup_key(Path::new(file)),
         _ => {
             let _ = write!(io::stderr(), "{BACKUP_USAGE}");
             return Some(ExitCode::from(2));
         }
     };
-    // If the output is closed, the exit code still reports the result.
-    let _ = match &done {
+    // Ignore write errors: if stdout or stderr is closed, the exit code still reports the result.
+    let _ = match &result {
         Ok(line) => writeln!(io::stdout(), "ok: {line}"),
         Err(line) => writeln!(io::stderr(), "failed: {line}"),
     };
-    Some(ExitCode::from(u8::from(done.is_err())))
+    Some(ExitCode::from(u8::from(result.is_err())))
 }
 
-fn check_backup(file: &Path) -> Result<String, String> {
+/// Runs `quorlited backup check`. Both `Ok` and `Err` contain the line to print.
+fn check_backup_config(file: &Path) -> Result<String, String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| error.to_string())?;
-    let checked = runtime.block_on(backup::check(file));
-    checked.map_err(|error| error.to_string())
+    let result = runtime.block_on(backup::check(file));
+    result.map_err(|error| error.to_string())
 }
 
-fn create_key(file: &Path) -> Result<String, String> {
-    let public = backup::create_key_file(file).map_err(|error| error.to_string())?;
+/// Runs `quorlited backup key`. Both `Ok` and `Err` contain the line to print.
+fn create_backup_key(file: &Path) -> Result<String, String> {
+    let public_key = backup::create_key_file(file).map_err(|error| error.to_string())?;
     Ok(format!(
-        "{} has a new key ({public}). Keep a copy of it elsewhere: without it nobody can read the backups",
+        "wrote a new key to {} (public key: {public_key}). Store a copy in a safe place, because the backups cannot \
+         be decrypted without this file",
         file.display()
     ))
 }

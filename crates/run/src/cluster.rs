@@ -1,6 +1,7 @@
-//! Sends SQL to the cluster over HTTP, to one node after the other until one answers.
+//! A blocking client for the cluster's HTTP API, with failover between nodes.
 //!
-//! Each thread that must not wait for others has a [`Cluster`] of its own: a connection, and the runtime that drives it.
+//! Each [`ClusterClient`] has its own connection and async runtime. Threads that must not block each other, such as the
+//! heartbeat and compaction threads, therefore use separate clients.
 
 use std::io::Write as _;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,117 +12,113 @@ use reqwest::header::CONTENT_TYPE;
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
-/// Longest wait for an answer. A write that takes longer is sent again.
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// Default request timeout. The outcome of a request that times out is unknown ([`ClusterError::Unknown`]).
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Shortest pause after a node without an answer. It doubles up to [`PAUSE_MAX`].
-const PAUSE_MIN: Duration = Duration::from_millis(5);
-/// Longest pause between two tries.
-const PAUSE_MAX: Duration = Duration::from_millis(200);
+/// Initial backoff after a failed request. The backoff doubles after each failure, up to [`BACKOFF_MAX`].
+const BACKOFF_MIN: Duration = Duration::from_millis(5);
+const BACKOFF_MAX: Duration = Duration::from_millis(200);
 
 /// Creates an HTTP client with the user's TLS settings.
-pub type OpenClient = dyn Fn() -> Result<reqwest::Client, String> + Send + Sync;
+pub type ClientFactory = dyn Fn() -> Result<reqwest::Client, String> + Send + Sync;
 
-/// Addresses of the nodes, and the way to speak to them.
-pub struct Access {
-    /// URL of each node, with a slash at the end. Grows as the cluster names more of them.
+/// How to connect to the cluster.
+pub struct ClusterAccess {
+    /// URL of each node, with a trailing slash. Discovered nodes are appended.
     pub nodes: Mutex<Vec<String>>,
-    /// Name and password.
+    /// User name and password.
     pub user: Option<(String, String)>,
-    /// Creates a client.
-    pub open: Box<OpenClient>,
+    /// Creates an HTTP client with the user's TLS settings. Each [`ClusterClient`] calls this function once.
+    pub create_client: Box<ClientFactory>,
 }
 
-/// The reason why a request has no result.
+/// A failed request to the cluster.
 #[derive(Debug, Clone, thiserror::Error)]
-pub enum Failure {
-    /// No answer, or none that says what happened. A write may have been done.
-    #[error("no answer from the cluster: {0}")]
+pub enum ClusterError {
+    /// There was no conclusive response, so a write may or may not have been applied.
+    #[error("no response from the cluster: {0}")]
     Unknown(String),
-    /// A statement failed, and nothing was changed.
+    /// A statement failed and nothing was changed, or the data in the cluster is missing or corrupt.
     #[error("{0}")]
-    Refused(String),
-    /// The user may not do this.
+    Rejected(String),
+    /// Retrying will not help: the server responded with HTTP 401, 403 or 404, or the client could not be created.
     #[error("{0}")]
     Denied(String),
 }
 
-/// A statement with its parameters.
-pub type Statement = Value;
+/// A statement and its parameters, as a JSON array.
+pub type JsonStatement = Value;
 
-/// A row of a result.
-pub type Row = Vec<Value>;
+/// A result row.
+pub type JsonRow = Vec<Value>;
 
-/// A connection to one of the nodes.
-pub struct Cluster {
-    access: Arc<Access>,
+/// A client for the cluster. It sends requests to one node, and switches to the next node after a failure.
+pub struct ClusterClient {
+    access: Arc<ClusterAccess>,
     http: reqwest::Client,
     runtime: Runtime,
+    /// Index of the node that receives the next request, modulo the number of known nodes.
     current: Mutex<usize>,
     timeout: Duration,
 }
 
-impl Cluster {
-    /// Creates a client, which connects at its first request.
+impl ClusterClient {
+    /// Creates a client, which connects on its first request.
     ///
     /// # Errors
     ///
-    /// A certificate cannot be used, or the system has no threads left.
-    pub fn new(access: &Arc<Access>) -> Result<Cluster, Failure> {
+    /// Fails if a certificate is invalid or the runtime cannot be started.
+    pub fn new(access: &Arc<ClusterAccess>) -> Result<ClusterClient, ClusterError> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        Ok(Cluster {
+        Ok(ClusterClient {
             access: Arc::clone(access),
-            http: (access.open)().map_err(Failure::Denied)?,
-            runtime: runtime.map_err(|error| Failure::Denied(format!("start a runtime: {error}")))?,
+            http: (access.create_client)().map_err(ClusterError::Denied)?,
+            runtime: runtime.map_err(|error| {
+                ClusterError::Denied(format!(
+                    "could not start the async I/O runtime for the HTTP client: {error}"
+                ))
+            })?,
             current: Mutex::new(0),
-            timeout: TIMEOUT,
+            timeout: DEFAULT_TIMEOUT,
         })
     }
 
-    /// Sets the longest wait for an answer.
-    pub fn with_timeout(self, timeout: Duration) -> Cluster {
-        Cluster { timeout, ..self }
+    /// Sets the request timeout.
+    pub fn with_timeout(self, timeout: Duration) -> ClusterClient {
+        ClusterClient { timeout, ..self }
     }
 
-    /// Runs statements as one transaction, once.
+    /// Executes statements in one transaction, without retrying.
     ///
     /// # Errors
     ///
-    /// [`Failure`]; after [`Failure::Unknown`] the transaction may have been done.
-    pub fn execute(&self, statements: &[Statement]) -> Result<Vec<Value>, Failure> {
-        self.send("db/execute?transaction&run", statements)
+    /// After [`ClusterError::Unknown`], the transaction may have been committed.
+    pub fn execute(&self, statements: &[JsonStatement]) -> Result<Vec<Value>, ClusterError> {
+        self.send_statements("db/execute?transaction&run", statements)
     }
 
-    /// Reads rows that are as recent as this request, once. All statements see the same state.
-    ///
-    /// # Errors
-    ///
-    /// [`Failure`].
-    pub fn query(&self, statements: &[Statement]) -> Result<Vec<Vec<Row>>, Failure> {
-        let mut results = self.send("db/query?transaction&run&level=linearizable", statements)?;
+    /// Runs linearizable queries on one snapshot, without retrying.
+    pub fn query(&self, statements: &[JsonStatement]) -> Result<Vec<Vec<JsonRow>>, ClusterError> {
+        let mut results = self.send_statements("db/query?transaction&run&level=linearizable", statements)?;
         let rows = results.iter_mut().map(|result| match result["values"].take() {
-            Value::Array(rows) => rows.into_iter().map(as_row).collect(),
+            Value::Array(rows) => rows.into_iter().map(into_row).collect(),
             _ => Vec::new(),
         });
         Ok(rows.collect())
     }
 
-    /// Reads rows as [`Cluster::query`] does, and waits as long as it takes until a node answers.
-    ///
-    /// # Errors
-    ///
-    /// [`Failure::Refused`] and [`Failure::Denied`].
-    pub fn query_patiently(&self, statements: &[Statement]) -> Result<Vec<Vec<Row>>, Failure> {
-        patiently(|| self.query(statements))
+    /// Like [`ClusterClient::query`], but retries until a node responds. Never returns [`ClusterError::Unknown`].
+    pub fn query_with_retry(&self, statements: &[JsonStatement]) -> Result<Vec<Vec<JsonRow>>, ClusterError> {
+        with_retry(|| self.query(statements))
     }
 
-    /// Fetches the addresses of all nodes, so that another one can take over. Those that were named stay.
-    pub fn learn_nodes(&self) {
-        let Ok((StatusCode::OK, body)) = self.fetch("nodes?ver=2&nonvoters&timeout=1s", None) else {
+    /// Adds the addresses of all cluster members to the known nodes, so that requests can fail over to them.
+    pub fn discover_nodes(&self) {
+        let Ok((StatusCode::OK, body)) = self.send_request("nodes?ver=2&nonvoters&timeout=1s", None) else {
             return;
         };
-        let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let members = answer["nodes"].as_array().cloned().unwrap_or_default();
+        let response: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let members = response["nodes"].as_array().cloned().unwrap_or_default();
         let mut nodes = self.access.nodes.lock().unwrap_or_else(PoisonError::into_inner);
         let scheme = nodes
             .first()
@@ -129,8 +126,8 @@ impl Cluster {
             .map(|(scheme, _)| scheme.to_owned());
         for url in members.iter().filter_map(|member| member["api_addr"].as_str()) {
             let url = format!("{}/", url.trim_end_matches('/'));
-            let is_alike = url.split_once("://").map(|(scheme, _)| scheme) == scheme.as_deref();
-            if is_alike && !nodes.contains(&url) {
+            let has_same_scheme = url.split_once("://").map(|(scheme, _)| scheme) == scheme.as_deref();
+            if has_same_scheme && !nodes.contains(&url) {
                 nodes.push(url);
             }
         }
@@ -141,34 +138,37 @@ impl Cluster {
         self.access.nodes.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    fn send(&self, path: &str, statements: &[Statement]) -> Result<Vec<Value>, Failure> {
-        let body = serde_json::to_string(statements).map_err(|error| Failure::Refused(error.to_string()))?;
-        let (status, answer) = self.fetch(path, Some(body))?;
+    fn send_statements(&self, path: &str, statements: &[JsonStatement]) -> Result<Vec<Value>, ClusterError> {
+        let body = serde_json::to_string(statements).map_err(|error| ClusterError::Rejected(error.to_string()))?;
+        let (status, response) = self.send_request(path, Some(body))?;
         if status != StatusCode::OK {
-            let reason = format!("{status}: {}", String::from_utf8_lossy(&answer).trim());
+            let reason = format!("{status}: {}", String::from_utf8_lossy(&response).trim());
             if matches!(
                 status,
                 StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND
             ) {
-                return Err(Failure::Denied(reason));
+                return Err(ClusterError::Denied(reason));
             }
-            self.move_on();
-            return Err(Failure::Unknown(reason));
+            self.switch_to_next_node();
+            return Err(ClusterError::Unknown(reason));
         }
-        let mut answer: Value = serde_json::from_slice(&answer).map_err(|error| Failure::Unknown(error.to_string()))?;
-        let Value::Array(results) = answer["results"].take() else {
-            self.move_on();
-            return Err(Failure::Unknown(format!("the answer has no results: {answer}")));
+        let mut response: Value =
+            serde_json::from_slice(&response).map_err(|error| ClusterError::Unknown(error.to_string()))?;
+        let Value::Array(results) = response["results"].take() else {
+            self.switch_to_next_node();
+            return Err(ClusterError::Unknown(format!(
+                "the response contains no results: {response}"
+            )));
         };
         let error = results.iter().find_map(|result| result["error"].as_str());
         match error {
-            Some(error) => Err(Failure::Refused(error.to_owned())),
+            Some(error) => Err(ClusterError::Rejected(error.to_owned())),
             None => Ok(results),
         }
     }
 
-    /// Sends one request to the current node. If there is no answer, the next request goes to the next node.
-    fn fetch(&self, path: &str, body: Option<String>) -> Result<(StatusCode, Vec<u8>), Failure> {
+    /// Sends one request to the current node. If there is no response, the next request goes to the next node.
+    fn send_request(&self, path: &str, body: Option<String>) -> Result<(StatusCode, Vec<u8>), ClusterError> {
         let url = {
             let nodes = self.access.nodes.lock().unwrap_or_else(PoisonError::into_inner);
             let current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
@@ -181,93 +181,88 @@ impl Cluster {
         if let Some((name, password)) = &self.access.user {
             request = request.basic_auth(name, Some(password));
         }
-        let answered = self.runtime.block_on(async {
-            let answer = request.timeout(self.timeout).send().await?;
-            let status = answer.status();
-            Ok::<_, reqwest::Error>((status, answer.bytes().await?.to_vec()))
+        let result = self.runtime.block_on(async {
+            let response = request.timeout(self.timeout).send().await?;
+            let status = response.status();
+            Ok::<_, reqwest::Error>((status, response.bytes().await?.to_vec()))
         });
-        answered.map_err(|error| {
-            self.move_on();
+        result.map_err(|error| {
+            self.switch_to_next_node();
             let mut cause: &dyn std::error::Error = &error;
             while let Some(next) = cause.source() {
                 cause = next;
             }
-            Failure::Unknown(format!("{}: {cause}", url.split('?').next().unwrap_or_default()))
+            ClusterError::Unknown(format!("{}: {cause}", url.split('?').next().unwrap_or_default()))
         })
     }
 
-    fn move_on(&self) {
+    fn switch_to_next_node(&self) {
         *self.current.lock().unwrap_or_else(PoisonError::into_inner) += 1;
     }
 }
 
-/// Repeats `request` until a node answers, and says so if that takes long.
-///
-/// # Errors
-///
-/// [`Failure::Refused`] and [`Failure::Denied`].
-pub fn patiently<T>(mut request: impl FnMut() -> Result<T, Failure>) -> Result<T, Failure> {
-    let mut pause = PAUSE_MIN;
-    let mut is_told = false;
+/// Retries `request` with exponential backoff until a node responds. Logs a message once the backoff reaches
+/// [`BACKOFF_MAX`]. Never returns [`ClusterError::Unknown`].
+pub fn with_retry<T>(mut request: impl FnMut() -> Result<T, ClusterError>) -> Result<T, ClusterError> {
+    let mut backoff = BACKOFF_MIN;
+    let mut is_logged = false;
     loop {
         match request() {
-            Err(Failure::Unknown(reason)) => {
-                if pause == PAUSE_MAX && !is_told {
-                    tell(&format!("waiting: no answer from the cluster: {reason}"));
-                    is_told = true;
+            Err(ClusterError::Unknown(reason)) => {
+                if backoff == BACKOFF_MAX && !is_logged {
+                    log_message(&format!("no response from the cluster, retrying: {reason}"));
+                    is_logged = true;
                 }
-                std::thread::sleep(pause);
-                pause = PAUSE_MAX.min(pause * 2);
+                std::thread::sleep(backoff);
+                backoff = BACKOFF_MAX.min(backoff * 2);
             }
-            answer => {
-                if is_told {
-                    tell("the cluster answers again");
+            response => {
+                if is_logged {
+                    log_message("the cluster is reachable again");
                 }
-                return answer;
+                return response;
             }
         }
     }
 }
 
-fn as_row(row: Value) -> Row {
+fn into_row(row: Value) -> JsonRow {
     match row {
         Value::Array(row) => row,
         _ => Vec::new(),
     }
 }
 
-/// Writes bytes as a parameter that the server binds as a BLOB.
-pub fn blob(bytes: &[u8]) -> Value {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
+/// Encodes bytes as a parameter that the server binds as a BLOB.
+pub fn encode_blob(bytes: &[u8]) -> Value {
+    const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
     let mut text = String::with_capacity(2 * bytes.len() + 3);
     text.push_str("x'");
     for byte in bytes {
-        text.push(DIGITS[usize::from(byte >> 4)].into());
-        text.push(DIGITS[usize::from(byte & 15)].into());
+        text.push(HEX_DIGITS[usize::from(byte >> 4)].into());
+        text.push(HEX_DIGITS[usize::from(byte & 15)].into());
     }
     text.push('\'');
     Value::String(text)
 }
 
-/// Reads a BLOB of a result.
-///
-/// # Errors
-///
-/// The value is something else.
-pub fn bytes(value: &Value) -> Result<Vec<u8>, Failure> {
+/// Decodes a base64 BLOB in a result.
+pub fn decode_blob(value: &Value) -> Result<Vec<u8>, ClusterError> {
     use base64::Engine as _;
     let text = value.as_str().unwrap_or_default();
-    base64::engine::general_purpose::STANDARD
-        .decode(text)
-        .map_err(|error| Failure::Refused(format!("a stored row is damaged: {error}")))
+    base64::engine::general_purpose::STANDARD.decode(text).map_err(|error| {
+        ClusterError::Rejected(format!(
+            "could not decode replicated file data from the cluster: {error}"
+        ))
+    })
 }
 
-/// Reads an integer of a result; 0 for NULL.
-pub fn integer(row: &[Value], at: usize) -> i64 {
+/// Returns column `at` of `row` as an integer, or 0 if the column is NULL, missing or not an integer.
+pub fn integer_column(row: &[Value], at: usize) -> i64 {
     row.get(at).and_then(Value::as_i64).unwrap_or_default()
 }
 
-/// Prints a line for the operator.
-pub fn tell(text: &str) {
+/// Prints a message to standard error.
+pub fn log_message(text: &str) {
     let _ = writeln!(std::io::stderr(), "[run] {text}");
 }

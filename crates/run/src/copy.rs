@@ -1,15 +1,16 @@
-//! A copy of the application's files as the cluster has them, in a folder beside the application's own.
+//! A local copy of the application's files as they are stored in the cluster, kept separately from the live files.
 //!
-//! Standbys keep it up to date, so that a takeover fetches little. The owner compares new pages with it, so that a commit
-//! stores differences only.
+//! A standby keeps its copy up to date, so that a takeover has little to fetch. The owner compares new pages with its
+//! copy, so that a commit stores only the differences.
 //!
 //! ```text
-//!  quorlite_run_page ── pages as of the last fold ──┐
-//!  quorlite_run_log  ── the commits since then ─────┴──► one file for each row of quorlite_run_file
+//!  quorlite_run_page ── pages as of the last compaction ──┐
+//!  quorlite_run_log  ── later commits ────────────────────┴──► one file per row of quorlite_run_file
 //! ```
 //!
-//! Invariant: a row of `quorlite_run_log` changes only pages that are older than this row. While the owner folds, `quorlite_run_page` holds
-//! newer ones already.
+//! Invariant: a log row is applied only to pages that are older than that row. During a compaction, `quorlite_run_page`
+//! already contains some newer pages. For example, a page that was compacted at key 90 must not receive the delta from
+//! key 85.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -19,17 +20,18 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use crate::cluster::{Cluster, Failure, Row, bytes, integer};
-use crate::differences::{decode, unpack};
+use crate::cluster::{ClusterClient, ClusterError, JsonRow, decode_blob, integer_column};
+use crate::delta::{decode_delta, decompress};
 use crate::wal::read_at;
 
-/// Rows of `quorlite_run_page` that are fetched at a time.
+/// Number of `quorlite_run_page` rows that are fetched per request.
 const PAGES_PER_REQUEST: usize = 1000;
-/// Rows of `quorlite_run_log` that are fetched at a time; each has up to a MiB.
+/// Number of `quorlite_run_log` rows that are fetched per request. A row can be about 1 MiB.
 const ROWS_PER_REQUEST: usize = 32;
 
-/// Returns the key of the first row of `quorlite_run_log` that may belong to an application.
-pub fn first_key(app: i64) -> i64 {
+/// Returns the lowest `quorlite_run_log` key that can belong to the application with ID `app`. The upper 16 bits of a
+/// key contain the application ID.
+pub fn first_log_key(app: i64) -> i64 {
     app << 48
 }
 
@@ -38,69 +40,75 @@ pub fn page_key(file: i64, page: u32) -> i64 {
     file << 32 | i64::from(page)
 }
 
-/// A file of the application.
+/// A replicated file.
 #[derive(Debug)]
 pub struct StoredFile {
-    /// Path inside the application's folder.
+    /// Path relative to the data directory.
     pub path: String,
-    /// Size of a page.
+    /// Page size in bytes.
     pub page_size: u32,
-    /// Permissions.
+    /// Unix permission bits.
     pub mode: u32,
-    /// Bytes of the file; `None` before its first commit, and once it is removed.
+    /// Size in bytes, or `None` before the first commit and after the file is deleted.
     pub length: Option<u64>,
-    /// Whether a commit has removed it.
+    /// Whether a commit has deleted the file.
     is_removed: bool,
     content: File,
 }
 
-/// A failure to bring the copy up to date.
+/// A failure to update the local copy.
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
-    /// The cluster did not answer, or refused.
+    /// A request to the cluster failed.
     #[error(transparent)]
-    Cluster(#[from] Failure),
-    /// The local disk failed.
-    #[error("copy of the cluster's files: {0}")]
+    Cluster(#[from] ClusterError),
+    /// A local file could not be read or written.
+    #[error("could not access the local copy of the replicated files: {0}")]
     Disk(#[from] io::Error),
-    /// Rows are gone that this copy needs: it was too slow, or the cluster was restored. It must be made anew.
-    #[error("the copy is too old")]
-    TooOld,
+    /// The cluster no longer has log rows that the copy needs, because the copy fell behind or the cluster was restored
+    /// from a backup. The whole copy must be fetched again.
+    #[error("the local copy is too far behind the cluster")]
+    Stale,
 }
 
-/// The copy.
+/// The local copy of one application's replicated files.
 #[derive(Debug)]
-pub struct Copy {
-    folder: PathBuf,
+pub struct LocalCopy {
+    dir: PathBuf,
     app: i64,
-    /// All files by id.
+    /// All files by ID.
     pub files: BTreeMap<i64, StoredFile>,
-    /// Key of the last row of `quorlite_run_log` in this copy.
-    pub last: i64,
-    /// Epoch of that row; `None` if there is no such row.
+    /// Key of the last `quorlite_run_log` row that this copy has received.
+    pub last_key: i64,
+    /// Epoch of the log row `last_key`, or `None` if no log row has been read yet.
     last_epoch: Option<i64>,
-    /// Rows up to this one are in `quorlite_run_page`.
-    pub fold: i64,
-    /// Pages that are newer in this copy than in `quorlite_run_page`, each with the row that changed it last.
-    pub unfolded: BTreeMap<(i64, u32), i64>,
-    /// Pages of `quorlite_run_page` that are newer than the last row here, each with the fold that wrote it.
-    ahead: BTreeMap<(i64, u32), i64>,
-    pieces: Pieces,
+    /// Log rows up to this key have been compacted into `quorlite_run_page`.
+    pub compacted_through: i64,
+    /// Pages that are newer in this copy than in `quorlite_run_page`. Maps a file ID and page number to the key of the
+    /// last log row that changed the page.
+    pub uncompacted: BTreeMap<(i64, u32), i64>,
+    /// Pages fetched from `quorlite_run_page` that are ahead of the log position of this copy. Maps a file ID and page
+    /// number to the log key of the compaction that wrote the page. Log rows up to that key must not be applied to the
+    /// page.
+    newer_pages: BTreeMap<(i64, u32), i64>,
+    pending: PendingRows,
 }
 
-/// Rows of a transaction whose last row is still to come. They are on disk: a transaction may be as large as the database.
+/// The log rows of a transaction whose last row has not arrived yet. Their bodies are buffered on disk, because a
+/// transaction can be as large as the database.
 #[derive(Debug, Default)]
-struct Pieces {
+struct PendingRows {
     epoch: i64,
+    /// Log key, file ID and body length of each row.
     rows: Vec<(i64, i64, u64)>,
     bodies: Option<File>,
 }
 
-impl Pieces {
-    fn push(&mut self, folder: &Path, (k, file): (i64, i64), body: &[u8]) -> io::Result<()> {
+impl PendingRows {
+    fn push(&mut self, dir: &Path, (k, file): (i64, i64), body: &[u8]) -> io::Result<()> {
         let bodies = match &mut self.bodies {
             Some(bodies) => bodies,
-            none => none.insert(tempfile::tempfile_in(folder)?),
+            none => none.insert(tempfile::tempfile_in(dir)?),
         };
         bodies.write_all(body)?;
         self.rows.push((k, file, body.len() as u64));
@@ -108,60 +116,55 @@ impl Pieces {
     }
 }
 
-impl Copy {
-    /// Fetches all files into an empty folder, while an owner may go on.
-    ///
-    /// # Errors
-    ///
-    /// [`CopyError`].
-    pub fn fetch(cluster: &Cluster, app: i64, folder: &Path) -> Result<Copy, CopyError> {
-        if folder.exists() {
-            std::fs::remove_dir_all(folder)?;
+impl LocalCopy {
+    /// Downloads all replicated files of application `app` into `dir`, replacing the directory's contents. The owner
+    /// (the machine that runs the application) may keep committing during the download.
+    pub fn fetch(cluster: &ClusterClient, app: i64, dir: &Path) -> Result<LocalCopy, CopyError> {
+        if dir.exists() {
+            std::fs::remove_dir_all(dir)?;
         }
-        std::fs::create_dir_all(folder)?;
-        let mut copy = Copy {
-            folder: folder.to_owned(),
+        std::fs::create_dir_all(dir)?;
+        let mut copy = LocalCopy {
+            dir: dir.to_owned(),
             app,
             files: BTreeMap::new(),
-            last: first_key(app),
+            last_key: first_log_key(app),
             last_epoch: None,
-            fold: 0,
-            unfolded: BTreeMap::new(),
-            ahead: BTreeMap::new(),
-            pieces: Pieces::default(),
+            compacted_through: 0,
+            uncompacted: BTreeMap::new(),
+            newer_pages: BTreeMap::new(),
+            pending: PendingRows::default(),
         };
         let mut seen = -1;
         loop {
-            let fold = copy.fold(cluster)?;
+            let compacted = copy.fetch_compacted_through(cluster)?;
             copy.fetch_files(cluster)?;
             for file in copy.files.keys().copied().collect::<Vec<_>>() {
-                copy.fetch_pages(cluster, file, (seen, fold))?;
+                copy.fetch_pages(cluster, file, (seen, compacted))?;
             }
-            // Lengths and fold belong together.
-            if copy.fetch_files(cluster)? == fold {
-                copy.fold = fold;
-                copy.last = fold;
+            // The file lengths must come from the same compaction as the pages. If another compaction has completed in
+            // the meantime, loop again to fetch the pages that it wrote.
+            if copy.fetch_files(cluster)? == compacted {
+                copy.compacted_through = compacted;
+                copy.last_key = compacted;
                 break;
             }
-            seen = fold;
+            seen = compacted;
         }
-        copy.ahead.retain(|_, seq| *seq > copy.fold);
-        copy.trim()?;
-        while copy.follow(cluster)? {}
+        copy.newer_pages.retain(|_, seq| *seq > copy.compacted_through);
+        copy.truncate_files()?;
+        while copy.fetch_commits(cluster)? {}
         Ok(copy)
     }
 
-    /// Cuts files that hold more than their length says, unless newer pages are there.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
-    pub fn trim(&self) -> io::Result<()> {
+    /// Truncates each file to its committed length. Skips files that contain pages newer than the last applied log row,
+    /// because those pages may lie beyond that length.
+    pub fn truncate_files(&self) -> io::Result<()> {
         for (id, file) in &self.files {
             if self
-                .ahead
+                .newer_pages
                 .range((*id, 0)..=(*id, u32::MAX))
-                .all(|(_, seq)| *seq <= self.last)
+                .all(|(_, seq)| *seq <= self.last_key)
             {
                 file.content.set_len(file.length.unwrap_or_default())?;
             }
@@ -169,19 +172,23 @@ impl Copy {
         Ok(())
     }
 
-    /// Returns key and epoch of the last row in this copy; epoch 0 if the row itself is gone.
+    /// Returns the key and epoch of the last log row in this copy. The epoch is 0 if the row was never read, e.g.
+    /// because compaction had already deleted it.
     pub fn last_row(&self) -> (i64, i64) {
-        (self.last, self.last_epoch.unwrap_or_default())
+        (self.last_key, self.last_epoch.unwrap_or_default())
     }
 
-    fn fold(&self, cluster: &Cluster) -> Result<i64, Failure> {
-        let rows = cluster.query_patiently(&[json!(["SELECT fold FROM quorlite_run_app WHERE id=?", self.app])])?;
-        rows[0].first().map(|row| integer(row, 0)).ok_or_else(gone)
+    fn fetch_compacted_through(&self, cluster: &ClusterClient) -> Result<i64, ClusterError> {
+        let rows = cluster.query_with_retry(&[json!(["SELECT fold FROM quorlite_run_app WHERE id=?", self.app])])?;
+        rows[0]
+            .first()
+            .map(|row| integer_column(row, 0))
+            .ok_or_else(missing_application_error)
     }
 
-    /// Fetches the list of files with their lengths as of the last fold, which is returned.
-    fn fetch_files(&mut self, cluster: &Cluster) -> Result<i64, CopyError> {
-        let rows = cluster.query_patiently(&[
+    /// Fetches the list of files and their lengths as of the last compaction, and returns that compaction's log key.
+    fn fetch_files(&mut self, cluster: &ClusterClient) -> Result<i64, CopyError> {
+        let rows = cluster.query_with_retry(&[
             json!(["SELECT fold FROM quorlite_run_app WHERE id=?", self.app]),
             json!([
                 "SELECT id, path, page_size, mode, bytes FROM quorlite_run_file WHERE app=?",
@@ -189,7 +196,7 @@ impl Copy {
             ]),
         ])?;
         for row in &rows[1] {
-            let id = integer(row, 0);
+            let id = integer_column(row, 0);
             let bytes = row.get(4).and_then(serde_json::Value::as_i64);
             if !self.files.contains_key(&id) {
                 self.create_file(id, row)?;
@@ -199,21 +206,21 @@ impl Copy {
                 file.is_removed = bytes == Some(-1);
             }
         }
-        let fold = rows[0].first().ok_or_else(gone)?;
-        Ok(integer(fold, 0))
+        let app_row = rows[0].first().ok_or_else(missing_application_error)?;
+        Ok(integer_column(app_row, 0))
     }
 
-    fn create_file(&mut self, id: i64, row: &Row) -> io::Result<()> {
+    fn create_file(&mut self, id: i64, row: &JsonRow) -> io::Result<()> {
         let content = File::options()
             .create(true)
             .truncate(true)
             .read(true)
             .write(true)
-            .open(self.folder.join(id.to_string()))?;
+            .open(self.dir.join(id.to_string()))?;
         let file = StoredFile {
             path: row[1].as_str().unwrap_or_default().to_owned(),
-            page_size: integer(row, 2) as u32,
-            mode: integer(row, 3) as u32,
+            page_size: integer_column(row, 2) as u32,
+            mode: integer_column(row, 3) as u32,
             length: None,
             is_removed: false,
             content,
@@ -223,17 +230,20 @@ impl Copy {
     }
 
     /// Adds a file that the owner has just created in the cluster.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
     pub fn add_file(&mut self, id: i64, path: &str, page_size: u32, mode: u32) -> io::Result<()> {
         let row = vec![json!(id), json!(path), json!(page_size), json!(mode)];
         self.create_file(id, &row)
     }
 
-    /// Fetches the pages of a file that folds after `seen` have written.
-    fn fetch_pages(&mut self, cluster: &Cluster, file: i64, (seen, fold): (i64, i64)) -> Result<(), CopyError> {
+    /// Fetches the pages of `file` that a compaction wrote after log key `seen`, the key that the previous download
+    /// pass covered. `compacted` is the key of the last completed compaction. Pages that are newer than `compacted` are
+    /// also recorded in `newer_pages`.
+    fn fetch_pages(
+        &mut self,
+        cluster: &ClusterClient,
+        file: i64,
+        (seen, compacted): (i64, i64),
+    ) -> Result<(), CopyError> {
         let mut from = page_key(file, 0);
         loop {
             let query = json!([
@@ -243,19 +253,19 @@ impl Copy {
                 seen,
                 PAGES_PER_REQUEST
             ]);
-            let rows = cluster.query_patiently(&[query])?;
+            let rows = cluster.query_with_retry(&[query])?;
             let Some(stored) = self.files.get(&file) else {
                 return Ok(());
             };
             for row in &rows[0] {
-                let page = (integer(row, 0) & i64::from(u32::MAX)) as u32;
+                let page = (integer_column(row, 0) & i64::from(u32::MAX)) as u32;
                 stored
                     .content
-                    .write_all_at(&bytes(&row[2])?, u64::from(page) * u64::from(stored.page_size))?;
-                if integer(row, 1) > fold {
-                    self.ahead.insert((file, page), integer(row, 1));
+                    .write_all_at(&decode_blob(&row[2])?, u64::from(page) * u64::from(stored.page_size))?;
+                if integer_column(row, 1) > compacted {
+                    self.newer_pages.insert((file, page), integer_column(row, 1));
                 }
-                from = integer(row, 0) + 1;
+                from = integer_column(row, 0) + 1;
             }
             if rows[0].len() < PAGES_PER_REQUEST {
                 return Ok(());
@@ -263,117 +273,122 @@ impl Copy {
         }
     }
 
-    /// Fetches and applies the next commits. Returns whether there may be more.
-    ///
-    /// # Errors
-    ///
-    /// [`CopyError`].
-    pub fn follow(&mut self, cluster: &Cluster) -> Result<bool, CopyError> {
+    /// Fetches and applies the next batch of log rows. Returns `true` if the batch was full, so that more rows may be
+    /// available.
+    pub fn fetch_commits(&mut self, cluster: &ClusterClient) -> Result<bool, CopyError> {
         let rows = cluster.query(&[
             json!(["SELECT fold FROM quorlite_run_app WHERE id=?", self.app]),
             json!([
                 "SELECT k, epoch, more, file, body FROM quorlite_run_log WHERE k BETWEEN ? AND ? ORDER BY k LIMIT ?",
-                self.last,
-                first_key(self.app + 1) - 1,
+                self.last_key,
+                first_log_key(self.app + 1) - 1,
                 ROWS_PER_REQUEST
             ]),
         ])?;
         let mut log = rows[1].iter().peekable();
-        // The last known row comes first: the cluster is still the one that this copy was made from.
+        // The result must start with the last known row, which proves that the cluster still has the same history.
         if let Some(epoch) = self.last_epoch {
-            let is_same = |row: &&Row| integer(row, 0) == self.last && integer(row, 1) == epoch;
-            log.next_if(is_same).ok_or(CopyError::TooOld)?;
+            let is_same = |row: &&JsonRow| integer_column(row, 0) == self.last_key && integer_column(row, 1) == epoch;
+            log.next_if(is_same).ok_or(CopyError::Stale)?;
         } else {
-            log.next_if(|row| integer(row, 0) == self.last);
+            log.next_if(|row| integer_column(row, 0) == self.last_key);
         }
         for row in log {
-            if integer(row, 0) != self.last + 1 {
-                return Err(CopyError::TooOld);
+            if integer_column(row, 0) != self.last_key + 1 {
+                return Err(CopyError::Stale);
             }
-            self.apply(cluster, row)?;
+            self.apply_row(cluster, row)?;
         }
-        let fold = rows[0].first().map_or(0, |row| integer(row, 0));
-        if fold > self.fold {
-            self.fold = fold;
-            self.unfolded.retain(|_, k| *k > fold);
+        let compacted = rows[0].first().map_or(0, |row| integer_column(row, 0));
+        if compacted > self.compacted_through {
+            self.compacted_through = compacted;
+            self.uncompacted.retain(|_, k| *k > compacted);
         }
         Ok(rows[1].len() == ROWS_PER_REQUEST)
     }
 
-    /// Applies a row, or keeps it until the last one of its transaction comes.
-    fn apply(&mut self, cluster: &Cluster, row: &Row) -> Result<(), CopyError> {
-        let (k, epoch, has_more) = (integer(row, 0), integer(row, 1), integer(row, 2) != 0);
-        if self.pieces.epoch != epoch || row[4].is_null() {
-            // Pieces that a former owner left do not count.
-            self.pieces = Pieces {
+    /// Applies a log row, or buffers it until the last row of its transaction arrives.
+    fn apply_row(&mut self, cluster: &ClusterClient, row: &JsonRow) -> Result<(), CopyError> {
+        let (k, epoch, has_more) = (
+            integer_column(row, 0),
+            integer_column(row, 1),
+            integer_column(row, 2) != 0,
+        );
+        if self.pending.epoch != epoch || row[4].is_null() {
+            // Discard the incomplete transaction of a former owner.
+            self.pending = PendingRows {
                 epoch,
-                ..Pieces::default()
+                ..PendingRows::default()
             };
         }
         if !row[4].is_null() {
-            let (file, body) = (integer(row, 3), bytes(&row[4])?);
+            let (file, body) = (integer_column(row, 3), decode_blob(&row[4])?);
             if !self.files.contains_key(&file) {
                 self.fetch_new_files(cluster)?;
             }
             if has_more {
-                self.pieces.push(&self.folder, (k, file), &body)?;
+                self.pending.push(&self.dir, (k, file), &body)?;
             } else {
-                self.apply_pieces()?;
-                self.apply_body(k, file, &body)?;
-                self.retire_files();
+                self.apply_pending_rows()?;
+                self.apply_delta(k, file, &body)?;
+                self.remove_superseded_files();
             }
         }
-        self.last = k;
+        self.last_key = k;
         self.last_epoch = Some(epoch);
         Ok(())
     }
 
-    fn fetch_new_files(&mut self, cluster: &Cluster) -> Result<(), CopyError> {
+    fn fetch_new_files(&mut self, cluster: &ClusterClient) -> Result<(), CopyError> {
         let query = json!([
             "SELECT id, path, page_size, mode FROM quorlite_run_file WHERE app=?",
             self.app
         ]);
-        for row in &cluster.query_patiently(&[query])?[0] {
-            if !self.files.contains_key(&integer(row, 0)) {
-                self.create_file(integer(row, 0), row)?;
+        for row in &cluster.query_with_retry(&[query])?[0] {
+            if !self.files.contains_key(&integer_column(row, 0)) {
+                self.create_file(integer_column(row, 0), row)?;
             }
         }
         Ok(())
     }
 
-    fn apply_pieces(&mut self) -> io::Result<()> {
-        let pieces = std::mem::take(&mut self.pieces);
-        self.pieces.epoch = pieces.epoch;
-        let Some(mut bodies) = pieces.bodies else {
+    fn apply_pending_rows(&mut self) -> io::Result<()> {
+        let pending = std::mem::take(&mut self.pending);
+        self.pending.epoch = pending.epoch;
+        let Some(mut bodies) = pending.bodies else {
             return Ok(());
         };
         bodies.seek(SeekFrom::Start(0))?;
-        for (k, file, length) in pieces.rows {
+        for (k, file, length) in pending.rows {
             let mut body = vec![0; length as usize];
             bodies.read_exact(&mut body)?;
-            self.apply_body(k, file, &body)?;
+            self.apply_delta(k, file, &body)?;
         }
         Ok(())
     }
 
-    fn apply_body(&mut self, k: i64, file: i64, body: &[u8]) -> io::Result<()> {
+    fn apply_delta(&mut self, k: i64, file: i64, body: &[u8]) -> io::Result<()> {
         let Some(stored) = self.files.get_mut(&file) else {
-            // It was replaced since, and the cluster has forgotten it.
+            // The file has since been replaced and deleted from the cluster.
             return Ok(());
         };
-        let content = unpack(body)?;
-        let (length, changes) = decode(&content, stored.page_size as usize)?;
+        let content = decompress(body)?;
+        let (length, changes) = decode_delta(&content, stored.page_size as usize)?;
         for change in changes {
             let page = (file, change.page);
-            if self.ahead.get(&page).is_some_and(|seq| *seq >= k) {
+            if self.newer_pages.get(&page).is_some_and(|seq| *seq >= k) {
                 continue;
             }
             let at = u64::from(change.page) * u64::from(stored.page_size) + u64::from(change.offset);
             stored.content.write_all_at(change.bytes, at)?;
-            self.unfolded.insert(page, k);
+            self.uncompacted.insert(page, k);
         }
-        // Pages that are newer than this row stay, even if the file was shorter meanwhile.
-        let has_newer = self.ahead.range((file, 0)..=(file, u32::MAX)).any(|(_, seq)| *seq >= k);
+        // Do not truncate a file that has pages newer than this row. The file was shorter at this row, but has grown
+        // again since.
+        let has_newer = self
+            .newer_pages
+            .range((file, 0)..=(file, u32::MAX))
+            .any(|(_, seq)| *seq >= k);
         if !has_newer {
             stored.content.set_len(length.unwrap_or_default())?;
         }
@@ -382,10 +397,10 @@ impl Copy {
         Ok(())
     }
 
-    /// Forgets the files in whose place there is a newer one.
-    pub fn retire_files(&mut self) {
-        let live = self.live();
-        let superseded = |id: &i64, file: &StoredFile| live.get(&file.path).is_some_and(|newest| newest > id);
+    /// Deletes each file that has been replaced by a newer file with the same path.
+    pub fn remove_superseded_files(&mut self) {
+        let live_files = self.latest_files();
+        let superseded = |id: &i64, file: &StoredFile| live_files.get(&file.path).is_some_and(|newest| newest > id);
         let old: Vec<i64> = self
             .files
             .iter()
@@ -394,13 +409,14 @@ impl Copy {
             .collect();
         for id in old {
             self.files.remove(&id);
-            // What is left takes some room until the next start, and does no harm.
-            let _ = std::fs::remove_file(self.folder.join(id.to_string()));
+            // A leftover file only wastes disk space until the next start.
+            let _ = std::fs::remove_file(self.dir.join(id.to_string()));
         }
     }
 
-    /// Returns the id of the file at each path: of several, the newest one that has had a commit.
-    pub fn live(&self) -> BTreeMap<String, i64> {
+    /// Maps each path to the ID of the newest committed file with that path. The result includes deleted files, whose
+    /// `length` is `None`.
+    pub fn latest_files(&self) -> BTreeMap<String, i64> {
         let committed = self
             .files
             .iter()
@@ -408,11 +424,7 @@ impl Copy {
         committed.map(|(id, file)| (file.path.clone(), *id)).collect()
     }
 
-    /// Reads a page. Returns `None` if the file ends before the end of that page.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
+    /// Reads a page. Returns `None` if the file does not contain the whole page.
     pub fn read_page(&self, file: i64, page: u32) -> io::Result<Option<Vec<u8>>> {
         let Some(stored) = self.files.get(&file) else {
             return Ok(None);
@@ -420,16 +432,12 @@ impl Copy {
         let mut content = vec![0; stored.page_size as usize];
         let at = u64::from(page) * u64::from(stored.page_size);
         let is_inside = at + u64::from(stored.page_size) <= stored.length.unwrap_or_default();
-        let is_whole = is_inside && read_at(&stored.content, &mut content, at)? == content.len();
-        Ok(is_whole.then_some(content))
+        let is_complete = is_inside && read_at(&stored.content, &mut content, at)? == content.len();
+        Ok(is_complete.then_some(content))
     }
 
-    /// Reads a page that may end with the file. Returns an empty one if the file ends before it.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
-    pub fn read_last_page(&self, file: i64, page: u32) -> io::Result<Vec<u8>> {
+    /// Reads a page that may be cut short by the end of the file. The result is empty if the page is beyond the end.
+    pub fn read_partial_page(&self, file: i64, page: u32) -> io::Result<Vec<u8>> {
         let Some(stored) = self.files.get(&file) else {
             return Ok(Vec::new());
         };
@@ -443,25 +451,17 @@ impl Copy {
         Ok(content)
     }
 
-    /// Writes a page that the owner has stored in the cluster.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
+    /// Writes a page to the copy. `k` is the key of the log row in which the owner will store the change.
     pub fn write_page(&mut self, file: i64, page: u32, content: &[u8], k: i64) -> io::Result<()> {
         if let Some(stored) = self.files.get(&file) {
             let at = u64::from(page) * u64::from(stored.page_size);
             stored.content.write_all_at(content, at)?;
-            self.unfolded.insert((file, page), k);
+            self.uncompacted.insert((file, page), k);
         }
         Ok(())
     }
 
-    /// Sets the length that a commit of the owner has given a file.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
+    /// Sets a file's length after one of the owner's commits. `None` marks the file as deleted.
     pub fn set_length(&mut self, file: i64, length: Option<u64>) -> io::Result<()> {
         if let Some(stored) = self.files.get_mut(&file) {
             stored.content.set_len(length.unwrap_or_default())?;
@@ -471,12 +471,12 @@ impl Copy {
         Ok(())
     }
 
-    /// Returns the file in the copy's folder that holds the content of `file`.
-    pub fn location(&self, file: i64) -> PathBuf {
-        self.folder.join(file.to_string())
+    /// Returns the local path where the content of `file` is stored.
+    pub fn local_path(&self, file: i64) -> PathBuf {
+        self.dir.join(file.to_string())
     }
 }
 
-fn gone() -> Failure {
-    Failure::Refused("the application is not in the cluster any more".to_owned())
+fn missing_application_error() -> ClusterError {
+    ClusterError::Rejected("the application no longer exists in the cluster".to_owned())
 }

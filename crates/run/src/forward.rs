@@ -1,4 +1,5 @@
-//! Forwards connections from this machine's port to the machine that runs the application.
+//! A TCP proxy that runs on each standby and forwards connections on the application's port to the owner, the machine
+//! that runs the application.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
@@ -10,30 +11,31 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use crate::cluster::tell;
+use crate::cluster::log_message;
 
-/// Longest wait for the machine that runs the application.
-const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
-/// Time for which a client waits while nobody runs the application.
-const PATIENCE: Duration = Duration::from_secs(20);
-/// Pause before the port is tried again.
-const PAUSE: Duration = Duration::from_millis(200);
+/// Timeout for one connection attempt to the owner.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a client's connection may wait for the application to become reachable, e.g. during a failover.
+const OWNER_WAIT_TIMEOUT: Duration = Duration::from_secs(20);
+/// Delay before retrying to bind, accept or connect.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// A port whose connections end up at the application. Dropping this closes the port and all connections.
+/// Forwards a local port to the application, until [`Forwarder::stop`] closes the port and all connections.
 pub struct Forwarder {
     target: watch::Sender<String>,
     task: JoinHandle<()>,
 }
 
 impl Forwarder {
-    /// Begins to listen on `port`, on all addresses.
+    /// Starts listening on `port` on all interfaces.
     pub fn start(runtime: &Handle, port: u16) -> Forwarder {
         let (target, targets) = watch::channel(String::new());
-        let task = runtime.spawn(serve(port, targets));
+        let task = runtime.spawn(accept_connections(port, targets));
         Forwarder { target, task }
     }
 
-    /// Sets `HOST:PORT` of the application; empty while nobody runs it.
+    /// Sets the `HOST:PORT` to forward connections to. Pass an empty string while no machine is running the
+    /// application.
     pub fn set_target(&self, address: &str) {
         self.target.send_if_modified(|target| {
             let is_new = target != address;
@@ -42,35 +44,35 @@ impl Forwarder {
         });
     }
 
-    /// Closes the port, and returns once it is free.
+    /// Closes the listener and all connections. Blocks until the port is free, so that the application can bind it.
     pub fn stop(self, runtime: &Handle) {
         self.task.abort();
-        // The error says that the task was aborted.
+        // Joining an aborted task returns a cancellation error, which is expected.
         let _ = runtime.block_on(self.task);
     }
 }
 
-async fn serve(port: u16, targets: watch::Receiver<String>) {
-    let listener = bind(port).await;
+async fn accept_connections(port: u16, targets: watch::Receiver<String>) {
+    let listener = bind_with_retry(port).await;
     let mut connections = tokio::task::JoinSet::new();
     loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
                 Ok((client, _)) => {
-                    connections.spawn(forward(client, targets.clone()));
+                    connections.spawn(forward_connection(client, targets.clone()));
                 }
-                // Too many open files: those that are open end at some time.
-                Err(_) => sleep(PAUSE).await,
+                // The process has probably run out of file descriptors. Wait for some connections to close.
+                Err(_) => sleep(RETRY_DELAY).await,
             },
             Some(_) = connections.join_next() => {}
         }
     }
 }
 
-async fn bind(port: u16) -> TcpListener {
-    let mut is_told = false;
+async fn bind_with_retry(port: u16) -> TcpListener {
+    let mut is_logged = false;
     loop {
-        // One socket takes both kinds of addresses, where the system has IPv6.
+        // An IPv6 socket also accepts IPv4 connections.
         let all = SocketAddr::from((Ipv6Addr::UNSPECIFIED, port));
         let bound = match TcpListener::bind(all).await {
             Ok(listener) => Ok(listener),
@@ -78,27 +80,29 @@ async fn bind(port: u16) -> TcpListener {
         };
         match bound {
             Ok(listener) => return listener,
-            Err(error) if !is_told => {
-                tell(&format!("port {port} cannot be forwarded yet: {error}"));
-                is_told = true;
+            Err(error) if !is_logged => {
+                log_message(&format!(
+                    "could not listen on port {port} to forward connections to the application; retrying: {error}"
+                ));
+                is_logged = true;
             }
             Err(_) => {}
         }
-        sleep(PAUSE).await;
+        sleep(RETRY_DELAY).await;
     }
 }
 
-async fn forward(mut client: TcpStream, mut targets: watch::Receiver<String>) {
-    let connected = timeout(PATIENCE, async {
+async fn forward_connection(mut client: TcpStream, mut targets: watch::Receiver<String>) {
+    let connected = timeout(OWNER_WAIT_TIMEOUT, async {
         loop {
             let target = targets.borrow_and_update().clone();
             if !target.is_empty()
-                && let Ok(Ok(server)) = timeout(CONNECT_TIME_MAX, TcpStream::connect(&target)).await
+                && let Ok(Ok(server)) = timeout(CONNECT_TIMEOUT, TcpStream::connect(&target)).await
             {
                 return server;
             }
-            // The application is starting, or another machine takes over.
-            let _ = timeout(PAUSE, targets.changed()).await;
+            // The application is still starting, or a failover is in progress.
+            let _ = timeout(RETRY_DELAY, targets.changed()).await;
         }
     });
     if let Ok(mut server) = connected.await {

@@ -1,14 +1,15 @@
-//! The process between the supervisor and the application. It ends with the last process of the application.
+//! The guard is a process between the supervisor and the application. It ensures that the application never outlives
+//! the supervisor.
 //!
 //! ```text
-//!  supervisor ──orders──► guard ──starts──► application ──► its processes
-//!      ▲   ◄──listener────  │                   │ system calls
-//!      └────────────────────┼───────────────────┘
+//!  supervisor ──commands──► guard ──starts──► application ──► child processes
+//!      ▲   ◄──listener──────  │                   │ system calls
+//!      └──────────────────────┼───────────────────┘
 //! ```
 //!
-//! If the supervisor dies alone, the kernel would answer the calls that are held with an error, which SQLite reports as a
-//! failed commit, though the cluster may have it. So the guard has a copy of the listener, ends all processes of the
-//! application first, and closes the listener last.
+//! Without the guard, a crash of the supervisor would close the seccomp listener, and the kernel would fail all blocked
+//! system calls. SQLite would then report a failed commit that the cluster may have stored. The guard therefore keeps a
+//! duplicate of the listener, and closes it only after it has killed all of the application's processes.
 
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::{AsFd, AsRawFd as _, OwnedFd};
@@ -22,30 +23,30 @@ use rustix::io::{FdFlags, fcntl_setfd};
 use rustix::process::{Pid, Resource, Rlimit, Signal, WaitOptions, kill_process, prlimit, set_child_subreaper, wait};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::cluster::tell;
-use crate::kernel::{Listener, inherited, install_filter, receive_descriptor, send_descriptor};
+use crate::cluster::log_message;
+use crate::kernel::{SeccompListener, install_filter, receive_descriptor, send_descriptor, take_inherited_descriptor};
 
-/// First word of the guard's command line.
-pub const GUARD_WORD: &str = "--guard";
+/// The internal flag that makes `quorlite run` act as the guard process.
+pub const GUARD_FLAG: &str = "--guard";
 
-/// Pause between two looks at the processes that are being ended.
-const PAUSE: Duration = Duration::from_millis(2);
+/// How often to check whether killed processes have exited.
+const KILL_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// An order of the supervisor.
+/// A command from the supervisor to the guard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
-pub enum Order {
+pub enum GuardCommand {
     /// Start the application.
     Start = b'b',
-    /// Ask the application to end.
+    /// Send SIGTERM to the application.
     Terminate = b't',
-    /// Stop all its processes.
-    Stop = b's',
-    /// Let them go on.
-    Continue = b'c',
-    /// End all its processes.
+    /// Send SIGSTOP to all of the application's processes.
+    Suspend = b's',
+    /// Send SIGCONT to all of the application's processes.
+    Resume = b'c',
+    /// Send SIGKILL to all of the application's processes.
     Kill = b'k',
-    /// Send SIGHUP to the application, which usually means to read its configuration again.
+    /// Send SIGHUP to the application, which usually reloads its configuration.
     Hangup = b'h',
     /// Send SIGUSR1 to the application.
     User1 = b'1',
@@ -53,37 +54,36 @@ pub enum Order {
     User2 = b'2',
 }
 
-impl Order {
-    /// Returns the signal that the application's first process gets for this byte; `None` if the order concerns all processes.
-    fn signal(order: u8) -> Option<Signal> {
-        let orders = [
-            (Order::Terminate, Signal::TERM),
-            (Order::Hangup, Signal::HUP),
-            (Order::User1, Signal::USR1),
-            (Order::User2, Signal::USR2),
+impl GuardCommand {
+    /// Returns the signal to send to the application's main process for a command byte, or `None` if the command
+    /// applies to all of the application's processes.
+    fn main_process_signal(command_byte: u8) -> Option<Signal> {
+        let commands = [
+            (GuardCommand::Terminate, Signal::TERM),
+            (GuardCommand::Hangup, Signal::HUP),
+            (GuardCommand::User1, Signal::USR1),
+            (GuardCommand::User2, Signal::USR2),
         ];
-        let found = orders.into_iter().find(|(known, _)| *known as u8 == order);
+        let found = commands.into_iter().find(|(known, _)| *known as u8 == command_byte);
         found.map(|(_, signal)| signal)
     }
 }
 
-/// The supervisor's end.
+/// The supervisor's handle to the guard process.
 pub struct Guard {
     socket: UnixStream,
 }
 
 impl Guard {
-    /// Starts the guard, which waits for [`Order::Start`] before it runs `command`. `lock` stays open as long as the guard.
-    ///
-    /// # Errors
-    ///
-    /// The kernel cannot report system calls; the text says why.
-    pub fn start(command: &[String], lock: &impl AsFd, file_limit: Rlimit) -> io::Result<(Guard, Listener)> {
+    /// Starts the guard, which waits for [`GuardCommand::Start`] before it runs `command`. The guard inherits the lock
+    /// file `lock` and keeps it open, so the data directory stays locked until the guard exits. `file_limit` is the
+    /// open file limit for the guard and the application.
+    pub fn start(command: &[String], lock: &impl AsFd, file_limit: Rlimit) -> io::Result<(Guard, SeccompListener)> {
         let (socket, other) = UnixStream::pair()?;
         fcntl_setfd(&other, FdFlags::empty())?;
         fcntl_setfd(lock, FdFlags::empty())?;
         let started = Command::new("/proc/self/exe")
-            .args(["run", GUARD_WORD, &other.as_raw_fd().to_string(), "--"])
+            .args(["run", GUARD_FLAG, &other.as_raw_fd().to_string(), "--"])
             .args(command)
             .spawn();
         fcntl_setfd(lock, FdFlags::CLOEXEC)?;
@@ -97,33 +97,30 @@ impl Guard {
                 Guard {
                     socket: socket.try_clone()?,
                 },
-                Listener::new(receive_descriptor(&socket)?),
+                SeccompListener::new(receive_descriptor(&socket)?),
             )),
             errno => Err(io::Error::from_raw_os_error(errno)),
         }
     }
 
-    /// Sends an order. A guard that has ended needs none.
-    pub fn order(&self, order: Order) {
-        let _ = (&self.socket).write_all(&[order as u8]);
+    /// Sends a command. Does nothing if the guard has exited.
+    pub fn send(&self, command: GuardCommand) {
+        let _ = (&self.socket).write_all(&[command as u8]);
     }
 
-    /// Waits until all processes of the application have ended; returns the status of the first one.
+    /// Waits until all of the application's processes have exited, and returns the exit status of the application's
+    /// main process.
     ///
     /// # Errors
     ///
-    /// The guard was killed, or the application could not be started.
+    /// Fails if the guard was killed.
     pub fn wait(&self) -> io::Result<ExitStatus> {
         let mut status = [0; 4];
         (&self.socket).read_exact(&mut status)?;
         Ok(ExitStatus::from_raw(i32::from_le_bytes(status)))
     }
 
-    /// Returns a second handle.
-    ///
-    /// # Errors
-    ///
-    /// The system has no descriptors left.
+    /// Returns a second handle to the same guard.
     pub fn try_clone(&self) -> io::Result<Guard> {
         Ok(Guard {
             socket: self.socket.try_clone()?,
@@ -131,17 +128,19 @@ impl Guard {
     }
 }
 
-/// Runs the guard: `descriptor` is its end of the socket, `command` the application's command line.
+/// The entry point of the guard process. `descriptor` is the file descriptor number of the guard's socket to the
+/// supervisor, and `command` is the application's command line.
 ///
 /// # Errors
 ///
-/// A system call fails, or the supervisor has died before the start.
+/// Fails if a system call fails, or if the supervisor exits before the application is started.
 pub fn main(descriptor: &str, command: &[String]) -> io::Result<()> {
-    let socket = inherited(descriptor.parse().map_err(io::Error::other)?)?;
+    let socket = take_inherited_descriptor(descriptor.parse().map_err(io::Error::other)?)?;
     fcntl_setfd(&socket, FdFlags::CLOEXEC)?;
     let socket = UnixStream::from(socket);
     set_child_subreaper(Some(rustix::process::getpid()))?;
-    // A signal from the terminal reaches the application too, which decides what it means.
+    // Catch and ignore signals, so that they do not kill the guard. A signal from the terminal, such as Ctrl-C, is also
+    // delivered to the application, which decides how to react.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let _signals = runtime.block_on(async {
         let kinds = [
@@ -153,75 +152,78 @@ pub fn main(descriptor: &str, command: &[String]) -> io::Result<()> {
         ];
         kinds.into_iter().map(signal).collect::<io::Result<Vec<_>>>()
     })?;
-    let starter = match Starter::new(command) {
-        Ok(starter) => starter,
+    let launcher = match Launcher::new(command) {
+        Ok(launcher) => launcher,
         Err(error) => {
             let errno = error.raw_os_error().unwrap_or(libc::EINVAL);
             return (&socket).write_all(&errno.to_le_bytes());
         }
     };
     (&socket).write_all(&0_i32.to_le_bytes())?;
-    send_descriptor(&socket, starter.listener.as_fd())?;
-    let mut order = [0];
-    (&socket).read_exact(&mut order)?;
-    let child = match starter.start() {
+    send_descriptor(&socket, launcher.listener.as_fd())?;
+    let mut command_byte = [0];
+    (&socket).read_exact(&mut command_byte)?;
+    let child = match launcher.start() {
         Ok(child) => child,
         Err(error) => {
-            tell(&format!(
-                "start {}: {error}",
+            log_message(&format!(
+                "could not start {}: {error}",
                 command.first().map_or("", String::as_str)
             ));
-            // As a shell reports it.
+            // Report exit code 127 ("command not found"), as a shell does. A raw wait status stores the exit code in
+            // its second byte.
             return (&socket).write_all(&(127_i32 << 8).to_le_bytes());
         }
     };
     let reports = socket.try_clone()?;
     std::thread::spawn(move || {
-        let status = wait_for(child);
-        end_all();
+        let status = wait_for_child(child);
+        kill_descendants();
         let _ = (&reports).write_all(&status.to_le_bytes());
     });
-    while (&socket).read_exact(&mut order).is_ok() {
-        match (Order::signal(order[0]), order[0]) {
+    while (&socket).read_exact(&mut command_byte).is_ok() {
+        match (GuardCommand::main_process_signal(command_byte[0]), command_byte[0]) {
             (Some(signal), _) => {
                 let _ = kill_process(child, signal);
             }
-            (None, order) if order == Order::Stop as u8 => signal_all(Signal::STOP),
-            (None, order) if order == Order::Continue as u8 => signal_all(Signal::CONT),
-            _ => signal_all(Signal::KILL),
+            (None, command_byte) if command_byte == GuardCommand::Suspend as u8 => signal_descendants(Signal::STOP),
+            (None, command_byte) if command_byte == GuardCommand::Resume as u8 => signal_descendants(Signal::CONT),
+            _ => signal_descendants(Signal::KILL),
         }
     }
-    // The supervisor has ended. The listener closes with this process.
-    end_all();
+    // The supervisor has exited. Kill the application first, because the seccomp listener closes when this process
+    // exits.
+    kill_descendants();
     Ok(())
 }
 
-/// A thread whose system calls are reported, and those of its children. The rest of the guard has no filter.
-struct Starter {
+/// A thread that installs the seccomp filter and starts the application, which inherits the filter. The guard's other
+/// threads are not filtered.
+struct Launcher {
     listener: OwnedFd,
     start: mpsc::Sender<()>,
     started: mpsc::Receiver<io::Result<Pid>>,
 }
 
-impl Starter {
-    fn new(command: &[String]) -> io::Result<Starter> {
-        let (give_listener, listener) = mpsc::channel();
+impl Launcher {
+    fn new(command: &[String]) -> io::Result<Launcher> {
+        let (listener_sender, listener) = mpsc::channel();
         let (start, wait_for_start) = mpsc::channel();
-        let (give_child, started) = mpsc::channel();
+        let (child_sender, started) = mpsc::channel();
         let command = command.to_vec();
         std::thread::spawn(move || {
-            let _ = give_listener.send(install_filter());
+            let _ = listener_sender.send(install_filter());
             if wait_for_start.recv().is_err() {
                 return;
             }
-            let _ = give_child.send(spawn(&command));
-            // The kernel closes the listener's other end with the last thread that has the filter.
+            let _ = child_sender.send(spawn_application(&command));
+            // Keep this thread alive, because the kernel disconnects the listener when the last filtered thread exits.
             loop {
                 std::thread::park();
             }
         });
         let listener = listener.recv().map_err(io::Error::other)??;
-        Ok(Starter {
+        Ok(Launcher {
             listener,
             start,
             started,
@@ -234,15 +236,15 @@ impl Starter {
     }
 }
 
-fn spawn(command: &[String]) -> io::Result<Pid> {
+fn spawn_application(command: &[String]) -> io::Result<Pid> {
     let (program, arguments) = command.split_first().ok_or(io::ErrorKind::InvalidInput)?;
     let child = Command::new(program).args(arguments).spawn()?;
     let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
     pid.ok_or_else(|| io::ErrorKind::InvalidData.into())
 }
 
-/// Waits for the end of `child`; returns its status. Also buries processes that it has left behind.
-fn wait_for(child: Pid) -> i32 {
+/// Waits for `child` to exit and returns its raw wait status. Also reaps orphaned descendants.
+fn wait_for_child(child: Pid) -> i32 {
     loop {
         match wait(WaitOptions::empty()) {
             Ok(Some((pid, status))) if pid == child => return status.as_raw(),
@@ -252,35 +254,35 @@ fn wait_for(child: Pid) -> i32 {
     }
 }
 
-/// Ends all processes below this one, and waits until they are gone.
-fn end_all() {
+/// Kills all descendants of this process and waits until they have exited.
+fn kill_descendants() {
     loop {
-        signal_all(Signal::KILL);
+        signal_descendants(Signal::KILL);
         while let Ok(Some(_)) = wait(WaitOptions::NOHANG) {}
-        if descendants().is_empty() {
+        if list_descendants().is_empty() {
             return;
         }
-        std::thread::sleep(PAUSE);
+        std::thread::sleep(KILL_POLL_INTERVAL);
     }
 }
 
-fn signal_all(signal: Signal) {
-    // Twice: a process may have been started meanwhile.
+fn signal_descendants(signal: Signal) {
+    // Make two passes, because a process may fork during the first pass.
     for _ in 0..2 {
-        for process in descendants() {
+        for process in list_descendants() {
             let _ = kill_process(process, signal);
         }
     }
 }
 
-/// Finds the children of this process, their children, and so on.
-fn descendants() -> Vec<Pid> {
+/// Returns all descendants of this process.
+fn list_descendants() -> Vec<Pid> {
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     let parents: Vec<(i32, i32)> = entries
         .filter_map(|entry| {
             let process: i32 = entry.file_name().to_str()?.parse().ok()?;
             let text = std::fs::read_to_string(entry.path().join("stat")).ok()?;
-            // The name, in brackets, may contain anything.
+            // Parse from the last `)`, because the process name, which is in parentheses, may contain any character.
             let parent = text.rsplit_once(')')?.1.split_whitespace().nth(1)?.parse().ok()?;
             Some((process, parent))
         })

@@ -1,7 +1,11 @@
-//! The boundary to the Linux kernel: asks for notifications before system calls, answers them, reads the memory of the
-//! calling process, and passes a descriptor on. All `unsafe` code of `quorlite run` is here.
+//! Safe wrappers for the Linux interfaces that intercept system calls. All `unsafe` code of `quorlite run` is in this
+//! module.
 //!
-//! Callers see safe functions only. Source: seccomp(2), `seccomp_unotify(2)`, `process_vm_readv(2)`, unix(7).
+//! A seccomp filter makes the kernel suspend selected system calls and notify the supervisor. The supervisor reads the
+//! arguments from the caller's memory, and then lets the call continue or supplies its result. The notification
+//! descriptor is passed between processes over a Unix socket.
+//!
+//! Sources: seccomp(2), `seccomp_unotify(2)`, `process_vm_readv(2)`, unix(7).
 
 #![allow(unsafe_code)]
 
@@ -10,20 +14,20 @@ use std::mem::{MaybeUninit, offset_of, size_of};
 use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd as _, OwnedFd, RawFd};
 use std::os::unix::net::UnixStream;
 
-/// Value of `seccomp_data.arch` for calls of this program's own kind.
+/// Value of `seccomp_data.arch` for native system calls.
 #[cfg(target_arch = "x86_64")]
-const ARCHITECTURE: u32 = 0xc000_003e;
-/// Value of `seccomp_data.arch` for calls of this program's own kind.
+const NATIVE_AUDIT_ARCH: u32 = 0xc000_003e;
+/// Value of `seccomp_data.arch` for native system calls.
 #[cfg(target_arch = "aarch64")]
-const ARCHITECTURE: u32 = 0xc000_00b7;
+const NATIVE_AUDIT_ARCH: u32 = 0xc000_00b7;
 
-/// Lengths of the writes that complete a commit: headers of SQLite's WAL and journal, and all page sizes. Other writes are
-/// not asked about.
-const LENGTHS: &[u32] = &[24, 4096, 28, 32, 512, 1024, 2048, 8192, 16384, 32768, 65536];
+/// Lengths of the writes that can be part of a commit: a WAL frame header (24), a journal header (28), a WAL header
+/// (32), and every SQLite page size. Writes of other lengths are not intercepted.
+const INTERCEPTED_WRITE_LENGTHS: &[u32] = &[24, 4096, 28, 32, 512, 1024, 2048, 8192, 16384, 32768, 65536];
 
-/// Calls that remove, rename or cut a file. ARM has no others than those that name a folder.
+/// System calls that delete, rename or truncate a file.
 #[cfg(target_arch = "x86_64")]
-const FILE_CALLS: &[libc::c_long] = &[
+const FILE_MODIFYING_SYSCALLS: &[libc::c_long] = &[
     libc::SYS_ftruncate,
     libc::SYS_unlink,
     libc::SYS_unlinkat,
@@ -31,58 +35,60 @@ const FILE_CALLS: &[libc::c_long] = &[
     libc::SYS_renameat,
     libc::SYS_renameat2,
 ];
-/// Calls that remove, rename or cut a file.
+/// System calls that delete, rename or truncate a file. ARM64 has only the `*at` variants of `unlink` and `rename`.
 #[cfg(target_arch = "aarch64")]
-const FILE_CALLS: &[libc::c_long] = &[
+const FILE_MODIFYING_SYSCALLS: &[libc::c_long] = &[
     libc::SYS_ftruncate,
     libc::SYS_unlinkat,
     libc::SYS_renameat,
     libc::SYS_renameat2,
 ];
 
-/// A system call that its process is about to perform. The process waits for the reply.
+/// An intercepted system call. The calling thread is blocked until it receives a reply.
 #[derive(Debug, Clone, Copy)]
-pub struct Call {
+pub struct Syscall {
     id: u64,
-    /// The calling thread.
+    /// ID of the calling thread.
     pub thread: u32,
-    /// Number of the system call.
+    /// The system call number.
     pub number: libc::c_long,
-    /// The arguments.
+    /// The raw arguments.
     pub arguments: [u64; 6],
 }
 
-/// The answer to a [`Call`].
+/// How to complete a [`Syscall`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reply {
-    /// The kernel performs the call.
+pub enum SyscallReply {
+    /// The kernel executes the call.
     Continue,
-    /// The call returns this, and is not performed.
+    /// The call returns this value without being executed.
     Return(i64),
-    /// The call fails with this `errno`, and is not performed.
+    /// The call fails with this `errno` without being executed.
     Fail(i32),
 }
 
-/// Calls that open a file, each with the number of the argument that has the flags. Those that empty the file are asked about.
+/// System calls that open a file, each with the index of its flags argument. A call is intercepted only if its flags
+/// include `O_TRUNC`.
 #[cfg(target_arch = "x86_64")]
-const OPENING_CALLS: &[(libc::c_long, usize)] = &[(libc::SYS_open, 1), (libc::SYS_openat, 2)];
-/// Calls that open a file, each with the number of the argument that has the flags.
+const OPEN_SYSCALLS: &[(libc::c_long, usize)] = &[(libc::SYS_open, 1), (libc::SYS_openat, 2)];
+/// System calls that open a file, each with the index of its flags argument. A call is intercepted only if its flags
+/// include `O_TRUNC`.
 #[cfg(target_arch = "aarch64")]
-const OPENING_CALLS: &[(libc::c_long, usize)] = &[(libc::SYS_openat, 2)];
+const OPEN_SYSCALLS: &[(libc::c_long, usize)] = &[(libc::SYS_openat, 2)];
 
-/// Asks the kernel to report system calls of the calling thread, and of all processes that it starts from now on.
-/// This cannot be undone.
+/// Installs the seccomp filter on the calling thread, and returns the descriptor that receives the intercepted calls.
+/// Every process that the thread starts later inherits the filter, which cannot be removed.
 ///
 /// # Errors
 ///
-/// `EBUSY` if another supervisor does the same, `EINVAL` if the kernel is older than 5.19.
+/// Returns `EBUSY` if another program already intercepts system calls, and `EINVAL` if the kernel is older than 5.19.
 pub fn install_filter() -> io::Result<OwnedFd> {
-    let program = filter_program();
+    let program = build_filter_program();
     let program = libc::sock_fprog {
         len: u16::try_from(program.len()).map_err(io::Error::other)?,
         filter: program.as_ptr().cast_mut(),
     };
-    // SAFETY: takes integers only.
+    // SAFETY: the call takes only integers.
     if unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) } != 0 {
         return Err(io::Error::last_os_error());
     }
@@ -99,94 +105,99 @@ pub fn install_filter() -> io::Result<OwnedFd> {
     if listener < 0 {
         return Err(io::Error::last_os_error());
     }
-    // SAFETY: the kernel has just made this descriptor, and nothing else owns it.
+    // SAFETY: the kernel has just created this descriptor, and nothing else owns it.
     Ok(unsafe { OwnedFd::from_raw_fd(RawFd::try_from(listener).map_err(io::Error::other)?) })
 }
 
-/// Returns the program that the kernel runs before each system call.
-fn filter_program() -> Vec<libc::sock_filter> {
-    const LOAD: u32 = libc::BPF_LD | libc::BPF_W | libc::BPF_ABS;
-    const RETURN: u32 = libc::BPF_RET | libc::BPF_K;
-    let step = |code: u32, k: u32, jt: u8, jf: u8| libc::sock_filter {
-        // All codes have a few bits.
+/// Builds the BPF program that the kernel runs before each system call.
+fn build_filter_program() -> Vec<libc::sock_filter> {
+    const LOAD_OPCODE: u32 = libc::BPF_LD | libc::BPF_W | libc::BPF_ABS;
+    const RETURN_OPCODE: u32 = libc::BPF_RET | libc::BPF_K;
+    let instruction = |code: u32, k: u32, jt: u8, jf: u8| libc::sock_filter {
+        // All opcodes fit in 16 bits.
         code: code as u16,
         jt,
         jf,
         k,
     };
-    let load = |offset: usize| step(LOAD, offset as u32, 0, 0);
-    let jump = |value: u32, jt: u8, jf: u8| step(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, value, jt, jf);
-    let end = |action: u32| step(RETURN, action, 0, 0);
-    // The lower half, on machines whose integers begin with it.
+    let load = |offset: usize| instruction(LOAD_OPCODE, offset as u32, 0, 0);
+    let jump = |value: u32, jt: u8, jf: u8| instruction(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, value, jt, jf);
+    let return_action = |action: u32| instruction(RETURN_OPCODE, action, 0, 0);
+    // Loads the low 32 bits of an argument, assuming a little-endian machine.
     let argument = |number: usize| load(offset_of!(libc::seccomp_data, args) + number * size_of::<u64>());
-    let missing = libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
+    let not_implemented = libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
     let mut program = vec![
         load(offset_of!(libc::seccomp_data, arch)),
-        // Programs of 32 bits have other numbers, and would escape.
-        jump(ARCHITECTURE, 1, 0),
-        end(missing),
+        // Reject system calls of other architectures, e.g. from 32-bit programs. They use different system call numbers
+        // and would bypass the filter.
+        jump(NATIVE_AUDIT_ARCH, 1, 0),
+        return_action(not_implemented),
         load(offset_of!(libc::seccomp_data, nr)),
-        // Its writes would not be reported. Programs do without it.
+        // Writes through `io_uring` cannot be intercepted. Report it as unsupported, so that programs fall back to
+        // ordinary system calls.
         jump(libc::SYS_io_uring_setup as u32, 0, 1),
-        end(missing),
+        return_action(not_implemented),
     ];
-    for call in FILE_CALLS {
-        program.extend([jump(*call as u32, 0, 1), end(libc::SECCOMP_RET_USER_NOTIF)]);
+    for call in FILE_MODIFYING_SYSCALLS {
+        program.extend([jump(*call as u32, 0, 1), return_action(libc::SECCOMP_RET_USER_NOTIF)]);
     }
-    for (call, flags) in OPENING_CALLS {
+    for (call, flags) in OPEN_SYSCALLS {
         program.extend([
             jump(*call as u32, 0, 4),
             argument(*flags),
-            step(libc::BPF_JMP | libc::BPF_JSET | libc::BPF_K, libc::O_TRUNC as u32, 0, 1),
-            end(libc::SECCOMP_RET_USER_NOTIF),
-            end(libc::SECCOMP_RET_ALLOW),
+            instruction(libc::BPF_JMP | libc::BPF_JSET | libc::BPF_K, libc::O_TRUNC as u32, 0, 1),
+            return_action(libc::SECCOMP_RET_USER_NOTIF),
+            return_action(libc::SECCOMP_RET_ALLOW),
         ]);
     }
     program.extend([
         jump(libc::SYS_pwrite64 as u32, 2, 0),
         jump(libc::SYS_write as u32, 1, 0),
-        end(libc::SECCOMP_RET_ALLOW),
-        // The length.
+        return_action(libc::SECCOMP_RET_ALLOW),
+        // The third argument of both calls is the length of the write.
         argument(2),
     ]);
-    for length in LENGTHS {
-        program.extend([jump(*length, 0, 1), end(libc::SECCOMP_RET_USER_NOTIF)]);
+    for length in INTERCEPTED_WRITE_LENGTHS {
+        program.extend([jump(*length, 0, 1), return_action(libc::SECCOMP_RET_USER_NOTIF)]);
     }
-    program.push(end(libc::SECCOMP_RET_ALLOW));
+    program.push(return_action(libc::SECCOMP_RET_ALLOW));
     program
 }
 
-/// Receives the reported system calls. Several threads may do so at a time.
+/// Receives intercepted system calls. Several threads may receive concurrently.
 #[derive(Debug)]
-pub struct Listener(OwnedFd);
+pub struct SeccompListener(OwnedFd);
 
-impl Listener {
+impl SeccompListener {
     /// Wraps the descriptor that [`install_filter`] returned.
-    pub fn new(descriptor: OwnedFd) -> Listener {
-        // The caller is woken on the processor that answered it. Kernels before 6.6 do not know this, and are slower.
+    pub fn new(descriptor: OwnedFd) -> SeccompListener {
+        // Set `SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP`, which wakes the caller on the CPU that handled its call. Kernels
+        // before 6.6 reject the flag, which only costs performance, so the error is ignored.
         let flags: u64 = 1;
-        // SAFETY: the descriptor is open; the kernel only takes the integer.
+        // SAFETY: the descriptor is open, and the argument is a plain integer.
         let _ = unsafe { libc::ioctl(descriptor.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_SET_FLAGS, flags) };
-        Listener(descriptor)
+        SeccompListener(descriptor)
     }
 
-    /// Waits for the next system call.
-    ///
-    /// # Errors
-    ///
-    /// The kernel's. A caller that has died meanwhile is none.
-    pub fn receive(&self) -> io::Result<Call> {
+    /// Waits for the next system call. Calls whose process has already exited are skipped.
+    pub fn receive(&self) -> io::Result<Syscall> {
         loop {
-            // SAFETY: the structure consists of integers. The kernel wants it to be zero.
-            let mut notice: libc::seccomp_notif = unsafe { MaybeUninit::zeroed().assume_init() };
-            // SAFETY: the descriptor is open, and the kernel fills a structure of the size that the request's number names.
-            let done = unsafe { libc::ioctl(self.0.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_RECV, &raw mut notice) };
+            // SAFETY: the structure contains only integers, and the kernel requires it to be zeroed.
+            let mut notification: libc::seccomp_notif = unsafe { MaybeUninit::zeroed().assume_init() };
+            // SAFETY: the descriptor is open, and the structure has the size that this ioctl request specifies.
+            let done = unsafe {
+                libc::ioctl(
+                    self.0.as_raw_fd(),
+                    libc::SECCOMP_IOCTL_NOTIF_RECV,
+                    &raw mut notification,
+                )
+            };
             if done == 0 {
-                return Ok(Call {
-                    id: notice.id,
-                    thread: notice.pid,
-                    number: notice.data.nr.into(),
-                    arguments: notice.data.args,
+                return Ok(Syscall {
+                    id: notification.id,
+                    thread: notification.pid,
+                    number: notification.data.nr.into(),
+                    arguments: notification.data.args,
                 });
             }
             let error = io::Error::last_os_error();
@@ -196,9 +207,10 @@ impl Listener {
         }
     }
 
-    /// Returns whether the caller still waits. One that was killed has let go of its locks, and its call must not count.
-    pub fn is_waiting(&self, call: &Call) -> bool {
-        // SAFETY: the descriptor is open, and the kernel only reads the number, which lives until the call returns.
+    /// Returns whether the calling thread is still blocked in `call`. If not, the process was killed and has released
+    /// its database locks, so the call must be ignored.
+    pub fn is_caller_waiting(&self, call: &Syscall) -> bool {
+        // SAFETY: the descriptor is open, and the kernel only reads the ID, which outlives the call.
         unsafe {
             libc::ioctl(
                 self.0.as_raw_fd(),
@@ -208,12 +220,12 @@ impl Listener {
         }
     }
 
-    /// Answers a call. Does nothing if its process has died meanwhile.
-    pub fn reply(&self, call: &Call, reply: Reply) {
+    /// Completes an intercepted call. Does nothing if the calling process has exited.
+    pub fn reply(&self, call: &Syscall, reply: SyscallReply) {
         let (val, error, flags) = match reply {
-            Reply::Continue => (0, 0, libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32),
-            Reply::Return(value) => (value, 0, 0),
-            Reply::Fail(errno) => (0, -errno, 0),
+            SyscallReply::Continue => (0, 0, libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32),
+            SyscallReply::Return(value) => (value, 0, 0),
+            SyscallReply::Fail(errno) => (0, -errno, 0),
         };
         let mut response = libc::seccomp_notif_resp {
             id: call.id,
@@ -221,16 +233,16 @@ impl Listener {
             error,
             flags,
         };
-        // SAFETY: the descriptor is open, and the structure is the one that the request's number names.
+        // SAFETY: the descriptor is open, and the structure has the type that this ioctl request specifies.
         let _ = unsafe { libc::ioctl(self.0.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_SEND, &raw mut response) };
     }
 }
 
-/// Reads memory of the process of `thread`, from `address` on, until `out` is full.
+/// Fills `out` from `address` in the memory of the process that `thread` belongs to.
 ///
 /// # Errors
 ///
-/// The process has died, or has nothing at this address.
+/// Fails if the process has exited or the address is not mapped.
 pub fn read_memory(thread: u32, address: u64, out: &mut [u8]) -> io::Result<()> {
     let thread = libc::pid_t::try_from(thread).map_err(io::Error::other)?;
     let local = libc::iovec {
@@ -238,11 +250,12 @@ pub fn read_memory(thread: u32, address: u64, out: &mut [u8]) -> io::Result<()> 
         iov_len: out.len(),
     };
     let remote = libc::iovec {
-        // An address of the other process: never followed here.
+        // This address belongs to the other process and is never dereferenced here.
         iov_base: std::ptr::without_provenance_mut(usize::try_from(address).map_err(io::Error::other)?),
         iov_len: out.len(),
     };
-    // SAFETY: `local` names `out`, which is borrowed for writing; the kernel checks `remote` against the other process.
+    // SAFETY: `local` points to `out`, which is mutably borrowed. The kernel validates `remote` against the other
+    // process.
     let read = unsafe { libc::process_vm_readv(thread, &raw const local, 1, &raw const remote, 1, 0) };
     match usize::try_from(read) {
         Ok(read) if read == out.len() => Ok(()),
@@ -251,39 +264,31 @@ pub fn read_memory(thread: u32, address: u64, out: &mut [u8]) -> io::Result<()> 
     }
 }
 
-/// Takes over a descriptor that the parent process has left open for this one.
-///
-/// # Errors
-///
-/// There is no such descriptor.
-pub fn inherited(descriptor: RawFd) -> io::Result<OwnedFd> {
-    // SAFETY: takes integers only.
+/// Takes ownership of a descriptor inherited from the parent process. Fails if the descriptor is not open.
+pub fn take_inherited_descriptor(descriptor: RawFd) -> io::Result<OwnedFd> {
+    // SAFETY: the call takes only integers.
     if descriptor <= libc::STDERR_FILENO || unsafe { libc::fcntl(descriptor, libc::F_GETFD) } < 0 {
         return Err(io::ErrorKind::NotFound.into());
     }
-    // SAFETY: the descriptor is open, and was left for this call: no other code of this process knows its number.
+    // SAFETY: the descriptor is open and was inherited for this call. No other code in this process knows its number.
     Ok(unsafe { OwnedFd::from_raw_fd(descriptor) })
 }
 
-/// Room for the control message that carries one descriptor, aligned as the kernel wants it.
+/// An aligned buffer for a control message that carries one descriptor.
 #[repr(align(8))]
-struct Control([u8; 64]);
+struct ControlBuffer([u8; 64]);
 
-/// Sends one byte and a copy of `descriptor` through `socket`.
-///
-/// # Errors
-///
-/// The other end is closed.
+/// Sends one byte and a duplicate of `descriptor` over `socket`.
 pub fn send_descriptor(socket: &UnixStream, descriptor: BorrowedFd<'_>) -> io::Result<()> {
     let mut byte = [0_u8];
-    let mut control = Control([0; 64]);
+    let mut control = ControlBuffer([0; 64]);
     let mut part = libc::iovec {
         iov_base: byte.as_mut_ptr().cast(),
         iov_len: 1,
     };
-    let message = message(&mut part, &mut control);
-    // SAFETY: `message` has room for one control message with a descriptor in it, so `CMSG_FIRSTHDR` and `CMSG_DATA`
-    // point into `control`, which outlives them. The descriptor is open while it is borrowed.
+    let message = build_msghdr(&mut part, &mut control);
+    // SAFETY: `message` has space for one control message with one descriptor, so `CMSG_FIRSTHDR` and `CMSG_DATA` point
+    // into `control`, which outlives them. The descriptor is open while it is borrowed.
     let sent = unsafe {
         let header = libc::CMSG_FIRSTHDR(&raw const message);
         (*header).cmsg_level = libc::SOL_SOCKET;
@@ -301,20 +306,16 @@ pub fn send_descriptor(socket: &UnixStream, descriptor: BorrowedFd<'_>) -> io::R
     }
 }
 
-/// Receives what [`send_descriptor`] sent.
-///
-/// # Errors
-///
-/// The other end is closed, or sent something else.
+/// Receives a descriptor from [`send_descriptor`]. Fails if the peer closed the socket or sent anything else.
 pub fn receive_descriptor(socket: &UnixStream) -> io::Result<OwnedFd> {
     let mut byte = [0_u8];
-    let mut control = Control([0; 64]);
+    let mut control = ControlBuffer([0; 64]);
     let mut part = libc::iovec {
         iov_base: byte.as_mut_ptr().cast(),
         iov_len: 1,
     };
-    let mut message = message(&mut part, &mut control);
-    // SAFETY: `message` names `byte` and `control`, which are writable and live on.
+    let mut message = build_msghdr(&mut part, &mut control);
+    // SAFETY: `message` points to `byte` and `control`, which are writable and outlive the call.
     let received = unsafe { libc::recvmsg(socket.as_raw_fd(), &raw mut message, libc::MSG_CMSG_CLOEXEC) };
     if received < 0 {
         return Err(io::Error::last_os_error());
@@ -335,14 +336,14 @@ pub fn receive_descriptor(socket: &UnixStream) -> io::Result<OwnedFd> {
     }
 }
 
-/// Describes a message of one part, with room for one descriptor.
-fn message(part: &mut libc::iovec, control: &mut Control) -> libc::msghdr {
-    // SAFETY: all fields are integers or pointers, for which zero is a value.
+/// Builds a `msghdr` with one data buffer and space for one descriptor.
+fn build_msghdr(part: &mut libc::iovec, control: &mut ControlBuffer) -> libc::msghdr {
+    // SAFETY: all fields are integers or pointers, for which zero is valid.
     let mut message: libc::msghdr = unsafe { MaybeUninit::zeroed().assume_init() };
     message.msg_iov = part;
     message.msg_iovlen = 1;
     message.msg_control = control.0.as_mut_ptr().cast();
-    // SAFETY: computes a number from a number.
+    // SAFETY: `CMSG_SPACE` only performs arithmetic.
     message.msg_controllen = unsafe { libc::CMSG_SPACE(size_of::<RawFd>() as u32) } as _;
     message
 }

@@ -1,22 +1,22 @@
-//! `quorlite run`: runs an unchanged SQLite application on one of several machines.
+//! `quorlite run`: automatic failover for an unmodified SQLite application.
 //!
-//! Each commit is stored in a Quorlite cluster before the application learns that it has succeeded. If the machine dies,
-//! another one fetches the databases and starts the application there.
+//! The same command runs on several machines. One of them, the *owner*, runs the application, and the others are
+//! standbys. The owner intercepts the application's system calls and blocks each commit until it is stored in a
+//! Quorlite cluster. If the owner fails, a standby fetches the remaining commits and starts the application.
 //!
 //! ```text
-//!  application ──system call──► calls ──► tracker ──► owner ──INSERT──► cluster
-//!                                           │            │                 │
-//!                                          wal      differences            ▼
-//!                                                                  copy on each machine
+//!  application ──system call──► syscalls ──► tracker ──► owner ──INSERT──► cluster
+//!                                              │           │                  │
+//!                                             wal        delta                ▼
+//!                                                                    copy on each machine
 //! ```
 //!
-//! This crate is a client of the HTTP API. It runs on Linux.
+//! This crate is a client of the HTTP API, and requires Linux.
 
-mod attachments;
-mod calls;
 mod cluster;
 mod copy;
-mod differences;
+mod delta;
+mod file_watcher;
 mod forward;
 mod guard;
 mod kernel;
@@ -24,58 +24,59 @@ mod local;
 mod owner;
 mod status;
 mod supervisor;
+mod syscalls;
 mod tracker;
 mod wal;
 
 use std::io;
 use std::path::{Path, PathBuf};
 
-pub use crate::cluster::{Access, Failure};
-pub use crate::guard::{GUARD_WORD, main as guard};
+pub use crate::cluster::{ClusterAccess, ClusterError};
+pub use crate::guard::{GUARD_FLAG, main as guard};
 pub use crate::status::status;
-pub use crate::supervisor::{Options, Unknown, run};
+pub use crate::supervisor::{RunOptions, UnknownDatabasePolicy, run};
 
-/// A reason to end that the operator must know. The texts say what to change.
+/// A fatal error of `quorlite run`. The message includes a hint if the operator can fix the cause.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Something that cannot be protected.
+    /// A requirement for running the application safely is not met, e.g. the kernel is too old.
     #[error("{0}")]
-    Refused(String),
-    /// The cluster refuses.
+    Precondition(String),
+    /// A request to the cluster failed.
     #[error(transparent)]
-    Cluster(#[from] Failure),
-    /// The copy of the cluster's files failed.
+    Cluster(#[from] ClusterError),
+    /// The local copy of the replicated files could not be updated.
     #[error(transparent)]
     Copy(#[from] copy::CopyError),
-    /// The application had to be ended.
+    /// A change could not be replicated, so the application was killed.
     #[error(transparent)]
-    Trouble(#[from] tracker::Trouble),
-    /// A file cannot be used.
+    Tracker(#[from] tracker::TrackerError),
+    /// A file operation failed.
     #[error("{}: {source}", path.display())]
     File {
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
-        /// The error of the operating system.
+        /// The operating system error.
         source: io::Error,
     },
     /// A system call failed.
-    #[error("{action}: {source}")]
+    #[error("could not {action}: {source}")]
     System {
-        /// The operation that failed.
+        /// The operation that failed, as a verb phrase such as "wait for the application".
         action: &'static str,
-        /// The error of the operating system.
+        /// The operating system error.
         source: io::Error,
     },
 }
 
 impl Error {
-    /// Returns a function that adds a path to an error.
+    /// Returns a `map_err` adapter that adds a path to an I/O error.
     fn file(path: &Path) -> impl FnOnce(io::Error) -> Error {
         let path = path.to_owned();
         move |source| Error::File { path, source }
     }
 
-    /// Returns a function that adds the action to an error.
+    /// Returns a `map_err` adapter that adds the failed operation to an I/O error.
     fn system(action: &'static str) -> impl FnOnce(io::Error) -> Error {
         move |source| Error::System { action, source }
     }

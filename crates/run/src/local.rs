@@ -1,15 +1,15 @@
-//! The application's folder on this machine: which databases are there, whether the cluster knows them, and how they are
-//! replaced by the cluster's.
+//! Manages the application's data directory: finds its databases, detects whether the cluster has them, and replaces
+//! them with the cluster's versions.
 //!
-//! | path | holds |
+//! | Path | Contents |
 //! | --- | --- |
-//! | `.quorlite/lock` | held by the supervisor and its guard, so that there is one of them |
-//! | `.quorlite/state` | the last commit that was seen here, and when the application last ran here ([`Note`]) |
-//! | `.quorlite/copy/` | the files as the cluster has them ([`crate::copy`]) |
-//! | `.quorlite/replaced/` | the files that the last start has replaced |
-//! | `.quorlite/kept-TIME/` | files that the cluster did not know when they were replaced |
+//! | `.quorlite/lock` | locked by the supervisor and its guard, to exclude a second supervisor |
+//! | `.quorlite/state` | the last commit seen on this machine, and when the application last ran here ([`SavedState`]) |
+//! | `.quorlite/copy/` | the local copy of the replicated files ([`crate::copy`]) |
+//! | `.quorlite/replaced/` | files that were replaced at the last start |
+//! | `.quorlite/kept-TIME/` | replaced files that the cluster did not have |
 //!
-//! Invariant: data that the cluster does not know are never deleted, and never moved unless the operator says so.
+//! Invariant: data that the cluster does not have is never deleted, and is moved only at the operator's request.
 
 use std::cell::Cell;
 use std::fs::File;
@@ -21,59 +21,58 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use rustix::fs::{FlockOperation, flock};
 use serde_json::{Value, json};
 
-use crate::copy::Copy;
+use crate::copy::LocalCopy;
 use crate::wal::read_at;
 
-/// First bytes of every database.
-pub const MAGIC: &[u8] = b"SQLite format 3\0";
+/// First bytes of every SQLite database.
+pub const DATABASE_MAGIC: &[u8] = b"SQLite format 3\0";
 
-/// Folder inside the application's that belongs to the supervisor.
-pub const OWN_FOLDER: &str = ".quorlite";
+/// Subdirectory of the data directory that is reserved for the supervisor.
+pub const STATE_DIR: &str = ".quorlite";
 
-/// Longest time between the last note of a supervisor that was killed and the last write of its application: a busy disk delays notes.
-const NOTE_SLACK: Duration = Duration::from_secs(30);
-/// The same where the application ended in good order.
-const CLOCK_SLACK: Duration = Duration::from_secs(1);
-/// Time between two flushes of the note: a power cut takes the newer ones.
-const NOTE_FLUSH_PAUSE: Duration = Duration::from_secs(10);
-/// Bytes that a disk writes as a whole. The note is as long, or a multiple.
+/// How long the application may have kept writing after the last update of the state file, if the supervisor was
+/// killed. A database that was modified later is attributed to another program. The margin is generous because a busy
+/// disk can delay state file updates.
+const MTIME_MARGIN_AFTER_CRASH: Duration = Duration::from_secs(30);
+/// How long after the application's recorded exit a database may have been modified and still count as written by the
+/// application.
+const MTIME_MARGIN_AFTER_EXIT: Duration = Duration::from_secs(1);
+/// Interval between fsyncs of the state file. A power failure can lose newer updates.
+const STATE_SYNC_INTERVAL: Duration = Duration::from_secs(10);
+/// Size of an atomic disk write. The state file is padded to a multiple of this size.
 const SECTOR_BYTES: usize = 512;
-/// Changes with each start of the machine.
-const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+/// Path of the kernel file that contains a random ID, which changes at every reboot.
+const BOOT_ID_PATH: &str = "/proc/sys/kernel/random/boot_id";
 
-/// A database in the application's folder.
+/// A database in the data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LocalDatabase {
-    /// Path inside the folder.
+    /// Path relative to the data directory.
     pub path: String,
-    /// Bytes of the file and its WAL.
+    /// Combined size of the file and its WAL.
     pub bytes: u64,
-    /// Time of the last change.
+    /// Latest modification time of the file and its WAL.
     pub modified: SystemTime,
 }
 
-/// Returns whether the file is a database.
+/// Returns whether `path` is a regular file that starts with SQLite's header string.
 pub fn is_database(path: &Path) -> bool {
     let mut start = [0; 16];
     let is_file = path.metadata().is_ok_and(|metadata| metadata.is_file());
-    is_file && File::open(path).is_ok_and(|file| read_at(&file, &mut start, 0).is_ok() && start == MAGIC)
+    is_file && File::open(path).is_ok_and(|file| read_at(&file, &mut start, 0).is_ok() && start == DATABASE_MAGIC)
 }
 
-/// Finds all databases in a folder and the folders inside it.
-///
-/// # Errors
-///
-/// A folder cannot be read.
-pub fn databases(folder: &Path) -> io::Result<Vec<LocalDatabase>> {
+/// Finds all databases below `dir`, recursively.
+pub fn find_databases(dir: &Path) -> io::Result<Vec<LocalDatabase>> {
     let mut found = Vec::new();
-    for path in files(folder)? {
-        let location = folder.join(&path);
+    for path in list_files(dir)? {
+        let location = dir.join(&path);
         if !is_database(&location) {
             continue;
         }
         let metadata = location.metadata()?;
         let (mut bytes, mut modified) = (metadata.len(), metadata.modified()?);
-        if let Ok(wal) = folder.join(format!("{path}-wal")).metadata() {
+        if let Ok(wal) = dir.join(format!("{path}-wal")).metadata() {
             bytes += wal.len();
             modified = modified.max(wal.modified()?);
         }
@@ -82,28 +81,25 @@ pub fn databases(folder: &Path) -> io::Result<Vec<LocalDatabase>> {
     Ok(found)
 }
 
-/// Lists all files in a folder and the folders inside it, without the supervisor's own.
-///
-/// # Errors
-///
-/// A folder cannot be read.
-pub fn files(folder: &Path) -> io::Result<Vec<String>> {
+/// Lists all files below `dir` recursively, except for the supervisor's state directory.
+pub fn list_files(dir: &Path) -> io::Result<Vec<String>> {
     let mut found = Vec::new();
-    let mut folders = vec![folder.to_owned()];
-    while let Some(current) = folders.pop() {
+    let mut dirs = vec![dir.to_owned()];
+    while let Some(current) = dirs.pop() {
         let entries = match std::fs::read_dir(&current) {
             Ok(entries) => entries,
-            // The application has removed it, or cannot read it either: `lost+found`.
+            // The directory has been deleted, or is unreadable for this process and thus for the application too (e.g.
+            // `lost+found`).
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied) => continue,
             Err(error) => return Err(error),
         };
         for entry in entries {
             let entry = entry?;
             let (path, kind) = (entry.path(), entry.file_type()?);
-            if kind.is_dir() && entry.file_name() != OWN_FOLDER {
-                folders.push(path);
+            if kind.is_dir() && entry.file_name() != STATE_DIR {
+                dirs.push(path);
             } else if kind.is_file() || kind.is_symlink() && path.is_file() {
-                let inside = path.strip_prefix(folder).ok().and_then(Path::to_str);
+                let inside = path.strip_prefix(dir).ok().and_then(Path::to_str);
                 found.extend(inside.map(str::to_owned));
             }
         }
@@ -112,23 +108,19 @@ pub fn files(folder: &Path) -> io::Result<Vec<String>> {
     Ok(found)
 }
 
-/// Finds a database that is a symbolic link: its writes would go to a place that is not watched.
-///
-/// # Errors
-///
-/// A folder cannot be read.
-pub fn linked_database(folder: &Path) -> io::Result<Option<String>> {
+/// Finds a database below `dir` that is a symbolic link. Writes to the link's target would not be replicated.
+pub fn find_symlinked_database(dir: &Path) -> io::Result<Option<String>> {
     let linked = |path: &String| {
-        let location = folder.join(path);
+        let location = dir.join(path);
         location.is_symlink() && is_database(&location)
     };
-    Ok(files(folder)?.into_iter().find(linked))
+    Ok(list_files(dir)?.into_iter().find(linked))
 }
 
-/// Finds a process that has one of the databases open, and returns its name and number. It would go on to write into files that
-/// have been replaced.
-pub fn user_of(folder: &Path, databases: &[LocalDatabase]) -> Option<String> {
-    let locations: Vec<PathBuf> = databases.iter().map(|database| folder.join(&database.path)).collect();
+/// Finds a process that has one of the databases open, and returns its name and PID. After the databases are replaced
+/// with the cluster's versions, such a process would keep writing to the old files.
+pub fn find_process_using_databases(dir: &Path, databases: &[LocalDatabase]) -> Option<String> {
+    let locations: Vec<PathBuf> = databases.iter().map(|database| dir.join(&database.path)).collect();
     let processes = std::fs::read_dir("/proc").ok()?.flatten();
     processes
         .filter(|process| {
@@ -145,99 +137,93 @@ pub fn user_of(folder: &Path, databases: &[LocalDatabase]) -> Option<String> {
         })
 }
 
-/// The supervisor's files in the application's folder.
+/// The supervisor's `.quorlite` directory, locked for exclusive use.
 #[derive(Debug)]
-pub struct Local {
-    folder: PathBuf,
-    own: PathBuf,
-    /// Held until this process ends; the guard inherits it.
+pub struct StateDir {
+    dir: PathBuf,
+    state_dir: PathBuf,
+    /// The lock file, which excludes a second supervisor. The guard inherits it, so the lock is held until both this
+    /// process and the guard have exited.
     pub lock: File,
     state: File,
-    /// Time when `state` was last flushed.
-    flushed: Cell<Instant>,
+    last_sync: Cell<Instant>,
 }
 
-/// The state of the application, as known on this machine.
+/// The contents of `.quorlite/state`, which the next supervisor on this machine reads at startup.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Note {
+pub struct SavedState {
     /// Name of the application.
     pub name: String,
-    /// Id of the application, which is another one in another cluster.
+    /// ID of the application. It is only meaningful within one cluster.
     pub app: i64,
-    /// Key and epoch of the last row of `quorlite_run_log` that was seen here.
-    pub last: (i64, i64),
-    /// Epoch of the last supervisor that ran the application here; 0 before the first one.
+    /// Key and epoch of the last `quorlite_run_log` row seen on this machine.
+    pub last_row: (i64, i64),
+    /// Epoch of the last supervisor that ran the application on this machine, or 0 if there was none.
     pub epoch: i64,
-    /// Time when that one was last alive.
-    pub seen: SystemTime,
-    /// Whether that was after the end of its application.
-    pub is_over: bool,
+    /// When the supervisor identified by `epoch` was last known to be alive.
+    pub last_alive: SystemTime,
+    /// Whether the application had exited by `last_alive`.
+    pub has_exited: bool,
 }
 
-impl Local {
-    /// Opens the folder. Returns `None` if another supervisor uses it.
-    ///
-    /// # Errors
-    ///
-    /// The folder cannot be written.
-    pub fn open(folder: &Path) -> io::Result<Option<Local>> {
-        let own = folder.join(OWN_FOLDER);
-        std::fs::create_dir_all(&own)?;
-        std::fs::set_permissions(&own, std::fs::Permissions::from_mode(0o700))?;
-        let lock = File::create(own.join("lock"))?;
+impl StateDir {
+    /// Creates and locks the state directory inside `dir`. Returns `None` if another supervisor holds the lock.
+    pub fn open(dir: &Path) -> io::Result<Option<StateDir>> {
+        let state_dir = dir.join(STATE_DIR);
+        std::fs::create_dir_all(&state_dir)?;
+        std::fs::set_permissions(&state_dir, std::fs::Permissions::from_mode(0o700))?;
+        let lock = File::create(state_dir.join("lock"))?;
         let state = File::options()
             .create(true)
             .truncate(false)
             .read(true)
             .write(true)
-            .open(own.join("state"))?;
+            .open(state_dir.join("state"))?;
         match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => Ok(Some(Local {
-                folder: folder.to_owned(),
-                own,
+            Ok(()) => Ok(Some(StateDir {
+                dir: dir.to_owned(),
+                state_dir,
                 lock,
                 state,
-                flushed: Cell::new(Instant::now()),
+                last_sync: Cell::new(Instant::now()),
             })),
             Err(rustix::io::Errno::WOULDBLOCK) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }
 
-    /// Returns the folder for the copy of the cluster's files.
-    pub fn copy_folder(&self) -> PathBuf {
-        self.own.join("copy")
+    /// Returns the directory for the local copy of the replicated files.
+    pub fn copy_dir(&self) -> PathBuf {
+        self.state_dir.join("copy")
     }
 
-    /// Reads the note of the last supervisor.
-    pub fn note(&self) -> Option<Note> {
-        let text = std::fs::read_to_string(self.own.join("state")).ok()?;
+    /// Reads the state that the previous supervisor saved.
+    pub fn read_state(&self) -> Option<SavedState> {
+        let text = std::fs::read_to_string(self.state_dir.join("state")).ok()?;
         let value: Value = serde_json::from_str(&text).ok()?;
         let mut seen = UNIX_EPOCH + Duration::from_millis(value["seen"].as_u64()?);
-        if value["boot"].as_str()? != boot_id() {
-            seen += NOTE_FLUSH_PAUSE;
+        // After a reboot, updates since the last fsync may have been lost, so the supervisor may have lived up to one
+        // fsync interval longer.
+        if value["boot"].as_str()? != read_boot_id() {
+            seen += STATE_SYNC_INTERVAL;
         }
-        Some(Note {
+        Some(SavedState {
             name: value["name"].as_str()?.to_owned(),
             app: value["app"].as_i64()?,
-            last: (value["last"][0].as_i64()?, value["last"][1].as_i64()?),
+            last_row: (value["last"][0].as_i64()?, value["last"][1].as_i64()?),
             epoch: value["epoch"].as_i64()?,
-            seen,
-            is_over: value["over"].as_bool()?,
+            last_alive: seen,
+            has_exited: value["over"].as_bool()?,
         })
     }
 
-    /// Replaces the note, in place: a power cut leaves the old or the new one.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
-    pub fn write_note(&self, note: &Note) -> io::Result<()> {
-        let seen = note.seen.duration_since(UNIX_EPOCH).unwrap_or_default();
-        let last = [note.last.0, note.last.1];
+    /// Overwrites the state file in place. A power failure leaves either the old or the new state.
+    pub fn write_state(&self, saved: &SavedState) -> io::Result<()> {
+        let seen = saved.last_alive.duration_since(UNIX_EPOCH).unwrap_or_default();
+        let last = [saved.last_row.0, saved.last_row.1];
         let mut text = json!({
-            "name": note.name, "app": note.app, "last": last, "epoch": note.epoch, "seen": seen.as_millis() as u64,
-            "over": note.is_over, "boot": boot_id()
+            "name": saved.name, "app": saved.app, "last": last, "epoch": saved.epoch, "seen": seen.as_millis() as u64,
+            "over": saved.has_exited, "boot": read_boot_id()
         })
         .to_string();
         let length = (text.len() + 1).next_multiple_of(SECTOR_BYTES);
@@ -245,103 +231,99 @@ impl Local {
         text.push('\n');
         self.state.write_all_at(text.as_bytes(), 0)?;
         self.state.set_len(length as u64)?;
-        if self.flushed.get().elapsed() >= NOTE_FLUSH_PAUSE {
-            self.flushed.set(Instant::now());
+        if self.last_sync.get().elapsed() >= STATE_SYNC_INTERVAL {
+            self.last_sync.set(Instant::now());
             let state = self.state.try_clone()?;
-            // The disk may be busy, and the next note must not wait for it.
+            // Fsync in the background, so that a busy disk does not delay the next update.
             std::thread::spawn(move || state.sync_data());
         }
         Ok(())
     }
 
-    /// Waits until a power cut cannot take the note.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
-    pub fn flush_note(&self) -> io::Result<()> {
+    /// Fsyncs the state file and its parent directories.
+    pub fn sync_state(&self) -> io::Result<()> {
         self.state.sync_all()?;
-        File::open(&self.own)?.sync_all()?;
-        File::open(&self.folder)?.sync_all()
+        File::open(&self.state_dir)?.sync_all()?;
+        File::open(&self.dir)?.sync_all()
     }
 
-    /// Returns the databases that have changed since the application last ran here under a supervisor, which has left `note`.
-    ///
-    /// # Errors
-    ///
-    /// A folder cannot be read.
-    pub fn unknown_databases(&self, note: Option<&Note>) -> io::Result<Vec<LocalDatabase>> {
-        let known_until = note.map(|note| note.seen + if note.is_over { CLOCK_SLACK } else { NOTE_SLACK });
-        let mut found = databases(&self.folder)?;
+    /// Returns the databases that may contain changes that the cluster does not have. These are the databases that were
+    /// modified after the application last ran under a supervisor, as recorded in `state`. Returns all databases if
+    /// `state` is `None`.
+    pub fn find_unreplicated_databases(&self, state: Option<&SavedState>) -> io::Result<Vec<LocalDatabase>> {
+        let known_until = state.map(|state| {
+            state.last_alive
+                + if state.has_exited {
+                    MTIME_MARGIN_AFTER_EXIT
+                } else {
+                    MTIME_MARGIN_AFTER_CRASH
+                }
+        });
+        let mut found = find_databases(&self.dir)?;
         found.retain(|database| known_until.is_none_or(|until| database.modified > until));
         Ok(found)
     }
 
-    /// Moves databases to a folder that nothing removes, and returns its path.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
-    pub fn keep(&self, databases: &[LocalDatabase]) -> io::Result<PathBuf> {
-        let kept = self.kept();
+    /// Moves databases to a directory that is never deleted automatically, and returns its path.
+    pub fn preserve_databases(&self, databases: &[LocalDatabase]) -> io::Result<PathBuf> {
+        let kept = self.new_kept_dir_path();
         for database in databases {
-            self.set_database_aside(&kept, &database.path)?;
+            self.move_database(&kept, &database.path)?;
         }
         Ok(kept)
     }
 
-    fn kept(&self) -> PathBuf {
+    fn new_kept_dir_path(&self) -> PathBuf {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        self.own.join(format!("kept-{}", now.as_secs()))
+        self.state_dir.join(format!("kept-{}", now.as_secs()))
     }
 
-    fn set_database_aside(&self, aside: &Path, path: &str) -> io::Result<()> {
+    fn move_database(&self, target_dir: &Path, path: &str) -> io::Result<()> {
         ["", "-wal", "-shm", "-journal"]
             .iter()
-            .try_for_each(|end| self.set_aside(aside, &format!("{path}{end}")))
+            .try_for_each(|end| self.move_file(target_dir, &format!("{path}{end}")))
     }
 
-    /// Replaces the files in the folder by those of the copy. Files that the cluster does not have stay, except databases. The old
-    /// ones are kept until the next time; for good if the application has never run here, `is_first`.
+    /// Replaces the files in the data directory with the files in `copy`. Local files that are not in `copy` stay in
+    /// place, except for databases, which are moved out.
     ///
-    /// # Errors
-    ///
-    /// The disk's.
-    pub fn place(&self, copy: &Copy, is_first: bool) -> io::Result<()> {
-        let mut replaced = self.own.join("replaced");
+    /// The replaced files are kept in `.quorlite/replaced` until the next call. If the application has never run under
+    /// a supervisor on this machine (`is_first_run`), they are kept permanently in `.quorlite/kept-TIME` instead.
+    pub fn install_copy(&self, copy: &LocalCopy, is_first_run: bool) -> io::Result<()> {
+        let mut replaced = self.state_dir.join("replaced");
         if replaced.exists() {
             std::fs::remove_dir_all(&replaced)?;
         }
-        if is_first {
-            replaced = self.kept();
+        if is_first_run {
+            replaced = self.new_kept_dir_path();
         }
-        let live = copy.live();
-        for path in databases(&self.folder)?.into_iter().map(|database| database.path) {
-            self.set_database_aside(&replaced, &path)?;
+        let live = copy.latest_files();
+        for path in find_databases(&self.dir)?.into_iter().map(|database| database.path) {
+            self.move_database(&replaced, &path)?;
         }
         for (path, id) in live {
             let Some(file) = copy.files.get(&id) else { continue };
-            self.set_aside(&replaced, &path)?;
+            self.move_file(&replaced, &path)?;
             let Some(length) = file.length else { continue };
-            let target = self.folder.join(&path);
+            let target = self.dir.join(&path);
             if let Some(parent) = target.parent() {
                 std::fs::create_dir_all(parent)?;
             }
-            let new = self.own.join("new");
-            std::fs::copy(copy.location(id), &new)?;
+            let new = self.state_dir.join("new");
+            std::fs::copy(copy.local_path(id), &new)?;
             File::options().write(true).open(&new)?.set_len(length)?;
             std::fs::set_permissions(&new, std::fs::Permissions::from_mode(file.mode))?;
             std::fs::rename(&new, &target)?;
-            // What a journal without its database has left would be played back.
+            // SQLite would apply a leftover journal or WAL to the new database.
             for end in ["-wal", "-shm", "-journal"] {
-                self.set_aside(&replaced, &format!("{path}{end}"))?;
+                self.move_file(&replaced, &format!("{path}{end}"))?;
             }
         }
         Ok(())
     }
 
-    fn set_aside(&self, replaced: &Path, path: &str) -> io::Result<()> {
-        let (from, to) = (self.folder.join(path), replaced.join(path));
+    fn move_file(&self, replaced: &Path, path: &str) -> io::Result<()> {
+        let (from, to) = (self.dir.join(path), replaced.join(path));
         if from.symlink_metadata().is_err() {
             return Ok(());
         }
@@ -352,6 +334,9 @@ impl Local {
     }
 }
 
-fn boot_id() -> String {
-    std::fs::read_to_string(BOOT_ID).unwrap_or_default().trim().to_owned()
+fn read_boot_id() -> String {
+    std::fs::read_to_string(BOOT_ID_PATH)
+        .unwrap_or_default()
+        .trim()
+        .to_owned()
 }

@@ -1,17 +1,21 @@
-//! The one machine that may change an application's files in the cluster: takes over, stores commits, folds them.
+//! The write side of replication: takeover, storing commits, and log compaction.
 //!
-//! | table | holds |
+//! Only one machine, the owner, may change an application's files in the cluster. It appends each commit to a log
+//! table. Periodically it *compacts* the log by writing the changed pages to a page table and deleting old log rows.
+//!
+//! | Table | Contents |
 //! | --- | --- |
-//! | `quorlite_run_app` | one row for each application: who runs it, under which epoch, and a number that rises as long as it lives |
-//! | `quorlite_run_log` | commits, with keys without gaps: application's id << 48, plus a number |
-//! | `quorlite_run_page` | all pages as of the last fold; key: file's id << 32, plus the page |
-//! | `quorlite_run_file` | path, and length as of the last fold |
-//! | `quorlite_run_copy` | how far the copies on the other machines are |
+//! | `quorlite_run_app` | one row per application: owner, epoch, heartbeat counter, and last compacted log key (`fold`) |
+//! | `quorlite_run_log` | commits, with consecutive keys that start at `application ID << 48` |
+//! | `quorlite_run_page` | all pages as of the last compaction, keyed by `(file ID << 32) + page` |
+//! | `quorlite_run_file` | each file's path, and its length as of the last compaction |
+//! | `quorlite_run_copy` | the replication progress of each standby |
 //!
 //! Invariants:
-//! * A commit takes the place after the last one of the same epoch. A takeover takes the place where the former owner's next
-//!   commit would go, so that this one fails, however late it arrives.
-//! * Every request names what it expects. So it may be repeated and delayed without harm.
+//! * A commit is inserted directly after a row with the same epoch, and a takeover inserts a row at the next free key.
+//!   This fences the former owner. For example, if its last commit has key 7, the takeover claims key 8, and a delayed
+//!   commit fails with a primary key conflict.
+//! * Every request states its preconditions, so it is safe to retry or delay.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,14 +24,16 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, Failure, Statement, blob, integer, patiently, tell};
-use crate::copy::{Copy, first_key, page_key};
-use crate::differences::Encoder;
+use crate::cluster::{
+    ClusterClient, ClusterError, JsonStatement, encode_blob, integer_column, log_message, with_retry,
+};
+use crate::copy::{LocalCopy, first_log_key, page_key};
+use crate::delta::DeltaEncoder;
 
 #[cfg(test)]
 mod tests;
 
-/// Tables of all applications.
+/// The tables that all applications share.
 const SCHEMA: &[&str] = &[
     "CREATE TABLE IF NOT EXISTS quorlite_run_app(id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL UNIQUE, \
      epoch INTEGER NOT NULL, owner TEXT, beat INTEGER NOT NULL, fold INTEGER NOT NULL)",
@@ -40,65 +46,70 @@ const SCHEMA: &[&str] = &[
      PRIMARY KEY(app, machine)) WITHOUT ROWID",
 ];
 
-/// Checks that this epoch still owns the application, and that no other fold came between.
-const FOLD_GUARD: &str = "UPDATE quorlite_run_app SET epoch=CASE WHEN epoch=? AND fold=? THEN epoch END WHERE id=?";
+/// The first statement of every compaction request. The statement fails the transaction unless the given epoch still
+/// owns the application and no other compaction has completed in the meantime. To force the failure, it sets `epoch` to
+/// NULL, which violates a NOT NULL constraint.
+const COMPACTION_FENCING_SQL: &str =
+    "UPDATE quorlite_run_app SET epoch=CASE WHEN epoch=? AND fold=? THEN epoch END WHERE id=?";
 
-/// Bytes of a row. Larger transactions have several.
+/// Uncompressed size at which a log row is full. Larger transactions span several rows.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
-/// Commits after which they are folded: a new owner reads no more than twice as many.
-const COMMITS_PER_FOLD: usize = 2000;
-/// Time after which a new file is folded, so that `quorlite run status` shows it.
-const LISTING_PAUSE: Duration = Duration::from_secs(5);
-/// Bytes of commits after which they are folded.
-const BYTES_PER_FOLD: usize = 64 * 1024 * 1024;
-/// Bytes of pages in one request of a fold. Commits wait while it is applied.
-const FOLD_REQUEST_BYTES: usize = 256 * 1024;
-/// Pause before a fold that the cluster has refused is tried again.
-const FOLD_RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// Rows of the log that are deleted at a time.
+/// Number of log rows (normally one per commit) that triggers a compaction. This limits how much of the log a new owner
+/// has to replay.
+const COMMITS_PER_COMPACTION: usize = 2000;
+/// Delay between the creation of a file and the compaction that it triggers. `quorlite run status` lists a file only
+/// after a compaction has recorded its length.
+const NEW_FILE_COMPACTION_DELAY: Duration = Duration::from_secs(5);
+/// Total size of commits that triggers a compaction.
+const BYTES_PER_COMPACTION: usize = 64 * 1024 * 1024;
+/// Total size of the pages in one compaction request. The size is small because the application's commits wait while
+/// the cluster applies the request.
+const COMPACTION_REQUEST_BYTES: usize = 256 * 1024;
+/// Delay before retrying a compaction request that the cluster rejected.
+const COMPACTION_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Number of log rows deleted per request.
 const ROWS_PER_DELETION: usize = 50;
 
-/// The reasons why an owner must stop.
+/// An error that forces the owner to stop.
 #[derive(Debug, thiserror::Error)]
-pub enum Loss {
-    /// Another machine runs the application now.
-    #[error("another machine has taken over")]
+pub enum OwnerError {
+    /// Another machine now owns the application.
+    #[error("another machine has taken over the application")]
     TakenOver,
-    /// The cluster lacks commits that it had stored.
-    #[error("the cluster lacks commits that it had acknowledged: was it restored from a backup?")]
-    Restored,
-    /// The local copy cannot be written or read.
-    #[error("copy of the cluster's files: {0}")]
+    /// The cluster is missing commits that it had acknowledged.
+    #[error(
+        "the cluster is missing commits that it had acknowledged; check whether the cluster was restored from a \
+         backup"
+    )]
+    CommitsLost,
+    /// The local copy could not be read or written.
+    #[error("could not access the local copy of the replicated files: {0}")]
     Disk(#[from] io::Error),
-    /// The cluster refuses to store anything.
+    /// The cluster rejected a request.
     #[error(transparent)]
-    Refused(#[from] Failure),
+    Rejected(#[from] ClusterError),
 }
 
-/// Row of an application in the cluster.
+/// An application's row in `quorlite_run_app`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Application {
-    /// Id.
+    /// The application's ID.
     pub id: i64,
-    /// Random number of the supervisor that runs it; 0 before the first one.
+    /// Random ID of the owner's supervisor process, which serves as its fencing token. 0 before the first takeover.
     pub epoch: i64,
-    /// Address and name of that machine, as JSON; empty if it has stopped in good order.
+    /// Address and name of the owner as JSON. Empty if there is no owner, e.g. after a clean shutdown.
     pub owner: String,
-    /// Rises once a second while the owner lives.
-    pub beat: i64,
+    /// A counter that the owner increments once per second.
+    pub heartbeat: i64,
 }
 
-/// Creates the tables and the application's row, if they are missing.
-///
-/// # Errors
-///
-/// [`Failure`]: the cluster does not answer, or the user may not do this.
-pub fn register(cluster: &Cluster, name: &str) -> Result<i64, Failure> {
+/// Creates the tables and the application's row if they do not exist, and returns the application's ID.
+pub fn register_application(cluster: &ClusterClient, name: &str) -> Result<i64, ClusterError> {
     let tables = json!(["SELECT count(*) FROM sqlite_schema WHERE name GLOB 'quorlite_run_*' AND type='table'"]);
-    let found = cluster.query_patiently(&[tables])?;
-    if found[0].first().map_or(0, |row| integer(row, 0)) < SCHEMA.len() as i64 {
-        let schema: Vec<Statement> = SCHEMA.iter().map(|sql| json!([sql])).collect();
-        patiently(|| cluster.execute(&schema))?;
+    let found = cluster.query_with_retry(&[tables])?;
+    if found[0].first().map_or(0, |row| integer_column(row, 0)) < SCHEMA.len() as i64 {
+        let schema: Vec<JsonStatement> = SCHEMA.iter().map(|sql| json!([sql])).collect();
+        with_retry(|| cluster.execute(&schema))?;
     }
     let insert = [
         json!([
@@ -107,45 +118,43 @@ pub fn register(cluster: &Cluster, name: &str) -> Result<i64, Failure> {
         ]),
         json!(["UPDATE quorlite_run_app SET fold=id<<48 WHERE name=? AND fold=0", name]),
     ];
-    patiently(|| cluster.execute(&insert))?;
-    let id = cluster.query_patiently(&[json!(["SELECT id FROM quorlite_run_app WHERE name=?", name])])?;
-    Ok(id[0].first().map_or(0, |row| integer(row, 0)))
+    with_retry(|| cluster.execute(&insert))?;
+    let id = cluster.query_with_retry(&[json!(["SELECT id FROM quorlite_run_app WHERE name=?", name])])?;
+    Ok(id[0].first().map_or(0, |row| integer_column(row, 0)))
 }
 
-/// Reads the application's row, once.
-///
-/// # Errors
-///
-/// [`Failure`].
-pub fn read_application(cluster: &Cluster, id: i64) -> Result<Application, Failure> {
+/// Reads the application's row, without retrying.
+pub fn read_application(cluster: &ClusterClient, id: i64) -> Result<Application, ClusterError> {
     let rows = cluster.query(&[json!([
         "SELECT epoch, owner, beat FROM quorlite_run_app WHERE id=?",
         id
     ])])?;
     let row = rows[0]
         .first()
-        .ok_or_else(|| Failure::Refused("the application is not in the cluster any more".to_owned()))?;
+        .ok_or_else(|| ClusterError::Rejected("the application no longer exists in the cluster".to_owned()))?;
     Ok(Application {
         id,
-        epoch: integer(row, 0),
+        epoch: integer_column(row, 0),
         owner: row[1].as_str().unwrap_or_default().to_owned(),
-        beat: integer(row, 2),
+        heartbeat: integer_column(row, 2),
     })
 }
 
-/// Tries to become the owner, if nothing has changed since `seen`. If there is no answer, the next [`read_application`] shows
-/// whether `epoch` owns the application.
+/// Tries to become the owner, provided that the application's epoch and heartbeat counter still match `seen`. `epoch`
+/// is the caller's own epoch, and `owner` is the JSON description of the caller's machine. If the outcome is unknown,
+/// the next [`read_application`] shows whether the takeover succeeded.
 ///
 /// # Errors
 ///
-/// [`Failure::Refused`] if another machine was faster.
-pub fn take_over(cluster: &Cluster, seen: &Application, epoch: i64, owner: &Value) -> Result<(), Failure> {
+/// Returns [`ClusterError::Rejected`] if another machine took over first, or if the current owner has sent another
+/// heartbeat.
+pub fn take_over(cluster: &ClusterClient, seen: &Application, epoch: i64, owner: &Value) -> Result<(), ClusterError> {
     let id = seen.id;
     let statements = [
         json!([
             "UPDATE quorlite_run_app SET epoch=CASE WHEN epoch=? AND beat=? THEN ? END, owner=?, beat=beat+1 WHERE id=?",
             seen.epoch,
-            seen.beat,
+            seen.heartbeat,
             epoch,
             owner.to_string(),
             id
@@ -153,62 +162,63 @@ pub fn take_over(cluster: &Cluster, seen: &Application, epoch: i64, owner: &Valu
         json!([
             "INSERT INTO quorlite_run_log SELECT 1+max(fold, coalesce((SELECT max(k) FROM quorlite_run_log WHERE k BETWEEN ? AND ?), \
              0)), epoch, 0, NULL, NULL FROM quorlite_run_app WHERE id=?",
-            first_key(id),
-            first_key(id + 1) - 1,
+            first_log_key(id),
+            first_log_key(id + 1) - 1,
             id
         ]),
     ];
     cluster.execute(&statements).map(drop)
 }
 
-/// Stores the commits of an application.
+/// Stores an application's commits in the cluster.
 pub struct Owner {
-    cluster: Cluster,
+    cluster: ClusterClient,
     app: i64,
     epoch: i64,
-    /// The files as of the last commit.
-    pub copy: Copy,
-    commits: usize,
-    bytes: usize,
-    folding: Option<Folding>,
-    /// Time since which there is a file whose length is in no table.
-    unlisted: Option<Instant>,
+    /// The local copy of the replicated files, as of the last commit.
+    pub copy: LocalCopy,
+    commits_since_compaction: usize,
+    bytes_since_compaction: usize,
+    compacting: Option<CompactingPages>,
+    /// Creation time of the oldest file whose length is not yet recorded in `quorlite_run_file`.
+    new_file_since: Option<Instant>,
 }
 
-/// Pages that are being folded, with their old content if they have changed since.
-type Folding = BTreeMap<(i64, u32), Option<Vec<u8>>>;
+/// The pages that the running compaction has yet to upload, keyed by file ID and page number. The value is the page's
+/// old content if the page has changed since the compaction began, and `None` otherwise.
+type CompactingPages = BTreeMap<(i64, u32), Option<Vec<u8>>>;
 
 impl Owner {
-    /// Creates an owner from a copy that ends with the row of its takeover.
-    pub fn new(cluster: Cluster, app: i64, epoch: i64, copy: Copy) -> Owner {
+    /// Creates an owner. `copy` must be up to date through the log row that [`take_over`] inserted.
+    pub fn new(cluster: ClusterClient, app: i64, epoch: i64, copy: LocalCopy) -> Owner {
         Owner {
             cluster,
             app,
             epoch,
-            // What the former owner has left is folded soon.
-            commits: if copy.unfolded.is_empty() { 0 } else { COMMITS_PER_FOLD },
+            // Compact the former owner's commits at the next opportunity.
+            commits_since_compaction: if copy.uncompacted.is_empty() {
+                0
+            } else {
+                COMMITS_PER_COMPACTION
+            },
             copy,
-            bytes: 0,
-            folding: None,
-            unlisted: None,
+            bytes_since_compaction: 0,
+            compacting: None,
+            new_file_since: None,
         }
     }
 
-    /// Begins to store a commit.
-    pub fn begin(&mut self) -> Transaction<'_> {
-        Transaction {
+    /// Starts a commit.
+    pub fn begin_commit(&mut self) -> CommitWriter<'_> {
+        CommitWriter {
             owner: self,
             current: None,
-            waiting: None,
+            buffered_row: None,
         }
     }
 
-    /// Creates a file in the cluster, which has no content before its first commit.
-    ///
-    /// # Errors
-    ///
-    /// [`Loss`].
-    pub fn create_file(&mut self, path: &str, page_size: u32, mode: u32) -> Result<i64, Loss> {
+    /// Creates a file in the cluster and returns its ID. The file has no content until its first commit.
+    pub fn create_file(&mut self, path: &str, page_size: u32, mode: u32) -> Result<i64, OwnerError> {
         let insert = json!([
             "INSERT INTO quorlite_run_file(app, path, page_size, mode) SELECT id, ?, ?, ? FROM quorlite_run_app WHERE id=? AND epoch=?",
             path,
@@ -217,21 +227,22 @@ impl Owner {
             self.app,
             self.epoch
         ]);
-        // A repetition creates a further row, which stays empty.
-        let results = patiently(|| self.cluster.execute(std::slice::from_ref(&insert)))?;
+        // A retry may insert a duplicate row, which remains unused.
+        let results = with_retry(|| self.cluster.execute(std::slice::from_ref(&insert)))?;
         if results[0]["rows_affected"] != 1 {
-            return Err(Loss::TakenOver);
+            return Err(OwnerError::TakenOver);
         }
         let id = results[0]["last_insert_id"].as_i64().unwrap_or_default();
         self.copy.add_file(id, path, page_size, mode)?;
-        self.unlisted.get_or_insert_with(Instant::now);
+        self.new_file_since.get_or_insert_with(Instant::now);
         Ok(id)
     }
 
-    /// Stores a row, however long it takes.
-    fn store(&mut self, file: i64, body: &[u8], has_more: bool) -> Result<(), Loss> {
-        let k = self.copy.last + 1;
-        // Without the row before it, the epoch is NULL, and the statement fails.
+    /// Appends a row to the log. Retries until the row is stored, ownership is lost, or the cluster turns out to have
+    /// lost commits. `has_more` marks a row that is not the last of its commit.
+    fn append_row(&mut self, file: i64, body: &[u8], has_more: bool) -> Result<(), OwnerError> {
+        let k = self.copy.last_key + 1;
+        // If the previous row is missing or has another epoch, the subquery yields NULL and the insert fails.
         let insert = json!([
             "INSERT INTO quorlite_run_log VALUES(?, (SELECT epoch FROM quorlite_run_log WHERE k=? AND epoch=?), ?, ?, ?)",
             k,
@@ -239,212 +250,217 @@ impl Owner {
             self.epoch,
             i64::from(has_more),
             file,
-            blob(body)
+            encode_blob(body)
         ]);
-        let mut is_told = false;
+        let mut is_logged = false;
         loop {
-            match patiently(|| self.cluster.execute(std::slice::from_ref(&insert))) {
+            match with_retry(|| self.cluster.execute(std::slice::from_ref(&insert))) {
                 Ok(_) => break,
                 Err(failure) => {
-                    if self.is_stored(k)? {
+                    if self.check_row_stored(k)? {
                         break;
                     }
-                    // Quotas, full disks, users without permission: the commit is held until somebody mends it.
-                    if !is_told {
-                        tell(&format!(
-                            "the cluster refuses a commit, which is held and tried again: {failure}"
+                    // The cause may be a quota, a full disk or a missing permission. Block the commit until an operator
+                    // fixes it.
+                    if !is_logged {
+                        log_message(&format!(
+                            "the cluster rejected a commit; the application is blocked until a retry succeeds: \
+                             {failure}"
                         ));
-                        is_told = true;
+                        is_logged = true;
                     }
                     std::thread::sleep(Duration::from_millis(500));
                 }
             }
         }
-        self.copy.last = k;
-        self.commits += 1;
-        self.bytes += body.len();
+        self.copy.last_key = k;
+        self.commits_since_compaction += 1;
+        self.bytes_since_compaction += body.len();
         Ok(())
     }
 
-    /// Finds out why row `k` was refused: because an earlier try has arrived, or because this is the owner no more.
-    fn is_stored(&self, k: i64) -> Result<bool, Loss> {
+    /// Determines why the insert of row `k` was rejected. Returns `true` if an earlier attempt succeeded, `false` if
+    /// the insert should be retried, and an error if ownership or commits were lost.
+    fn check_row_stored(&self, k: i64) -> Result<bool, OwnerError> {
         let statements = [
             json!(["SELECT epoch FROM quorlite_run_app WHERE id=?", self.app]),
             json!(["SELECT k, epoch FROM quorlite_run_log WHERE k IN (?, ?)", k, k - 1]),
         ];
-        let rows = match self.cluster.query_patiently(&statements) {
+        let rows = match self.cluster.query_with_retry(&statements) {
             Ok(rows) => rows,
-            Err(Failure::Denied(_)) => return Ok(false),
+            Err(ClusterError::Denied(_)) => return Ok(false),
             Err(failure) => return Err(failure.into()),
         };
         let epoch_of = |k: i64| {
             rows[1]
                 .iter()
-                .find(|row| integer(row, 0) == k)
-                .map(|row| integer(row, 1))
+                .find(|row| integer_column(row, 0) == k)
+                .map(|row| integer_column(row, 1))
         };
-        let is_owner = rows[0].first().is_some_and(|row| integer(row, 0) == self.epoch);
+        let is_owner = rows[0].first().is_some_and(|row| integer_column(row, 0) == self.epoch);
         match (epoch_of(k), epoch_of(k - 1)) {
-            // Only this process writes rows with its epoch, and each of them once.
+            // Only this process writes rows with its epoch, and it uses each key once.
             (Some(epoch), _) if epoch == self.epoch => Ok(true),
-            (Some(_), _) => Err(Loss::TakenOver),
+            (Some(_), _) => Err(OwnerError::TakenOver),
             (None, Some(epoch)) if epoch == self.epoch && is_owner => Ok(false),
-            (None, Some(_)) if !is_owner => Err(Loss::TakenOver),
-            (None, _) => Err(Loss::Restored),
+            (None, Some(_)) if !is_owner => Err(OwnerError::TakenOver),
+            (None, _) => Err(OwnerError::CommitsLost),
         }
     }
 
-    /// Keeps the content of a page for the fold that is under way.
-    fn preserve(&mut self, file: i64, page: u32) -> io::Result<()> {
-        if let Some(kept @ None) = self.folding.as_mut().and_then(|folding| folding.get_mut(&(file, page))) {
-            *kept = Some(self.copy.read_last_page(file, page)?);
+    /// Saves a page's current content before the page is overwritten, if the running compaction has yet to upload the
+    /// page (copy-on-write).
+    fn preserve_page(&mut self, file: i64, page: u32) -> io::Result<()> {
+        if let Some(preserved @ None) = self
+            .compacting
+            .as_mut()
+            .and_then(|compacting| compacting.get_mut(&(file, page)))
+        {
+            *preserved = Some(self.copy.read_partial_page(file, page)?);
         }
         Ok(())
     }
 
+    /// Sets a file's length in the local copy. First saves any truncated pages that the running compaction has yet to
+    /// upload.
     fn set_length(&mut self, file: i64, length: Option<u64>) -> io::Result<()> {
         let Some(stored) = self.copy.files.get(&file) else {
             return Ok(());
         };
         if length < stored.length {
             let first = (length.unwrap_or_default() / u64::from(stored.page_size)) as u32;
-            let folding = self.folding.iter().flatten();
-            let cut: Vec<u32> = folding
-                .filter(|((id, page), kept)| *id == file && *page >= first && kept.is_none())
+            let compacting = self.compacting.iter().flatten();
+            let truncated: Vec<u32> = compacting
+                .filter(|((id, page), preserved)| *id == file && *page >= first && preserved.is_none())
                 .map(|((_, page), _)| *page)
                 .collect();
-            for page in cut {
-                self.preserve(file, page)?;
+            for page in truncated {
+                self.preserve_page(file, page)?;
             }
         }
         self.copy.set_length(file, length)
     }
 }
 
-/// A commit that is being stored. It counts once [`Transaction::finish`] has returned.
-pub struct Transaction<'o> {
+/// Writes one commit to the cluster. The commit is complete when [`CommitWriter::finish`] returns.
+pub struct CommitWriter<'o> {
     owner: &'o mut Owner,
-    current: Option<Current>,
-    /// A whole row that is sent once it is known whether a further one follows.
-    waiting: Option<(i64, Vec<u8>)>,
+    current: Option<FileChanges>,
+    /// The file ID and body of an encoded row. The row is buffered until the writer knows whether more rows follow in
+    /// this commit.
+    buffered_row: Option<(i64, Vec<u8>)>,
 }
 
-/// The file whose changes are being collected.
-struct Current {
+/// The changes collected so far for the current file.
+struct FileChanges {
     file: i64,
     length: Option<u64>,
-    encoder: Encoder,
+    encoder: DeltaEncoder,
     is_changed: bool,
 }
 
-impl Transaction<'_> {
-    /// Goes on with another file, which has `length` bytes after the commit; `None` if it is removed.
-    ///
-    /// # Errors
-    ///
-    /// [`Loss`].
-    pub fn open(&mut self, file: i64, length: Option<u64>) -> Result<(), Loss> {
-        self.close()?;
+impl CommitWriter<'_> {
+    /// Starts adding changes to `file`, and finishes the previous file. `length` is the file's size in bytes after the
+    /// commit, or `None` if the commit deletes the file.
+    pub fn begin_file(&mut self, file: i64, length: Option<u64>) -> Result<(), OwnerError> {
+        self.finish_file()?;
         let stored = self.owner.copy.files.get(&file);
         let before = stored.map(|stored| stored.length);
-        // Pages behind the end count as new once the file has grown.
-        self.current = Some(Current {
+        // Pages beyond the old end of the file are treated as new.
+        self.current = Some(FileChanges {
             file,
             length,
-            encoder: Encoder::new(length),
+            encoder: DeltaEncoder::new(length),
             is_changed: before != Some(length),
         });
         Ok(())
     }
 
-    /// Adds a page of that file, from 0.
-    ///
-    /// # Errors
-    ///
-    /// [`Loss`].
-    pub fn put(&mut self, page: u32, content: &[u8]) -> Result<(), Loss> {
+    /// Adds a page of the current file. Pages are numbered from 0.
+    pub fn put_page(&mut self, page: u32, content: &[u8]) -> Result<(), OwnerError> {
         let Some(current) = &mut self.current else {
             return Ok(());
         };
         let file = current.file;
         let old = self.owner.copy.read_page(file, page)?;
-        if !current.encoder.add(page, old.as_deref(), content) {
+        if !current.encoder.add_page(page, old.as_deref(), content) {
             return Ok(());
         }
         current.is_changed = true;
         let is_full = current.encoder.len() >= BODY_BYTES_MAX;
-        self.owner.preserve(file, page)?;
-        let k = self.owner.copy.last + 1 + i64::from(self.waiting.is_some());
+        self.owner.preserve_page(file, page)?;
+        let k = self.owner.copy.last_key + 1 + i64::from(self.buffered_row.is_some());
         self.owner.copy.write_page(file, page, content, k)?;
         if is_full {
-            let full = std::mem::replace(&mut current.encoder, Encoder::new(current.length));
+            let full = std::mem::replace(&mut current.encoder, DeltaEncoder::new(current.length));
             current.is_changed = false;
-            self.send(file, full)?;
+            self.queue_row(file, full)?;
         }
         Ok(())
     }
 
-    /// Ends the changes of the current file.
-    fn close(&mut self) -> Result<(), Loss> {
+    fn finish_file(&mut self) -> Result<(), OwnerError> {
         let Some(current) = self.current.take() else {
             return Ok(());
         };
         if current.is_changed {
-            self.send(current.file, current.encoder)?;
+            self.queue_row(current.file, current.encoder)?;
         }
         self.owner.set_length(current.file, current.length)?;
         Ok(())
     }
 
-    /// Stores the row before this one, of which it is known now that it is not the last.
-    fn send(&mut self, file: i64, encoder: Encoder) -> Result<(), Loss> {
-        if let Some((file, body)) = self.waiting.replace((file, encoder.finish()?)) {
-            self.owner.store(file, &body, true)?;
+    /// Buffers a row, and appends the previously buffered row to the log. The previous row is now known not to be the
+    /// last row of its commit.
+    fn queue_row(&mut self, file: i64, encoder: DeltaEncoder) -> Result<(), OwnerError> {
+        if let Some((file, body)) = self.buffered_row.replace((file, encoder.finish()?)) {
+            self.owner.append_row(file, &body, true)?;
         }
         Ok(())
     }
 
-    /// Waits until the cluster has the commit. Does nothing if it has changed nothing.
-    ///
-    /// # Errors
-    ///
-    /// [`Loss`].
-    pub fn finish(mut self) -> Result<(), Loss> {
-        self.close()?;
-        if let Some((file, body)) = self.waiting.take() {
-            self.owner.store(file, &body, false)?;
-            self.owner.copy.retire_files();
+    /// Blocks until the cluster has stored the commit. Does nothing if the commit changed nothing.
+    pub fn finish(mut self) -> Result<(), OwnerError> {
+        self.finish_file()?;
+        if let Some((file, body)) = self.buffered_row.take() {
+            self.owner.append_row(file, &body, false)?;
+            self.owner.copy.remove_superseded_files();
         }
         Ok(())
     }
 }
 
-/// A fold that has begun.
-struct Plan {
+/// The work of one compaction.
+struct CompactionPlan {
+    /// Log key up to which this compaction covers the log.
     through: i64,
+    /// Log key up to which the previous compaction covered the log.
     previous: i64,
-    /// Each file with its length in the table: -1 once it is removed.
+    /// ID, page size and length of each file. The length is -1 for a deleted file.
     lengths: Vec<(i64, u32, i64)>,
     pages: Vec<(i64, u32)>,
 }
 
-/// Writes the pages that have changed since the last fold into their table, and shortens the log, if it is time.
-/// `lock` gives access to the owner; it is held only for moments.
+/// Compacts the log if a compaction is due: writes the pages that changed since the last compaction to the page table,
+/// and deletes old log rows.
 ///
-/// # Errors
-///
-/// [`Loss`].
-pub fn fold<T>(cluster: &Cluster, lock: &Arc<Mutex<T>>, owner: fn(&mut T) -> &mut Owner) -> Result<(), Loss> {
+/// `lock` protects the value that contains the [`Owner`], and `owner` extracts the `Owner` from that value. The lock is
+/// released during requests to the cluster, so that commits can continue.
+pub fn compact_if_due<T>(
+    cluster: &ClusterClient,
+    lock: &Arc<Mutex<T>>,
+    owner: fn(&mut T) -> &mut Owner,
+) -> Result<(), OwnerError> {
     let locked = || lock.lock().unwrap_or_else(PoisonError::into_inner);
     let (app, epoch, plan) = {
         let mut guard = locked();
         let owner = owner(&mut guard);
-        match owner.plan_fold() {
+        match owner.plan_compaction() {
             Some(plan) => (owner.app, owner.epoch, plan),
             None => return Ok(()),
         }
     };
-    let guard_statement = json!([FOLD_GUARD, epoch, plan.previous, app]);
+    let guard_statement = json!([COMPACTION_FENCING_SQL, epoch, plan.previous, app]);
     let mut pages = plan.pages.iter();
     loop {
         let mut statements = vec![guard_statement.clone()];
@@ -453,13 +469,13 @@ pub fn fold<T>(cluster: &Cluster, lock: &Arc<Mutex<T>>, owner: fn(&mut T) -> &mu
             let mut guard = locked();
             let owner = owner(&mut guard);
             for (file, page) in pages.by_ref() {
-                let kept = owner
-                    .folding
+                let preserved = owner
+                    .compacting
                     .as_mut()
-                    .and_then(|folding| folding.remove(&(*file, *page)));
-                let content = match kept.flatten() {
+                    .and_then(|compacting| compacting.remove(&(*file, *page)));
+                let content = match preserved.flatten() {
                     Some(content) => content,
-                    None => owner.copy.read_last_page(*file, *page)?,
+                    None => owner.copy.read_partial_page(*file, *page)?,
                 };
                 if content.is_empty() {
                     continue;
@@ -470,9 +486,9 @@ pub fn fold<T>(cluster: &Cluster, lock: &Arc<Mutex<T>>, owner: fn(&mut T) -> &mu
                      WHERE excluded.seq>seq",
                     page_key(*file, *page),
                     plan.through,
-                    blob(&content)
+                    encode_blob(&content)
                 ]));
-                if bytes >= FOLD_REQUEST_BYTES {
+                if bytes >= COMPACTION_REQUEST_BYTES {
                     break;
                 }
             }
@@ -480,45 +496,54 @@ pub fn fold<T>(cluster: &Cluster, lock: &Arc<Mutex<T>>, owner: fn(&mut T) -> &mu
         if statements.len() == 1 {
             break;
         }
-        fold_some(cluster, &statements)?;
+        send_compaction_request(cluster, &statements)?;
     }
-    finish_fold(cluster, app, epoch, &plan)?;
+    finish_compaction(cluster, app, epoch, &plan)?;
     let mut guard = locked();
     let owner = owner(&mut guard);
-    owner.folding = None;
-    owner.copy.fold = plan.through;
+    owner.compacting = None;
+    owner.copy.compacted_through = plan.through;
     Ok(())
 }
 
 impl Owner {
-    fn plan_fold(&mut self) -> Option<Plan> {
-        let is_new = self.unlisted.is_some_and(|since| since.elapsed() > LISTING_PAUSE);
-        let is_due = is_new || self.commits >= COMMITS_PER_FOLD || self.bytes >= BYTES_PER_FOLD;
-        if !is_due || self.copy.last <= self.copy.fold {
+    fn plan_compaction(&mut self) -> Option<CompactionPlan> {
+        let has_new_file = self
+            .new_file_since
+            .is_some_and(|since| since.elapsed() > NEW_FILE_COMPACTION_DELAY);
+        let is_due = has_new_file
+            || self.commits_since_compaction >= COMMITS_PER_COMPACTION
+            || self.bytes_since_compaction >= BYTES_PER_COMPACTION;
+        if !is_due || self.copy.last_key <= self.copy.compacted_through {
             return None;
         }
-        (self.commits, self.bytes, self.unlisted) = (0, 0, None);
-        let pages: Vec<(i64, u32)> = std::mem::take(&mut self.copy.unfolded).into_keys().collect();
-        self.folding = Some(pages.iter().map(|page| (*page, None)).collect());
-        let files = self.copy.live().into_values();
+        (
+            self.commits_since_compaction,
+            self.bytes_since_compaction,
+            self.new_file_since,
+        ) = (0, 0, None);
+        let pages: Vec<(i64, u32)> = std::mem::take(&mut self.copy.uncompacted).into_keys().collect();
+        self.compacting = Some(pages.iter().map(|page| (*page, None)).collect());
+        let files = self.copy.latest_files().into_values();
         let lengths = files.filter_map(|id| {
             let file = self.copy.files.get(&id)?;
             let length = file.length.map_or(-1, |length| length as i64);
             Some((id, file.page_size, length))
         });
-        Some(Plan {
-            through: self.copy.last,
-            previous: self.copy.fold,
+        Some(CompactionPlan {
+            through: self.copy.last_key,
+            previous: self.copy.compacted_through,
             lengths: lengths.collect(),
             pages,
         })
     }
 }
 
-/// Makes the new pages count, then deletes what they replace.
-fn finish_fold(cluster: &Cluster, app: i64, epoch: i64, plan: &Plan) -> Result<(), Loss> {
+/// Records the new compaction key and file lengths in the cluster, then deletes the log rows and files that are no
+/// longer needed.
+fn finish_compaction(cluster: &ClusterClient, app: i64, epoch: i64, plan: &CompactionPlan) -> Result<(), OwnerError> {
     let mut statements = vec![
-        json!([FOLD_GUARD, epoch, plan.previous, app]),
+        json!([COMPACTION_FENCING_SQL, epoch, plan.previous, app]),
         json!(["UPDATE quorlite_run_app SET fold=? WHERE id=?", plan.through, app]),
     ];
     for (file, page_size, length) in &plan.lengths {
@@ -530,78 +555,79 @@ fn finish_fold(cluster: &Cluster, app: i64, epoch: i64, plan: &Plan) -> Result<(
             page_key(*file, u32::MAX)
         ]));
     }
-    if let Err(loss) = fold_some(cluster, &statements) {
-        // An earlier try may have arrived.
+    if let Err(error) = send_compaction_request(cluster, &statements) {
+        // `COMPACTION_FENCING_SQL` also fails if an earlier attempt of this request succeeded but its response was
+        // lost. Check for that case.
         let query = json!(["SELECT epoch, fold FROM quorlite_run_app WHERE id=?", app]);
-        let rows = cluster.query_patiently(&[query])?;
+        let rows = cluster.query_with_retry(&[query])?;
         let is_done = rows[0]
             .first()
-            .is_some_and(|row| integer(row, 0) == epoch && integer(row, 1) == plan.through);
+            .is_some_and(|row| integer_column(row, 0) == epoch && integer_column(row, 1) == plan.through);
         if !is_done {
-            return Err(loss);
+            return Err(error);
         }
     }
-    if let Err(failure) = delete_folded(cluster, app, plan.previous) {
-        // The next fold deletes them too.
-        tell(&format!("the cluster refuses to delete old commits: {failure}"));
+    if let Err(failure) = delete_obsolete_data(cluster, app, plan.previous) {
+        // The next compaction will delete these rows.
+        log_message(&format!("could not delete old commits from the cluster: {failure}"));
     }
     Ok(())
 }
 
-/// Deletes the commits up to the fold `previous`, and files that were replaced.
-fn delete_folded(cluster: &Cluster, app: i64, previous: i64) -> Result<(), Failure> {
-    // Readers that began before the last fold still need the rows since the previous one.
+/// Deletes the log rows up to key `previous`, which the previous compaction covered. Also deletes each file that a
+/// newer file with the same path has replaced.
+fn delete_obsolete_data(cluster: &ClusterClient, app: i64, previous: i64) -> Result<(), ClusterError> {
+    // Keep the rows after `previous`, because a standby that started its download before the latest compaction still
+    // needs them.
     let rows = json!([
         "DELETE FROM quorlite_run_log WHERE k IN (SELECT k FROM quorlite_run_log WHERE k BETWEEN ? AND ? AND body IS NOT NULL LIMIT ?)",
-        first_key(app),
+        first_log_key(app),
         previous,
         ROWS_PER_DELETION
     ]);
-    delete_all(cluster, &rows)?;
+    repeat_delete_until_done(cluster, &rows)?;
     let replaced = json!([
         "SELECT DISTINCT old.id FROM quorlite_run_file old JOIN quorlite_run_file new USING(app, path) \
          WHERE app=? AND new.id>old.id AND new.bytes IS NOT NULL",
         app
     ]);
-    for row in &cluster.query_patiently(&[replaced])?[0] {
-        let id = integer(row, 0);
+    for row in &cluster.query_with_retry(&[replaced])?[0] {
+        let id = integer_column(row, 0);
         let pages = json!([
             "DELETE FROM quorlite_run_page WHERE k IN (SELECT k FROM quorlite_run_page WHERE k BETWEEN ? AND ? LIMIT 500)",
             page_key(id, 0),
             page_key(id, u32::MAX)
         ]);
-        delete_all(cluster, &pages)?;
+        repeat_delete_until_done(cluster, &pages)?;
         let file = json!(["DELETE FROM quorlite_run_file WHERE id=?", id]);
-        patiently(|| cluster.execute(std::slice::from_ref(&file)))?;
+        with_retry(|| cluster.execute(std::slice::from_ref(&file)))?;
     }
     Ok(())
 }
 
-/// Repeats a deletion until there is nothing left to delete.
-fn delete_all(cluster: &Cluster, statement: &Statement) -> Result<(), Failure> {
-    while patiently(|| cluster.execute(std::slice::from_ref(statement)))?[0]["rows_affected"]
+/// Repeats a `DELETE` until it affects no rows.
+fn repeat_delete_until_done(cluster: &ClusterClient, statement: &JsonStatement) -> Result<(), ClusterError> {
+    while with_retry(|| cluster.execute(std::slice::from_ref(statement)))?[0]["rows_affected"]
         .as_i64()
         .is_some_and(|rows| rows > 0)
     {}
     Ok(())
 }
 
-/// Runs a part of a fold, which begins with [`FOLD_GUARD`]. Tries again as long as the cluster refuses it, for lack of room perhaps:
-/// a fold that is late does no harm.
-fn fold_some(cluster: &Cluster, statements: &[Statement]) -> Result<(), Loss> {
-    let mut is_told = false;
+/// Sends one compaction request, which must start with [`COMPACTION_FENCING_SQL`]. Returns [`OwnerError::TakenOver`] if
+/// that statement fails. Retries after any other error, e.g. a full disk, because delaying a compaction is harmless.
+fn send_compaction_request(cluster: &ClusterClient, statements: &[JsonStatement]) -> Result<(), OwnerError> {
+    let mut is_logged = false;
     loop {
-        match patiently(|| cluster.execute(statements)) {
+        match with_retry(|| cluster.execute(statements)) {
             Ok(_) => return Ok(()),
-            Err(Failure::Refused(reason)) if reason.contains("NOT NULL") => return Err(Loss::TakenOver),
-            Err(failure) if !is_told => {
-                tell(&format!(
-                    "the cluster refuses to fold commits, which is tried again: {failure}"
-                ));
-                is_told = true;
+            Err(ClusterError::Rejected(reason)) if reason.contains("NOT NULL") => return Err(OwnerError::TakenOver),
+            Err(failure) if !is_logged => {
+                log_message(&format!("could not compact the commit log and will retry: {failure}"));
+                is_logged = true;
             }
             Err(_) => {}
         }
-        std::thread::sleep(FOLD_RETRY_PAUSE);
+        std::thread::sleep(COMPACTION_RETRY_DELAY);
     }
 }

@@ -1,12 +1,19 @@
-//! The life of `quorlite run` on one machine: follows the owner, takes over when it is gone, runs the application.
+//! The main loop of `quorlite run` on one machine: stays on standby, takes over when the owner fails, and runs the
+//! application.
 //!
 //! ```text
-//!  standby ──nobody owns it, or its beat has stopped for 3 s──► take over ──► fetch the rest ──► run the application
-//!     ▲                                                                                               │
-//!     └───────────────────── another machine has taken over: end the application ◄────────────────────┘
+//!  standby ──no owner, or no heartbeat for 3 s──► take over ──► catch up ──► run the application
+//!     ▲                                                                              │
+//!     └───────────── another machine took over: kill the application ◄───────────────┘
 //! ```
 //!
-//! Clocks of different machines are never compared.
+//! Ownership is a lease. The owner increments a heartbeat counter in the cluster once per second, and suspends its
+//! application if no heartbeat has succeeded for 2 seconds. A standby takes over after it has seen the same counter
+//! value for 3 seconds. Each machine measures these durations itself, so clocks of different machines are never
+//! compared.
+//!
+//! The lease only limits stale reads. A former owner cannot commit in any case, because [`crate::owner`] fences it by
+//! epoch.
 
 use std::io::IsTerminal as _;
 use std::net::UdpSocket;
@@ -25,220 +32,230 @@ use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::Error;
-use crate::attachments::Attachments;
-use crate::calls::Calls;
-use crate::cluster::{Access, Cluster, Failure, integer, tell};
-use crate::copy::{Copy, CopyError, first_key};
+use crate::cluster::{ClusterAccess, ClusterClient, ClusterError, integer_column, log_message};
+use crate::copy::{CopyError, LocalCopy, first_log_key};
+use crate::file_watcher::FileWatcher;
 use crate::forward::Forwarder;
-use crate::guard::{Guard, Order};
-use crate::local::{Local, LocalDatabase, Note, databases, linked_database, user_of};
-use crate::owner::{Application, Loss, Owner, fold, read_application, register, take_over};
-use crate::tracker::{Tracker, Trouble, has_journal};
+use crate::guard::{Guard, GuardCommand};
+use crate::local::{
+    LocalDatabase, SavedState, StateDir, find_databases, find_process_using_databases, find_symlinked_database,
+};
+use crate::owner::{Application, Owner, OwnerError, compact_if_due, read_application, register_application, take_over};
+use crate::syscalls::SyscallHandler;
+use crate::tracker::{Tracker, TrackerError, has_hot_journal};
 
-/// Time between two signs of life of the owner.
-const BEAT: Duration = Duration::from_secs(1);
-/// Time without an answer to a sign of life after which the owner stops its application.
-const BEAT_TIME_MAX: Duration = Duration::from_secs(2);
-/// Time without a sign of life after which another machine takes over. Longer than [`BEAT_TIME_MAX`].
-const LEASE: Duration = Duration::from_secs(3);
-/// Time between two looks at the cluster while another machine owns the application.
-const WATCH_PAUSE: Duration = Duration::from_millis(250);
-/// Time between two looks at whether it is time to fold.
-const FOLD_PAUSE: Duration = Duration::from_millis(200);
-/// Time between two notes in the cluster of how far this machine's copy is.
-const REPORT_PAUSE: Duration = Duration::from_secs(5);
-/// Longest wait for the end of an earlier supervisor's application.
-const LOCK_TIME_MAX: Duration = Duration::from_secs(10);
-/// Threads that answer system calls. One of them waits while a commit is stored.
-const CALL_THREADS: usize = 8;
-/// Oldest kernel that can hold a call while signals arrive.
-const KERNEL_MIN: (u32, u32) = (5, 19);
+/// Interval between heartbeats. The owner is the machine that runs the application, and each heartbeat renews its
+/// lease.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// The owner suspends its application if no heartbeat has succeeded for this long.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
+/// A standby takes over after this long without a heartbeat. Must exceed [`HEARTBEAT_TIMEOUT`].
+const LEASE_DURATION: Duration = Duration::from_secs(3);
+/// How often a standby polls the cluster.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How often the owner checks whether compaction is due.
+const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// How often a standby reports its replication progress to the cluster.
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+/// How long to wait for the lock on `.quorlite/lock`. The guard process of a previous supervisor holds that lock until
+/// it has killed its application.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
+/// Number of threads that handle intercepted system calls. Several are needed because a thread blocks while its commit
+/// is being stored.
+const SYSCALL_THREADS: usize = 8;
+/// Oldest Linux version that can keep an intercepted system call blocked while signals arrive.
+const KERNEL_VERSION_MIN: (u32, u32) = (5, 19);
 
-/// Message where the cluster lacks the last commit that was seen.
-const BEHIND: &str =
-    "the cluster lacks commits that this machine has seen: it is another one, or was restored from an older backup";
+/// The message for a cluster that does not have the last commit that this machine has seen.
+const CLUSTER_BEHIND_MESSAGE: &str = "the cluster is missing commits that this machine has seen: either this is a different cluster, or the cluster \
+     was restored from an older backup";
 
-/// The command line of `quorlite run`.
-pub struct Options {
-    /// Name of the application, the same on each machine.
+/// Command-line options of `quorlite run`.
+pub struct RunOptions {
+    /// Name of the application. Must be the same on every machine.
     pub name: String,
-    /// Folder with its databases.
-    pub folder: PathBuf,
-    /// Port on which it listens.
+    /// Directory that contains the application's databases.
+    pub dir: PathBuf,
+    /// Port that the application listens on.
     pub port: Option<u16>,
-    /// Address under which the other machines reach it; found out if it is not given.
+    /// Address that other machines use to reach the application. Detected automatically if `None`.
     pub address: Option<String>,
-    /// Databases that the cluster does not know.
-    pub unknown: Unknown,
+    /// What to do with local databases that the cluster does not recognize.
+    pub unknown_databases: UnknownDatabasePolicy,
     /// The application's command line.
     pub command: Vec<String>,
 }
 
-/// Treatment of local databases that the cluster does not know.
+/// What to do with local databases that the cluster does not recognize: databases that it does not have, or that were
+/// modified while `quorlite run` was not supervising the application.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Unknown {
-    /// Refuse to start.
-    Refuse,
-    /// Store them in place of the cluster's.
+pub enum UnknownDatabasePolicy {
+    /// Exit with an error.
+    Reject,
+    /// Replace the cluster's databases with the local databases (`--import`).
     Import,
-    /// Set them aside, and begin from the cluster's.
+    /// Move the local databases to `.quorlite/kept-TIME` and use the cluster's databases (`--discard`).
     Discard,
 }
 
-/// An event that the supervisor reacts to.
+/// An event that the supervisor handles while the application is running.
 #[derive(Debug)]
-pub enum Event {
-    /// The application has ended.
-    Ended(std::io::Result<ExitStatus>),
-    /// The application must be ended.
-    Trouble(Trouble),
+pub enum SupervisorEvent {
+    /// The application has exited.
+    Exited(std::io::Result<ExitStatus>),
+    /// Replication failed, so the application must be killed.
+    Failed(TrackerError),
     /// Another machine has taken over.
-    Lost,
-    /// The operator has sent a signal.
-    Signal(Order),
+    OwnershipLost,
+    /// The supervisor received a signal.
+    Signal(GuardCommand),
 }
 
-/// The work that is left once the application has ended.
-enum Next {
-    /// End with this code.
+/// What the supervisor does after the application has exited.
+enum NextStep {
+    /// Exit with this code.
     Exit(i32),
-    /// Follow the machine that has taken over.
-    Follow,
+    /// Become a standby of the machine that took over.
+    Standby,
 }
 
-/// Runs the application whenever this machine is its owner, until it ends in good order or a signal comes.
-///
-/// # Errors
-///
-/// [`Error`]: something that the operator must change.
-pub fn run(access: &Arc<Access>, options: &Options) -> Result<i32, Error> {
-    check_kernel()?;
+/// Runs the application whenever this machine is the owner. Returns the exit code when the application exits or the
+/// supervisor is terminated by a signal.
+pub fn run(access: &Arc<ClusterAccess>, options: &RunOptions) -> Result<i32, Error> {
+    check_kernel_version()?;
     let file_limit = raise_file_limit();
-    let folder = prepare_folder(&options.folder)?;
-    let local = open_local(&folder)?;
-    let cluster = Cluster::new(access)?;
-    cluster.learn_nodes();
-    let app = register(&cluster, &options.name)?;
+    let dir = create_data_dir(&options.dir)?;
+    let state_dir = lock_state_dir(&dir)?;
+    let cluster = ClusterClient::new(access)?;
+    cluster.discover_nodes();
+    let app = register_application(&cluster, &options.name)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .enable_all()
         .build()
-        .map_err(Error::system("start a runtime"))?;
+        .map_err(Error::system("start the async I/O runtime"))?;
     let (events, received) = mpsc::channel();
     let is_running = Arc::new(AtomicBool::new(false));
     forward_signals(&runtime, &events, &is_running);
-    let mut machine = Machine {
+    let mut supervisor = Supervisor {
         access,
         options,
-        folder,
-        local,
+        dir,
+        state_dir,
         cluster,
         app,
-        epoch: random_epoch()?,
+        epoch: generate_epoch()?,
         runtime,
         is_import: false,
-        former: None,
+        previous_state: None,
         is_running,
         file_limit,
     };
-    let copy = machine.follow()?;
-    let ran = machine.own(copy, &events, &received);
-    if ran.is_err() {
-        machine.release();
+    let copy = supervisor.run_standby()?;
+    let result = supervisor.run_as_owner(copy, &events, &received);
+    if result.is_err() {
+        supervisor.release_ownership();
     }
-    match ran? {
-        Next::Exit(code) => Ok(code),
-        Next::Follow => {
-            // A fresh process: threads that wait for the old application's calls end with this one.
-            drop(machine);
+    match result? {
+        NextStep::Exit(code) => Ok(code),
+        NextStep::Standby => {
+            // Re-execute this program to terminate the threads that are still waiting for the killed application's
+            // system calls.
+            drop(supervisor);
             let _ = setrlimit(Resource::Nofile, file_limit);
             let error = Command::new("/proc/self/exe").args(std::env::args_os().skip(1)).exec();
-            Err(Error::system("start again")(error))
+            Err(Error::system("restart as a standby")(error))
         }
     }
 }
 
-/// A machine that may run the application.
-struct Machine<'a> {
-    access: &'a Arc<Access>,
-    options: &'a Options,
-    folder: PathBuf,
-    local: Local,
-    cluster: Cluster,
+/// The supervisor's state, both as a standby and as the owner.
+struct Supervisor<'a> {
+    access: &'a Arc<ClusterAccess>,
+    options: &'a RunOptions,
+    dir: PathBuf,
+    state_dir: StateDir,
+    cluster: ClusterClient,
     app: i64,
-    /// New at each start.
+    /// Random ID of this supervisor process. It serves as the fencing token: the cluster accepts commits only from the
+    /// current owner's epoch. Epochs are compared for equality and have no order.
     epoch: i64,
     runtime: Runtime,
-    /// Whether the local databases take the place of the cluster's.
+    /// Whether the local databases replace the cluster's databases.
     is_import: bool,
-    /// The knowledge of the last supervisor on this machine.
-    former: Option<Note>,
-    /// Whether there is an application that a signal must end first.
+    /// The state that the previous supervisor on this machine saved.
+    previous_state: Option<SavedState>,
+    /// Whether the application is running. Signals are forwarded to the application only while this is `true`.
     is_running: Arc<AtomicBool>,
-    /// The application's limit of open files.
+    /// The original open file limit, which the application inherits.
     file_limit: Rlimit,
 }
 
-impl Machine<'_> {
-    /// Keeps a copy up to date until this machine owns the application.
-    fn follow(&mut self) -> Result<Copy, Error> {
-        let mut local = self.examine_folder()?;
-        let address = self.address();
+impl Supervisor<'_> {
+    /// Runs as a standby: keeps a local copy of the replicated files up to date, and takes over when the owner's lease
+    /// expires. Returns the copy once this machine is the owner.
+    fn run_standby(&mut self) -> Result<LocalCopy, Error> {
+        let mut dir_state = self.inspect_data_dir()?;
+        let address = self.advertised_address();
         let mut forwarder = self
             .options
             .port
             .map(|port| Forwarder::start(self.runtime.handle(), port));
-        let mut copy = self.fetch_copy()?;
-        let mut watch = Watch::default();
+        let mut copy = self.fetch_copy_with_retry()?;
+        let mut monitor = LeaseMonitor::default();
         let mut reported: Option<Instant> = None;
         loop {
             match read_application(&self.cluster, self.app) {
+                // An earlier takeover request succeeded, although its response was lost.
                 Ok(seen) if seen.epoch == self.epoch => break,
                 Ok(seen) => {
-                    let is_free = self.was_owner(&seen) || watch.is_free(&seen);
-                    self.judge_unknown(&local.unknown, &watch, &seen, copy.live().is_empty())?;
+                    let is_available =
+                        self.is_previous_supervisor_owner(&seen) || monitor.observe_and_check_expiry(&seen);
+                    self.check_unknown_databases(&dir_state.unknown, &monitor, &seen, copy.latest_files().is_empty())?;
                     if let Some(forwarder) = &forwarder {
-                        let target = address_of(&seen.owner);
-                        // Nobody listens here yet but the forwarder itself.
+                        let target = parse_owner_address(&seen.owner);
+                        // Never forward to this machine's own address. Only the forwarder listens there, so the
+                        // connection would loop.
                         forwarder.set_target(if target == address { "" } else { &target });
                     }
-                    watch.tell_owner(&seen);
-                    if is_free && local.is_undecided && !watch.is_alive {
-                        watch.tell_undecided();
-                    } else if is_free && self.is_whole(&copy)? {
-                        let owner = json!({"machine": machine_name(), "address": address, "since": seconds_now()});
+                    monitor.log_owner_if_changed(&seen);
+                    if is_available && dir_state.needs_operator && !monitor.has_seen_live_owner {
+                        monitor.log_manual_start_required();
+                    } else if is_available && self.cluster_has_all_commits(&copy)? {
+                        let owner = json!({"machine": machine_name(), "address": address, "since": unix_seconds_now()});
                         match take_over(&self.cluster, &seen, self.epoch, &owner) {
                             Ok(()) => break,
-                            Err(failure @ Failure::Denied(_)) => return Err(failure.into()),
-                            // Another machine was faster, or the next look tells.
-                            Err(_) => watch = Watch::default(),
+                            Err(failure @ ClusterError::Denied(_)) => return Err(failure.into()),
+                            // Either another machine took over first, or the outcome is unknown and the next poll will
+                            // reveal the owner.
+                            Err(_) => monitor = LeaseMonitor::default(),
                         }
                         continue;
                     }
                 }
-                Err(Failure::Unknown(_)) => watch.forget(),
+                Err(ClusterError::Unknown(_)) => monitor.restart_timer(),
                 Err(failure) => return Err(failure.into()),
             }
-            match copy.follow(&self.cluster) {
+            match copy.fetch_commits(&self.cluster) {
                 Ok(true) => continue,
-                Ok(false) | Err(CopyError::Cluster(Failure::Unknown(_))) => {}
-                Err(CopyError::TooOld) => {
-                    if self.is_behind(self.app, copy.last_row())? {
-                        tell(BEHIND);
-                        (local.is_undecided, watch) = (true, Watch::default());
+                Ok(false) | Err(CopyError::Cluster(ClusterError::Unknown(_))) => {}
+                Err(CopyError::Stale) => {
+                    if self.is_cluster_behind(self.app, copy.last_row())? {
+                        log_message(CLUSTER_BEHIND_MESSAGE);
+                        (dir_state.needs_operator, monitor) = (true, LeaseMonitor::default());
                     }
-                    copy = self.fetch_copy()?;
+                    copy = self.fetch_copy_with_retry()?;
                 }
                 Err(error) => return Err(error.into()),
             }
-            if reported.is_none_or(|at| at.elapsed() > REPORT_PAUSE) {
-                self.report(copy.last);
-                if !local.is_undecided || watch.is_alive {
-                    self.note_copy(copy.last_row());
+            if reported.is_none_or(|at| at.elapsed() > REPORT_INTERVAL) {
+                self.report_progress(copy.last_key);
+                if !dir_state.needs_operator || monitor.has_seen_live_owner {
+                    self.save_standby_state(copy.last_row());
                 }
                 reported = Some(Instant::now());
             }
-            std::thread::sleep(WATCH_PAUSE);
+            std::thread::sleep(POLL_INTERVAL);
         }
         if let Some(forwarder) = forwarder.take() {
             forwarder.stop(self.runtime.handle());
@@ -246,343 +263,393 @@ impl Machine<'_> {
         Ok(copy)
     }
 
-    /// Returns whether the cluster still has all that this copy has.
-    fn is_whole(&self, copy: &Copy) -> Result<bool, Error> {
-        Ok(!self.is_behind(self.app, copy.last_row())?)
+    /// Queries the cluster and returns whether it still has every commit in `copy`.
+    fn cluster_has_all_commits(&self, copy: &LocalCopy) -> Result<bool, Error> {
+        Ok(!self.is_cluster_behind(self.app, copy.last_row())?)
     }
 
-    fn fetch_copy(&self) -> Result<Copy, Error> {
+    /// Downloads a new local copy of the replicated files. Retries if the cluster does not respond or the copy becomes
+    /// stale during the download.
+    fn fetch_copy_with_retry(&self) -> Result<LocalCopy, Error> {
         loop {
-            match Copy::fetch(&self.cluster, self.app, &self.local.copy_folder()) {
-                Err(CopyError::TooOld | CopyError::Cluster(Failure::Unknown(_))) => {}
+            match LocalCopy::fetch(&self.cluster, self.app, &self.state_dir.copy_dir()) {
+                Err(CopyError::Stale | CopyError::Cluster(ClusterError::Unknown(_))) => {}
                 fetched => return Ok(fetched?),
             }
         }
     }
 
-    /// Looks at what is in the folder, and at what the last supervisor here has left.
-    fn examine_folder(&mut self) -> Result<LocalState, Error> {
-        let folder = self.folder.display();
-        if let Some(link) = linked_database(&self.folder).map_err(Error::file(&self.folder))? {
-            return Err(Error::Refused(format!(
-                "{folder}/{link} is a symbolic link, so its commits would go to a place that is not watched; move the database here"
+    /// Checks that the data directory can be replicated, loads the previous supervisor's saved state, and finds the
+    /// local databases that the cluster does not recognize. With `--discard`, moves those databases out of the way.
+    fn inspect_data_dir(&mut self) -> Result<DataDirState, Error> {
+        let dir = self.dir.display();
+        if let Some(link) = find_symlinked_database(&self.dir).map_err(Error::file(&self.dir))? {
+            return Err(Error::Precondition(format!(
+                "{dir}/{link} is a symbolic link, so commits to that database would not be replicated; move the \
+                 database into this directory"
             )));
         }
-        let found = databases(&self.folder).map_err(Error::file(&self.folder))?;
-        if let Some(user) = user_of(&self.folder, &found) {
-            return Err(Error::Refused(format!(
-                "{user} has a database in {folder} open, and its writes would not reach the cluster: end it first"
+        let found = find_databases(&self.dir).map_err(Error::file(&self.dir))?;
+        if let Some(process) = find_process_using_databases(&self.dir, &found) {
+            return Err(Error::Precondition(format!(
+                "{process} has a database in {dir} open, and its writes would not be replicated; stop that process first"
             )));
         }
-        let note = self.local.note().filter(|note| note.name == self.options.name);
-        let is_behind = match &note {
-            Some(note) => self.is_behind(note.app, note.last)?,
+        let state = self
+            .state_dir
+            .read_state()
+            .filter(|state| state.name == self.options.name);
+        let is_cluster_behind = match &state {
+            Some(state) => self.is_cluster_behind(state.app, state.last_row)?,
             None => false,
         };
-        self.former = note.filter(|note| note.app == self.app && !is_behind);
-        let unknown = if is_behind {
-            tell(BEHIND);
+        self.previous_state = state.filter(|state| state.app == self.app && !is_cluster_behind);
+        let unknown = if is_cluster_behind {
+            log_message(CLUSTER_BEHIND_MESSAGE);
             found
         } else {
-            let unknown = self.local.unknown_databases(self.former.as_ref());
-            unknown.map_err(Error::file(&self.folder))?
+            let unknown = self.state_dir.find_unreplicated_databases(self.previous_state.as_ref());
+            unknown.map_err(Error::file(&self.dir))?
         };
-        if self.options.unknown != Unknown::Discard {
-            return Ok(LocalState {
-                is_undecided: is_behind && unknown.is_empty(),
+        if self.options.unknown_databases != UnknownDatabasePolicy::Discard {
+            return Ok(DataDirState {
+                needs_operator: is_cluster_behind && unknown.is_empty(),
                 unknown,
             });
         }
         if !unknown.is_empty() {
-            let kept = self.local.keep(&unknown).map_err(Error::file(&self.folder))?;
-            tell(&format!("the databases of this machine are in {} now", kept.display()));
+            let kept = self
+                .state_dir
+                .preserve_databases(&unknown)
+                .map_err(Error::file(&self.dir))?;
+            log_message(&format!("moved the local databases to {}", kept.display()));
         }
-        self.note_copy((first_key(self.app), 0));
-        self.flush_note();
-        Ok(LocalState::default())
+        self.save_standby_state((first_log_key(self.app), 0));
+        self.sync_state();
+        Ok(DataDirState::default())
     }
 
-    /// Returns whether the cluster lacks the last commit that was seen here, by its key and its epoch.
-    fn is_behind(&self, app: i64, (last, epoch): (i64, i64)) -> Result<bool, Error> {
+    /// Queries the cluster and returns whether it is missing the last commit that this machine has seen. That commit is
+    /// identified by its log key (`last`) and its epoch. A different application ID (`app`) also counts as missing.
+    fn is_cluster_behind(&self, app: i64, (last, epoch): (i64, i64)) -> Result<bool, Error> {
         if app != self.app {
             return Ok(true);
         }
-        let rows = self.cluster.query_patiently(&[
+        let rows = self.cluster.query_with_retry(&[
             json!(["SELECT fold FROM quorlite_run_app WHERE id=?", self.app]),
             json!(["SELECT epoch FROM quorlite_run_log WHERE k=?", last]),
         ])?;
-        let fold = rows[0].first().map_or(0, |row| integer(row, 0));
+        let compacted_through = rows[0].first().map_or(0, |row| integer_column(row, 0));
         Ok(match rows[1].first() {
-            Some(row) => epoch != 0 && integer(row, 0) != epoch,
-            None => last > fold,
+            Some(row) => epoch != 0 && integer_column(row, 0) != epoch,
+            // A missing row is expected if compaction has deleted it.
+            None => last > compacted_through,
         })
     }
 
-    /// Decides about local databases that the cluster does not know. The first machine brings its own: `is_first` says that
-    /// the cluster has none yet.
-    fn judge_unknown(
+    /// Decides whether to import the local databases that the cluster does not recognize, and sets `is_import`
+    /// accordingly. They are imported if `--import` was given or the cluster has no files yet (`is_cluster_empty`).
+    /// Fails if they may not be imported, or cannot be imported safely.
+    fn check_unknown_databases(
         &mut self,
         unknown: &[LocalDatabase],
-        watch: &Watch,
+        monitor: &LeaseMonitor,
         seen: &Application,
-        is_first: bool,
+        is_cluster_empty: bool,
     ) -> Result<(), Error> {
         if unknown.is_empty() {
             return Ok(());
         }
-        self.is_import = is_first || self.options.unknown == Unknown::Import;
+        self.is_import = is_cluster_empty || self.options.unknown_databases == UnknownDatabasePolicy::Import;
         if !self.is_import {
-            return Err(Error::Refused(refusal(&self.folder, unknown)));
+            return Err(Error::Precondition(unknown_databases_message(&self.dir, unknown)));
         }
-        if let Some(database) = unknown.iter().find(|found| has_journal(&self.folder, &found.path)) {
-            let path = self.folder.join(&database.path);
-            return Err(Error::Refused(format!(
-                "{path} was not closed in good order, and SQLite must undo what was left half done: run `sqlite3 {path} .tables`, or start \
-                 the application once without `quorlite run`",
+        if let Some(database) = unknown.iter().find(|found| has_hot_journal(&self.dir, &found.path)) {
+            let path = self.dir.join(&database.path);
+            return Err(Error::Precondition(format!(
+                "{path} was not closed cleanly and has a hot journal; run `sqlite3 {path} .tables` to roll it back, \
+                 or start the application once without `quorlite run`",
                 path = path.display()
             )));
         }
-        if !is_first && watch.is_alive && !seen.owner.is_empty() {
-            let machine = machine_of(&seen.owner);
-            return Err(Error::Refused(format!(
-                "--import replaces the databases in the cluster, but {machine} runs the application: stop `quorlite run` on all other machines first"
+        if !is_cluster_empty && monitor.has_seen_live_owner && !seen.owner.is_empty() {
+            let machine = parse_owner_machine(&seen.owner);
+            return Err(Error::Precondition(format!(
+                "--import replaces the databases in the cluster, but {machine} is running the application; stop \
+                 `quorlite run` on all other machines first"
             )));
         }
         Ok(())
     }
 
-    /// Returns whether the last supervisor in this folder still counts as the owner. It has ended, and so has its application, or its
-    /// lock would not be free.
-    fn was_owner(&self, seen: &Application) -> bool {
-        let is_same = |former: &Note| former.epoch == seen.epoch && machine_of(&seen.owner) == machine_name();
-        self.former.as_ref().is_some_and(is_same)
+    /// Returns whether the cluster still lists this directory's previous supervisor as the owner. In that case, there
+    /// is no need to wait for the lease to expire: this process holds the lock file, which proves that the previous
+    /// supervisor and its application have exited.
+    fn is_previous_supervisor_owner(&self, seen: &Application) -> bool {
+        let is_same =
+            |former: &SavedState| former.epoch == seen.epoch && parse_owner_machine(&seen.owner) == machine_name();
+        self.previous_state.as_ref().is_some_and(is_same)
     }
 
-    /// Notes how far the copy on this machine is.
-    fn note_copy(&self, last: (i64, i64)) {
-        let former = self.former.as_ref();
-        let note = Note {
+    /// Saves the position of this standby's local copy in the state file. `last` is the key and epoch of the last log
+    /// row in the copy.
+    fn save_standby_state(&self, last: (i64, i64)) {
+        let former = self.previous_state.as_ref();
+        let state = SavedState {
             name: self.options.name.clone(),
             app: self.app,
-            last,
+            last_row: last,
             epoch: former.map_or(0, |former| former.epoch),
-            seen: former.map_or(UNIX_EPOCH, |former| former.seen),
-            is_over: former.is_none_or(|former| former.is_over),
+            last_alive: former.map_or(UNIX_EPOCH, |former| former.last_alive),
+            has_exited: former.is_none_or(|former| former.has_exited),
         };
-        self.write_note(&note);
+        self.save_state(&state);
     }
 
-    fn write_note(&self, note: &Note) {
-        if let Err(error) = self.local.write_note(note) {
-            tell(&format!("write the supervisor's state: {error}"));
+    fn save_state(&self, state: &SavedState) {
+        if let Err(error) = self.state_dir.write_state(state) {
+            log_message(&format!("could not write the supervisor state file: {error}"));
         }
     }
 
-    /// Sees to it that the next start knows the note, even after a power cut.
-    fn flush_note(&self) {
-        if let Err(error) = self.local.flush_note() {
-            tell(&format!("flush the supervisor's state: {error}"));
+    /// Fsyncs the state file so that it survives a power failure.
+    fn sync_state(&self) {
+        if let Err(error) = self.state_dir.sync_state() {
+            log_message(&format!("could not fsync the supervisor state file: {error}"));
         }
     }
 
-    /// Tells the cluster how far the copy on this machine is, for `quorlite run status`.
-    fn report(&self, last: i64) {
+    /// Reports `last`, the key of the last log row in this machine's copy, to the cluster. `quorlite run status` uses
+    /// the key to show replication lag.
+    fn report_progress(&self, last: i64) {
         let row = json!([
             "INSERT OR REPLACE INTO quorlite_run_copy VALUES(?, ?, ?, unixepoch())",
             self.app,
             machine_name(),
             last
         ]);
-        // The next one comes soon.
+        // Ignore failures, because the report is repeated periodically.
         let _ = self.cluster.execute(&[row]);
     }
 
-    /// Runs the application as its owner.
-    fn own(&mut self, copy: Copy, events: &Sender<Event>, received: &Receiver<Event>) -> Result<Next, Error> {
-        let last = Arc::new(AtomicI64::new(copy.last));
+    /// Installs the cluster's databases in the data directory, or imports the local databases into the cluster. Then
+    /// runs the application until the application exits or this machine loses ownership.
+    fn run_as_owner(
+        &mut self,
+        copy: LocalCopy,
+        events: &Sender<SupervisorEvent>,
+        received: &Receiver<SupervisorEvent>,
+    ) -> Result<NextStep, Error> {
+        let last = Arc::new(AtomicI64::new(copy.last_key));
         let guard = Arc::new(OnceLock::new());
-        let beat = Beat {
-            cluster: Cluster::new(self.access)?.with_timeout(BEAT * 4 / 5),
+        let heartbeat = Heartbeat {
+            cluster: ClusterClient::new(self.access)?.with_timeout(HEARTBEAT_INTERVAL * 4 / 5),
             app: self.app,
             epoch: self.epoch,
             guard: Arc::clone(&guard),
             events: events.clone(),
         };
-        std::thread::spawn(move || beat.run());
-        let copy = self.complete(copy)?;
+        // Start heartbeats first, because catching up and copying files can take longer than the lease.
+        std::thread::spawn(move || heartbeat.run());
+        let copy = self.catch_up(copy)?;
         let machine = machine_name();
-        if self.is_import && self.options.unknown != Unknown::Import && !copy.live().is_empty() {
-            return Err(Error::Refused(
-                "another machine has stored its databases a moment ago: start again to see what can be done".to_owned(),
+        if self.is_import
+            && self.options.unknown_databases != UnknownDatabasePolicy::Import
+            && !copy.latest_files().is_empty()
+        {
+            return Err(Error::Precondition(
+                "could not import the local databases: another machine has just imported its databases; run the \
+                 command again with --import to replace the cluster's databases, or with --discard to use the \
+                 cluster's databases"
+                    .to_owned(),
             ));
         }
         if !self.is_import {
-            // If this ends half-way, the next start must know that the files are the cluster's.
-            self.note(last.load(Ordering::Relaxed), false);
-            self.flush_note();
-            let is_first = self.former.as_ref().is_none_or(|former| former.epoch == 0);
-            let placed = self.local.place(&copy, is_first);
-            placed.map_err(Error::file(&self.folder))?;
+            // Save the state first. If replacing the files is interrupted, the next supervisor must know that the
+            // modified files came from the cluster.
+            self.save_owner_state(last.load(Ordering::Relaxed), false);
+            self.sync_state();
+            let is_first_run = self.previous_state.as_ref().is_none_or(|former| former.epoch == 0);
+            let placed = self.state_dir.install_copy(&copy, is_first_run);
+            placed.map_err(Error::file(&self.dir))?;
         }
-        let owner = Owner::new(Cluster::new(self.access)?, self.app, self.epoch, copy);
-        let mut tracker = Tracker::new(&self.folder, owner).map_err(Error::file(&self.folder))?;
+        let owner = Owner::new(ClusterClient::new(self.access)?, self.app, self.epoch, copy);
+        let mut tracker = Tracker::new(&self.dir, owner).map_err(Error::file(&self.dir))?;
         if self.is_import {
             let count = tracker.import()?;
-            tell(&format!("stored {count} databases of this machine in the cluster"));
+            log_message(&format!("imported {count} local databases into the cluster"));
         }
-        last.store(tracker.owner.copy.last, Ordering::Relaxed);
-        self.note(last.load(Ordering::Relaxed), false);
-        self.flush_note();
-        let (started, listener) = Guard::start(&self.options.command, &self.local.lock, self.file_limit)
-            .map_err(|error| Error::Refused(filter_refusal(&error)))?;
+        last.store(tracker.owner.copy.last_key, Ordering::Relaxed);
+        self.save_owner_state(last.load(Ordering::Relaxed), false);
+        self.sync_state();
+        let (started, listener) = Guard::start(&self.options.command, &self.state_dir.lock, self.file_limit)
+            .map_err(|error| Error::Precondition(seccomp_error_message(&error)))?;
         let tracker = Arc::new(Mutex::new(tracker));
-        let calls = Arc::new(Calls {
+        let handler = Arc::new(SyscallHandler {
             listener,
-            folder: self.folder.clone(),
+            dir: self.dir.clone(),
             tracker: Arc::clone(&tracker),
             events: events.clone(),
-            outside: Mutex::default(),
+            warned_paths: Mutex::default(),
         });
-        for _ in 0..CALL_THREADS {
-            let calls = Arc::clone(&calls);
-            std::thread::spawn(move || calls.serve());
+        for _ in 0..SYSCALL_THREADS {
+            let handler = Arc::clone(&handler);
+            std::thread::spawn(move || handler.serve());
         }
-        self.start_folding(&tracker, &last, events)?;
-        let attachments = Attachments::new(&self.folder, &tracker).map_err(Error::file(&self.folder))?;
+        self.start_compaction_thread(&tracker, &last, events)?;
+        let file_watcher = FileWatcher::new(&self.dir, &tracker).map_err(Error::file(&self.dir))?;
         let failed = events.clone();
         std::thread::spawn(move || {
-            if let Err(trouble) = attachments.run() {
-                let _ = failed.send(Event::Trouble(trouble));
+            if let Err(failure) = file_watcher.run() {
+                let _ = failed.send(SupervisorEvent::Failed(failure));
             }
         });
         let waiting = started.try_clone().map_err(Error::system("wait for the application"))?;
         let ended = events.clone();
-        std::thread::spawn(move || ended.send(Event::Ended(waiting.wait())));
+        std::thread::spawn(move || ended.send(SupervisorEvent::Exited(waiting.wait())));
         self.is_running.store(true, Ordering::SeqCst);
-        started.order(Order::Start);
-        tell(&format!("{machine} runs {}", self.options.name));
+        started.send(GuardCommand::Start);
+        log_message(&format!("{machine} is running {}", self.options.name));
         let guard = guard.get_or_init(|| started);
-        self.attend(guard, &last, received)
+        self.supervise_application(guard, &last, received)
     }
 
-    /// Brings the copy to the row of the takeover.
-    fn complete(&self, mut copy: Copy) -> Result<Copy, Error> {
+    /// Applies the remaining log rows to the copy, up to and including the row that this machine's takeover inserted.
+    fn catch_up(&self, mut copy: LocalCopy) -> Result<LocalCopy, Error> {
         loop {
-            match copy.follow(&self.cluster) {
-                Ok(true) | Err(CopyError::Cluster(Failure::Unknown(_))) => {}
+            match copy.fetch_commits(&self.cluster) {
+                Ok(true) | Err(CopyError::Cluster(ClusterError::Unknown(_))) => {}
                 Ok(false) => break,
-                Err(CopyError::TooOld) if self.is_behind(self.app, copy.last_row())? => {
-                    return Err(Error::Refused(BEHIND.to_owned()));
+                Err(CopyError::Stale) if self.is_cluster_behind(self.app, copy.last_row())? => {
+                    return Err(Error::Precondition(CLUSTER_BEHIND_MESSAGE.to_owned()));
                 }
-                Err(CopyError::TooOld) => copy = self.fetch_copy()?,
+                Err(CopyError::Stale) => copy = self.fetch_copy_with_retry()?,
                 Err(error) => return Err(error.into()),
             }
         }
-        copy.trim().map_err(Error::file(&self.folder))?;
+        copy.truncate_files().map_err(Error::file(&self.dir))?;
         Ok(copy)
     }
 
-    fn start_folding(
+    /// Starts the thread that compacts the commit log. The thread also keeps `last` set to the key of the last stored
+    /// log row.
+    fn start_compaction_thread(
         &self,
         tracker: &Arc<Mutex<Tracker>>,
         last: &Arc<AtomicI64>,
-        events: &Sender<Event>,
+        events: &Sender<SupervisorEvent>,
     ) -> Result<(), Error> {
-        let cluster = Cluster::new(self.access)?;
+        let cluster = ClusterClient::new(self.access)?;
         let (tracker, last, events) = (Arc::clone(tracker), Arc::clone(last), events.clone());
         std::thread::spawn(move || {
             loop {
-                std::thread::sleep(FOLD_PAUSE);
-                if let Err(loss) = fold(&cluster, &tracker, |tracker| &mut tracker.owner) {
-                    let _ = events.send(Event::Trouble(loss.into()));
+                std::thread::sleep(COMPACTION_CHECK_INTERVAL);
+                if let Err(error) = compact_if_due(&cluster, &tracker, |tracker| &mut tracker.owner) {
+                    let _ = events.send(SupervisorEvent::Failed(error.into()));
                     return;
                 }
                 if let Ok(tracker) = tracker.try_lock() {
-                    last.store(tracker.owner.copy.last, Ordering::Relaxed);
+                    last.store(tracker.owner.copy.last_key, Ordering::Relaxed);
                 }
             }
         });
         Ok(())
     }
 
-    /// Waits for the end of the application, and sees to it that it ends when it must.
-    fn attend(&self, guard: &Guard, last: &AtomicI64, events: &Receiver<Event>) -> Result<Next, Error> {
+    /// Forwards signals to the application until the application exits. Kills the application if ownership is lost or
+    /// replication fails.
+    fn supervise_application(
+        &self,
+        guard: &Guard,
+        last: &AtomicI64,
+        events: &Receiver<SupervisorEvent>,
+    ) -> Result<NextStep, Error> {
         let mut next = None;
-        let mut signals = 0;
+        let mut terminate_requests = 0;
         loop {
-            self.note(last.load(Ordering::Relaxed), false);
-            match events.recv_timeout(BEAT) {
-                Ok(Event::Ended(status)) => {
+            self.save_owner_state(last.load(Ordering::Relaxed), false);
+            match events.recv_timeout(HEARTBEAT_INTERVAL) {
+                Ok(SupervisorEvent::Exited(status)) => {
                     self.is_running.store(false, Ordering::SeqCst);
-                    self.note(last.load(Ordering::Relaxed), true);
-                    self.flush_note();
+                    self.save_owner_state(last.load(Ordering::Relaxed), true);
+                    self.sync_state();
                     match next {
-                        Some(Ok(Next::Follow)) if signals > 0 => return Ok(Next::Exit(0)),
+                        Some(Ok(NextStep::Standby)) if terminate_requests > 0 => return Ok(NextStep::Exit(0)),
                         Some(next) => return next,
                         None => {}
                     }
-                    self.release();
-                    let status = status.map_err(Error::system("the guard of the application was killed"))?;
+                    self.release_ownership();
+                    let status = status.map_err(Error::system(
+                        "read the application's exit status from the guard process",
+                    ))?;
                     let code = match status.signal() {
-                        // As it was told.
-                        Some(_) if signals > 0 => 0,
+                        // The operator requested the shutdown, so this is not a failure.
+                        Some(_) if terminate_requests > 0 => 0,
                         Some(signal) => 128 + signal,
                         None => status.code().unwrap_or_default(),
                     };
-                    tell(&format!("the application has ended: {status}"));
-                    return Ok(Next::Exit(code));
+                    log_message(&format!("the application exited: {status}"));
+                    return Ok(NextStep::Exit(code));
                 }
-                Ok(Event::Signal(Order::Terminate)) => {
-                    signals += 1;
-                    // The terminal has sent its signal to the application too.
-                    let is_known = signals == 1 && std::io::stdin().is_terminal();
-                    if !is_known {
-                        guard.order(if signals > 2 { Order::Kill } else { Order::Terminate });
+                Ok(SupervisorEvent::Signal(GuardCommand::Terminate)) => {
+                    terminate_requests += 1;
+                    // On Ctrl-C, the terminal has already sent the signal to the application.
+                    let is_delivered = terminate_requests == 1 && std::io::stdin().is_terminal();
+                    if !is_delivered {
+                        guard.send(if terminate_requests > 2 {
+                            GuardCommand::Kill
+                        } else {
+                            GuardCommand::Terminate
+                        });
                     }
                 }
-                Ok(Event::Signal(order)) => guard.order(order),
-                Ok(Event::Lost | Event::Trouble(Trouble::Loss(Loss::TakenOver))) => {
-                    tell("another machine has taken over: the application ends here");
-                    next = Some(Ok(Next::Follow));
-                    guard.order(Order::Kill);
+                Ok(SupervisorEvent::Signal(command)) => guard.send(command),
+                Ok(
+                    SupervisorEvent::OwnershipLost
+                    | SupervisorEvent::Failed(TrackerError::Owner(OwnerError::TakenOver)),
+                ) => {
+                    log_message("another machine has taken over; killing the local application");
+                    next = Some(Ok(NextStep::Standby));
+                    guard.send(GuardCommand::Kill);
                 }
-                Ok(Event::Trouble(trouble)) => {
-                    tell(&format!("the application ends: {trouble}"));
-                    next = Some(Err(trouble.into()));
-                    guard.order(Order::Kill);
+                Ok(SupervisorEvent::Failed(failure)) => {
+                    log_message(&format!("killing the application: {failure}"));
+                    next = Some(Err(failure.into()));
+                    guard.send(GuardCommand::Kill);
                 }
                 Err(RecvTimeoutError::Timeout) => {}
-                Err(error) => return Err(Error::Refused(error.to_string())),
+                Err(error) => return Err(Error::Precondition(error.to_string())),
             }
         }
     }
 
-    /// Notes that the application runs here, or has ended.
-    fn note(&self, last: i64, is_over: bool) {
-        let note = Note {
+    /// Records in the state file that the application is running on this machine or, if `has_exited` is set, that the
+    /// application has exited. `last` is the key of the last log row that was stored in the cluster.
+    fn save_owner_state(&self, last: i64, has_exited: bool) {
+        let state = SavedState {
             name: self.options.name.clone(),
             app: self.app,
-            last: (last, self.epoch),
+            last_row: (last, self.epoch),
             epoch: self.epoch,
-            seen: SystemTime::now(),
-            is_over,
+            last_alive: SystemTime::now(),
+            has_exited,
         };
-        self.write_note(&note);
+        self.save_state(&state);
     }
 
-    /// Lets another machine take over at once.
-    fn release(&self) {
+    /// Gives up the lease so that a standby can take over immediately.
+    fn release_ownership(&self) {
         let statement = json!([
             "UPDATE quorlite_run_app SET owner=NULL, beat=beat+1 WHERE id=? AND epoch=?",
             self.app,
             self.epoch
         ]);
-        // Without an answer the others wait for the end of the lease.
+        // If this request fails, the standbys wait for the lease to expire.
         let _ = self.cluster.execute(&[statement]);
     }
 
-    /// Returns `HOST:PORT` under which other machines reach the application.
-    fn address(&self) -> String {
+    /// Returns the `HOST:PORT` that other machines use to reach the application.
+    fn advertised_address(&self) -> String {
         let port = self.options.port.unwrap_or_default();
         match &self.options.address {
             Some(address)
@@ -593,210 +660,230 @@ impl Machine<'_> {
                 address.clone()
             }
             Some(host) => format!("{host}:{port}"),
-            None => format!("{}:{port}", own_host(&self.cluster.nodes())),
+            None => format!("{}:{port}", detect_local_host(&self.cluster.nodes())),
         }
     }
 }
 
-/// The state of the folder in which a supervisor starts.
+/// What the supervisor found in the data directory at startup.
 #[derive(Default)]
-struct LocalState {
-    /// Databases that the cluster does not have, or not as new.
+struct DataDirState {
+    /// Databases that the cluster does not have, or that are newer than the cluster's version.
     unknown: Vec<LocalDatabase>,
-    /// Whether the cluster lacks commits, and this machine has no databases to replace them. It follows whoever goes on, and does not
-    /// begin from the older state by itself.
-    is_undecided: bool,
+    /// Whether the cluster is missing commits and this machine has no databases to import. The machine then acts as a
+    /// standby for any new owner, but never starts the application from the cluster's older state. An operator must
+    /// start the application with `--import` or `--discard`.
+    needs_operator: bool,
 }
 
-/// Judges by its own clock whether the owner is alive.
+/// Detects the expiry of the owner's lease, using only the local clock.
 #[derive(Default)]
-struct Watch {
+struct LeaseMonitor {
+    /// The application's row in `quorlite_run_app` at the last poll, and when this machine first saw the row with those
+    /// values.
     last: Option<(Application, Instant)>,
-    /// The owner's epoch at the first look.
+    /// The owner's epoch at the first poll.
     first_epoch: Option<i64>,
-    /// Whether an owner has given a sign of life, or there was a new one.
-    is_alive: bool,
-    told: String,
+    /// Whether a heartbeat or a change of owner has been observed.
+    has_seen_live_owner: bool,
+    last_message: String,
 }
 
-impl Watch {
-    /// Returns whether the application has no owner, or one that was silent for the whole lease.
-    fn is_free(&mut self, seen: &Application) -> bool {
-        self.is_alive |= *self.first_epoch.get_or_insert(seen.epoch) != seen.epoch;
+impl LeaseMonitor {
+    /// Records the latest poll result, `seen`. Returns whether the application has no owner, or its owner has sent no
+    /// heartbeat for the whole lease duration.
+    fn observe_and_check_expiry(&mut self, seen: &Application) -> bool {
+        self.has_seen_live_owner |= *self.first_epoch.get_or_insert(seen.epoch) != seen.epoch;
         if seen.owner.is_empty() {
             return true;
         }
         match &self.last {
-            Some((last, since)) if last == seen => since.elapsed() >= LEASE,
+            Some((last, since)) if last == seen => since.elapsed() >= LEASE_DURATION,
             last => {
-                self.is_alive |= last.is_some();
+                self.has_seen_live_owner |= last.is_some();
                 self.last = Some((seen.clone(), Instant::now()));
                 false
             }
         }
     }
 
-    /// Counts anew: the owner may have been heard while the cluster did not answer here.
-    fn forget(&mut self) {
+    /// Restarts the lease timer. The owner may have sent heartbeats while this machine could not reach the cluster.
+    fn restart_timer(&mut self) {
         self.last = None;
     }
 
-    fn tell_undecided(&mut self) {
-        let text = "nobody runs the application. Start it with --import on the machine with the newest databases, or with --discard on any \
-                    machine to go on from the cluster's state";
-        if self.told != text {
-            tell(text);
-            text.clone_into(&mut self.told);
+    fn log_manual_start_required(&mut self) {
+        let text = "no machine is running the application; restart `quorlite run` with --import on the machine with the \
+             newest databases, or with --discard on any machine to continue from the databases in the cluster";
+        if self.last_message != text {
+            log_message(text);
+            text.clone_into(&mut self.last_message);
         }
     }
 
-    fn tell_owner(&mut self, seen: &Application) {
-        if !seen.owner.is_empty() && self.told != seen.owner {
-            tell(&format!(
-                "{} runs the application; this machine follows",
-                machine_of(&seen.owner)
+    fn log_owner_if_changed(&mut self, seen: &Application) {
+        if !seen.owner.is_empty() && self.last_message != seen.owner {
+            log_message(&format!(
+                "{} is running the application; this machine is on standby",
+                parse_owner_machine(&seen.owner)
             ));
-            self.told.clone_from(&seen.owner);
+            self.last_message.clone_from(&seen.owner);
         }
     }
 }
 
-/// The owner's signs of life.
-struct Beat {
-    cluster: Cluster,
+/// Renews the owner's lease.
+struct Heartbeat {
+    cluster: ClusterClient,
     app: i64,
     epoch: i64,
     guard: Arc<OnceLock<Guard>>,
-    events: Sender<Event>,
+    events: Sender<SupervisorEvent>,
 }
 
-impl Beat {
-    /// Raises the application's beat, and stops the application while the cluster cannot be told.
+impl Heartbeat {
+    /// Increments the heartbeat counter until ownership is lost. Suspends the application while the cluster is
+    /// unreachable.
     fn run(&self) {
         let statement = [json!([
             "UPDATE quorlite_run_app SET beat=beat+1 WHERE id=? AND epoch=?",
             self.app,
             self.epoch
         ])];
-        let order = |order| {
+        let command = |command| {
             if let Some(guard) = self.guard.get() {
-                guard.order(order);
+                guard.send(command);
             }
         };
-        let mut heard = Instant::now();
-        let mut is_stopped = false;
+        let mut last_success = Instant::now();
+        let mut is_suspended = false;
         loop {
-            let began = Instant::now();
+            let started = Instant::now();
             match self.cluster.execute(&statement) {
                 Ok(results) if results[0]["rows_affected"] == 1 => {
-                    heard = began;
-                    if is_stopped {
-                        tell("the cluster answers again: the application goes on");
-                        order(Order::Continue);
-                        is_stopped = false;
+                    // Measure the lease from when the request was sent, which is the earliest time at which a standby
+                    // could have seen the new counter value.
+                    last_success = started;
+                    if is_suspended {
+                        log_message("the cluster is reachable again; resuming the application");
+                        command(GuardCommand::Resume);
+                        is_suspended = false;
                     }
-                    std::thread::sleep(BEAT.saturating_sub(began.elapsed()));
+                    std::thread::sleep(HEARTBEAT_INTERVAL.saturating_sub(started.elapsed()));
                     continue;
                 }
                 Ok(_) => {
-                    let _ = self.events.send(Event::Lost);
+                    let _ = self.events.send(SupervisorEvent::OwnershipLost);
                     return;
                 }
                 Err(_) => {}
             }
-            if !is_stopped && heard.elapsed() >= BEAT_TIME_MAX {
-                tell("the cluster does not answer: the application is stopped until it does");
-                order(Order::Stop);
-                is_stopped = true;
+            if !is_suspended && last_success.elapsed() >= HEARTBEAT_TIMEOUT {
+                log_message("the cluster is unreachable; suspending the application until the connection is restored");
+                command(GuardCommand::Suspend);
+                is_suspended = true;
             }
             std::thread::sleep(Duration::from_millis(20));
         }
     }
 }
 
-fn check_kernel() -> Result<(), Error> {
-    let release = rustix::system::uname().release().to_string_lossy().into_owned();
-    let mut numbers = release
-        .split(|digit: char| !digit.is_ascii_digit())
+fn check_kernel_version() -> Result<(), Error> {
+    let kernel_release = rustix::system::uname().release().to_string_lossy().into_owned();
+    let mut numbers = kernel_release
+        .split(|character: char| !character.is_ascii_digit())
         .map(|number| number.parse().unwrap_or(0));
     let version = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
-    if version < KERNEL_MIN {
-        return Err(Error::Refused(format!(
-            "this kernel is Linux {release}; `quorlite run` needs 5.19 or later, which can hold a system call while signals arrive"
+    if version < KERNEL_VERSION_MIN {
+        return Err(Error::Precondition(format!(
+            "`quorlite run` requires Linux 5.19 or later, but this machine runs Linux {kernel_release}"
         )));
     }
     Ok(())
 }
 
-fn prepare_folder(folder: &std::path::Path) -> Result<PathBuf, Error> {
-    std::fs::create_dir_all(folder).map_err(Error::file(folder))?;
-    folder.canonicalize().map_err(Error::file(folder))
+fn create_data_dir(dir: &std::path::Path) -> Result<PathBuf, Error> {
+    std::fs::create_dir_all(dir).map_err(Error::file(dir))?;
+    dir.canonicalize().map_err(Error::file(dir))
 }
 
-/// Opens the supervisor's files. Waits a little for the guard of a supervisor that has just ended.
-fn open_local(folder: &std::path::Path) -> Result<Local, Error> {
-    let deadline = Instant::now() + LOCK_TIME_MAX;
+/// Opens and locks the state directory. Waits up to [`LOCK_TIMEOUT`], because the guard of a supervisor that has just
+/// exited may still hold the lock.
+fn lock_state_dir(dir: &std::path::Path) -> Result<StateDir, Error> {
+    let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
-        match Local::open(folder).map_err(Error::file(folder))? {
-            Some(local) => return Ok(local),
-            None if Instant::now() < deadline => std::thread::sleep(WATCH_PAUSE),
+        match StateDir::open(dir).map_err(Error::file(dir))? {
+            Some(state_dir) => return Ok(state_dir),
+            None if Instant::now() < deadline => std::thread::sleep(POLL_INTERVAL),
             None => {
-                let text = format!("{}: another `quorlite run` uses this folder", folder.display());
-                return Err(Error::Refused(text));
+                let text = format!(
+                    "could not lock {}: another `quorlite run` is using this directory",
+                    dir.display()
+                );
+                return Err(Error::Precondition(text));
             }
         }
     }
 }
 
-/// Explains why the kernel does not report system calls.
-fn filter_refusal(error: &std::io::Error) -> String {
+/// Explains why the seccomp filter could not be installed.
+fn seccomp_error_message(error: &std::io::Error) -> String {
     match error.raw_os_error() {
         Some(libc::EBUSY) => {
-            "another program already answers the system calls of this one: `quorlite run` cannot run under such a supervisor".to_owned()
+            "could not intercept system calls: another program already intercepts them; start `quorlite run` \
+             outside any sandbox that uses seccomp notifications"
+                .to_owned()
         }
         Some(libc::EPERM | libc::EACCES | libc::ENOSYS) => {
-            format!("the system does not allow to hold system calls ({error}): does the container's seccomp profile permit `seccomp`?")
+            format!(
+                "could not intercept system calls: {error}; check that the container's seccomp profile allows the \
+                 `seccomp` system call"
+            )
         }
-        _ => format!("hold the application's system calls: {error}"),
+        _ => format!("could not intercept system calls: {error}"),
     }
 }
 
-fn refusal(folder: &std::path::Path, unknown: &[LocalDatabase]) -> String {
+fn unknown_databases_message(dir: &std::path::Path, unknown: &[LocalDatabase]) -> String {
     use std::fmt::Write as _;
-    let mut text = format!("{} has databases that the cluster does not know:\n", folder.display());
+    let mut text = format!(
+        "{} contains databases that the cluster does not recognize:\n",
+        dir.display()
+    );
     for database in unknown {
         let age = database.modified.elapsed().unwrap_or_default().as_secs();
         let _ = writeln!(
             text,
-            "  {} ({} KB, changed {age} s ago)",
+            "  {} ({} KB, modified {age} s ago)",
             database.path,
             database.bytes / 1024
         );
     }
     text.push_str(
-        "--import stores them in place of the cluster's; --discard sets them aside, into a folder below .quorlite, and begins from the \
-         cluster's",
+        "use --import to replace the cluster's databases with these local databases, or --discard to move the local \
+         databases into .quorlite and use the cluster's databases",
     );
     text
 }
 
-/// Passes signals on to the application. While there is none, those that mean the end end this process at once.
-fn forward_signals(runtime: &Runtime, events: &Sender<Event>, is_running: &Arc<AtomicBool>) {
+/// Passes signals to the supervisor's event loop, which forwards them to the application. While the application is not
+/// running, SIGINT and SIGTERM make this process exit immediately, and other signals are ignored.
+fn forward_signals(runtime: &Runtime, events: &Sender<SupervisorEvent>, is_running: &Arc<AtomicBool>) {
     let kinds = [
-        (SignalKind::interrupt(), Order::Terminate),
-        (SignalKind::terminate(), Order::Terminate),
-        (SignalKind::hangup(), Order::Hangup),
-        (SignalKind::user_defined1(), Order::User1),
-        (SignalKind::user_defined2(), Order::User2),
+        (SignalKind::interrupt(), GuardCommand::Terminate),
+        (SignalKind::terminate(), GuardCommand::Terminate),
+        (SignalKind::hangup(), GuardCommand::Hangup),
+        (SignalKind::user_defined1(), GuardCommand::User1),
+        (SignalKind::user_defined2(), GuardCommand::User2),
     ];
-    for (kind, order) in kinds {
+    for (kind, command) in kinds {
         let (events, is_running) = (events.clone(), Arc::clone(is_running));
         runtime.spawn(async move {
             if let Ok(mut signals) = signal(kind) {
                 while signals.recv().await.is_some() {
                     match is_running.load(Ordering::SeqCst) {
-                        true => drop(events.send(Event::Signal(order))),
-                        false if order == Order::Terminate => std::process::exit(0),
+                        true => drop(events.send(SupervisorEvent::Signal(command))),
+                        false if command == GuardCommand::Terminate => std::process::exit(0),
                         false => {}
                     }
                 }
@@ -805,20 +892,25 @@ fn forward_signals(runtime: &Runtime, events: &Sender<Event>, is_running: &Arc<A
     }
 }
 
-fn random_epoch() -> Result<i64, Error> {
+fn generate_epoch() -> Result<i64, Error> {
     let mut random = [0; 8];
     let filled = ring::rand::SystemRandom::new().fill(&mut random);
-    filled.map_err(|_| Error::Refused("the system gives no random numbers".to_owned()))?;
-    // 62 bits, and never 0, which means that there was no owner yet.
+    filled.map_err(|_| {
+        Error::Precondition(
+            "could not generate an ID for this `quorlite run` process: the system's random number generator failed"
+                .to_owned(),
+        )
+    })?;
+    // Keep the epoch positive and nonzero, because epoch 0 means that there has been no owner yet.
     Ok((i64::from_le_bytes(random) & (i64::MAX >> 1)) | 1)
 }
 
-/// Returns the address of this machine as the other nodes' machines see it.
-fn own_host(nodes: &[String]) -> String {
+/// Returns the local IP address that is used to reach the cluster's nodes.
+fn detect_local_host(nodes: &[String]) -> String {
     let found = nodes.iter().find_map(|url| {
         let host = url.split_once("://")?.1.split('/').next()?;
         let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
-        // Sends nothing: only chooses the address from which packets would leave.
+        // Connecting a UDP socket sends nothing. It only selects the source address.
         socket.connect(host).ok()?;
         let address = socket.local_addr().ok()?.ip();
         (!address.is_loopback()).then(|| address.to_string())
@@ -826,14 +918,15 @@ fn own_host(nodes: &[String]) -> String {
     found.unwrap_or_else(|| "127.0.0.1".to_owned())
 }
 
-/// Allows as many open files as the system permits, for each stored file needs one. Returns the limit of before.
+/// Raises the soft limit on open files to the hard limit, because every replicated file needs a descriptor. Returns the
+/// previous limit.
 fn raise_file_limit() -> Rlimit {
     let limit = getrlimit(Resource::Nofile);
     let raised = Rlimit {
         current: limit.maximum,
         ..limit
     };
-    // Without it, a folder with many files ends with an error that names the limit.
+    // Ignore a failure. If the limit turns out to be too low, a later "too many open files" error reports it.
     let _ = setrlimit(Resource::Nofile, raised);
     limit
 }
@@ -842,17 +935,17 @@ fn machine_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
-fn machine_of(owner: &str) -> String {
+fn parse_owner_machine(owner: &str) -> String {
     let owner: Value = serde_json::from_str(owner).unwrap_or_default();
     owner["machine"].as_str().unwrap_or("another machine").to_owned()
 }
 
-fn address_of(owner: &str) -> String {
+fn parse_owner_address(owner: &str) -> String {
     let owner: Value = serde_json::from_str(owner).unwrap_or_default();
     owner["address"].as_str().unwrap_or_default().to_owned()
 }
 
-fn seconds_now() -> u64 {
+fn unix_seconds_now() -> u64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default()

@@ -1,13 +1,14 @@
-//! Recognizes commits in the writes to a `-wal` file, by the rules of SQLite's own recovery.
+//! Detects commits in the writes to a `-wal` file, using the same rules as SQLite's WAL recovery.
 //!
-//! The order of these writes differs between versions of SQLite: header and page, page and header, headers again at the
-//! end of a long transaction. So each write is judged by the file that it would leave: does that hold a valid chain of
-//! frames up to a new commit frame?
+//! SQLite versions order these writes differently. They write a frame's header before or after its page, and may
+//! rewrite headers at the end of a long transaction. This module therefore does not match write patterns. It checks the
+//! file as it would be after each write: does the file contain a valid chain of frames that ends in a new commit frame?
 //!
 //! ```text
-//!  header │ frames of earlier commits │ frames without a commit yet │ what an earlier round left
-//!         0 ─────────────── committed ─────────────────── + pending
+//!  header │ committed frames │ uncommitted frames │ stale frames from before the last reset
 //! ```
+//!
+//! [`WalTracker`] counts the committed frames in `committed`, and keeps the valid uncommitted frames in `pending`.
 //!
 //! Source: <https://sqlite.org/fileformat2.html#the_write_ahead_log>.
 
@@ -18,29 +19,26 @@ use std::os::unix::fs::FileExt as _;
 #[cfg(test)]
 mod tests;
 
-/// Bytes of the file's header.
+/// Size of the WAL header.
 const HEADER_BYTES: u64 = 32;
-/// Bytes of the header of a frame.
+/// Size of a frame header.
 const FRAME_HEADER_BYTES: usize = 24;
-/// First four bytes of the file. The last bit says whether checksums are computed from big-endian words.
-const MAGIC: u32 = 0x377f_0682;
+/// First four bytes of the file. The lowest bit is set if checksums use big-endian words.
+const WAL_MAGIC: u32 = 0x377f_0682;
 
-/// A file as it will be once a write is done.
-pub struct Upcoming<'a> {
-    /// The file without the write.
+/// A write that has not been executed yet. [`PendingWrite::read`] returns the file's content as it will be after the
+/// write.
+pub struct PendingWrite<'a> {
+    /// The file before the write.
     pub file: &'a File,
-    /// Bytes to be written; empty if there is no write.
+    /// The bytes to write. Empty to read the file as it is.
     pub bytes: &'a [u8],
-    /// Position of these bytes.
+    /// File offset of the write.
     pub offset: u64,
 }
 
-impl Upcoming<'_> {
-    /// Fills `out` with the bytes from `at` on. Returns `false` if the file ends before.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
+impl PendingWrite<'_> {
+    /// Fills `out` from offset `at`. Returns `false` if the file is too short.
     pub fn read(&self, out: &mut [u8], at: u64) -> io::Result<bool> {
         let (end, write_end) = (at + out.len() as u64, self.offset + self.bytes.len() as u64);
         if self.offset <= at && end <= write_end {
@@ -61,14 +59,14 @@ impl Upcoming<'_> {
         Ok(filled == out.len())
     }
 
-    /// Returns whether the write changes nothing.
-    fn is_repetition(&self) -> io::Result<bool> {
+    /// Returns whether the file already contains these bytes at this offset.
+    fn is_noop(&self) -> io::Result<bool> {
         let mut old = vec![0; self.bytes.len()];
         Ok(read_at(self.file, &mut old, self.offset)? == old.len() && old == self.bytes)
     }
 }
 
-/// Reads until `out` is full or the file ends; returns the number of bytes.
+/// Reads until `out` is full or the file ends, and returns the number of bytes read.
 pub fn read_at(file: &File, out: &mut [u8], at: u64) -> io::Result<usize> {
     let mut filled = 0;
     while filled < out.len() {
@@ -94,14 +92,14 @@ struct Header {
 }
 
 impl Header {
-    /// Parses the first bytes of a WAL. Returns `None` if SQLite would ignore the whole file.
+    /// Parses a WAL header. Returns `None` if it is invalid, in which case SQLite ignores the whole file.
     fn parse(bytes: &[u8]) -> Option<Header> {
-        let magic = word(bytes, 0);
-        let page_size = word(bytes, 8);
+        let magic = read_u32(bytes, 0);
+        let page_size = read_u32(bytes, 8);
         let is_big_endian = magic & 1 == 1;
-        let checksum = checksum(is_big_endian, &bytes[..24], [0, 0]);
-        let is_valid = magic & !1 == MAGIC
-            && checksum == [word(bytes, 24), word(bytes, 28)]
+        let checksum = extend_checksum(is_big_endian, &bytes[..24], [0, 0]);
+        let is_valid = magic & !1 == WAL_MAGIC
+            && checksum == [read_u32(bytes, 24), read_u32(bytes, 28)]
             && (512..=65536).contains(&page_size)
             && page_size.is_power_of_two();
         let mut salt = [0; 8];
@@ -119,78 +117,72 @@ impl Header {
 #[derive(Debug, Clone, Copy)]
 struct Frame {
     page: u32,
-    /// Pages of the database after the commit; 0 if the frame ends no transaction.
+    /// Database size in pages for a commit frame, and 0 for any other frame.
     pages: u32,
     checksum: Checksum,
 }
 
-/// State before the last commit, to return to if SQLite forgets that commit.
+/// The tracker's state before the last commit. The state is restored if SQLite discards that commit.
 #[derive(Debug, Clone, Copy)]
-struct Previous {
+struct PreviousCommit {
     committed: u32,
     pages: u32,
     checksum: Checksum,
 }
 
-/// The effect of a write on commits that are stored already.
+/// Describes which replicated commits in the WAL a pending write would overwrite.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Overwrites {
-    /// Nothing.
+pub enum OverwriteKind {
+    /// No replicated commit is affected.
     Nothing,
-    /// The file begins anew. SQLite believes that the database has everything.
+    /// The WAL is being reset, so SQLite considers all commits checkpointed.
     All,
-    /// The last commit. Its process died before the others learned of it, and they go on as if it had never been.
+    /// The write overwrites the last commit. The committing process crashed before it published the commit in the WAL
+    /// index, so other connections reuse its frames.
     LastCommit,
-    /// Earlier frames, or frames of a file that was changed by a process without a supervisor.
+    /// The write overwrites earlier commits, or a process that is not supervised has changed the file. The WAL must be
+    /// scanned again.
     Unknown,
 }
 
-/// Frames of a `-wal` file that SQLite's recovery would accept.
+/// Tracks the frames of a `-wal` file that SQLite's recovery would accept.
 #[derive(Debug, Default)]
-pub struct Wal {
+pub struct WalTracker {
     header: Option<Header>,
     /// Number of frames up to the last commit.
     committed: u32,
-    /// Pages of the database after the last commit.
+    /// Database size in pages after the last commit.
     pages: u32,
     /// Checksum after the last commit.
     checksum: Checksum,
     /// Valid frames after the last commit.
     pending: Vec<Frame>,
-    /// End of what was written since the file began anew. Older frames follow.
+    /// End offset of the data written since the last reset. Any frames after it are stale.
     end: u64,
-    previous: Option<Previous>,
+    previous: Option<PreviousCommit>,
 }
 
-impl Wal {
-    /// Reads all commits of a file.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
-    pub fn scan(file: &File) -> io::Result<Wal> {
-        Wal::scan_before(file, u64::MAX)
+impl WalTracker {
+    /// Creates a tracker from the commits that are already in `file`.
+    pub fn scan(file: &File) -> io::Result<WalTracker> {
+        WalTracker::scan_before(file, u64::MAX)
     }
 
-    /// Reads the commits of a file that end at or before `offset`.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
-    pub fn scan_before(file: &File, offset: u64) -> io::Result<Wal> {
-        let mut wal = Wal::default();
-        let all = Upcoming {
+    /// Like [`WalTracker::scan`], but includes only the commits that end at or before `offset`.
+    pub fn scan_before(file: &File, offset: u64) -> io::Result<WalTracker> {
+        let mut wal = WalTracker::default();
+        let all = PendingWrite {
             file,
             bytes: &[],
             offset: 0,
         };
         let mut header = [0; HEADER_BYTES as usize];
         if all.read(&mut header, 0)? {
-            wal.restart(&header);
+            wal.reset(&header);
         }
         wal.end = u64::MAX;
-        while wal.extend(&all)? && wal.frame_offset(wal.upcoming()) <= offset {
-            wal.accept();
+        while wal.find_next_commit(&all)? && wal.frame_offset(wal.valid_frames()) <= offset {
+            wal.accept_commit();
         }
         wal.end = wal.frame_offset(wal.committed);
         wal.pending.clear();
@@ -198,67 +190,73 @@ impl Wal {
         Ok(wal)
     }
 
-    /// Size of a page; 0 if the file has no valid header.
+    /// Returns the page size, or 0 if the file has no valid header.
     pub fn page_size(&self) -> u32 {
         self.header.map_or(0, |header| header.page_size)
     }
 
-    /// Returns whether the file holds a commit.
+    /// Returns whether the file contains a commit.
     pub fn has_commits(&self) -> bool {
         self.committed > 0
     }
 
-    /// Pages of the database after the commit that [`Wal::write`] has found, or else after the last one.
-    pub fn pages(&self) -> u32 {
+    /// Returns the database size in pages after the commit that [`WalTracker::observe_write`] found, or else after the
+    /// last accepted commit.
+    pub fn database_pages(&self) -> u32 {
         self.pending.last().map_or(self.pages, |frame| frame.pages)
     }
 
-    /// Number of frames up to the last commit.
-    pub fn committed(&self) -> u32 {
+    /// Returns the number of frames up to the last commit.
+    pub fn committed_frames(&self) -> u32 {
         self.committed
     }
 
-    /// Number of frames up to the commit before the last one.
-    pub fn before_last(&self) -> u32 {
+    /// Returns the number of frames up to the second-to-last commit.
+    pub fn previous_commit_frames(&self) -> u32 {
         self.previous.map_or(self.committed, |previous| previous.committed)
     }
 
-    /// Number of frames up to the commit that [`Wal::write`] has found.
-    pub fn upcoming(&self) -> u32 {
+    /// Returns the number of valid frames: the committed frames, plus the validated frames after them. Once
+    /// [`WalTracker::observe_write`] has found a commit, the count ends at that commit.
+    pub fn valid_frames(&self) -> u32 {
         self.committed + self.pending.len() as u32
     }
 
-    /// Returns what `next` does to commits that are stored already. Must be asked before [`Wal::write`].
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
-    pub fn overwrites(&self, next: &Upcoming<'_>) -> io::Result<Overwrites> {
+    /// Returns which replicated commits `pending_write` would overwrite. Must be called before
+    /// [`WalTracker::observe_write`].
+    pub fn classify_overwrite(&self, pending_write: &PendingWrite<'_>) -> io::Result<OverwriteKind> {
         let Some(header) = &self.header else {
-            return Ok(Overwrites::Nothing);
+            return Ok(OverwriteKind::Nothing);
         };
-        if next.offset < HEADER_BYTES {
-            let is_same = self.committed == 0 || next.is_repetition()?;
-            return Ok(if is_same { Overwrites::Nothing } else { Overwrites::All });
+        if pending_write.offset < HEADER_BYTES {
+            let is_same = self.committed == 0 || pending_write.is_noop()?;
+            return Ok(if is_same {
+                OverwriteKind::Nothing
+            } else {
+                OverwriteKind::All
+            });
         }
-        let frame = self.frame_at(next.offset);
-        // The header of a frame names the round of the file. Another one means that the header of the file was changed unseen.
-        let is_header = next.bytes.len() >= FRAME_HEADER_BYTES && next.offset == self.frame_offset(frame);
-        // While a long transaction has frames that it will change once more, SQLite leaves zeros there.
-        if is_header && next.bytes[8..16] != header.salt && next.bytes[8..16] != [0; 8] {
-            return Ok(Overwrites::Unknown);
+        let frame = self.frame_index_at(pending_write.offset);
+        // A frame header repeats the salt of the WAL header. A different salt means that the WAL was reset by a write
+        // that was not intercepted.
+        let is_header =
+            pending_write.bytes.len() >= FRAME_HEADER_BYTES && pending_write.offset == self.frame_offset(frame);
+        // A zero salt is not a reset: in a long transaction, SQLite writes placeholder headers that it rewrites at
+        // commit.
+        if is_header && pending_write.bytes[8..16] != header.salt && pending_write.bytes[8..16] != [0; 8] {
+            return Ok(OverwriteKind::Unknown);
         }
-        if frame >= self.committed || next.is_repetition()? {
-            return Ok(Overwrites::Nothing);
+        if frame >= self.committed || pending_write.is_noop()? {
+            return Ok(OverwriteKind::Nothing);
         }
-        if frame >= self.before_last() {
-            return Ok(Overwrites::LastCommit);
+        if frame >= self.previous_commit_frames() {
+            return Ok(OverwriteKind::LastCommit);
         }
-        Ok(Overwrites::Unknown)
+        Ok(OverwriteKind::Unknown)
     }
 
-    /// Returns to the state before the last commit.
-    pub fn forget_last(&mut self) {
+    /// Restores the state before the last commit.
+    pub fn revert_last_commit(&mut self) {
         if let Some(previous) = self.previous.take() {
             self.committed = previous.committed;
             self.pages = previous.pages;
@@ -267,20 +265,16 @@ impl Wal {
         self.pending.clear();
     }
 
-    /// Takes note of a write that is about to be done. Returns whether it completes a commit; [`Wal::accept`] must follow
-    /// once that is stored.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
-    pub fn write(&mut self, next: &Upcoming<'_>) -> io::Result<bool> {
-        let end = next.offset + next.bytes.len() as u64;
-        if next.offset < HEADER_BYTES {
+    /// Records a write that is about to be executed, and returns whether the write completes a commit. If so, the
+    /// caller must store the commit and then call [`WalTracker::accept_commit`].
+    pub fn observe_write(&mut self, pending_write: &PendingWrite<'_>) -> io::Result<bool> {
+        let end = pending_write.offset + pending_write.bytes.len() as u64;
+        if pending_write.offset < HEADER_BYTES {
             let mut header = [0; HEADER_BYTES as usize];
-            if next.read(&mut header, 0)? {
+            if pending_write.read(&mut header, 0)? {
                 let is_same = Header::parse(&header).is_some_and(|header| self.header == Some(header));
                 if !is_same {
-                    self.restart(&header);
+                    self.reset(&header);
                 }
             } else {
                 self.header = None;
@@ -292,44 +286,43 @@ impl Wal {
         let Some(header) = self.header else {
             return Ok(false);
         };
-        let frame = self.frame_at(next.offset.max(HEADER_BYTES));
+        let frame = self.frame_index_at(pending_write.offset.max(HEADER_BYTES));
         if frame < self.committed {
-            // The same bytes again, as `overwrites` has found.
+            // The caller has already checked with `classify_overwrite` that this write repeats identical bytes.
             return Ok(false);
         }
         self.pending.truncate((frame - self.committed) as usize);
         self.end = self.end.max(end);
-        let is_header = next.bytes.len() == FRAME_HEADER_BYTES && next.offset == self.frame_offset(frame);
-        // A header alone completes a frame if its page is there already. Only the last one can complete a commit.
-        if is_header && (next.bytes[8..16] != header.salt || word(next.bytes, 4) == 0) {
+        let is_header =
+            pending_write.bytes.len() == FRAME_HEADER_BYTES && pending_write.offset == self.frame_offset(frame);
+        // A write of only a frame header can complete a frame, if the page was written first. Such a write can complete
+        // a commit only if the header has the current salt and marks a commit frame.
+        if is_header && (pending_write.bytes[8..16] != header.salt || read_u32(pending_write.bytes, 4) == 0) {
             return Ok(false);
         }
-        self.extend(next)
+        self.find_next_commit(pending_write)
     }
 
-    /// Looks for a further commit in the same write.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
-    pub fn extend(&mut self, next: &Upcoming<'_>) -> io::Result<bool> {
+    /// Validates frames after the last valid frame. Returns `true` at the next commit frame, and `false` at the first
+    /// invalid or incomplete frame. Call this method repeatedly, because one write may complete several commits.
+    pub fn find_next_commit(&mut self, pending_write: &PendingWrite<'_>) -> io::Result<bool> {
         let Some(header) = self.header else {
             return Ok(false);
         };
         let mut bytes = vec![0; FRAME_HEADER_BYTES + header.page_size as usize];
         loop {
-            let at = self.frame_offset(self.upcoming());
-            if at >= self.end || !next.read(&mut bytes[..FRAME_HEADER_BYTES], at)? {
+            let at = self.frame_offset(self.valid_frames());
+            if at >= self.end || !pending_write.read(&mut bytes[..FRAME_HEADER_BYTES], at)? {
                 return Ok(false);
             }
-            let (page, pages) = (word(&bytes, 0), word(&bytes, 4));
-            if bytes[8..16] != header.salt || page == 0 || !next.read(&mut bytes, at)? {
+            let (page, pages) = (read_u32(&bytes, 0), read_u32(&bytes, 4));
+            if bytes[8..16] != header.salt || page == 0 || !pending_write.read(&mut bytes, at)? {
                 return Ok(false);
             }
             let before = self.pending.last().map_or(self.checksum, |frame| frame.checksum);
-            let sum = checksum(header.is_big_endian, &bytes[..8], before);
-            let sum = checksum(header.is_big_endian, &bytes[FRAME_HEADER_BYTES..], sum);
-            if sum != [word(&bytes, 16), word(&bytes, 20)] {
+            let sum = extend_checksum(header.is_big_endian, &bytes[..8], before);
+            let sum = extend_checksum(header.is_big_endian, &bytes[FRAME_HEADER_BYTES..], sum);
+            if sum != [read_u32(&bytes, 16), read_u32(&bytes, 20)] {
                 return Ok(false);
             }
             self.pending.push(Frame {
@@ -343,74 +336,68 @@ impl Wal {
         }
     }
 
-    /// Counts the commit that was found as done.
-    pub fn accept(&mut self) {
+    /// Marks the commit that [`WalTracker::observe_write`] or [`WalTracker::find_next_commit`] found as replicated.
+    pub fn accept_commit(&mut self) {
         let Some(last) = self.pending.last().copied() else {
             return;
         };
-        self.previous = Some(Previous {
+        self.previous = Some(PreviousCommit {
             committed: self.committed,
             pages: self.pages,
             checksum: self.checksum,
         });
-        self.committed = self.upcoming();
+        self.committed = self.valid_frames();
         self.pages = last.pages;
         self.checksum = last.checksum;
         self.pending.clear();
     }
 
-    /// Returns the pages of the commit that [`Wal::write`] has found, each with its last frame.
-    pub fn changed(&self) -> Vec<(u32, u32)> {
+    /// Returns the pages of the commit that [`WalTracker::observe_write`] found, as pairs of page number and index of
+    /// the last frame that contains the page.
+    pub fn changed_pages(&self) -> Vec<(u32, u32)> {
         let frames = self.pending.iter().zip(self.committed..);
         let last: std::collections::BTreeMap<u32, u32> = frames.map(|(frame, number)| (frame.page, number)).collect();
         last.into_iter().collect()
     }
 
-    /// Returns the pages in the frames `from..to`, each with its last frame there.
-    ///
-    /// # Errors
-    ///
-    /// The disk's.
-    pub fn pages_in(
+    /// Returns the pages that are stored in the frame range `frames`. Maps each page number to the index of the last
+    /// frame in the range that contains the page.
+    pub fn pages_in_frames(
         &self,
-        next: &Upcoming<'_>,
+        pending_write: &PendingWrite<'_>,
         frames: std::ops::Range<u32>,
     ) -> io::Result<std::collections::BTreeMap<u32, u32>> {
         let mut found = std::collections::BTreeMap::new();
         let mut header = [0; 4];
         for frame in frames {
-            if next.read(&mut header, self.frame_offset(frame))? {
-                found.insert(word(&header, 0), frame);
+            if pending_write.read(&mut header, self.frame_offset(frame))? {
+                found.insert(read_u32(&header, 0), frame);
             }
         }
         Ok(found)
     }
 
-    /// Reads the page of a frame.
-    ///
-    /// # Errors
-    ///
-    /// The disk's, or the file ends before.
-    pub fn read_page(&self, next: &Upcoming<'_>, frame: u32, out: &mut [u8]) -> io::Result<()> {
-        if next.read(out, self.page_offset(frame))? {
+    /// Reads the page stored in a frame. Fails with `UnexpectedEof` if the file is too short.
+    pub fn read_page(&self, pending_write: &PendingWrite<'_>, frame: u32, out: &mut [u8]) -> io::Result<()> {
+        if pending_write.read(out, self.page_offset(frame))? {
             Ok(())
         } else {
             Err(io::ErrorKind::UnexpectedEof.into())
         }
     }
 
-    /// Returns the position of the page of a frame.
+    /// Returns the file offset of the page stored in a frame.
     pub fn page_offset(&self, frame: u32) -> u64 {
         self.frame_offset(frame) + FRAME_HEADER_BYTES as u64
     }
 
-    fn restart(&mut self, header: &[u8]) {
+    fn reset(&mut self, header: &[u8]) {
         let header = Header::parse(header);
-        *self = Wal {
+        *self = WalTracker {
             header,
             checksum: header.map_or([0, 0], |header| header.checksum),
             end: HEADER_BYTES,
-            ..Wal::default()
+            ..WalTracker::default()
         };
     }
 
@@ -422,18 +409,17 @@ impl Wal {
         HEADER_BYTES + u64::from(frame) * self.frame_bytes()
     }
 
-    fn frame_at(&self, offset: u64) -> u32 {
+    fn frame_index_at(&self, offset: u64) -> u32 {
         ((offset - HEADER_BYTES) / self.frame_bytes()) as u32
     }
 }
 
-/// Returns the big-endian word at `at`.
-fn word(bytes: &[u8], at: usize) -> u32 {
+fn read_u32(bytes: &[u8], at: usize) -> u32 {
     u32::from_be_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]])
 }
 
-/// Continues a checksum.
-fn checksum(is_big_endian: bool, bytes: &[u8], [mut first, mut second]: Checksum) -> Checksum {
+/// Extends a running WAL checksum over `bytes`.
+fn extend_checksum(is_big_endian: bool, bytes: &[u8], [mut first, mut second]: Checksum) -> Checksum {
     let read = |four: &[u8]| {
         let four = [four[0], four[1], four[2], four[3]];
         if is_big_endian {

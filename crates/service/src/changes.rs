@@ -1,4 +1,4 @@
-//! Hands out the captured row changes, and shows the state of change data capture.
+//! Provides access to captured row changes and to the status of change data capture (CDC).
 
 use std::sync::atomic::AtomicU64;
 use std::sync::{Mutex, PoisonError};
@@ -13,134 +13,132 @@ use crate::error::{Error, FailureKind};
 use crate::{Caller, Service, authorize};
 
 pub use store::apply::changes::ChangeLog;
-pub use store::apply::changes::reader::{ChangeReader, ChangeSelection, Kept, WithoutValues};
+pub use store::apply::changes::reader::{ChangeItem, ChangeReader, ChangeSelection, WithoutValues};
 
-/// Pause between two looks whether changes are captured.
-const CAPTURE_PAUSE: Duration = Duration::from_millis(20);
+/// How often to check whether change capture has become active.
+const CAPTURE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Maximum time for the entry that has changes captured.
-const SWITCH_TIME_MAX: Duration = Duration::from_secs(5);
+/// Timeout for committing the log entry that enables change capture.
+const ENABLE_CAPTURE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Service {
-    /// Returns a reader of the row changes after entry `after`, or of those from now on.
+    /// Returns a reader for the row changes made after log index `after`, or for future changes only if `after` is
+    /// `None`.
     ///
-    /// The first reader has the cluster capture changes, which takes up to some seconds.
+    /// If change capture is disabled, this call enables it for the whole cluster, which can take a few seconds.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::NotOpen`], [`FailureKind::Unauthorized`], [`FailureKind::Busy`] when changes are not captured in time, and
-    /// [`FailureKind::Conflict`] when the cluster has no entry `after`.
-    pub async fn changes(&self, caller: &Caller, after: Option<u64>) -> Result<ChangeReader, Error> {
+    /// Returns [`FailureKind::Busy`] if change capture is not enabled within the caller's timeout, and
+    /// [`FailureKind::Conflict`] if `after` is beyond the end of the cluster's log.
+    pub async fn open_change_reader(&self, caller: &Caller, after: Option<u64>) -> Result<ChangeReader, Error> {
         authorize(caller, Permission::Query)?;
         let node = &self.backend()?.node;
-        self.capture_changes(caller.timeout).await?;
+        self.enable_change_capture(caller.timeout).await?;
         let after = after.unwrap_or_else(|| node.applied());
         if after > node.applied() {
-            // This node is behind, or the client has followed another cluster: it would miss what this one writes meanwhile.
-            let latest = ReadRequest {
+            // Either this node is lagging, or the index comes from a different cluster. In the second case, the client
+            // would silently miss all changes up to `after`. To tell the cases apart, catch up with the leader and
+            // check again.
+            let linearizable_read = ReadRequest {
                 level: ReadLevel::Linearizable,
                 freshness: None,
                 freshness_strict: false,
                 min_index: 0,
                 timeout: caller.timeout,
             };
-            node.confirm(latest).await?;
+            node.confirm_read(linearizable_read).await?;
             if after > node.applied() {
-                let why = format!(
-                    "this cluster has no entry {after} yet: it was restored or recovered, or is another one; begin again from a backup"
+                let message = format!(
+                    "log index {after} is beyond the end of this cluster's log: the index is from a different \
+                     cluster, or from before a restore or recovery; start again from a backup"
                 );
-                return Err(Error::new(FailureKind::Conflict, why));
+                return Err(Error::new(FailureKind::Conflict, message));
             }
         }
         Ok(node.changes().read_after(after))
     }
 
-    /// Has the cluster capture row changes, and waits until this node does.
+    /// Enables change capture for the cluster, and waits until it is active on this node.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::NotOpen`], and [`FailureKind::Busy`] when it does not within `timeout`.
-    pub async fn capture_changes(&self, timeout: Duration) -> Result<(), Error> {
+    /// Returns [`FailureKind::Busy`] if that takes longer than `timeout`.
+    pub async fn enable_change_capture(&self, timeout: Duration) -> Result<(), Error> {
         let node = &self.backend()?.node;
         let deadline = Instant::now() + timeout;
         while !node.captures_changes() {
-            // Whoever leads looks at the wishes of all nodes every few seconds.
-            node.want_changes();
-            if node.leads() {
-                node.capture_changes(SWITCH_TIME_MAX.min(timeout)).await?;
+            // Set a flag that requests change capture from the leader. The leader polls every node for this flag every
+            // few seconds.
+            node.request_change_capture();
+            if node.is_active_leader() {
+                node.enable_change_capture(ENABLE_CAPTURE_TIMEOUT.min(timeout)).await?;
             }
             if Instant::now() >= deadline {
-                let why = "the cluster does not capture row changes yet: there may be no leader; try again";
-                return Err(Error::new(FailureKind::Busy, why));
+                let message =
+                    "change capture is not enabled yet, possibly because the cluster has no leader; try again later";
+                return Err(Error::new(FailureKind::Busy, message));
             }
-            tokio::time::sleep(CAPTURE_PAUSE).await;
+            tokio::time::sleep(CAPTURE_POLL_INTERVAL).await;
         }
         Ok(())
     }
 
-    /// Returns the row changes that this node keeps.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`]
+    /// Returns this node's log of row changes.
     pub fn change_log(&self) -> Result<&ChangeLog, Error> {
         Ok(self.backend()?.node.changes())
     }
 
-    /// Returns whether this node captures row changes.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`]
+    /// Returns whether change capture is active on this node.
     pub fn captures_changes(&self) -> Result<bool, Error> {
         Ok(self.backend()?.node.captures_changes())
     }
 
-    /// Returns the state of change data capture.
+    /// Returns the CDC status.
     pub fn cdc(&self) -> &CdcStatus {
         &self.0.cdc
     }
 }
 
-/// The state of change data capture on this node.
+/// The status of change data capture on this node.
 #[derive(Debug, Default)]
 pub struct CdcStatus {
     sink: Mutex<Option<CdcSink>>,
-    /// Documents that were delivered.
+    /// Number of JSON documents delivered to the CDC endpoint.
     pub num_events_tx_ok: AtomicU64,
-    /// Documents that were given up after the last attempt.
+    /// Number of JSON documents dropped because every delivery attempt failed.
     pub num_events_tx_failed: AtomicU64,
-    /// Attempts after the first, of all documents.
+    /// Total number of delivery retries.
     pub retries: AtomicU64,
-    /// Documents that were given up; the same as `num_events_tx_failed`, under the name that dashboards know.
+    /// The same count as `num_events_tx_failed`, under the name that existing dashboards use.
     pub dropped_failed_to_send: AtomicU64,
-    /// Bytes that were delivered.
+    /// Number of bytes delivered.
     pub num_bytes_tx: AtomicU64,
 }
 
-/// The place to which changes are sent.
+/// The destination of captured changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CdcSink {
     /// The URL without its password, or `stdout`.
     pub endpoint: String,
-    /// The `service_id` of the configuration; may be empty.
+    /// The configured `service_id`; may be empty.
     pub service_id: String,
-    /// The reason why the last attempt failed; `None` once one succeeds.
+    /// The error from the last delivery attempt; `None` after a success.
     pub last_error: Option<String>,
 }
 
 impl CdcStatus {
-    /// Returns the place to which changes are sent; `None` without `-cdc-config`.
+    /// Returns the destination, or `None` if the node was started without `-cdc-config`.
     pub fn sink(&self) -> Option<CdcSink> {
         self.sink.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Sets the place to which changes are sent.
+    /// Sets the destination.
     pub fn set_sink(&self, sink: CdcSink) {
         *self.sink.lock().unwrap_or_else(PoisonError::into_inner) = Some(sink);
     }
 
-    /// Sets the reason why the last attempt failed.
+    /// Records the error from the last delivery attempt, or clears it.
     pub fn set_error(&self, error: Option<String>) {
         if let Some(sink) = &mut *self.sink.lock().unwrap_or_else(PoisonError::into_inner) {
             sink.last_error = error;

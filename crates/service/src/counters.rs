@@ -1,38 +1,38 @@
-//! Counts and measures requests, and holds the state of backups and of the search for a cluster for front ends to show.
+//! Request counters and metrics, and the status of automatic backups and cluster discovery, for front ends to report.
 //!
-//! Each counter starts at zero with the process. Counters are atomics: counting never waits.
+//! Counters start at zero when the process starts. They are atomics, so incrementing them never blocks.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
-use store::metrics::Histogram;
+use store::metrics::LatencyHistogram;
 use tracing::info;
 
 use crate::operation::Operation;
 
 /// The counters of one node.
 #[derive(Debug, Default)]
-pub struct Counters {
-    /// See [`Requests`].
-    pub requests: Requests,
-    /// See [`Proxy`].
-    pub proxy: Proxy,
-    /// See [`Cluster`].
-    pub cluster: Cluster,
-    /// See [`Queue`].
-    pub queue: Queue,
-    /// See [`Db`].
-    pub db: Db,
-    /// See [`Uploader`].
-    pub uploader: Uploader,
-    /// See [`Downloader`].
-    pub downloader: Downloader,
-    /// See [`Copies`].
-    pub copies: Copies,
+pub struct ServiceCounters {
+    /// Requests by endpoint, queued writes and authorization results.
+    pub requests: HttpRequestCounters,
+    /// Operations forwarded to the leader.
+    pub proxy: ProxyCounters,
+    /// Node description requests served locally.
+    pub cluster: LocalClusterCounters,
+    /// Write queue activity.
+    pub queue: QueueCounters,
+    /// SQL requests that ran on this node.
+    pub db: DbCounters,
+    /// Automatic backup uploads.
+    pub uploader: UploaderCounters,
+    /// Automatic restore downloads.
+    pub downloader: DownloaderCounters,
+    /// Database copies for automatic backups, and automatic restores.
+    pub copies: BackupRestoreCounters,
 }
 
-/// Defines a map of counters. The names of the fields are those that users see.
+/// Defines a group of counters. The field names are the counter names in `/debug/vars`, so they must not be renamed.
 macro_rules! counters {
     ($(#[$doc:meta])* $map:ident { $($(#[$field_doc:meta])* $field:ident,)* }) => {
         $(#[$doc])*
@@ -42,7 +42,7 @@ macro_rules! counters {
         }
 
         impl $map {
-            /// Returns the names of the counters and their present values.
+            /// Returns the name and current value of each counter.
             pub fn all(&self) -> Vec<(&'static str, u64)> {
                 vec![$((stringify!($field), self.$field.load(Ordering::Relaxed)),)*]
             }
@@ -51,113 +51,113 @@ macro_rules! counters {
 }
 
 counters! {
-    /// The `http` map of `/debug/vars`, which front ends count as well.
-    Requests {
+    /// The `http` map of `/debug/vars`. Front ends also increment these counters.
+    HttpRequestCounters {
         /// Requests that found no leader.
         leader_not_found,
-        /// Requests for the console.
+        /// Requests for the web console.
         ui,
-        /// `/db/execute`, queued ones included.
+        /// Requests to `/db/execute`, including queued writes.
         executions,
-        /// Statements in them.
+        /// Statements received by `/db/execute`.
         execute_stmts_rx,
-        /// Queued ones.
+        /// Queued write requests.
         queued_executions,
-        /// Batches of them that were applied.
+        /// Queued batches that were applied.
         queued_executions_ok,
-        /// Statements taken into the queue.
+        /// Statements added to the queue.
         queued_executions_num_stmts_rx,
-        /// Statements of batches that were applied.
+        /// Statements in applied batches.
         queued_executions_num_stmts_tx,
-        /// Tries of a batch that found no leader.
+        /// Batch attempts that found no leader.
         queued_executions_no_leader,
-        /// Tries that this node could not carry out, since another leads.
+        /// Batch attempts made while another node was the leader.
         queued_executions_not_leader,
-        /// Tries whose outcome is unknown; they are repeated under the same key.
+        /// Batch attempts with an unknown outcome, which are retried with the same key.
         queued_executions_leadership_lost,
-        /// Tries that failed otherwise.
+        /// Never incremented. Reported for compatibility with rqlite.
         queued_executions_unknown_error,
-        /// Batches that were given up.
+        /// Batches that failed permanently.
         queued_executions_failed,
-        /// Requests that waited for their batch.
+        /// Queued write requests that waited for their batch to be applied.
         queued_executions_wait,
-        /// Requests that waited for their batch and were told that it took too long.
+        /// Requests that timed out waiting for their batch.
         queued_executions_wait_timeout,
-        /// `/db/query`.
+        /// Requests to `/db/query`.
         queries,
-        /// Statements in them.
+        /// Statements received by `/db/query`.
         query_stmts_rx,
-        /// `/db/request`.
+        /// Requests to `/db/request`.
         requests,
-        /// Statements in them.
+        /// Statements received by `/db/request`.
         request_stmts_rx,
-        /// `/readyz`.
+        /// Requests to `/readyz`.
         num_readyz,
-        /// `/status`.
+        /// Requests to `/status`.
         num_status,
-        /// `/db/backup`.
+        /// Requests to `/db/backup`.
         backups,
-        /// `/db/load`.
+        /// Requests to `/db/load`.
         loads,
-        /// `/boot`.
+        /// Requests to `/boot`.
         boot,
-        /// `/snapshot`.
+        /// Requests to `/snapshot`.
         user_snapshots,
-        /// `/reap`.
+        /// Requests to `/reap`.
         user_reaps,
-        /// `/db/sql`.
+        /// Requests to `/db/sql`.
         sql_analyze,
-        /// Requests that were allowed.
+        /// Requests that passed authorization.
         auth_ok,
-        /// Requests that were not.
+        /// Requests that failed authorization.
         auth_fail,
-        /// Times that the certificate was read.
+        /// Number of times that the TLS certificate was read.
         tls_cert_fetched,
     }
 }
 
 counters! {
     /// The `queue` map of `/debug/vars`.
-    Queue {
-        /// Requests taken in.
+    QueueCounters {
+        /// Requests added to the queue.
         objects_rx,
-        /// Requests whose batch has ended.
+        /// Requests whose batch has finished.
         objects_tx,
-        /// Batches that left because their time had come.
+        /// Batches flushed because the queue timeout expired.
         num_timeout,
-        /// Batches that left.
+        /// Batches flushed.
         num_flush,
     }
 }
 
 counters! {
-    /// The part of the `db` map of `/debug/vars` that is counted here: requests that ran on this node.
-    Db {
+    /// This crate's part of the `db` map of `/debug/vars`: requests that ran on this node.
+    DbCounters {
         /// Writes.
         executions,
         /// Reads.
         queries,
-        /// Reads and writes together.
+        /// Mixed read and write requests.
         requests,
-        /// Writes that are one unit.
+        /// Atomic write requests.
         execute_transactions,
-        /// Reads that see one snapshot.
+        /// Read requests that use a single snapshot.
         query_transactions,
-        /// Mixed requests that are one unit.
+        /// Atomic mixed requests.
         request_transactions,
     }
 }
 
 counters! {
     /// The `proxy` map of `/debug/vars`: operations that were forwarded to the leader.
-    Proxy {
-        /// Removals.
+    ProxyCounters {
+        /// Node removals.
         remote_remove_node,
         /// Backups.
         remote_backups,
         /// Loads.
         remote_loads,
-        /// Hand-overs.
+        /// Leadership transfers.
         remote_stepdowns,
         /// Writes.
         remote_executions,
@@ -167,16 +167,16 @@ counters! {
         remote_queries,
         /// Reads that failed; `remote_queries` includes them.
         remote_queries_failed,
-        /// Reads and writes together.
+        /// Mixed read and write requests.
         remote_requests,
-        /// Reads and writes together that failed; `remote_requests` includes them.
+        /// Mixed requests that failed; `remote_requests` includes them.
         remote_requests_failed,
     }
 }
 
-impl Proxy {
+impl ProxyCounters {
     /// Counts an operation that was forwarded to the leader. Some operations have no counter.
-    pub(crate) fn forwarded(&self, operation: &Operation, is_done: bool) {
+    pub(crate) fn count_forwarded(&self, operation: &Operation, succeeded: bool) {
         let (all, failed) = match operation {
             Operation::Execute(_) => (&self.remote_executions, Some(&self.remote_executions_failed)),
             Operation::Query(_) => (&self.remote_queries, Some(&self.remote_queries_failed)),
@@ -187,51 +187,51 @@ impl Proxy {
             Operation::Load(_) => (&self.remote_loads, None),
             _ => return,
         };
-        count(all);
-        if let Some(failed) = failed.filter(|_| !is_done) {
-            count(failed);
+        increment(all);
+        if let Some(failed) = failed.filter(|_| !succeeded) {
+            increment(failed);
         }
     }
 }
 
 counters! {
-    /// The part of the `cluster` map of `/debug/vars` that is counted here.
-    Cluster {
-        /// Descriptions of this node that needed no connection.
+    /// This crate's part of the `cluster` map of `/debug/vars`.
+    LocalClusterCounters {
+        /// Node description requests that were served locally.
         num_get_node_api_req_local,
     }
 }
 
 counters! {
     /// The `uploader` map of `/debug/vars`: automatic backups.
-    Uploader {
-        /// Backups made.
+    UploaderCounters {
+        /// Successful backups.
         num_uploads_ok,
-        /// Tries that failed.
+        /// Failed backup attempts.
         num_uploads_fail,
-        /// Checks that found no change since the last backup of this process.
+        /// Backups skipped because the database has not changed since this process's last backup.
         num_uploads_skipped,
-        /// Checks that found the present backup up to date, whichever node made it.
+        /// Backups skipped because the destination already has an up-to-date backup, which any node may have taken.
         num_uploads_skipped_id,
-        /// Times that the present backup could not be identified.
+        /// Failures to determine which database revision the backup at the destination contains.
         num_sum_get_fail,
-        /// Bytes sent.
+        /// Total bytes uploaded.
         total_upload_bytes,
-        /// Bytes sent for the last backup.
+        /// Bytes uploaded for the last backup.
         last_upload_bytes,
         /// Old backups removed.
         num_removed,
-        /// Times that old backups could not be removed.
+        /// Failures to remove old backups.
         num_remove_fail,
     }
 }
 
 counters! {
-    /// The `downloader` map of `/debug/vars`: files for automatic restores.
-    Downloader {
-        /// Files that were received.
+    /// The `downloader` map of `/debug/vars`: downloads for automatic restore.
+    DownloaderCounters {
+        /// Successful downloads.
         num_downloads_ok,
-        /// Files that could not be received.
+        /// Failed downloads.
         num_downloads_fail,
         /// Bytes received.
         download_bytes,
@@ -240,16 +240,16 @@ counters! {
 
 counters! {
     /// The part of the `store` map of `/debug/vars` that counts automatic backups and restores.
-    Copies {
+    BackupRestoreCounters {
         /// Checks for changes since the last backup.
         num_provider_checks,
-        /// Copies made for a backup.
+        /// Database copies made for a backup.
         num_provider_provides,
-        /// Copies that could not be made.
+        /// Failed database copies.
         num_provider_provides_fail,
-        /// Restores begun.
+        /// Restores started.
         num_auto_restores,
-        /// Files that were not needed: another node leads.
+        /// Restores skipped because another node is the leader.
         num_auto_restores_skipped,
         /// Restores that failed.
         num_auto_restores_failed,
@@ -257,30 +257,30 @@ counters! {
 }
 
 /// Adds one to a counter.
-pub fn count(counter: &AtomicU64) {
+pub fn increment(counter: &AtomicU64) {
     add(counter, 1);
 }
 
-/// Adds `many` to a counter.
-pub fn add(counter: &AtomicU64, many: usize) {
-    counter.fetch_add(many as u64, Ordering::Relaxed);
+/// Adds `amount` to a counter.
+pub fn add(counter: &AtomicU64, amount: usize) {
+    counter.fetch_add(amount as u64, Ordering::Relaxed);
 }
 
-/// The operations that are measured, in the order of [`RequestMetrics::durations`].
-pub const OPERATIONS: [&str; 3] = ["execute", "query", "request"];
+/// The names of the measured operations, in the order of [`RequestMetrics::durations`].
+pub const OPERATION_NAMES: [&str; 3] = ["execute", "query", "request"];
 
-/// Metrics of the requests of one node.
+/// A node's request latency metrics.
 #[derive(Debug, Default)]
 pub struct RequestMetrics {
     /// Time from a request's first byte until its statements are parsed.
-    pub parse: Histogram,
-    /// Time of whole requests that ran here, by [`OPERATIONS`].
-    pub durations: [Histogram; OPERATIONS.len()],
+    pub parse: LatencyHistogram,
+    /// Total latency of requests that ran on this node, indexed like [`OPERATION_NAMES`].
+    pub durations: [LatencyHistogram; OPERATION_NAMES.len()],
 }
 
 impl RequestMetrics {
-    /// Measures an operation that began at `began`, and has now ended or begun to answer.
-    pub(crate) fn ran(&self, operation: &Operation, began: Instant) {
+    /// Records the latency of an operation that has just finished or started to stream its response.
+    pub(crate) fn record_latency(&self, operation: &Operation, started_at: Instant) {
         let [execute, query, request] = &self.durations;
         let durations = match operation {
             Operation::Execute(_) => execute,
@@ -288,48 +288,48 @@ impl RequestMetrics {
             Operation::Request(_) => request,
             _ => return,
         };
-        durations.observe(began.elapsed());
+        durations.observe(started_at.elapsed());
     }
 }
 
-/// The state of this node's search for a cluster. The search itself is in `cluster`.
+/// This node's progress in finding a cluster. The search itself is implemented in `cluster`.
 #[derive(Debug, Default)]
-pub struct Search(Mutex<State>);
+pub struct ClusterSearchStatus(Mutex<SearchState>);
 
 #[derive(Debug, Default)]
-struct State {
-    waiting: Option<String>,
-    discovery: Option<Discovery>,
+struct SearchState {
+    waiting_reason: Option<String>,
+    discovery: Option<DiscoveryStatus>,
 }
 
-impl Search {
-    /// Returns the reason why this node is in no cluster yet; `None` once it is in one.
-    pub fn waiting(&self) -> Option<String> {
-        self.state().waiting.clone()
+impl ClusterSearchStatus {
+    /// Returns why this node is not yet in a cluster; `None` once it has joined.
+    pub fn waiting_reason(&self) -> Option<String> {
+        self.lock_state().waiting_reason.clone()
     }
 
-    /// Sets the reason why this node is in no cluster yet. Logs it if it is new.
-    pub fn wait(&self, reason: String) {
-        let mut state = self.state();
-        if state.waiting.as_ref() != Some(&reason) {
+    /// Records why this node is not yet in a cluster, and logs the reason if it changed.
+    pub fn set_waiting_reason(&self, reason: String) {
+        let mut state = self.lock_state();
+        if state.waiting_reason.as_ref() != Some(&reason) {
             info!(%reason, "waiting for a cluster");
-            state.waiting = Some(reason);
+            state.waiting_reason = Some(reason);
         }
     }
 
-    /// Ends the wait for a cluster: this node is in one, or has given up.
-    pub fn end(&self) {
-        self.state().waiting = None;
+    /// Clears the waiting state, because this node has joined a cluster or given up.
+    pub fn clear_waiting_reason(&self) {
+        self.lock_state().waiting_reason = None;
     }
 
-    /// Returns the state of the discovery of other nodes; `None` without discovery.
-    pub fn discovery(&self) -> Option<Discovery> {
-        self.state().discovery.clone()
+    /// Returns the node discovery status; `None` if discovery is disabled.
+    pub fn discovery(&self) -> Option<DiscoveryStatus> {
+        self.lock_state().discovery.clone()
     }
 
-    /// Starts to show the discovery of other nodes from `source`.
-    pub fn discover(&self, source: Source) {
-        self.state().discovery = Some(Discovery {
+    /// Initializes the discovery status for `source`. Until this is called, discovery is reported as disabled.
+    pub fn set_discovery_source(&self, source: DiscoverySource) {
+        self.lock_state().discovery = Some(DiscoveryStatus {
             source,
             last_contact: None,
             last_addresses: Vec::new(),
@@ -337,127 +337,129 @@ impl Search {
         });
     }
 
-    /// Stores the addresses that the source named at `time`. Addresses that are known without a request have no time.
-    pub fn found(&self, time: Option<SystemTime>, addresses: &[String]) {
-        if let Some(discovery) = &mut self.state().discovery {
+    /// Records the addresses that the discovery source returned at `time`. `time` is `None` if the addresses came from
+    /// a static list instead of a lookup.
+    pub fn record_addresses(&self, time: Option<SystemTime>, addresses: &[String]) {
+        if let Some(discovery) = &mut self.lock_state().discovery {
             discovery.last_contact = time;
             discovery.last_addresses = addresses.to_vec();
             discovery.last_error = None;
         }
     }
 
-    /// Stores why the source gave no answer, or a wrong one.
-    pub fn failed(&self, error: String) {
-        if let Some(discovery) = &mut self.state().discovery {
+    /// Records a failed lookup or an invalid response.
+    pub fn record_error(&self, error: String) {
+        if let Some(discovery) = &mut self.lock_state().discovery {
             discovery.last_error = Some(error);
         }
     }
 
     /// Locks the state. No code panics under this lock, so the state is valid even if the lock is poisoned.
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, SearchState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The state of the discovery of other nodes (`-disco-mode`).
+/// The status of node discovery (`-disco-mode`).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Discovery {
-    /// The source that is asked.
-    pub source: Source,
-    /// When the source last answered.
+pub struct DiscoveryStatus {
+    /// The source that is queried.
+    pub source: DiscoverySource,
+    /// When the source last responded.
     pub last_contact: Option<SystemTime>,
-    /// The inter-node addresses that the source named then.
+    /// The inter-node addresses in the last response.
     pub last_addresses: Vec<String>,
-    /// The reason why the source last gave no answer, or the problem with the answer that it gave; `None` otherwise.
+    /// The error from the last lookup, if it failed or its response was invalid.
     pub last_error: Option<String>,
 }
 
 /// A source of the addresses of other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
-    /// The address records of a name.
+pub enum DiscoverySource {
+    /// DNS address records.
     Dns {
-        /// The name.
+        /// The host name.
         name: String,
         /// The inter-node port of all nodes.
         port: u16,
     },
-    /// The service records of a domain.
+    /// DNS SRV records.
     DnsSrv {
-        /// The domain.
+        /// The domain name.
         name: String,
-        /// The service.
+        /// The service name.
         service: String,
     },
-    /// A key that names the leader.
+    /// A key in Consul or etcd that identifies the leader.
     Registry {
         /// `consul-kv` or `etcd-kv`.
         mode: &'static str,
-        /// The longest pause between two readings of the key by a node without a cluster.
+        /// Maximum delay between reads of the key by a node that is not yet in a cluster.
         register_interval: Duration,
-        /// Interval at which the leader writes the key.
+        /// Interval at which the leader rewrites the key.
         report_interval: Duration,
     },
 }
 
-/// The state of automatic backups; empty on a node that makes none. The backups themselves are made in `backup`.
+/// The shared status of automatic backups, which is empty if they are not configured. The backups are taken by the
+/// `backup` crate.
 #[derive(Debug, Default)]
-pub struct BackupStatus(Mutex<Option<AutoBackup>>);
+pub struct BackupStatus(Mutex<Option<AutoBackupState>>);
 
 impl BackupStatus {
-    /// Sets the state of automatic backups when they begin.
-    pub fn begin(&self, auto_backup: AutoBackup) {
+    /// Sets the initial status when automatic backups start.
+    pub fn set_initial_state(&self, auto_backup: AutoBackupState) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(auto_backup);
     }
 
-    /// Changes the state of automatic backups, if they have begun.
-    pub fn update(&self, change: impl FnOnce(&mut AutoBackup)) {
+    /// Updates the status, if automatic backups have started.
+    pub fn update(&self, change: impl FnOnce(&mut AutoBackupState)) {
         if let Some(auto_backup) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner) {
             change(auto_backup);
         }
     }
 
-    /// Returns the present state of automatic backups; `None` on a node that makes none.
-    pub fn read(&self) -> Option<AutoBackup> {
+    /// Returns the current status; `None` if automatic backups are not configured on this node.
+    pub fn current_state(&self) -> Option<AutoBackupState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
-/// The present state of automatic backups.
+/// The current state of automatic backups.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AutoBackup {
+pub struct AutoBackupState {
     /// The destination of the backups.
     pub destination: String,
-    /// Interval between checks whether there is anything new.
+    /// Interval between checks for new changes.
     pub interval: Duration,
-    /// The last backup that this process made.
-    pub last: Option<Upload>,
-    /// Bytes that were sent of the backup that is being made.
-    pub sending: Option<u64>,
-    /// The reason why the last try failed; `None` if it did not.
+    /// The last backup taken by this process.
+    pub last: Option<CompletedBackup>,
+    /// Bytes uploaded so far for the backup in progress.
+    pub uploaded_bytes: Option<u64>,
+    /// The error from the last attempt, if it failed.
     pub error: Option<String>,
-    /// The archive, while this node leads and keeps one.
-    pub archive: Option<Archive>,
+    /// The log archive's status, while this node is the leader and archiving is enabled.
+    pub archive: Option<LogArchiveStatus>,
 }
 
-/// The archive that the leader keeps.
+/// The status of the leader's log archive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Archive {
-    /// The time up to which all writes can be restored; `None` until a copy is there.
-    pub whole_until: Option<SystemTime>,
-    /// The last entry in the archive.
+pub struct LogArchiveStatus {
+    /// The latest time to which point-in-time recovery can restore the database; `None` until a base backup exists.
+    pub restorable_until: Option<SystemTime>,
+    /// Index of the last archived entry.
     pub index: u64,
-    /// The reason why the last try failed; `None` if it did not.
+    /// The error from the last attempt, if it failed.
     pub error: Option<String>,
 }
 
-/// A backup that was made.
+/// A completed backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Upload {
-    /// When the backup was complete.
+pub struct CompletedBackup {
+    /// When the backup completed.
     pub time: SystemTime,
-    /// Time that the backup took.
-    pub took: Duration,
-    /// The last entry in the backup.
+    /// How long the backup took.
+    pub duration: Duration,
+    /// Index of the last entry included in the backup.
     pub index: u64,
 }

@@ -1,7 +1,7 @@
-//! Reads and writes durations as Go does, for flags, query parameters and `/status`.
+//! Parses and formats durations in Go's syntax, for flags, query parameters and `/status`.
 //!
-//! Counts are signed nanoseconds, as in Go. A user can write a negative duration, and each caller decides on its
-//! meaning.
+//! As in Go, a duration is a signed number of nanoseconds. Users can enter a negative duration, and each caller decides
+//! what it means.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ const SECOND: u64 = 1_000 * MILLISECOND;
 const MINUTE: u64 = 60 * SECOND;
 const HOUR: u64 = 60 * MINUTE;
 
-/// The largest magnitude: that of `i64::MIN`.
+/// The largest absolute value of a duration in nanoseconds, which is the absolute value of `i64::MIN`.
 const MAGNITUDE_MAX: u64 = 1 << 63;
 
-/// Parses a text such as `1h30m`, `-1.5s`, `300ms` or `0` into nanoseconds. Returns `None` if it is no duration or out
+/// Parses a duration such as `1h30m`, `-1.5s`, `300ms` or `0` into nanoseconds. Returns `None` if it is invalid or out
 /// of range.
 pub fn parse_ns(text: &str) -> Option<i64> {
     let (negative, body) = match text.as_bytes().first()? {
@@ -36,7 +36,7 @@ pub fn parse_ns(text: &str) -> Option<i64> {
     }
 }
 
-/// Parses the same texts as [`parse_ns`]. A negative duration becomes zero.
+/// Like [`parse_ns`], but a negative duration becomes zero.
 pub fn parse(text: &str) -> Option<Duration> {
     parse_ns(text).map(from_ns)
 }
@@ -46,33 +46,33 @@ pub fn from_ns(ns: i64) -> Duration {
     Duration::from_nanos(u64::try_from(ns).unwrap_or(0))
 }
 
-/// Returns Go's text of a duration, such as `1m30s`, `412.3µs` or `0s`.
-pub fn text(duration: Duration) -> String {
-    text_ns(i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX))
+/// Formats a duration as Go does, e.g. `1m30s`, `412.3µs` or `0s`.
+pub fn format_duration(duration: Duration) -> String {
+    format_ns(i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX))
 }
 
-/// Returns the same text as [`text`], for a signed count of nanoseconds.
-pub fn text_ns(ns: i64) -> String {
+/// Formats a signed number of nanoseconds like [`format_duration`].
+pub fn format_ns(ns: i64) -> String {
     let sign = if ns < 0 { "-" } else { "" };
     let magnitude = ns.unsigned_abs();
     let body = match magnitude {
         0 => "0s".to_owned(),
         1..MICROSECOND => format!("{magnitude}ns"),
-        MICROSECOND..MILLISECOND => format!("{}µs", decimal(magnitude, MICROSECOND)),
-        MILLISECOND..SECOND => format!("{}ms", decimal(magnitude, MILLISECOND)),
-        SECOND..MINUTE => format!("{}s", decimal(magnitude, SECOND)),
-        MINUTE..HOUR => format!("{}m{}s", magnitude / MINUTE, decimal(magnitude % MINUTE, SECOND)),
+        MICROSECOND..MILLISECOND => format!("{}µs", format_decimal(magnitude, MICROSECOND)),
+        MILLISECOND..SECOND => format!("{}ms", format_decimal(magnitude, MILLISECOND)),
+        SECOND..MINUTE => format!("{}s", format_decimal(magnitude, SECOND)),
+        MINUTE..HOUR => format!("{}m{}s", magnitude / MINUTE, format_decimal(magnitude % MINUTE, SECOND)),
         _ => format!(
             "{}h{}m{}s",
             magnitude / HOUR,
             magnitude % HOUR / MINUTE,
-            decimal(magnitude % MINUTE, SECOND)
+            format_decimal(magnitude % MINUTE, SECOND)
         ),
     };
     format!("{sign}{body}")
 }
 
-/// Parses one or more groups `number unit`, and returns their sum in nanoseconds.
+/// Parses one or more groups of a number and a unit, such as `1h30m`, and returns their sum in nanoseconds.
 fn parse_groups(mut rest: &str) -> Option<u64> {
     if rest.is_empty() {
         return None;
@@ -86,7 +86,7 @@ fn parse_groups(mut rest: &str) -> Option<u64> {
     Some(total)
 }
 
-/// Parses one group `number unit`. Returns its nanoseconds and the text that follows.
+/// Parses one number and its unit, such as `1.5h`. Returns the value in nanoseconds and the remaining text.
 fn parse_group(text: &str) -> Option<(u64, &str)> {
     let (whole, rest) = split_digits(text);
     let (fraction, rest) = match rest.strip_prefix('.') {
@@ -114,21 +114,22 @@ fn split_digits(text: &str) -> (&str, &str) {
     text.split_at(end)
 }
 
-/// Returns `0.fraction` of `unit`, cut to whole nanoseconds. Digits beyond 63 bits do not count.
+/// Converts the digits after a decimal point to nanoseconds, rounding down. For example, the `fraction` "5" with a
+/// `unit` of one second yields 500,000,000. Digits beyond 63 bits of precision are ignored.
 fn fraction_ns(fraction: &str, unit: u64) -> u64 {
     let mut value: u64 = 0;
     let mut scale = 1f64;
     for digit in fraction.bytes() {
-        let Some(longer) = value
+        let Some(next_value) = value
             .checked_mul(10)
             .and_then(|value| value.checked_add(u64::from(digit - b'0')))
         else {
             break;
         };
-        if longer > MAGNITUDE_MAX {
+        if next_value > MAGNITUDE_MAX {
             break;
         }
-        value = longer;
+        value = next_value;
         scale *= 10.0;
     }
     (value as f64 * (unit as f64 / scale)) as u64
@@ -137,7 +138,7 @@ fn fraction_ns(fraction: &str, unit: u64) -> u64 {
 fn unit_ns(unit: &str) -> Option<u64> {
     match unit {
         "ns" => Some(NANOSECOND),
-        // U+00B5 and U+03BC: both are in use for micro.
+        // Both U+00B5 and U+03BC are used for "micro".
         "us" | "\u{b5}s" | "\u{3bc}s" => Some(MICROSECOND),
         "ms" => Some(MILLISECOND),
         "s" => Some(SECOND),
@@ -148,7 +149,7 @@ fn unit_ns(unit: &str) -> Option<u64> {
 }
 
 /// Returns `value / unit` as a decimal without trailing zeros.
-fn decimal(value: u64, unit: u64) -> String {
+fn format_decimal(value: u64, unit: u64) -> String {
     let (whole, part) = (value / unit, value % unit);
     if part == 0 {
         return whole.to_string();

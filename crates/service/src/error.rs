@@ -1,82 +1,84 @@
-//! Defines the error of operations, with a kind for each case that a front end handles differently.
+//! The error type for operations, with a kind for each case that front ends handle differently.
 //!
-//! Errors are sent between nodes as they are, so that a client gets the same error from each node.
+//! Errors are sent between nodes unchanged, so a client gets the same error whichever node it contacts.
 
 use std::fmt;
 
-use store::error::{WriteOutcome, chain};
+use store::error::{WriteOutcome, error_chain};
 
 #[cfg(test)]
 mod tests;
 
-/// The code of replies to a write that may or may not have taken effect.
+/// Error code for a write that may or may not have taken effect.
 pub const OUTCOME_UNKNOWN: &str = "outcome_unknown";
 
-/// The code of replies to a write that has certainly not taken effect.
+/// Error code for a write that definitely did not take effect.
 pub const NOT_APPENDED: &str = "not_appended";
 
-/// The reason why an operation has no result.
+/// The error returned by a failed operation.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct Error {
-    /// The kind; an unknown one of a later release counts as [`FailureKind::Unknown`].
+    /// The error kind. An unrecognized kind from a newer release is treated as [`FailureKind::Unknown`].
     #[prost(enumeration = "FailureKind", tag = "1")]
     pub kind: i32,
-    /// The text for the user; the cause if the leader cannot be reached.
+    /// Human-readable message. For [`FailureKind::Unreachable`], this is the underlying cause.
     #[prost(string, tag = "2")]
     pub message: String,
-    /// The address of the leader that cannot be reached, or the URL of the leader's API for a redirected caller.
+    /// The unreachable leader's address, or the leader's API URL for a redirect.
     #[prost(string, tag = "3")]
     pub address: String,
 }
 
-/// The kinds of an [`Error`], with their numbers in messages.
+/// The kind of an [`Error`]. The discriminants are part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
 pub enum FailureKind {
     /// The operation may or may not have taken effect.
     Unknown = 0,
-    /// The operation was certainly not appended to the log, and may be tried again.
+    /// The operation was definitely not appended to the log and may be retried.
     NotAppended = 1,
-    /// The operation was refused, and would be refused again.
-    Refused = 2,
-    /// The node has too much to do, or serves nothing now. Certain: nothing was done.
+    /// The operation was rejected, and a retry would be rejected too.
+    Rejected = 2,
+    /// The node is overloaded or temporarily not serving requests. The operation had no effect.
     Busy = 3,
-    /// The disk of the leader is nearly full. Certain: nothing was done.
+    /// The leader's disk is nearly full. The operation had no effect.
     DiskFull = 4,
-    /// The node has not yet applied what it knew to be committed.
+    /// The node is still catching up: it has not yet applied all entries that it knows to be committed.
     NotReady = 5,
-    /// The operation does not fit the state in which the node or the entry is.
+    /// The operation is not possible in the current state, e.g. an attempt to skip a log entry that was already
+    /// applied.
     Conflict = 6,
-    /// The request is longer than allowed.
+    /// The request exceeds a size limit.
     TooLarge = 7,
-    /// The file that was given is no database for this node.
-    Unfit = 8,
-    /// The result cannot be returned.
+    /// The uploaded file is not a database that this node can use.
+    InvalidDatabase = 8,
+    /// The operation could not produce its response, e.g. because a result could not be encoded.
     Failed = 9,
-    /// The caller may not do this.
+    /// The caller is not authorized.
     Unauthorized = 10,
-    /// The operation names a table that does not exist.
-    NoTable = 11,
+    /// The operation refers to a table that does not exist.
+    NoSuchTable = 11,
     /// The store is not open yet.
     NotOpen = 12,
-    /// No leader is known. Certain: nothing was done.
+    /// No leader is known. The operation had no effect.
     NoLeader = 13,
-    /// The caller asked to be redirected, but no leader or no URL of its API is known. Certain: nothing was done.
+    /// The caller requested a redirect, but the leader or its API URL is unknown. The operation had no effect.
     NoRedirect = 14,
-    /// Another node leads, and its API is at [`Error::address`]. Certain: nothing was done.
+    /// Another node is the leader, and its API URL is in [`Error::address`]. The operation had no effect.
     Redirect = 15,
-    /// The leader at [`Error::address`] cannot be reached. Certain: nothing was done.
+    /// The leader at [`Error::address`] is unreachable. The operation had no effect.
     Unreachable = 16,
-    /// Other clients have changed what a transaction has read or written. Nothing of it took effect: run it again.
+    /// Another client changed data that the transaction read or wrote. The transaction had no effect and can be
+    /// retried.
     TransactionConflict = 17,
-    /// A transaction is over without a COMMIT. Nothing of it took effect.
+    /// The transaction ended without committing and had no effect.
     TransactionAborted = 18,
-    /// A statement or a ROLLBACK came after the COMMIT of its transaction, which has taken effect.
+    /// A statement or ROLLBACK arrived after its transaction had committed.
     TransactionCommitted = 19,
 }
 
 impl Error {
-    /// Creates an error with the text for the user.
+    /// Creates an error with a human-readable message.
     pub fn new(kind: FailureKind, message: impl Into<String>) -> Self {
         Self {
             kind: kind.into(),
@@ -85,7 +87,7 @@ impl Error {
         }
     }
 
-    /// Returns the outcome of the operation that failed with this error, as far as it is known.
+    /// Returns what is known about whether the failed operation took effect.
     pub fn outcome(&self) -> WriteOutcome {
         match self.kind() {
             FailureKind::NoLeader
@@ -98,26 +100,26 @@ impl Error {
             | FailureKind::DiskFull
             | FailureKind::NotAppended => WriteOutcome::NotAppended,
             FailureKind::Unknown => WriteOutcome::Unknown,
-            FailureKind::Refused
+            FailureKind::Rejected
             | FailureKind::Conflict
             | FailureKind::TooLarge
-            | FailureKind::NoTable
-            | FailureKind::Unfit
+            | FailureKind::NoSuchTable
+            | FailureKind::InvalidDatabase
             | FailureKind::Failed
             | FailureKind::Unauthorized
             | FailureKind::TransactionConflict
             | FailureKind::TransactionAborted
-            | FailureKind::TransactionCommitted => WriteOutcome::Refused,
+            | FailureKind::TransactionCommitted => WriteOutcome::Rejected,
         }
     }
 
-    /// Returns the error of an operation whose first try ended with `unknown`, and whose next try ended with this
-    /// error.
-    pub(crate) fn after_unknown(self, unknown: &Self) -> Self {
+    /// Combines `self`, the error of a retry, with `unknown`, the error of an earlier attempt that had an unknown
+    /// outcome. The combined outcome is always unknown, because the earlier attempt may have taken effect.
+    pub(crate) fn after_unknown_outcome(self, unknown: &Self) -> Self {
         match self.outcome() {
             WriteOutcome::Unknown => self,
-            WriteOutcome::NotAppended | WriteOutcome::Refused => {
-                Self::new(FailureKind::Unknown, format!("{unknown}; the next try failed: {self}"))
+            WriteOutcome::NotAppended | WriteOutcome::Rejected => {
+                Self::new(FailureKind::Unknown, format!("{unknown}; retry failed: {self}"))
             }
         }
     }
@@ -127,7 +129,7 @@ impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind() {
             FailureKind::Redirect => write!(f, "the leader is at {}", self.address),
-            FailureKind::Unreachable => write!(f, "cannot reach leader at {}: {}", self.address, self.message),
+            FailureKind::Unreachable => write!(f, "could not reach leader at {}: {}", self.address, self.message),
             _ => f.write_str(&self.message),
         }
     }
@@ -135,14 +137,14 @@ impl fmt::Display for Error {
 
 impl std::error::Error for Error {}
 
-/// Creates an error with the usual text of its kind.
+/// Creates an error with the default message for its kind.
 impl From<FailureKind> for Error {
     fn from(kind: FailureKind) -> Self {
         let message = match kind {
             FailureKind::NoLeader | FailureKind::NoRedirect => "leader not found",
             FailureKind::NotOpen => "store not open",
             FailureKind::NotReady => "store not ready",
-            _ => "the operation failed",
+            _ => "operation failed",
         };
         Self::new(kind, message)
     }
@@ -151,27 +153,29 @@ impl From<FailureKind> for Error {
 impl From<store::Error> for Error {
     fn from(error: store::Error) -> Self {
         use store::Error as E;
-        let text = chain(&error);
+        let message = error_chain(&error);
         let kind = match &error {
             E::NotLeader { .. } => return FailureKind::NoLeader.into(),
             E::NotOpen => FailureKind::NotOpen,
             E::NotReady => FailureKind::NotReady,
-            E::Overloaded(_) | E::Quarantined(_) | E::Unverified(_) => FailureKind::Busy,
-            E::DiskFull { .. } | E::Waiting(_) => FailureKind::DiskFull,
+            E::Overloaded(_) | E::Quarantined(_) | E::LeaderUnverified(_) => FailureKind::Busy,
+            E::DiskFull { .. } | E::ApplyPaused(_) => FailureKind::DiskFull,
             E::TooLarge { .. } => FailureKind::TooLarge,
             E::TransactionConflict | E::TransactionBusy => FailureKind::TransactionConflict,
             E::TransactionAborted(_) => FailureKind::TransactionAborted,
-            E::Unskippable { .. } | E::Doubtful { .. } | E::NotHeld { .. } => FailureKind::Conflict,
-            E::Sqlite(missing @ sqlite::Error::NoTable { .. }) => {
-                return Self::new(FailureKind::NoTable, missing.to_string());
+            E::Unskippable { .. } | E::UnsafeSkip { .. } | E::EntryNotBlocked { .. } => FailureKind::Conflict,
+            E::Sqlite(missing @ sqlite::Error::NoSuchTable { .. }) => {
+                return Self::new(FailureKind::NoSuchTable, missing.to_string());
             }
-            E::Sqlite(unfit @ sqlite::Error::Unfit(_)) => return Self::new(FailureKind::Unfit, unfit.to_string()),
+            E::Sqlite(invalid @ sqlite::Error::InvalidDatabase(_)) => {
+                return Self::new(FailureKind::InvalidDatabase, invalid.to_string());
+            }
             error => match error.outcome() {
                 WriteOutcome::NotAppended => FailureKind::NotAppended,
                 WriteOutcome::Unknown => FailureKind::Unknown,
-                WriteOutcome::Refused => FailureKind::Refused,
+                WriteOutcome::Rejected => FailureKind::Rejected,
             },
         };
-        Self::new(kind, text)
+        Self::new(kind, message)
     }
 }

@@ -1,16 +1,16 @@
-//! Executes, queries, loads and backs up for the clients of a node, whatever protocol they speak.
+//! Runs client writes, queries, loads and backups, independently of the client's protocol.
 //!
-//! Has the parts that all front ends share: routing to the leader, queued writes, limits, metrics of requests. Its
-//! results are typed values and streams of rows. It uses no HTTP, no JSON and no sockets.
+//! This crate contains what all front ends share: routing to the leader, queued writes, limits and request metrics. It
+//! returns typed values and row streams, and does not depend on HTTP, JSON or sockets.
 //!
 //! ```text
 //!  front end ──► Service ──► route ─┬─ runs on this node ──► sql, read, transfer ──► store
-//!                                   └─ runs on the leader ──► Peers ══ network ══► Service of the leader
+//!                                   └─ runs on the leader ──► Peers ══ network ══► the leader's Service
 //! ```
 //!
 //! Invariants:
-//! * Only [`route`] decides whether an operation runs here or on the leader, and whether it is sent again.
-//! * Memory depends on the size of chunks and rows, not of results (D12).
+//! * Only [`route`] decides whether an operation runs locally or on the leader, and whether it is retried.
+//! * Memory use depends on chunk and row sizes, not on result size (D12).
 
 pub mod changes;
 pub mod counters;
@@ -31,111 +31,113 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
-use command::entry::Settings;
-use command::request::{ForwardKey, Key, KeyOrigin};
+use command::entry::ClusterSettings;
+use command::request::{ForwardKey, IdempotencyKey, KeyOrigin};
 use store::Node;
-use store::member::{Member, Peer};
-use store::metrics::Metrics;
-use store::node::ContentHash;
-use store::node::status::Status;
+use store::member::{ClusterMember, Peer};
+use store::metrics::StoreMetrics;
+use store::node::IndexedContentHash;
+use store::node::status::NodeStatus;
 use store::supervisor::stop_on_panic;
 use tokio::sync::mpsc;
 
 use crate::changes::CdcStatus;
-use crate::counters::{BackupStatus, Counters, RequestMetrics, Search, count};
-use crate::queue::{Item, Queue, QueueSender};
+use crate::counters::{BackupStatus, ClusterSearchStatus, RequestMetrics, ServiceCounters, increment};
+use crate::queue::{QueueFlusher, QueuedRequest, WriteQueue};
 use crate::read::Reads;
-use crate::route::{Description, PeerCounters, PeerError, Peers};
+use crate::route::{NodeDescription, PeerCounters, PeerError, Peers};
 use crate::session::Sessions;
-use crate::transfer::PastStates;
+use crate::transfer::LogArchiveReader;
 
 pub use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
-pub use crate::operation::{Answer, Operation, Read, Sql};
-pub use crate::read::{Body, Broken, Encoder, Syntax, Unencodable};
-pub use crate::transfer::{Boot, Load};
-pub use auth::{Access, Credentials, Denied, Identity, Permission, Permissions, network};
+pub use crate::operation::{Operation, OperationResponse, ReadConsistency, SqlRequest};
+pub use crate::read::{EncodeError, ResponseBody, ResultEncoder, SyntaxCheck, TruncatedBody};
+pub use crate::transfer::{BootUpload, LoadUpload};
+pub use auth::{AccessControl, AccessDenied, CallerIdentity, Credentials, Permission, Permissions, client_network};
 pub use command::request::ReadLevel;
-pub use sqlite::limits::{HeldMemory, held, read_memory_max};
+pub use sqlite::limits::{MemoryReservation, into_reserved_bytes, read_memory_max};
 pub use sqlite::transfer::load::is_database;
 pub use sqlite::{StatementDescription, reply_bytes};
 pub use store::error::WriteOutcome;
 
-/// The version of this release, as clients and operators see it.
+/// The release version reported to clients and operators.
 pub const VERSION: &str = concat!("v", env!("CARGO_PKG_VERSION"));
 
-/// The store's types for its state, for front ends that show them.
+/// Re-exports the store's status types for front ends.
 pub mod node {
     pub use sqlite::version as sqlite_version;
-    pub use store::apply::state_hash::{SOUND, StateHash};
+    pub use store::apply::state_hash::{INTACT, StateHash};
     pub use store::config::Config;
     pub use store::health::DatabaseHealth;
     pub use store::member::Role;
-    pub use store::member::{Member, NodeId, Peer};
-    pub use store::metrics::{BOUNDS_US, Histogram, LEVELS, Metrics, level_name};
-    pub use store::node::ContentHash;
-    pub use store::node::status::{KnownKeys, Status};
-    pub use store::supervisor::{Panics, panics};
+    pub use store::member::{ClusterMember, NodeId, Peer};
+    pub use store::metrics::{BUCKET_BOUNDS_US, LatencyHistogram, READ_LEVELS, StoreMetrics, level_name};
+    pub use store::node::IndexedContentHash;
+    pub use store::node::status::{KnownKeys, NodeStatus};
+    pub use store::supervisor::{PanicCounts, panic_counts};
 }
 
-/// A node's service; cheap to clone.
+/// The entry point for client operations on a node. Cheap to clone.
 #[derive(Clone)]
-pub struct Service(pub(crate) Arc<Inner>);
+pub struct Service(pub(crate) Arc<ServiceInner>);
 
-/// Options for running requests.
+/// Configuration of a [`Service`].
 #[derive(Clone, Debug)]
-pub struct Options {
-    /// The URL of this node's API that other nodes and redirected clients get.
+pub struct ServiceOptions {
+    /// This node's API URL, as advertised to other nodes and redirected clients.
     pub api_url: String,
-    /// Options for flushing queued writes.
-    pub queue: queue::Options,
-    /// The limits of reads.
-    pub reads: read::Limits,
-    /// Time without a request after which an open transaction is aborted.
-    pub transaction_idle_max: Duration,
-    /// Time in SQLite from which statements are logged as slow; zero = none are logged.
-    pub slow: Duration,
+    /// Write queue configuration.
+    pub queue: queue::QueueOptions,
+    /// Limits on reads.
+    pub reads: read::ReadLimits,
+    /// Idle timeout for open transactions.
+    pub transaction_idle_timeout: Duration,
+    /// Execution time threshold for the slow query log; zero disables the log.
+    pub slow_query_threshold: Duration,
 }
 
-pub(crate) struct Inner {
-    pub options: Options,
-    pub access: Arc<Access>,
-    pub counters: Arc<Counters>,
+pub(crate) struct ServiceInner {
+    pub options: ServiceOptions,
+    pub access: Arc<AccessControl>,
+    pub counters: Arc<ServiceCounters>,
+    /// Request latency histograms.
     pub metrics: RequestMetrics,
     pub reads: Reads,
-    pub queue: Queue,
+    pub queue: WriteQueue,
     pub auto_backup: BackupStatus,
     pub cdc: CdcStatus,
-    pub past_states: OnceLock<Box<dyn PastStates>>,
+    pub log_archive: OnceLock<Box<dyn LogArchiveReader>>,
     pub sessions: Sessions,
-    /// See [`Service::set_restoring`].
+    /// Whether a restore from backup is pending; see [`Service::set_restoring`].
     is_restoring: AtomicBool,
-    search: Search,
-    /// The receiving end of the queue, until the store is open.
-    queued: Mutex<Option<mpsc::Receiver<Item>>>,
+    cluster_search: ClusterSearchStatus,
+    /// The write queue's receiver. It is moved to the flusher task when the store opens.
+    queue_rx: Mutex<Option<mpsc::Receiver<QueuedRequest>>>,
     backend: OnceLock<Backend>,
 }
 
 impl Service {
-    /// Creates a service whose store is not open yet: it answers [`FailureKind::NotOpen`], and takes queued writes.
-    pub fn new(options: Options) -> Self {
-        Self::with_access(options, Arc::new(Access::open()))
+    /// Creates a service without a store. Until [`Self::open`] is called, operations fail with
+    /// [`FailureKind::NotOpen`], but queued writes are accepted.
+    pub fn new(options: ServiceOptions) -> Self {
+        Self::with_access(options, Arc::new(AccessControl::disabled()))
     }
 
-    /// Creates a service like [`Self::new`], for the clients that `access` admits.
-    pub fn with_access(options: Options, access: Arc<Access>) -> Self {
-        let counters = Arc::<Counters>::default();
-        let (queue, queued) = Queue::new(options.queue, Arc::clone(&counters));
-        Self(Arc::new(Inner {
+    /// Like [`Self::new`], but authenticates clients with `access`.
+    pub fn with_access(options: ServiceOptions, access: Arc<AccessControl>) -> Self {
+        let counters = Arc::<ServiceCounters>::default();
+        let (queue, queue_rx) = WriteQueue::new(options.queue, Arc::clone(&counters));
+        Self(Arc::new(ServiceInner {
             metrics: RequestMetrics::default(),
             reads: Reads::new(options.reads),
             queue,
             auto_backup: BackupStatus::default(),
             cdc: CdcStatus::default(),
-            past_states: OnceLock::new(),
+            log_archive: OnceLock::new(),
             sessions: Sessions::default(),
             is_restoring: AtomicBool::new(false),
-            search: Search::default(),
-            queued: Mutex::new(Some(queued)),
+            cluster_search: ClusterSearchStatus::default(),
+            queue_rx: Mutex::new(Some(queue_rx)),
             backend: OnceLock::new(),
             access,
             counters,
@@ -143,20 +145,22 @@ impl Service {
         }))
     }
 
-    /// Connects the service with the open store, and starts to send queued writes. `boot` is a random number, drawn at
-    /// each start. Only the first call counts.
-    pub fn open(&self, node: Node, peers: Arc<dyn Peers>, boot: u64) {
+    /// Attaches the open store and starts flushing queued writes. Later calls are ignored.
+    ///
+    /// `boot_id` must be a random number that is generated each time the process starts (it is unrelated to `/boot`).
+    /// The number keeps this process's idempotency keys distinct from the keys used before a restart.
+    pub fn open(&self, node: Node, peers: Arc<dyn Peers>, boot_id: u64) {
         let backend = Backend {
             node,
             peers,
-            forward_keys: KeySource::new(boot),
-            queue_keys: KeySource::new(!boot),
+            forward_keys: KeyGenerator::new(boot_id),
+            queue_keys: KeyGenerator::new(!boot_id),
         };
-        // A process has one store. A second call is ignored.
+        // A process has only one store, so ignore a second call.
         self.0.backend.set(backend).ok();
-        let queued = self.0.queued.lock().unwrap_or_else(PoisonError::into_inner).take();
-        if let Some(queued) = queued {
-            tokio::spawn(stop_on_panic("queued writes", QueueSender::new(self, queued).run()));
+        let queue_rx = self.0.queue_rx.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if let Some(queue_rx) = queue_rx {
+            tokio::spawn(stop_on_panic("queued writes", QueueFlusher::new(self, queue_rx).run()));
         }
     }
 
@@ -164,50 +168,46 @@ impl Service {
         self.0.backend.get().ok_or_else(|| FailureKind::NotOpen.into())
     }
 
-    /// Checks that the store is open.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`]
+    /// Fails with [`FailureKind::NotOpen`] unless the store is open.
     pub fn check_open(&self) -> Result<(), Error> {
         self.backend().map(drop)
     }
 
-    /// Returns the options for running requests.
-    pub fn options(&self) -> &Options {
+    /// Returns the service's configuration.
+    pub fn options(&self) -> &ServiceOptions {
         &self.0.options
     }
 
-    /// Returns the access control.
-    pub fn access(&self) -> &Access {
+    /// Returns the access control configuration.
+    pub fn access(&self) -> &AccessControl {
         &self.0.access
     }
 
-    /// Writes an operation and its result to the audit log, if there is one.
+    /// Writes an operation and its result to the audit log, if audit logging is enabled.
     pub(crate) fn audit<T>(&self, caller: &Caller, action: &str, result: &Result<T, Error>) {
         if let Some(log) = self.access().audit_log() {
             let outcome = result.as_ref().map(drop).map_err(ToString::to_string);
-            log.note(caller.identity.name(), caller.client, action, outcome);
+            log.log_action(caller.identity.name(), caller.client, action, outcome);
         }
     }
 
     /// Returns the counters of this service.
-    pub fn counters(&self) -> &Counters {
+    pub fn counters(&self) -> &ServiceCounters {
         &self.0.counters
     }
 
-    /// Returns the metrics of requests.
+    /// Returns the request latency metrics.
     pub fn metrics(&self) -> &RequestMetrics {
         &self.0.metrics
     }
 
-    /// Returns the reads that run on this node, and their limits.
+    /// Returns the reads in progress on this node, and their limits.
     pub fn reads(&self) -> &Reads {
         &self.0.reads
     }
 
-    /// Returns the queue of writes.
-    pub fn queue(&self) -> &Queue {
+    /// Returns the write queue.
+    pub fn queue(&self) -> &WriteQueue {
         &self.0.queue
     }
 
@@ -216,27 +216,23 @@ impl Service {
         &self.0.auto_backup
     }
 
-    pub(crate) fn past_states(&self) -> &OnceLock<Box<dyn PastStates>> {
-        &self.0.past_states
+    pub(crate) fn log_archive(&self) -> &OnceLock<Box<dyn LogArchiveReader>> {
+        &self.0.log_archive
     }
 
-    /// Sets whether a restored database is about to replace the present one. A leader takes no writes meanwhile, since
-    /// they would be lost.
+    /// Sets whether a restore from backup is about to replace the database. During a restore, the leader rejects writes
+    /// because the restore would overwrite them.
     pub fn set_restoring(&self, is_restoring: bool) {
         self.0.is_restoring.store(is_restoring, Ordering::Release);
     }
 
-    /// Returns whether this node leads, and a database is about to replace its own.
+    /// Returns whether this node is the leader and a restore is about to replace its database.
     pub fn is_restoring(&self) -> bool {
-        self.0.is_restoring.load(Ordering::Acquire) && self.leads()
+        self.0.is_restoring.load(Ordering::Acquire) && self.is_leader()
     }
 
-    /// Refuses a write that would be lost in a restore.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::Busy`]
-    pub(crate) fn check_restoring(&self) -> Result<(), Error> {
+    /// Fails with [`FailureKind::Busy`] during a restore, which would overwrite any write.
+    pub(crate) fn check_not_restoring(&self) -> Result<(), Error> {
         if self.is_restoring() {
             return Err(Error::new(
                 FailureKind::Busy,
@@ -246,43 +242,34 @@ impl Service {
         Ok(())
     }
 
-    /// Returns the settings of the cluster, as far as this node has applied the log. Before the first write, they are
-    /// those of this node's flags.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`]
-    pub async fn cluster_settings(&self) -> Result<Settings, Error> {
+    /// Returns the cluster settings as of this node's applied index. If the cluster has not stored any settings yet,
+    /// returns the settings from this node's command-line flags.
+    pub async fn cluster_settings(&self) -> Result<ClusterSettings, Error> {
         let node = &self.backend()?.node;
-        Ok(node.cluster_settings().await?.unwrap_or_else(|| node.own_settings()))
+        Ok(node
+            .cluster_settings()
+            .await?
+            .unwrap_or_else(|| node.initial_settings()))
     }
 
-    /// Returns whether the leaders of this cluster make automatic backups.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`]
-    pub async fn makes_auto_backups(&self) -> Result<bool, Error> {
+    /// Returns whether automatic backups are enabled for the cluster.
+    pub async fn auto_backups_enabled(&self) -> Result<bool, Error> {
         let settings = self.backend()?.node.cluster_settings().await?;
         Ok(settings.is_none_or(|settings| !settings.auto_backups_off))
     }
 
-    /// Returns the state of this node's search for a cluster.
-    pub fn search(&self) -> &Search {
-        &self.0.search
+    /// Returns this node's progress in finding a cluster to join.
+    pub fn cluster_search(&self) -> &ClusterSearchStatus {
+        &self.0.cluster_search
     }
 
-    /// Returns the full status of this node, without waiting.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`]
-    pub fn status(&self) -> Result<Status, Error> {
+    /// Returns this node's full status. Does not block.
+    pub fn status(&self) -> Result<NodeStatus, Error> {
         Ok(self.backend()?.node.status())
     }
 
-    /// Returns the members of the cluster; none before the store is open.
-    pub fn members(&self) -> Vec<Member> {
+    /// Returns the cluster members, or an empty list if the store is not open.
+    pub fn members(&self) -> Vec<ClusterMember> {
         self.backend().map(|backend| backend.node.members()).unwrap_or_default()
     }
 
@@ -291,74 +278,59 @@ impl Service {
         self.backend().ok()?.node.leader()
     }
 
-    /// Returns whether this node leads.
-    pub fn leads(&self) -> bool {
-        self.backend().is_ok_and(|backend| backend.node.leads())
+    /// Returns whether this node is the leader.
+    pub fn is_leader(&self) -> bool {
+        self.backend().is_ok_and(|backend| backend.node.is_active_leader())
     }
 
-    /// Returns the metrics of this node's store.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`]
-    pub fn store_metrics(&self) -> Result<Arc<Metrics>, Error> {
+    /// Returns the store's metrics.
+    pub fn store_metrics(&self) -> Result<Arc<StoreMetrics>, Error> {
         Ok(Arc::clone(self.backend()?.node.metrics()))
     }
 
-    /// Computes the content hash of this node's database, with the index to which it belongs. Takes as long as reading
-    /// the database.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`], and SQLite's errors.
-    pub async fn content_hash(&self) -> Result<ContentHash, Error> {
+    /// Computes the content hash of the local database, along with the applied index that it reflects. This reads the
+    /// whole database.
+    pub async fn compute_content_hash(&self) -> Result<IndexedContentHash, Error> {
         Ok(self.backend()?.node.content_hash().await?)
     }
 
-    /// Makes this node's applied index durable, and drops the log below it. Returns false if there was nothing to do.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`], and the store's errors.
-    pub async fn snapshot(&self, trailing: Option<u64>) -> Result<bool, Error> {
-        Ok(self.backend()?.node.snapshot(trailing).await?)
+    /// Takes a Raft snapshot: makes all applied entries durable in SQLite, and compacts the log. If `trailing` is set,
+    /// that many log entries are kept instead of the configured number. Returns false if there was nothing to do.
+    pub async fn take_snapshot(&self, trailing: Option<u64>) -> Result<bool, Error> {
+        Ok(self.backend()?.node.take_snapshot(trailing).await?)
     }
 
-    /// Discards this node's database, and fetches the leader's.
+    /// Discards the local database and resyncs from the leader.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::Conflict`] when no other node has a database to send.
-    pub fn reseed(&self, caller: &Caller) -> Result<(), Error> {
-        let reseeded = match self.backend()?.node.distrust() {
+    /// Returns [`FailureKind::Conflict`] if no other node can provide a database.
+    pub fn resync(&self, caller: &Caller) -> Result<(), Error> {
+        let result = match self.backend()?.node.request_resync() {
             Ok(()) => Ok(()),
-            Err(store::Error::Membership(why)) => Err(Error::new(FailureKind::Conflict, why)),
+            Err(store::Error::Membership(reason)) => Err(Error::new(FailureKind::Conflict, reason)),
             Err(error) => Err(error.into()),
         };
-        self.audit(caller, "reseed this node", &reseeded);
-        reseeded
+        self.audit(caller, "resync this node", &result);
+        result
     }
 
-    /// Tries once more to apply an entry that this node holds.
+    /// Retries the log entry at `index`, which this node could not apply and which is blocking all later entries.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::Conflict`] when it does not hold this entry.
-    pub fn retry(&self, caller: &Caller, index: u64) -> Result<(), Error> {
-        let retried = self.backend()?.node.retry(index).map_err(Error::from);
-        self.audit(caller, &format!("retry entry {index}"), &retried);
-        retried
+    /// Returns [`FailureKind::Conflict`] if this node is not blocked on that entry.
+    pub fn retry_blocked_entry(&self, caller: &Caller, index: u64) -> Result<(), Error> {
+        let result = self.backend()?.node.retry_blocked_entry(index).map_err(Error::from);
+        self.audit(caller, &format!("retry entry {index}"), &result);
+        result
     }
 
-    /// Returns the description of this node that other nodes get.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`]
-    pub fn describe(&self) -> Result<Description, Error> {
+    /// Returns the description that this node sends to its peers.
+    pub fn describe(&self) -> Result<NodeDescription, Error> {
         let status = self.status()?;
         let leader = status.leader.as_ref();
-        Ok(Description {
+        Ok(NodeDescription {
             is_leader: leader.is_some_and(|leader| leader.id == status.peer.id),
             peer: Some((&status.peer).into()),
             api_url: self.0.options.api_url.clone(),
@@ -366,43 +338,36 @@ impl Service {
             commit_index: status.committed,
             leader: leader.map(Into::into),
             initialized: self.backend()?.node.is_initialized(),
-            quarantine: status.soundness.quarantine.unwrap_or_default(),
+            quarantine: status.health.quarantine.unwrap_or_default(),
             applied_index: status.applied.0,
             members: status.members.iter().map(|member| member.peer.id.0).collect(),
-            cluster: status.cluster,
+            cluster: status.cluster_id,
         })
     }
 
-    /// Asks the node at an inter-node address for its description. Needs no connection if that is this node.
-    ///
-    /// # Errors
-    ///
-    /// [`PeerError`]
-    pub async fn describe_peer(&self, address: &str, timeout: Duration) -> Result<Description, PeerError> {
-        let unknown = |error: Error| PeerError::Rejected {
+    /// Fetches the description of the node at an inter-node address. If `address` is this node's own address, no
+    /// network request is made.
+    pub async fn describe_peer(&self, address: &str, timeout: Duration) -> Result<NodeDescription, PeerError> {
+        let to_peer_error = |error: Error| PeerError::Rejected {
             address: address.to_owned(),
             message: error.to_string(),
         };
-        let backend = self.backend().map_err(unknown)?;
+        let backend = self.backend().map_err(to_peer_error)?;
         if address == backend.node.peer().address {
-            count(&self.0.counters.cluster.num_get_node_api_req_local);
-            return self.describe().map_err(unknown);
+            increment(&self.0.counters.cluster.num_get_node_api_req_local);
+            return self.describe().map_err(to_peer_error);
         }
         backend.peers.describe(address, timeout).await
     }
 
-    /// Returns the counters that concern the other nodes.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`]
+    /// Returns the counters for inter-node requests.
     pub fn peer_counters(&self) -> Result<PeerCounters, Error> {
         let mut counters = self.backend()?.peers.counters();
         counters.cluster.extend(self.0.counters.cluster.all());
         Ok(counters)
     }
 
-    /// Returns the connections to other nodes: their addresses, and the number of requests on each.
+    /// Returns the peer's address and the number of pending requests for each open connection to another node.
     pub fn connections(&self) -> Vec<(String, usize)> {
         self.backend()
             .map(|backend| backend.peers.connections())
@@ -414,38 +379,40 @@ impl Service {
 pub(crate) struct Backend {
     pub node: Node,
     pub peers: Arc<dyn Peers>,
-    /// Keys of the writes that this node forwards for clients.
-    pub forward_keys: KeySource,
-    /// Keys of queued writes. They have a source of their own, so that the store remembers them however many writes are
-    /// forwarded meanwhile.
-    pub queue_keys: KeySource,
+    /// Generates the idempotency keys for writes that this node forwards to the leader.
+    pub forward_keys: KeyGenerator,
+    /// Generates the idempotency keys for queued writes. The store remembers only the most recent keys of each series,
+    /// so a separate series keeps a burst of forwarded writes from evicting the key of a queued batch.
+    pub queue_keys: KeyGenerator,
 }
 
-/// A source of unique idempotency keys.
-pub(crate) struct KeySource {
-    /// A random number that no other source of this node has, in this process or an earlier one.
-    boot: u64,
+/// Generates a series of unique idempotency keys.
+pub(crate) struct KeyGenerator {
+    /// A random number that distinguishes this series from all others on this node, including series from before a
+    /// restart.
+    series_id: u64,
     sequence: AtomicU64,
 }
 
-impl KeySource {
-    fn new(boot: u64) -> Self {
+impl KeyGenerator {
+    fn new(series_id: u64) -> Self {
         Self {
-            boot,
+            series_id,
             sequence: AtomicU64::new(0),
         }
     }
 
-    /// Returns a new key for a write of `node`.
-    pub fn next(&self, node: &Node) -> Key {
+    /// Returns a new key for a write sent by `node`.
+    pub fn next_key(&self, node: &Node) -> IdempotencyKey {
         let key = ForwardKey {
             incarnation: node.peer().id.0,
-            boot: self.boot,
+            series_id: self.series_id,
             sequence: self.sequence.fetch_add(1, Ordering::Relaxed) + 1,
-            // The committed index, not the applied one: a node that is far behind would give its keys a wrong age.
+            // Use the commit index, not the applied index. On a lagging node, the applied index would make the key look
+            // older than it is, and the store rejects keys that are too old.
             issued_at: node.committed(),
         };
-        Key {
+        IdempotencyKey {
             origin: Some(KeyOrigin::Forward(key)),
         }
     }
@@ -454,67 +421,67 @@ impl KeySource {
 /// A result, and the node that produced it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Served<T> {
-    /// The result.
-    pub answer: T,
-    /// The inter-node address of the leader that produced it; `None` for this node.
-    pub by: Option<String>,
+    /// The operation's result.
+    pub response: T,
+    /// The inter-node address of the node that served the request; `None` for this node.
+    pub served_by: Option<String>,
 }
 
 impl<T> Served<T> {
     pub(crate) fn try_map<U>(self, map: impl FnOnce(T) -> Result<U, Error>) -> Result<Served<U>, Error> {
         Ok(Served {
-            answer: map(self.answer)?,
-            by: self.by,
+            response: map(self.response)?,
+            served_by: self.served_by,
         })
     }
 }
 
-/// The caller of an operation, with the time of the request and its time limit. The permissions were determined when
-/// the request came.
+/// The context of a request: its client, start time, timeout and permissions. The permissions are resolved when the
+/// request arrives.
 #[derive(Clone, Debug)]
 pub struct Caller {
-    /// A client's address; `None` for this node itself and for clients of other nodes.
+    /// The client's address; `None` for internal operations and for requests forwarded by another node.
     pub client: Option<SocketAddr>,
-    /// When the request came.
-    pub began: Instant,
-    /// Maximum time for the operation.
+    /// When the request arrived.
+    pub started_at: Instant,
+    /// Timeout for the operation.
     pub timeout: Duration,
-    /// Whether a node that does not lead forwards the operation or redirects the caller.
-    pub unless_leader: UnlessLeader,
-    /// The caller's permissions, and the credentials that the leader gets to check them.
-    pub identity: Identity,
+    /// What to do if the operation needs the leader and this node is not the leader.
+    pub non_leader_policy: NonLeaderPolicy,
+    /// The caller's permissions, and the credentials that are forwarded so that the leader can verify them.
+    pub identity: CallerIdentity,
 }
 
-/// The treatment of an operation that the leader must run, on a node that does not lead.
+/// How a node that is not the leader handles an operation that must run on the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum UnlessLeader {
+pub enum NonLeaderPolicy {
     /// Forwards the operation to the leader.
     Forward,
-    /// Tells the caller where the leader is: [`FailureKind::Redirect`].
+    /// Returns the leader's URL to the caller in a [`FailureKind::Redirect`] error.
     Redirect,
 }
 
 impl Caller {
-    /// Creates the caller for operations of this node itself, and for those of another node's clients.
-    pub fn node(timeout: Duration) -> Self {
+    /// Creates a caller with all permissions and no client address. Used for operations that the node starts itself,
+    /// and as the template for requests forwarded by another node.
+    pub fn internal(timeout: Duration) -> Self {
         Self {
             client: None,
-            began: Instant::now(),
+            started_at: Instant::now(),
             timeout,
-            unless_leader: UnlessLeader::Forward,
-            identity: Identity::TRUSTED,
+            non_leader_policy: NonLeaderPolicy::Forward,
+            identity: CallerIdentity::TRUSTED,
         }
     }
 }
 
-/// Checks that `caller` has `permission`.
-///
-/// # Errors
-///
-/// [`FailureKind::Unauthorized`]
+/// Fails with [`FailureKind::Unauthorized`] unless `caller` has `permission`.
 pub fn authorize(caller: &Caller, permission: Permission) -> Result<(), Error> {
-    if caller.identity.may(permission) {
+    if caller.identity.has_permission(permission) {
         return Ok(());
     }
-    Err(Error::new(FailureKind::Unauthorized, Denied::Unauthorized.to_string()))
+    Err(Error::new(
+        FailureKind::Unauthorized,
+        AccessDenied::Unauthorized.to_string(),
+    ))
 }

@@ -1,171 +1,174 @@
-//! Defines the operations that the leader runs, and their messages between nodes.
+//! The operations that a node can forward to the leader, and their wire format.
 //!
-//! A new operation needs a variant of [`Operation`] with its message, and a line in `Operation::run`.
+//! To add an operation, add an [`Operation`] variant with its message type, and handle it in `Operation::run`.
 //!
 //! Invariants:
-//! * Fields are added, never renumbered (D11).
-//! * Only a [`Repeat::Harmless`] operation is sent again once it may have arrived (D9).
+//! * Protobuf fields may be added but are never renumbered (D11).
+//! * An operation that the leader may already have received is retried only if it is [`Retryability::Safe`] (D9).
 
 use std::time::Duration;
 
 use auth::{Credentials, Permission};
 use bytes::Bytes;
-use command::entry::{self, AbortTransaction, Chunk, Form, SettingsChange};
-use command::request::{Key, ReadLevel, Statement, WriteReply};
+use command::entry::{self, AbortTransaction, LoadChunk, LoadFormat, SettingsChange};
+use command::request::{IdempotencyKey, ReadLevel, Statement, WriteReply};
 use store::Node;
-use store::member::{Majority, NodeId, SkipCheck};
-use store::node::load::Loading;
+use store::member::{NodeId, RemovalPolicy, SkipCheck};
+use store::node::load::LoadRequest;
 use tracing::info;
 
 use crate::error::{Error, FailureKind};
-use crate::read::Body;
+use crate::read::ResponseBody;
 use crate::route::RouteError;
-use crate::session::{BeginTransaction, EndTransaction, TransactionMode, TransactionReply, TransactionStatements};
+use crate::session::{BeginTransaction, EndTransaction, SessionMode, TransactionReply, TransactionStatements};
 use crate::transfer;
 
-/// An operation on its way to the leader.
+/// An operation as it is forwarded to the leader.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct ForwardedRequest {
-    /// The operation to run; `None` when this release does not know it.
+    /// The operation to run; `None` if this release does not recognize it.
     #[prost(
         oneof = "Operation",
         tags = "1, 2, 3, 4, 5, 8, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20"
     )]
     pub operation: Option<Operation>,
-    /// Milliseconds that the client still waits. Set by the forwarding node.
+    /// The client's remaining timeout, in milliseconds. Set by the forwarding node.
     #[prost(uint64, tag = "7")]
     pub timeout_ms: u64,
-    /// The client's credentials, which the leader checks against its own users. Set by the forwarding node.
+    /// The client's credentials, which the leader checks against its own users file. Set by the forwarding node.
     #[prost(message, optional, tag = "14")]
     pub credentials: Option<Credentials>,
 }
 
-/// An operation that the leader runs.
+/// A client operation. Most operations run on the leader.
 #[derive(Clone, PartialEq, prost::Oneof)]
 pub enum Operation {
     /// Runs writes.
     #[prost(message, tag = "1")]
-    Execute(Sql),
-    /// Runs reads; on any node, if their level allows it.
+    Execute(SqlRequest),
+    /// Runs reads, on any node if the consistency level allows it.
     #[prost(message, tag = "2")]
-    Query(Sql),
-    /// Runs reads and writes together.
+    Query(SqlRequest),
+    /// Runs a mix of reads and writes.
     #[prost(message, tag = "3")]
-    Request(Sql),
+    Request(SqlRequest),
     /// Removes a node from the cluster.
     #[prost(message, tag = "4")]
-    Remove(Remove),
-    /// Hands leadership over.
+    Remove(RemoveNodeRequest),
+    /// Transfers leadership.
     #[prost(message, tag = "5")]
-    StepDown(StepDown),
-    /// Copies the database.
+    StepDown(StepDownRequest),
+    /// Takes a backup.
     #[prost(message, tag = "8")]
-    Backup(Backup),
-    /// Stores a piece of a load.
+    Backup(BackupRequest),
+    /// Stores one chunk of the data uploaded to `/db/load`.
     #[prost(message, tag = "10")]
-    Gather(LoadChunk),
-    /// Loads the pieces that were stored, or discards them.
+    LoadChunk(LoadChunkRequest),
+    /// Finishes a load: imports the stored chunks into the database, or discards them.
     #[prost(message, tag = "11")]
-    Load(Load),
-    /// Skips an entry that holds up the others.
+    Load(FinishLoadRequest),
+    /// Skips a log entry that cannot be applied and is blocking all later entries.
     #[prost(message, tag = "12")]
-    Skip(Skip),
-    /// Requests that all nodes verify their databases.
+    Skip(SkipRequest),
+    /// Runs a consistency check: every node hashes its database at the same log index.
     #[prost(message, tag = "13")]
-    Verify(Verify),
-    /// Changes settings of the cluster.
+    Verify(VerifyRequest),
+    /// Changes cluster settings.
     #[prost(message, tag = "15")]
-    Change(SettingsChange),
-    /// Begins a transaction that lasts over several requests.
+    ChangeSettings(SettingsChange),
+    /// Begins an interactive transaction.
     #[prost(message, tag = "16")]
     Begin(BeginTransaction),
-    /// Runs statements in a transaction, on the node that holds it.
+    /// Runs statements in an interactive transaction, on the node that owns the transaction.
     #[prost(message, tag = "17")]
     Transact(TransactionStatements),
-    /// Commits a transaction or rolls it back, on the node that holds it.
+    /// Commits or rolls back an interactive transaction, on the node that owns the transaction.
     #[prost(message, tag = "18")]
     End(EndTransaction),
-    /// Adds the COMMIT of another node's transaction to the log.
+    /// Appends a transaction's COMMIT entry to the log. Sent by the transaction's owner if the owner is not the leader.
     #[prost(message, tag = "19")]
-    Commit(entry::Transaction),
-    /// Aborts a transaction, unless it was committed, and tells what became of it.
+    Commit(entry::TransactionCommit),
+    /// Aborts a transaction unless it has already committed, and returns its outcome.
     #[prost(message, tag = "20")]
     Abort(AbortTransaction),
 }
 
-/// The node that can run an operation.
+/// Where an operation can run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RunsOn {
-    /// Any node may be able to; it names the leader if not.
+    /// Any node may try to run the operation. If the node cannot complete the operation, e.g. because it is a follower
+    /// and a statement turns out to be a write, it forwards the operation to the leader.
     AnyNode,
-    /// The leader.
+    /// Only the leader.
     Leader,
-    /// This node alone.
+    /// Only the given node.
     Node(NodeId),
 }
 
-/// The answer to an operation.
+/// The response to an operation.
 #[derive(Debug)]
-pub enum Answer {
-    /// The results of statements, or the index of the operation's entry.
+pub enum OperationResponse {
+    /// Statement results, or the index of the operation's log entry.
     Reply(WriteReply),
-    /// Rows or a backup, as they are produced.
-    Body(Body),
-    /// The state of a transaction, and the results of statements in it.
+    /// Rows or backup data, streamed as they are produced.
+    Body(ResponseBody),
+    /// A transaction's state and statement results.
     Transaction(TransactionReply),
 }
 
-/// Whether an operation can be sent again after it may have arrived.
+/// Whether an operation can be retried when an earlier attempt may already have reached the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Repeat {
-    /// Running it twice has the same effect as once.
-    Harmless,
-    /// A second run may have another effect.
-    Never,
+pub enum Retryability {
+    /// Running the operation twice has the same effect as running it once.
+    Safe,
+    /// A second run may have an additional effect.
+    Unsafe,
 }
 
-/// Statements, and the options with which they run.
+/// SQL statements and their execution options.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Sql {
+pub struct SqlRequest {
     /// The statements.
     #[prost(message, repeated, tag = "1")]
     pub statements: Vec<Statement>,
-    /// Whether all statements succeed or fail together, and reads see one snapshot.
+    /// For writes, whether all statements succeed or fail together. For reads, whether all statements see the same
+    /// snapshot.
     #[prost(bool, tag = "2")]
     pub atomic: bool,
-    /// The key that makes a repeated write harmless.
+    /// Idempotency key, which makes a write safe to retry.
     #[prost(message, optional, tag = "3")]
-    pub key: Option<Key>,
-    /// The required freshness of a read.
+    pub key: Option<IdempotencyKey>,
+    /// Consistency requirements for reads.
     #[prost(message, optional, tag = "4")]
-    pub read: Option<Read>,
-    /// Maximum time in SQLite, in microseconds; 0 = no limit.
+    pub read: Option<ReadConsistency>,
+    /// Execution timeout in SQLite, in microseconds; 0 means no limit.
     #[prost(uint64, tag = "5")]
     pub db_timeout_us: u64,
-    /// Whether the names of columns include their tables.
+    /// Whether column names are qualified with their table names.
     #[prost(bool, tag = "6")]
     pub qualify_columns: bool,
-    /// Whether the client wants to know how long each statement took.
+    /// Whether to report each statement's execution time.
     #[prost(bool, tag = "7")]
     pub timings: bool,
-    /// Whether the statements may name the tables of `quorlite run`.
+    /// Whether the statements may access the tables used by `quorlite run`.
     #[prost(bool, tag = "8")]
     pub application_tables: bool,
 }
 
-/// The required freshness of a read.
+/// The consistency requirements of a read.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct Read {
-    /// The level.
+pub struct ReadConsistency {
+    /// The consistency level.
     #[prost(enumeration = "ReadLevel", tag = "1")]
     pub level: i32,
-    /// The index that must be applied first; 0 = none.
+    /// A log index that must be applied before the read runs; 0 for none.
     #[prost(uint64, tag = "2")]
     pub min_index: u64,
-    /// Maximum time of each wait before the read may begin, in microseconds; 0 = the request's own timeout.
+    /// Timeout in microseconds for each wait before the read begins, such as the wait to confirm leadership or to reach
+    /// `min_index`. 0 means that the request's timeout is used.
     #[prost(uint64, tag = "3")]
     pub wait_us: u64,
-    /// Maximum time since the leader was last heard, in microseconds; 0 = no limit. Has no effect on a leader.
+    /// Maximum time since the last contact with the leader, in microseconds; 0 means no limit. Ignored on the leader.
     #[prost(uint64, tag = "4")]
     pub freshness_us: u64,
     /// Whether `freshness_us` also limits the age of the data.
@@ -173,13 +176,13 @@ pub struct Read {
     pub freshness_strict: bool,
 }
 
-/// A copy of the database.
+/// The parameters of a backup.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct Backup {
-    /// The form of the backup.
-    #[prost(enumeration = "BackupForm", tag = "1")]
+pub struct BackupRequest {
+    /// The backup format.
+    #[prost(enumeration = "BackupFormat", tag = "1")]
     pub form: i32,
-    /// For text: the tables; none means all.
+    /// The tables to include in a SQL dump; empty for all tables.
     #[prost(string, repeated, tag = "2")]
     pub tables: Vec<String>,
     /// Whether the backup is compressed with gzip.
@@ -187,90 +190,90 @@ pub struct Backup {
     pub compress: bool,
 }
 
-/// The forms of a backup, with their numbers in messages.
+/// The format of a backup. The discriminants are part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
-pub enum BackupForm {
+pub enum BackupFormat {
     /// A SQLite file in WAL mode.
     Wal = 0,
     /// A SQLite file with a rollback journal.
     Rollback = 1,
-    /// A SQLite file with a rollback journal and without free pages.
+    /// A vacuumed SQLite file with a rollback journal.
     Compact = 2,
-    /// SQL text.
-    Text = 3,
+    /// A SQL dump.
+    Sql = 3,
 }
 
-/// A piece of a load. Sending it again changes nothing.
+/// One chunk of the data uploaded to `/db/load`. Sending the same chunk again has no effect.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct LoadChunk {
-    /// The load's number.
+pub struct LoadChunkRequest {
+    /// Load ID.
     #[prost(fixed64, tag = "1")]
-    pub load: u64,
-    /// Position of the piece in the whole, in bytes.
+    pub load_id: u64,
+    /// Byte offset of the chunk within the load.
     #[prost(uint64, tag = "2")]
     pub offset: u64,
-    /// The bytes.
+    /// The chunk's data.
     #[prost(bytes = "bytes", tag = "3")]
     pub bytes: Bytes,
 }
 
-/// The end of a load.
+/// A request to import the stored chunks of a load, or to discard them.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Load {
-    /// The load's number.
+pub struct FinishLoadRequest {
+    /// Load ID.
     #[prost(fixed64, tag = "1")]
-    pub load: u64,
-    /// Bytes of all pieces together.
+    pub load_id: u64,
+    /// Total size of all chunks.
     #[prost(uint64, tag = "2")]
     pub bytes: u64,
-    /// The kind of the data, which decides how it is loaded.
-    #[prost(enumeration = "Form", tag = "3")]
+    /// The data format, which determines how the data is loaded.
+    #[prost(enumeration = "LoadFormat", tag = "3")]
     pub form: i32,
-    /// The key that makes a repeated load harmless.
+    /// Idempotency key, which makes the load safe to retry.
     #[prost(message, optional, tag = "4")]
-    pub key: Option<Key>,
-    /// Whether the client wants to know how long the load took.
+    pub key: Option<IdempotencyKey>,
+    /// Whether to report the load's execution time.
     #[prost(bool, tag = "5")]
     pub timings: bool,
 }
 
-/// See [`Operation::Remove`].
+/// A request to remove a node from the cluster; see [`Operation::Remove`].
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct Remove {
-    /// The node id that the user gave. Removing an unknown one succeeds.
+pub struct RemoveNodeRequest {
+    /// The user-assigned node ID. Removing an unknown node succeeds.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// Whether to remove the node even if no majority of the remaining voters answers.
+    /// Whether to remove the node even if the remaining reachable voters would not form a quorum.
     #[prost(bool, tag = "2")]
     pub force: bool,
 }
 
-/// See [`Operation::StepDown`].
+/// A request to transfer leadership to another voter; see [`Operation::StepDown`].
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct StepDown {
-    /// The node id of the next leader; empty = the most up-to-date voter.
+pub struct StepDownRequest {
+    /// The node ID of the next leader; empty selects the most up-to-date voter.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// Whether to answer only after the hand-over.
+    /// Whether to wait for the transfer to complete before responding.
     #[prost(bool, tag = "2")]
     pub wait: bool,
 }
 
-/// See [`Operation::Skip`].
+/// A request to skip a log entry that cannot be applied; see [`Operation::Skip`].
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct Skip {
+pub struct SkipRequest {
     /// The entry's index.
     #[prost(uint64, tag = "1")]
     pub index: u64,
-    /// Whether to skip the entry even if it may have taken effect.
+    /// Whether to skip the entry even if another voter may already have applied it.
     #[prost(bool, tag = "2")]
     pub force: bool,
 }
 
-/// See [`Operation::Verify`].
+/// A request to run a consistency check; see [`Operation::Verify`].
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct Verify {}
+pub struct VerifyRequest {}
 
 impl From<Operation> for ForwardedRequest {
     fn from(operation: Operation) -> Self {
@@ -283,45 +286,59 @@ impl From<Operation> for ForwardedRequest {
 }
 
 impl Operation {
-    /// Runs an operation without statements on this node, which leads as far as it knows.
+    /// Runs an operation other than SQL statements and transactions. The caller must have checked that this node is the
+    /// leader.
     ///
     /// # Errors
     ///
-    /// [`RouteError::NotLeader`] when another node must run it, and nothing was done here.
-    pub(crate) async fn run(&self, node: &Node, timeout: Duration) -> Result<Answer, RouteError> {
+    /// Returns [`RouteError::NotLeader`] if another node must run the operation. In that case, the operation had no
+    /// effect on this node.
+    pub(crate) async fn run(&self, node: &Node, timeout: Duration) -> Result<OperationResponse, RouteError> {
         let reply = match self {
-            Self::Execute(_) | Self::Query(_) | Self::Request(_) => unreachable!("statements run in `sql`"),
+            Self::Execute(_) | Self::Query(_) | Self::Request(_) => {
+                unreachable!("SQL operations are handled by the `sql` module and never reach Operation::run")
+            }
             Self::Begin(_) | Self::Transact(_) | Self::End(_) | Self::Commit(_) | Self::Abort(_) => {
-                unreachable!("transactions run in `session`")
+                unreachable!(
+                    "transaction operations are handled by the `session` module and never reach Operation::run"
+                )
             }
             Self::Remove(remove) => {
-                let majority = if remove.force { Majority::Risk } else { Majority::Keep };
-                node.remove(&remove.name, majority)
+                let policy = if remove.force {
+                    RemovalPolicy::Force
+                } else {
+                    RemovalPolicy::PreserveQuorum
+                };
+                node.remove_member(&remove.name, policy)
                     .await
                     .map(|()| WriteReply::default())?
             }
             Self::StepDown(request) => step_down(node, request, timeout)
                 .await
                 .map(|()| WriteReply::default())?,
-            Self::Backup(backup) => return Ok(Answer::Body(transfer::make(node, backup).await?.body)),
-            Self::Gather(chunk) => node.append_chunk(chunk.into(), timeout).await?,
-            Self::Load(load) => node.load(load.into(), timeout).await?,
+            Self::Backup(backup) => {
+                return Ok(OperationResponse::Body(
+                    transfer::start_local_backup(node, backup).await?.body,
+                ));
+            }
+            Self::LoadChunk(chunk) => node.append_chunk(chunk.into(), timeout).await?,
+            Self::Load(load) => node.finish_load(load.into(), timeout).await?,
             Self::Skip(skip) => {
                 let check = if skip.force {
                     SkipCheck::Force
                 } else {
-                    SkipCheck::AskVoters
+                    SkipCheck::CheckVoters
                 };
-                node.skip(skip.index, check, timeout).await?
+                node.skip_entry(skip.index, check, timeout).await?
             }
             Self::Verify(_) => node.verify(timeout).await?,
-            Self::Change(change) => node.change_settings(change.clone(), timeout).await?,
+            Self::ChangeSettings(change) => node.change_settings(change.clone(), timeout).await?,
         };
-        Ok(Answer::Reply(reply))
+        Ok(OperationResponse::Reply(reply))
     }
 
     /// Returns the permission that the caller needs.
-    pub(crate) fn permission(&self) -> Permission {
+    pub(crate) fn required_permission(&self) -> Permission {
         match self {
             Self::Execute(_) => Permission::Execute,
             Self::Query(_) => Permission::Query,
@@ -329,30 +346,30 @@ impl Operation {
             Self::Remove(_) => Permission::Remove,
             Self::StepDown(_) => Permission::LeaderOps,
             Self::Backup(_) => Permission::Backup,
-            Self::Gather(_) | Self::Load(_) | Self::Skip(_) | Self::Change(_) => Permission::Load,
+            Self::LoadChunk(_) | Self::Load(_) | Self::Skip(_) | Self::ChangeSettings(_) => Permission::Load,
             Self::Verify(_) => Permission::Snapshot,
-            Self::Begin(begin) => begin.permission(),
-            Self::Transact(statements) => statements.token.permission(),
-            Self::End(end) => end.token.permission(),
+            Self::Begin(begin) => begin.required_permission(),
+            Self::Transact(statements) => statements.token.required_permission(),
+            Self::End(end) => end.token.required_permission(),
             Self::Commit(_) | Self::Abort(_) => Permission::Request,
         }
     }
 
-    /// Returns the text for the audit log, if the operation belongs there.
-    pub(crate) fn action(&self) -> Option<String> {
+    /// Returns the audit log description, or `None` if the operation is not audited.
+    pub(crate) fn audit_description(&self) -> Option<String> {
         Some(match self {
             Self::Remove(remove) => format!("remove node {}", remove.name),
-            Self::StepDown(request) if request.name.is_empty() => "hand leadership over".to_owned(),
-            Self::StepDown(request) => format!("hand leadership over to {}", request.name),
-            Self::Load(load) if load.form() != Form::Nothing => format!("load {} bytes", load.bytes),
+            Self::StepDown(request) if request.name.is_empty() => "transfer leadership".to_owned(),
+            Self::StepDown(request) => format!("transfer leadership to {}", request.name),
+            Self::Load(load) if load.form() != LoadFormat::Cancel => format!("load {} bytes", load.bytes),
             Self::Skip(skip) => format!("skip entry {}", skip.index),
             Self::Verify(_) => "verify".to_owned(),
-            Self::Change(change) => format!("change settings: {}", settings_text(change)),
+            Self::ChangeSettings(change) => format!("change settings: {}", format_settings_change(change)),
             Self::Execute(_)
             | Self::Query(_)
             | Self::Request(_)
             | Self::Backup(_)
-            | Self::Gather(_)
+            | Self::LoadChunk(_)
             | Self::Load(_)
             | Self::Begin(_)
             | Self::Transact(_)
@@ -364,8 +381,8 @@ impl Operation {
         })
     }
 
-    /// Returns the error for a client that the leader does not permit to run this operation.
-    pub(crate) fn refusal(&self) -> Error {
+    /// Returns the error for a forwarded request that the leader does not authorize.
+    pub(crate) fn unauthorized_error(&self) -> Error {
         let name = match self {
             Self::Execute(_) => "Execute",
             Self::Query(_) => "query",
@@ -373,17 +390,17 @@ impl Operation {
             Self::Remove(_) => "remove node",
             Self::StepDown(_) => "stepdown",
             Self::Backup(_) => "backup",
-            Self::Gather(_) | Self::Load(_) => "load",
+            Self::LoadChunk(_) | Self::Load(_) => "load",
             Self::Skip(_) => "skip",
             Self::Verify(_) => "verify",
-            Self::Change(_) => "change settings",
+            Self::ChangeSettings(_) => "change settings",
             Self::Begin(_) | Self::Transact(_) | Self::End(_) | Self::Commit(_) | Self::Abort(_) => "transaction",
         };
         Error::new(FailureKind::Unauthorized, format!("remote {name} not authorized"))
     }
 
-    /// Returns the node on which the operation runs. Reads of some levels, and transactions that never wait for their turn, may
-    /// run on any.
+    /// Returns where the operation can run. Reads at the levels `none`, `auto` and `linearizable` can run on any node,
+    /// and so can transactions that never take the write lock.
     pub(crate) fn runs_on(&self) -> RunsOn {
         match self {
             Self::Query(sql) | Self::Request(sql) => match sql.read.unwrap_or_default().level() {
@@ -391,8 +408,8 @@ impl Operation {
                 ReadLevel::Weak | ReadLevel::Strong => RunsOn::Leader,
             },
             Self::Begin(begin) => match begin.mode() {
-                TransactionMode::Read | TransactionMode::Concurrent => RunsOn::AnyNode,
-                TransactionMode::Deferred | TransactionMode::Write => RunsOn::Leader,
+                SessionMode::Read | SessionMode::Concurrent => RunsOn::AnyNode,
+                SessionMode::Deferred | SessionMode::Write => RunsOn::Leader,
             },
             Self::Transact(statements) => RunsOn::Node(NodeId(statements.token.node)),
             Self::End(end) => RunsOn::Node(NodeId(end.token.node)),
@@ -400,17 +417,17 @@ impl Operation {
             | Self::Remove(_)
             | Self::StepDown(_)
             | Self::Backup(_)
-            | Self::Gather(_)
+            | Self::LoadChunk(_)
             | Self::Load(_)
             | Self::Skip(_)
             | Self::Verify(_)
-            | Self::Change(_)
+            | Self::ChangeSettings(_)
             | Self::Commit(_)
             | Self::Abort(_) => RunsOn::Leader,
         }
     }
 
-    /// Checks whether the operation belongs to a transaction over several requests.
+    /// Returns whether the operation belongs to an interactive transaction.
     pub(crate) fn is_transaction(&self) -> bool {
         matches!(
             self,
@@ -418,13 +435,14 @@ impl Operation {
         )
     }
 
-    /// Checks whether the operation changes nothing, so that no failure leaves its outcome open.
+    /// Returns whether the operation cannot modify the database. If such an operation gets no response, it is reported
+    /// as failed instead of as having an unknown outcome.
     pub(crate) fn is_read(&self) -> bool {
         matches!(self, Self::Query(_) | Self::Backup(_) | Self::Begin(_))
     }
 
-    /// Returns whether the client wants to know how long the operation took.
-    pub(crate) fn is_timed(&self) -> bool {
+    /// Returns whether the client requested execution times.
+    pub(crate) fn wants_timings(&self) -> bool {
         match self {
             Self::Execute(sql) | Self::Query(sql) | Self::Request(sql) => sql.timings,
             Self::Load(load) => load.timings,
@@ -432,8 +450,8 @@ impl Operation {
         }
     }
 
-    /// Returns the place for the key of a write. The key makes the write harmless to repeat.
-    pub(crate) fn key_mut(&mut self) -> Option<&mut Option<Key>> {
+    /// Returns the idempotency key field, if this kind of operation has one.
+    pub(crate) fn key_mut(&mut self) -> Option<&mut Option<IdempotencyKey>> {
         match self {
             Self::Execute(sql) | Self::Request(sql) => Some(&mut sql.key),
             Self::Load(load) => Some(&mut load.key),
@@ -441,10 +459,10 @@ impl Operation {
             | Self::Remove(_)
             | Self::StepDown(_)
             | Self::Backup(_)
-            | Self::Gather(_)
+            | Self::LoadChunk(_)
             | Self::Skip(_)
             | Self::Verify(_)
-            | Self::Change(_)
+            | Self::ChangeSettings(_)
             | Self::Begin(_)
             | Self::Transact(_)
             | Self::End(_)
@@ -453,42 +471,48 @@ impl Operation {
         }
     }
 
-    /// Returns whether the operation can be sent again. A second removal or skip finds nothing to do, and a second
-    /// verification has the same result as the first. But a second hand-over would depose the new leader.
-    pub(crate) fn repeat(&self) -> Repeat {
-        let keyed = |key: &Option<Key>| key.as_ref().is_some_and(|key| key.origin.is_some());
-        let is_harmless = match self {
-            Self::Execute(sql) | Self::Request(sql) => keyed(&sql.key),
-            Self::Load(load) => keyed(&load.key),
+    /// Returns whether the operation is safe to retry. Repeating a node removal or an entry skip is a no-op, and
+    /// repeating a consistency check has the same result. Repeating a leadership transfer, however, would make the new
+    /// leader step down.
+    pub(crate) fn retryability(&self) -> Retryability {
+        let has_key = |key: &Option<IdempotencyKey>| key.as_ref().is_some_and(|key| key.origin.is_some());
+        let is_safe = match self {
+            Self::Execute(sql) | Self::Request(sql) => has_key(&sql.key),
+            Self::Load(load) => has_key(&load.key),
             Self::StepDown(_) | Self::Transact(_) | Self::End(_) => false,
-            // A transaction that was begun twice ends by itself. The others have the key of a COMMIT.
+            // A duplicate BEGIN only leaves an unused transaction that times out. `Commit` and `Abort` carry an
+            // idempotency key.
             Self::Begin(_) | Self::Commit(_) | Self::Abort(_) => true,
             Self::Query(_)
             | Self::Remove(_)
             | Self::Backup(_)
-            | Self::Gather(_)
+            | Self::LoadChunk(_)
             | Self::Skip(_)
             | Self::Verify(_)
-            | Self::Change(_) => true,
+            | Self::ChangeSettings(_) => true,
         };
-        if is_harmless { Repeat::Harmless } else { Repeat::Never }
+        if is_safe {
+            Retryability::Safe
+        } else {
+            Retryability::Unsafe
+        }
     }
 }
 
-impl From<&LoadChunk> for Chunk {
-    fn from(chunk: &LoadChunk) -> Self {
+impl From<&LoadChunkRequest> for LoadChunk {
+    fn from(chunk: &LoadChunkRequest) -> Self {
         Self {
-            load: chunk.load,
+            load_id: chunk.load_id,
             offset: chunk.offset,
             bytes: chunk.bytes.clone(),
         }
     }
 }
 
-impl From<&Load> for Loading {
-    fn from(load: &Load) -> Self {
+impl From<&FinishLoadRequest> for LoadRequest {
+    fn from(load: &FinishLoadRequest) -> Self {
         Self {
-            load: load.load,
+            load_id: load.load_id,
             bytes: load.bytes,
             form: load.form(),
             key: load.key.clone(),
@@ -496,14 +520,14 @@ impl From<&Load> for Loading {
     }
 }
 
-/// Returns the settings that change, as `foreign_keys=on`.
-fn settings_text(change: &SettingsChange) -> String {
-    let switches = [
+/// Formats the changed settings, e.g. `foreign_keys=on`.
+fn format_settings_change(change: &SettingsChange) -> String {
+    let boolean_settings = [
         ("foreign_keys", change.foreign_keys),
         ("auto_backups", change.auto_backups),
         ("changes", change.captures_changes),
     ];
-    let switches = switches.into_iter().filter_map(|(name, is_on)| {
+    let boolean_settings = boolean_settings.into_iter().filter_map(|(name, is_on)| {
         let value = if is_on? { "on" } else { "off" };
         Some(format!("{name}={value}"))
     });
@@ -511,42 +535,43 @@ fn settings_text(change: &SettingsChange) -> String {
         let names: Vec<&str> = set.extensions.iter().map(|extension| extension.name.as_str()).collect();
         format!("extensions={}", names.join(","))
     });
-    let changes: Vec<String> = switches.chain(extensions).collect();
+    let changes: Vec<String> = boolean_settings.chain(extensions).collect();
     changes.join(" ")
 }
 
-/// Hands leadership over. Returns before that unless the caller waits for it.
-async fn step_down(node: &Node, request: &StepDown, timeout: Duration) -> Result<(), RouteError> {
+/// Transfers leadership. Unless `request.wait` is set, returns immediately and transfers in the background.
+async fn step_down(node: &Node, request: &StepDownRequest, timeout: Duration) -> Result<(), RouteError> {
     let target = (!request.name.is_empty()).then(|| request.name.clone());
     if let Some(target) = &target {
-        check_successor(node, target)?;
+        check_transfer_target(node, target)?;
     }
     if !request.wait {
         let node = node.clone();
         tokio::spawn(async move {
-            if let Err(error) = node.transfer(target.as_deref(), timeout).await {
-                info!(%error, "leadership not handed over");
+            if let Err(error) = node.transfer_leadership(target.as_deref(), timeout).await {
+                info!(%error, "could not transfer leadership");
             }
         });
         return Ok(());
     }
-    match node.transfer(target.as_deref(), timeout).await {
-        // Another node has become the leader meanwhile, as requested.
+    match node.transfer_leadership(target.as_deref(), timeout).await {
+        // Another node became the leader in the meantime, which is what the caller wanted.
         Err(store::Error::NotLeader { leader: Some(leader) }) if leader.id != node.peer().id => Ok(()),
-        handed_over => Ok(handed_over?),
+        result => Ok(result?),
     }
 }
 
-/// Checks that `target` can take over leadership. Applies with and without waiting for the hand-over.
-fn check_successor(node: &Node, target: &str) -> Result<(), Error> {
+/// Checks that `target` can become the leader. This check runs before the transfer starts, so that the error also
+/// reaches a client that does not wait for the transfer.
+fn check_transfer_target(node: &Node, target: &str) -> Result<(), Error> {
     if node.peer().name == target {
         return Err(store::Error::AlreadyLeader.into());
     }
     match node.members().iter().find(|member| member.peer.name == target) {
         None => Err(store::Error::UnknownNode.into()),
         Some(member) if !member.voter => Err(Error::new(
-            FailureKind::Refused,
-            format!("{target} is a read replica and cannot lead"),
+            FailureKind::Rejected,
+            format!("{target} is a read replica and cannot become the leader"),
         )),
         Some(_) => Ok(()),
     }

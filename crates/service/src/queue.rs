@@ -1,185 +1,208 @@
-//! Queues writes, and proposes them in batches.
+//! Queued writes: buffers write requests in memory and proposes them in batches.
 //!
 //! ```text
-//!  request ─► room? ─► parsed ─► place? ─► sequence ─► queue ─► flusher ─► one proposal ─► waiters
-//!               │ none              │ none
-//!               ▼ 503               ▼ waits for one
+//!  request ─► reserve memory ─► parse ─► reserve a slot ─► sequence number ─► flusher ─► one proposal ─► waiters
+//!                   │ exhausted                │ queue full
+//!                   ▼ 503                      ▼ wait
 //! ```
 //!
-//! Queued writes are in this node's memory only, and the reply to them says so (D1).
+//! Queuing trades durability for throughput. A queued write exists only in this node's memory until its batch is
+//! committed, so the response tells the client only that the write was queued, not that it is durable (D1).
 //!
 //! Invariants:
-//! * Sequence numbers have the order of the queue, and of the effects.
-//! * Room for a request is taken before it is read, and returned when its batch has ended (D12).
+//! * Sequence numbers match the order in which requests are queued and applied.
+//! * Memory for a request is reserved before its body is read, and released when its batch finishes (D12).
 
 use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, SystemTime};
 
-use auth::Identity;
+use auth::CallerIdentity;
 use command::request::{OutcomeKind, Statement, WriteReply};
 use command::rows::RowEncoder;
-use command::sql::{begins_with, mentions};
+use command::sql::{begins_with, contains_word};
 use store::error::WriteOutcome;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 use tracing::{debug, error, warn};
 
-use crate::counters::{Counters, add, count};
+use crate::counters::{ServiceCounters, add, increment};
 use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
-use crate::operation::{ForwardedRequest, Operation, Sql};
-use crate::{Caller, Inner, Service, sql};
+use crate::operation::{ForwardedRequest, Operation, SqlRequest};
+use crate::{Caller, Service, ServiceInner, sql};
 
-/// Maximum bytes of the bodies that wait in the queue or for a place in it. Further requests are refused at once.
-const BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Maximum total size of the request bodies that are queued or waiting for a slot. Further requests are rejected
+/// immediately.
+const QUEUE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// Bytes that a request needs in addition to its body.
-const OVERHEAD_BYTES: usize = 512;
+/// Bytes counted against the queue's memory limit for each request, in addition to the size of its body.
+const REQUEST_OVERHEAD_BYTES: usize = 512;
 
-/// The longest body of a queued write. A batch must fit into one log entry, in which it may take three times the room.
+/// Maximum body size of a queued write. The write must fit in one log entry, and the entry can be up to three times as
+/// large as the request body.
 pub const BODY_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Maximum bytes of the bodies in a batch: a quarter of the queue, so that clients can continue meanwhile.
-const BATCH_BYTES_MAX: usize = BYTES_MAX / 4;
+/// Maximum total body size of a batch. It is a quarter of the queue's memory limit, so clients can keep queuing while a
+/// batch is in flight.
+const BATCH_BYTES_MAX: usize = QUEUE_BYTES_MAX / 4;
 
-/// Maximum bytes of a request that shares a batch. An entry with a long value gets far fewer steps, and a longer
-/// request must not take them from the statements of others.
-const SHARED_BYTES_MAX: usize = 1 << 20;
+/// Maximum size of a request that is batched with other requests. A log entry that contains a large value gets a much
+/// smaller budget of SQLite VM steps, which could make unrelated requests in the same batch fail.
+const BATCHABLE_REQUEST_BYTES_MAX: usize = 1 << 20;
 
-/// Time limit for one try of a batch.
-const TRY_TIMEOUT: Duration = Duration::from_secs(30);
+/// Timeout for one attempt to send a batch.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Pause between two tries of a batch.
-const PAUSE: Duration = Duration::from_millis(100);
+/// Delay between attempts to send a batch.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The error code of a repeated write whose reply is no longer stored. It was applied.
+/// Error code for a write that was applied, but whose results cannot be returned, e.g. because a retry arrived after
+/// the stored reply was discarded.
 pub(crate) const REPLY_NOT_KEPT: &str = "reply_not_kept";
 
-/// The queue of a node.
-pub struct Queue {
-    /// Options for flushing the queue.
-    pub options: Options,
-    tx: mpsc::Sender<Item>,
-    /// The sequence number of the request that was queued last.
+/// A node's write queue.
+pub struct WriteQueue {
+    /// The queue's configuration.
+    pub options: QueueOptions,
+    tx: mpsc::Sender<QueuedRequest>,
+    /// The sequence number of the most recently queued request.
     last_sequence: Mutex<u64>,
-    /// The sequence number whose batch ended last; 0 before the first.
-    ended: AtomicU64,
-    room: Arc<Semaphore>,
-    is_full: Notify,
-    /// Whether the queue is being drained: batches no longer wait to fill.
+    /// The last sequence number of the most recently finished batch; 0 before the first batch.
+    flushed_sequence: AtomicU64,
+    /// Limits the queue's memory use, with one permit per byte.
+    memory_semaphore: Arc<Semaphore>,
+    /// Wakes the flusher when a batch is full or the queue is draining.
+    batch_ready: Notify,
+    /// Whether the queue is draining, in which case partial batches are flushed immediately.
     is_draining: AtomicBool,
-    counters: Arc<Counters>,
+    counters: Arc<ServiceCounters>,
 }
 
-/// Options for flushing the queue.
+/// Configuration of the write queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Options {
-    /// Maximum number of requests that wait.
+pub struct QueueOptions {
+    /// Maximum number of queued requests.
     pub capacity: usize,
     /// Maximum number of requests in a batch.
     pub batch_size: usize,
-    /// Time that the first request of a batch waits for others.
+    /// How long the first request of a batch waits for the batch to fill.
     pub timeout: Duration,
-    /// Whether a batch is one transaction.
+    /// Whether each batch runs as a single transaction.
     pub transaction: bool,
 }
 
-impl Queue {
-    /// Creates a queue whose sequence numbers begin at the present time, and the receiving end for a [`QueueSender`].
-    pub(crate) fn new(options: Options, counters: Arc<Counters>) -> (Self, mpsc::Receiver<Item>) {
+impl WriteQueue {
+    /// Creates a queue and the receiver for its [`QueueFlusher`]. Sequence numbers start at the current Unix time in
+    /// nanoseconds.
+    pub(crate) fn new(options: QueueOptions, counters: Arc<ServiceCounters>) -> (Self, mpsc::Receiver<QueuedRequest>) {
         let (tx, rx) = mpsc::channel(options.capacity.max(1));
-        let since = SystemTime::now()
+        let since_epoch = SystemTime::now()
             .duration_since(SystemTime::UNIX_EPOCH)
             .unwrap_or_default();
         let queue = Self {
             options,
             tx,
-            last_sequence: Mutex::new(u64::try_from(since.as_nanos()).unwrap_or_default()),
-            ended: AtomicU64::new(0),
-            room: Arc::new(Semaphore::new(BYTES_MAX)),
-            is_full: Notify::new(),
+            last_sequence: Mutex::new(u64::try_from(since_epoch.as_nanos()).unwrap_or_default()),
+            flushed_sequence: AtomicU64::new(0),
+            memory_semaphore: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)),
+            batch_ready: Notify::new(),
             is_draining: AtomicBool::new(false),
             counters,
         };
         (queue, rx)
     }
 
-    /// Takes room for a body of `bytes`; `None` if too many bytes wait already.
-    pub fn room(&self, bytes: usize) -> Option<Room> {
-        let cost = u32::try_from(bytes + OVERHEAD_BYTES).ok()?;
-        Arc::clone(&self.room).try_acquire_many_owned(cost).ok().map(Room)
+    /// Reserves memory for a body of `bytes`. Returns `None` if the queue's memory limit is reached.
+    pub fn try_reserve(&self, bytes: usize) -> Option<QueueMemoryPermit> {
+        let cost = u32::try_from(bytes + REQUEST_OVERHEAD_BYTES).ok()?;
+        Arc::clone(&self.memory_semaphore)
+            .try_acquire_many_owned(cost)
+            .ok()
+            .map(QueueMemoryPermit)
     }
 
-    /// Waits for a place in the queue, and puts statements of the caller `identity` there. Returns `None` if the queue
-    /// is no longer flushed.
-    pub async fn push(&self, identity: Identity, statements: Vec<Statement>, room: Room) -> Option<Queued> {
-        let place = self.tx.reserve().await.ok()?;
+    /// Waits for a free slot and queues `statements` on behalf of `identity`. Returns `None` if the flusher has
+    /// stopped.
+    pub async fn push(
+        &self,
+        identity: CallerIdentity,
+        statements: Vec<Statement>,
+        permit: QueueMemoryPermit,
+    ) -> Option<QueuedWrite> {
+        let slot = self.tx.reserve().await.ok()?;
         let (done_tx, done) = oneshot::channel();
-        let bytes = room.0.num_permits();
-        count(&self.counters.queue.objects_rx);
+        let bytes = permit.0.num_permits();
+        increment(&self.counters.queue.objects_rx);
         add(&self.counters.requests.queued_executions_num_stmts_rx, statements.len());
-        let came = Instant::now();
+        let queued_at = Instant::now();
         let sequence = {
-            // The lock gives sequence numbers and places in the queue the same order.
+            // Send under the lock, so that queue order matches sequence number order.
             let mut sequence = self.last_sequence.lock().unwrap_or_else(PoisonError::into_inner);
             *sequence += 1;
-            place.send(Item {
+            slot.send(QueuedRequest {
                 identity,
                 statements,
                 sequence: *sequence,
-                came,
+                queued_at,
                 bytes,
                 done: Some(done_tx),
-                room,
+                permit,
             });
             *sequence
         };
-        // The flusher has already taken the first request of a batch out of the queue.
-        if self.waiting() + 1 >= self.batch_size() || self.is_draining.load(Ordering::Acquire) {
-            self.is_full.notify_one();
+        // Add one for the first request of the batch, which the flusher has already dequeued.
+        if self.pending_count() + 1 >= self.batch_size() || self.is_draining.load(Ordering::Acquire) {
+            self.batch_ready.notify_one();
         }
-        Some(Queued { sequence, done })
+        Some(QueuedWrite { sequence, done })
     }
 
-    /// Waits until everything that is in the queue now has left it. From now on batches no longer wait to fill.
+    /// Waits until all currently queued requests have been flushed. After this call, the queue always flushes partial
+    /// batches immediately instead of waiting for them to fill.
     pub async fn drain(&self) {
         self.is_draining.store(true, Ordering::Release);
-        let room = Arc::clone(&self.room).acquire_many_owned(OVERHEAD_BYTES as u32).await;
-        let Ok(room) = room.map(Room) else { return };
-        if let Some(queued) = self.push(Identity::TRUSTED, Vec::new(), room).await {
-            // An error means that the flusher has ended, and nothing leaves the queue any more.
+        let permit = Arc::clone(&self.memory_semaphore)
+            .acquire_many_owned(REQUEST_OVERHEAD_BYTES as u32)
+            .await;
+        let Ok(permit) = permit.map(QueueMemoryPermit) else {
+            return;
+        };
+        // Queue an empty request as a marker. It completes after everything ahead of it.
+        if let Some(queued) = self.push(CallerIdentity::TRUSTED, Vec::new(), permit).await {
+            // An error means that the flusher has stopped, so there is nothing to wait for.
             queued.done.await.ok();
         }
     }
 
-    /// Returns the sequence number whose batch has ended last; 0 before the first.
-    pub fn sequence(&self) -> u64 {
-        self.ended.load(Ordering::Acquire)
+    /// Returns the last sequence number of the most recently finished batch; 0 before the first batch.
+    pub fn flushed_sequence(&self) -> u64 {
+        self.flushed_sequence.load(Ordering::Acquire)
     }
 
-    /// Returns the number of requests that have a place in the queue, or are about to take one.
-    pub fn waiting(&self) -> usize {
+    /// Returns the number of queue slots that are occupied or reserved by requests.
+    pub fn pending_count(&self) -> usize {
         self.tx.max_capacity() - self.tx.capacity()
     }
 
-    /// Returns the bytes of the bodies that wait, with the overhead of their requests.
-    pub fn bytes(&self) -> usize {
-        BYTES_MAX - self.room.available_permits()
+    /// Returns the memory reserved by requests, including their overhead.
+    pub fn reserved_bytes(&self) -> usize {
+        QUEUE_BYTES_MAX - self.memory_semaphore.available_permits()
     }
 
-    /// Returns the number of requests that fill a batch. A larger one than the queue could never fill.
+    /// Returns the number of requests in a full batch. The configured size is capped at the queue's capacity, because a
+    /// larger batch could never fill.
     fn batch_size(&self) -> usize {
         self.options.batch_size.clamp(1, self.tx.max_capacity())
     }
 }
 
-/// Room for a request; returned when it is dropped.
+/// A memory reservation for one request, released when dropped.
 #[derive(Debug)]
-pub struct Room(OwnedSemaphorePermit);
+pub struct QueueMemoryPermit(OwnedSemaphorePermit);
 
-/// A place in the queue.
-pub struct Queued {
+/// A handle to a queued request.
+pub struct QueuedWrite {
     /// The sequence number of the request.
     pub sequence: u64,
     /// Receives the result of the request's batch.
@@ -189,78 +212,80 @@ pub struct Queued {
 /// The result of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum QueueResult {
-    /// The batch was applied at this log index; 0 when there was nothing to apply.
+    /// The batch was applied at this log index; 0 if there was nothing to apply.
     Applied(u64),
-    /// The batch was given up.
-    GivenUp {
-        /// The reason.
+    /// The batch failed and will not be retried.
+    Failed {
+        /// Human-readable message.
         message: String,
-        /// A machine-readable word.
+        /// Machine-readable error code.
         code: String,
     },
 }
 
 /// A request in the queue.
 #[derive(Debug)]
-pub(crate) struct Item {
-    /// The identity of the caller, which the leader checks.
-    identity: Identity,
+pub(crate) struct QueuedRequest {
+    /// The caller's identity, which the leader verifies.
+    identity: CallerIdentity,
     statements: Vec<Statement>,
     sequence: u64,
-    came: Instant,
+    queued_at: Instant,
     bytes: usize,
     done: Option<oneshot::Sender<QueueResult>>,
-    room: Room,
+    permit: QueueMemoryPermit,
 }
 
-impl Item {
-    /// Checks whether the request must not share an entry with others: it is long, or a PRAGMA of its own holds until
-    /// the end of the entry.
-    fn is_alone(&self) -> bool {
-        let may_set = |text: &str| begins_with(text, &["PRAGMA"]) || text.contains(';') && mentions(text, "PRAGMA");
-        self.bytes > SHARED_BYTES_MAX || self.statements.iter().any(|statement| may_set(&statement.sql))
+impl QueuedRequest {
+    /// Returns whether the request must not be batched with others. This is the case if the request is large or may set
+    /// a PRAGMA, because a PRAGMA would also affect all later statements in the same log entry.
+    fn needs_own_entry(&self) -> bool {
+        let may_set_pragma =
+            |text: &str| begins_with(text, &["PRAGMA"]) || text.contains(';') && contains_word(text, "PRAGMA");
+        self.bytes > BATCHABLE_REQUEST_BYTES_MAX
+            || self.statements.iter().any(|statement| may_set_pragma(&statement.sql))
     }
 }
 
-/// Empties a queue batch by batch. Each batch is one proposal.
+/// Flushes the queue in batches, with one proposal per batch.
 ///
 /// ```text
-///  next batch ─► try ─┬─ applied ───────────────────────────────► answer
-///                 ▲   ├─ not appended: a pause, a new key ──┐
-///                 └───┼─ unknown: a pause, the same key ────┘
-///                     └─ refused: given up ─────────────────────► answer
+///  next batch ─► attempt ─┬─ applied ──────────────────────────────────► notify waiters
+///                   ▲     ├─ not appended: wait, use a new key ──┐
+///                   └─────┼─ unknown: wait, keep the same key ───┘
+///                         └─ rejected: give up ────────────────────────► notify waiters
 /// ```
 ///
 /// Invariants:
-/// * A batch that may have been applied keeps its key, so that it is applied once (D9).
-/// * A batch holds requests of one client only, so that the leader can check its permissions.
-/// * A batch is tried again only if it may still succeed, so that it does not block those behind it for ever.
-pub(crate) struct QueueSender {
-    /// Upgraded only while a batch is being sent, so that the service is dropped once nobody can queue writes.
-    service: Weak<Inner>,
-    rx: mpsc::Receiver<Item>,
-    /// A request that was taken out of the queue, but did not fit into the last batch.
-    held: Option<Item>,
+/// * A batch that may have been applied keeps its idempotency key, so it is applied at most once (D9).
+/// * All requests in a batch have the same identity, so the leader can check their permissions.
+/// * A batch is retried only if it can still succeed, so it cannot block later batches forever.
+pub(crate) struct QueueFlusher {
+    /// Upgraded only while a batch is being sent, so that the flusher does not keep the service alive.
+    service: Weak<ServiceInner>,
+    rx: mpsc::Receiver<QueuedRequest>,
+    /// A dequeued request that did not fit in the previous batch.
+    leftover: Option<QueuedRequest>,
 }
 
-impl QueueSender {
-    /// Creates a flusher of the queue of `service`, whose receiving end is `rx`.
-    pub fn new(service: &Service, rx: mpsc::Receiver<Item>) -> Self {
+impl QueueFlusher {
+    /// Creates a flusher for the queue of `service`. `rx` is the queue's receiver.
+    pub fn new(service: &Service, rx: mpsc::Receiver<QueuedRequest>) -> Self {
         Self {
             service: Arc::downgrade(&service.0),
             rx,
-            held: None,
+            leftover: None,
         }
     }
 
-    /// Flushes the queue until nothing can be queued any more.
+    /// Flushes batches until the service is dropped.
     pub async fn run(mut self) {
         loop {
-            let held = self.held.take();
-            // The last batch was full, so this one need not wait.
-            let is_due = held.is_some();
-            let first = match held {
-                Some(held) => held,
+            let leftover = self.leftover.take();
+            // A request left over from the previous batch has already waited, so flush immediately.
+            let has_waited = leftover.is_some();
+            let first = match leftover {
+                Some(leftover) => leftover,
                 None => match self.rx.recv().await {
                     Some(first) => first,
                     None => return,
@@ -270,22 +295,22 @@ impl QueueSender {
                 return;
             };
             let queue = service.queue();
-            if !is_due {
-                until_full(queue, first.came + queue.options.timeout).await;
+            if !has_waited {
+                wait_for_full_batch(queue, first.queued_at + queue.options.timeout).await;
             }
             let batch = self.next_batch(queue, first);
-            flush(&service, batch).await;
+            flush_batch(&service, batch).await;
         }
     }
 
-    /// Takes requests from the queue that can leave together with `first`.
-    fn next_batch(&mut self, queue: &Queue, first: Item) -> Batch {
+    /// Dequeues the requests that can share a batch with `first`.
+    fn next_batch(&mut self, queue: &WriteQueue, first: QueuedRequest) -> Batch {
         let mut batch = Batch::default();
         batch.add(first);
         while batch.count < queue.batch_size() {
             let Ok(item) = self.rx.try_recv() else { break };
-            if !batch.takes(&item) {
-                self.held = Some(item);
+            if !batch.can_add(&item) {
+                self.leftover = Some(item);
                 break;
             }
             batch.add(item);
@@ -294,71 +319,75 @@ impl QueueSender {
     }
 }
 
-/// Waits until a batch is full, but not beyond `deadline`.
-async fn until_full(queue: &Queue, deadline: Instant) {
-    // The first one has been taken out already.
+/// Waits until a batch is full or `deadline` passes.
+async fn wait_for_full_batch(queue: &WriteQueue, deadline: Instant) {
+    // Add one for the first request of the batch, which the flusher has already dequeued.
     let is_draining = &queue.is_draining;
-    while queue.waiting() + 1 < queue.batch_size() && !is_draining.load(Ordering::Acquire) {
-        let is_full = queue.is_full.notified();
-        if tokio::time::timeout_at(deadline, is_full).await.is_err() {
-            count(&queue.counters.queue.num_timeout);
+    while queue.pending_count() + 1 < queue.batch_size() && !is_draining.load(Ordering::Acquire) {
+        let batch_ready = queue.batch_ready.notified();
+        if tokio::time::timeout_at(deadline, batch_ready).await.is_err() {
+            increment(&queue.counters.queue.num_timeout);
             return;
         }
     }
 }
 
-/// Sends a batch, and answers the requests that wait for it.
-async fn flush(service: &Service, mut batch: Batch) {
+/// Proposes a batch, and sends the result to the clients that are waiting for it.
+async fn flush_batch(service: &Service, mut batch: Batch) {
     let counters = service.counters();
-    count(&counters.queue.num_flush);
+    increment(&counters.queue.num_flush);
     let statements = batch.sql.statements.len();
     let result = if statements == 0 {
         QueueResult::Applied(0)
     } else {
-        propose(service, mem::take(&mut batch.sql), &batch.identity).await
+        propose_batch(service, mem::take(&mut batch.sql), &batch.identity).await
     };
     match &result {
         QueueResult::Applied(_) => {
-            count(&counters.requests.queued_executions_ok);
+            increment(&counters.requests.queued_executions_ok);
             add(&counters.requests.queued_executions_num_stmts_tx, statements);
         }
-        QueueResult::GivenUp { message, code } => {
-            count(&counters.requests.queued_executions_failed);
-            error!(%message, %code, requests = batch.count, "queued writes given up");
+        QueueResult::Failed { message, code } => {
+            increment(&counters.requests.queued_executions_failed);
+            error!(%message, %code, requests = batch.count, "dropping queued writes after a permanent failure");
         }
     }
     add(&counters.queue.objects_tx, batch.count);
-    service.queue().ended.store(batch.sequence, Ordering::Release);
+    service
+        .queue()
+        .flushed_sequence
+        .store(batch.sequence, Ordering::Release);
     for waiter in batch.waiters {
-        // A client that does not wait has dropped the receiving end.
+        // A client that is not waiting has dropped its receiver.
         waiter.send(result.clone()).ok();
     }
 }
 
-/// Tries a batch until it is applied or given up.
-async fn propose(service: &Service, mut sql: Sql, identity: &Identity) -> QueueResult {
+/// Proposes a batch, retrying until it is applied or fails permanently.
+async fn propose_batch(service: &Service, mut sql: SqlRequest, identity: &CallerIdentity) -> QueueResult {
     sql.atomic = service.queue().options.transaction;
     let mut forwarded = ForwardedRequest::from(Operation::Execute(sql));
-    // The failure of the first try that may have taken effect.
-    let mut unknown: Option<Error> = None;
+    // The error from the first attempt that had an unknown outcome, if there was such an attempt.
+    let mut unknown_outcome_error: Option<Error> = None;
     loop {
-        // Old keys are refused, so each try gets a new one, unless an earlier try may have taken effect.
-        if unknown.is_none()
+        // The store rejects idempotency keys that are too old, so each attempt gets a new key. The exception is when an
+        // earlier attempt may have taken effect: then the key must stay the same.
+        if unknown_outcome_error.is_none()
             && let Ok(backend) = service.backend()
             && let Some(key) = forwarded.operation.as_mut().and_then(Operation::key_mut)
         {
-            *key = Some(backend.queue_keys.next(&backend.node));
+            *key = Some(backend.queue_keys.next_key(&backend.node));
         }
-        if !service.leads() && service.leader().is_some() {
-            count(&service.counters().requests.queued_executions_not_leader);
+        if !service.is_leader() && service.leader().is_some() {
+            increment(&service.counters().requests.queued_executions_not_leader);
         }
         let caller = Caller {
             identity: identity.clone(),
-            ..Caller::node(TRY_TIMEOUT)
+            ..Caller::internal(ATTEMPT_TIMEOUT)
         };
-        let tried = service.run(&caller, &mut forwarded, RowEncoder::default).await;
-        let error = match tried.and_then(|served| served.try_map(sql::reply)) {
-            Ok(served) => match batch_result(served.answer) {
+        let attempt = service.run(&caller, &mut forwarded, RowEncoder::default).await;
+        let error = match attempt.and_then(|served| served.try_map(sql::into_reply)) {
+            Ok(served) => match reply_to_batch_result(served.response) {
                 Ok(result) => return result,
                 Err(error) => error,
             },
@@ -368,42 +397,44 @@ async fn propose(service: &Service, mut sql: Sql, identity: &Identity) -> QueueR
         match error.outcome() {
             WriteOutcome::NotAppended => {
                 if error.kind() == FailureKind::NoLeader {
-                    count(&counters.queued_executions_no_leader);
+                    increment(&counters.queued_executions_no_leader);
                 }
-                warn!(%error, "queued writes not appended; trying again");
+                warn!(%error, "could not append queued writes; retrying");
             }
             WriteOutcome::Unknown => {
-                count(&counters.queued_executions_leadership_lost);
-                warn!(%error, "outcome of queued writes unknown; trying again under the same key");
-                unknown.get_or_insert(error);
+                increment(&counters.queued_executions_leadership_lost);
+                warn!(%error, "outcome of queued writes is unknown; retrying with the same idempotency key");
+                unknown_outcome_error.get_or_insert(error);
             }
-            WriteOutcome::Refused => {
-                let (error, code) = match &unknown {
-                    Some(unknown) => (error.after_unknown(unknown), OUTCOME_UNKNOWN),
+            WriteOutcome::Rejected => {
+                let (error, code) = match &unknown_outcome_error {
+                    Some(unknown_outcome_error) => {
+                        (error.after_unknown_outcome(unknown_outcome_error), OUTCOME_UNKNOWN)
+                    }
                     None => (error, NOT_APPENDED),
                 };
-                return QueueResult::GivenUp {
+                return QueueResult::Failed {
                     message: error.to_string(),
                     code: code.to_owned(),
                 };
             }
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
-/// Converts the reply to a batch into the result of the whole batch.
+/// Converts a batch's reply to its overall result.
 ///
 /// # Errors
 ///
-/// [`FailureKind::Unknown`] or [`FailureKind::NotAppended`] if the batch must be tried again.
-fn batch_result(reply: WriteReply) -> Result<QueueResult, Error> {
+/// Returns [`FailureKind::Unknown`] or [`FailureKind::NotAppended`] if the batch must be retried.
+fn reply_to_batch_result(reply: WriteReply) -> Result<QueueResult, Error> {
     let Some(failure) = reply.error else {
         let is_failed = |kind: &&OutcomeKind| matches!(kind, OutcomeKind::Error(_));
         let kinds = reply.outcomes.iter().filter_map(|outcome| outcome.kind.as_ref());
         let failed = kinds.filter(is_failed).count();
         if failed > 0 {
-            debug!(failed, index = reply.index, "statements of queued writes failed");
+            debug!(failed, index = reply.index, "queued statements failed");
         }
         return Ok(QueueResult::Applied(reply.index));
     };
@@ -411,38 +442,39 @@ fn batch_result(reply: WriteReply) -> Result<QueueResult, Error> {
         REPLY_NOT_KEPT => Ok(QueueResult::Applied(reply.index)),
         NOT_APPENDED => Err(Error::new(FailureKind::NotAppended, failure.message)),
         OUTCOME_UNKNOWN => Err(Error::new(FailureKind::Unknown, failure.message)),
-        _ => Ok(QueueResult::GivenUp {
+        _ => Ok(QueueResult::Failed {
             message: failure.message,
             code: failure.code,
         }),
     }
 }
 
-/// Requests that leave as one proposal.
+/// Requests that are sent as one proposal.
 #[derive(Default)]
 struct Batch {
-    /// The identity of the caller, which is the same for all requests of the batch.
-    identity: Identity,
-    sql: Sql,
+    /// The identity shared by all requests in the batch.
+    identity: CallerIdentity,
+    sql: SqlRequest,
+    /// The sequence number of the last request in the batch.
     sequence: u64,
     count: usize,
     bytes: usize,
-    /// Whether the batch holds a request that must not share a batch.
-    is_alone: bool,
+    /// Whether the batch contains a request that needs its own log entry.
+    needs_own_entry: bool,
     waiters: Vec<oneshot::Sender<QueueResult>>,
-    /// Returned when the batch has ended.
-    rooms: Vec<Room>,
+    /// The memory reservations of the requests, which are released when the batch finishes.
+    permits: Vec<QueueMemoryPermit>,
 }
 
 impl Batch {
-    /// Returns whether a request may leave together with those in the batch.
-    fn takes(&self, item: &Item) -> bool {
-        let is_apart = self.is_alone || item.is_alone() || item.identity != self.identity;
-        !is_apart && self.bytes + item.bytes <= BATCH_BYTES_MAX
+    /// Returns whether `item` can be added to this batch.
+    fn can_add(&self, item: &QueuedRequest) -> bool {
+        let is_incompatible = self.needs_own_entry || item.needs_own_entry() || item.identity != self.identity;
+        !is_incompatible && self.bytes + item.bytes <= BATCH_BYTES_MAX
     }
 
-    fn add(&mut self, item: Item) {
-        self.is_alone = item.is_alone();
+    fn add(&mut self, item: QueuedRequest) {
+        self.needs_own_entry = item.needs_own_entry();
         self.identity = item.identity;
         self.sequence = item.sequence;
         self.count += 1;
@@ -453,6 +485,6 @@ impl Batch {
             self.sql.statements.extend(item.statements);
         }
         self.waiters.extend(item.done.filter(|waiter| !waiter.is_closed()));
-        self.rooms.push(item.room);
+        self.permits.push(item.permit);
     }
 }

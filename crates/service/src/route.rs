@@ -1,22 +1,28 @@
-//! Decides where an operation runs, and sends it there.
+//! Routes each operation to the node that must run it, and retries it across leader changes.
 //!
 //! ```text
-//!  this node leads, or need not ──► runs here ──► answer
-//!        │ another must                  ▲ this node has become the leader
-//!        ▼                               │
-//!  who leads now? ──► key, once ──► ask the leader ──► answer
-//!        ▲                                  │
-//!        ├── not arrived, not leader, or broken with a key: whoever leads now, until the deadline
-//!        └── nobody: wait while one was heard a moment ago: an election runs, or a hand-over
-//!                                           └── broken without a key: outcome unknown
+//!  is this node the leader, or can any node run it? ── yes ──► run locally ──► response
+//!        │ no                                                      ▲
+//!        ▼                                                         │ this node became the leader
+//!  find the leader (wait during an election or transfer) ──────────┘
+//!        │        ▲
+//!        ▼        └── retry until the deadline: not delivered, not the leader, or no response and safe to retry
+//!  attach a key (once) and forward ─┬─► response
+//!                                   └─► no response and not safe to retry: outcome unknown
 //! ```
 //!
+//! For example, a follower forwards an INSERT and the leader crashes before it responds. The follower waits for the
+//! election and sends the write to the new leader with the same idempotency key. If the first attempt was committed,
+//! the new leader returns the stored reply instead of inserting again.
+//!
 //! Invariants:
-//! * A write gets its key before it is first sent, and keeps it. However often it is sent, it runs once (D9).
-//! * The leader checks a client's credentials against its own users, even if the forwarding node has checked them.
-//! * An operation without a key that may have arrived is not sent again.
-//! * An error that excludes an effect is valid for its own try only. If an earlier try may have arrived, the outcome is
-//!   unknown.
+//! * A write gets its idempotency key before it is first forwarded, and keeps it for all retries, so it is applied at
+//!   most once (D9).
+//! * The leader checks the client's credentials against its own users, even if the forwarding node has already checked
+//!   them.
+//! * An operation that may have been received is not retried unless it has a key or is idempotent.
+//! * An error that guarantees "no effect" only applies to its own attempt. If an earlier attempt may have been
+//!   received, the outcome is unknown.
 
 use std::io;
 use std::time::Duration;
@@ -24,274 +30,297 @@ use std::time::Duration;
 use auth::Permission;
 use command::request::WriteReply;
 use command::rows::RowEncoder;
-use net::{BoxFuture, Broken};
+use net::{BoxFuture, ConnectionError};
 use store::member::{NodeId, Peer};
 use tokio::time::Instant;
 use tracing::debug;
 
 use crate::error::{Error, FailureKind};
-use crate::operation::{Answer, ForwardedRequest, Operation, Repeat, RunsOn};
-use crate::read::{self, Encoder};
-use crate::session::aborted;
-use crate::sql::reply;
-use crate::{Backend, Caller, Served, Service, UnlessLeader, authorize};
+use crate::operation::{ForwardedRequest, Operation, OperationResponse, Retryability, RunsOn};
+use crate::read::{self, ResultEncoder};
+use crate::session::aborted_error;
+use crate::sql::into_reply;
+use crate::{Backend, Caller, NonLeaderPolicy, Served, Service, authorize};
 
-/// Pause before the next try, so that a leader that is shutting down is not asked a thousand times.
-const PAUSE: Duration = Duration::from_millis(10);
+/// Delay between attempts, so that a leader that is shutting down is not flooded with retries.
+const RETRY_DELAY: Duration = Duration::from_millis(10);
 
-/// Maximum time that a request waits for a hand-over of leadership.
-const HANDOVER_TIME_MAX: Duration = Duration::from_secs(2);
+/// Maximum time that a request waits for a leadership transfer.
+const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Time limit for an operation of another node's client, if the request names none.
-const PEER_TIMEOUT: Duration = Duration::from_secs(30);
+/// Default timeout for a forwarded request that does not specify one.
+const FORWARDED_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 
 impl Service {
-    /// Runs an operation on the node that must run it. After a failure it can be run again, under the same key.
-    pub(crate) async fn run<E: Encoder>(
+    /// Runs an operation locally or forwards it, depending on where it must run. After a failure, `forwarded` still
+    /// contains the operation and its idempotency key, so the caller can retry the operation.
+    pub(crate) async fn run<E: ResultEncoder>(
         &self,
         caller: &Caller,
         forwarded: &mut ForwardedRequest,
         encoder: impl Fn() -> E,
-    ) -> Result<Served<Answer>, Error> {
+    ) -> Result<Served<OperationResponse>, Error> {
         let backend = self.backend()?;
-        let mut detour = RouteError::NotLeader(None);
+        let mut route_error = RouteError::NotLeader(None);
         let runs_on = forwarded.operation.as_ref().map_or(RunsOn::Leader, Operation::runs_on);
         if let RunsOn::Node(id) = runs_on {
             // Boxed to keep the future of the common case small.
-            return Box::pin(self.run_on(backend, caller, forwarded, id)).await;
+            return Box::pin(self.run_on_node(backend, caller, forwarded, id)).await;
         }
-        if backend.node.leads() || runs_on == RunsOn::AnyNode {
-            match self.run_here(backend, caller, forwarded, &encoder).await {
-                Ok(answer) => return Ok(Served { answer, by: None }),
+        if backend.node.is_active_leader() || runs_on == RunsOn::AnyNode {
+            match self.run_locally(backend, caller, forwarded, &encoder).await {
+                Ok(response) => {
+                    return Ok(Served {
+                        response,
+                        served_by: None,
+                    });
+                }
                 Err(RouteError::Failed(error)) => return Err(error),
-                Err(elsewhere) => detour = elsewhere,
+                Err(not_leader_error) => route_error = not_leader_error,
             }
         }
         // Boxed to keep the future of the common case small.
-        Box::pin(self.run_elsewhere(backend, caller, forwarded, encoder, detour)).await
+        Box::pin(self.forward_to_leader(backend, caller, forwarded, encoder, route_error)).await
     }
 
-    /// Runs an operation on the node that holds its transaction, once.
-    async fn run_on(
+    /// Runs an operation on the node `id`, which owns the operation's transaction. Does not retry.
+    async fn run_on_node(
         &self,
         backend: &Backend,
         caller: &Caller,
         forwarded: &mut ForwardedRequest,
         id: NodeId,
-    ) -> Result<Served<Answer>, Error> {
+    ) -> Result<Served<OperationResponse>, Error> {
         if id == backend.node.peer().id {
-            let answer = self.run_here(backend, caller, forwarded, RowEncoder::default).await?;
-            return Ok(Served { answer, by: None });
+            let response = self
+                .run_locally(backend, caller, forwarded, RowEncoder::default)
+                .await?;
+            return Ok(Served {
+                response,
+                served_by: None,
+            });
         }
         let members = backend.node.members();
         let Some(member) = members.into_iter().find(|member| member.peer.id == id) else {
-            return Err(aborted("its node is no longer in the cluster"));
+            return Err(aborted_error(
+                "the node that owns the transaction is no longer a cluster member",
+            ));
         };
         forwarded.credentials = caller.identity.credentials().cloned();
         forwarded.timeout_ms = u64::try_from(caller.timeout.as_millis()).unwrap_or(u64::MAX).max(1);
         let deadline = Instant::now() + caller.timeout;
-        let asked = backend.peers.ask(&member.peer, forwarded, 0, deadline).await;
-        let answer = asked.map_err(|error| {
+        let result = backend.peers.forward(&member.peer, forwarded, 0, deadline).await;
+        let response = result.map_err(|error| {
             let kind = match error {
                 PeerError::Unreachable { .. } | PeerError::Rejected { .. } => FailureKind::NotAppended,
-                PeerError::Unanswered { .. } | PeerError::Unintelligible(_) => FailureKind::Unknown,
+                PeerError::NoResponse { .. } | PeerError::InvalidResponse(_) => FailureKind::Unknown,
             };
-            Error::new(kind, format!("the node that holds the transaction: {error}"))
+            Error::new(
+                kind,
+                format!("request to the node that owns the transaction failed: {error}"),
+            )
         })??;
         Ok(Served {
-            answer,
-            by: Some(member.peer.address),
+            response,
+            served_by: Some(member.peer.address),
         })
     }
 
-    /// Runs an operation that returns no rows, on the leader.
+    /// Runs an operation on the leader, and records it in the audit log. The operation must return a [`WriteReply`],
+    /// not a stream of rows.
     ///
     /// # Errors
     ///
-    /// [`Error::outcome`] says whether it may have taken effect.
-    pub async fn on_leader(&self, caller: &Caller, operation: Operation) -> Result<Served<WriteReply>, Error> {
-        authorize(caller, operation.permission())?;
-        let action = self.access().audit_log().and_then(|_| operation.action());
+    /// [`Error::outcome`] reports whether the operation may have taken effect.
+    pub async fn run_on_leader(&self, caller: &Caller, operation: Operation) -> Result<Served<WriteReply>, Error> {
+        authorize(caller, operation.required_permission())?;
+        let action = self.access().audit_log().and_then(|_| operation.audit_description());
         let served = self.run(caller, &mut operation.into(), RowEncoder::default).await;
-        let served = served.and_then(|served| served.try_map(reply));
+        let served = served.and_then(|served| served.try_map(into_reply));
         if let Some(action) = action {
             self.audit(caller, &action, &served);
         }
         served
     }
 
-    /// Runs an operation for a client of another node, which has sent it here because this node leads.
-    ///
-    /// # Errors
-    ///
-    /// [`RouteError`]
-    pub async fn answer_peer(&self, mut forwarded: ForwardedRequest) -> Result<Answer, RouteError> {
+    /// Handles a request that another node forwarded on behalf of its client.
+    pub async fn handle_forwarded(&self, mut forwarded: ForwardedRequest) -> Result<OperationResponse, RouteError> {
         let timeout = match forwarded.timeout_ms {
-            0 => PEER_TIMEOUT,
+            0 => FORWARDED_TIMEOUT_DEFAULT,
             ms => Duration::from_millis(ms),
         };
         let backend = self.backend()?;
-        // `run_here` refuses an operation that this release does not know.
+        // `run_locally` rejects an operation that this release does not recognize.
         let permission = forwarded
             .operation
             .as_ref()
-            .map_or(Permission::Public, Operation::permission);
+            .map_or(Permission::Public, Operation::required_permission);
         let identity = match self
             .access()
-            .admit(forwarded.credentials.take(), permission, None)
+            .authorize(forwarded.credentials.take(), permission, None)
             .await
         {
             Ok(identity) => identity,
             Err(denied) => {
-                let refusal = forwarded.operation.as_ref().map(Operation::refusal);
-                return Err(refusal
+                let error = forwarded.operation.as_ref().map(Operation::unauthorized_error);
+                return Err(error
                     .unwrap_or(Error::new(FailureKind::Unauthorized, denied.to_string()))
                     .into());
             }
         };
         let caller = Caller {
             identity,
-            ..Caller::node(timeout)
+            ..Caller::internal(timeout)
         };
-        let is_timed = forwarded.operation.as_ref().is_some_and(Operation::is_timed);
+        let is_timed = forwarded.operation.as_ref().is_some_and(Operation::wants_timings);
         let encoder = || RowEncoder {
             is_timed,
             ..RowEncoder::default()
         };
-        let mut answer = self.run_here(backend, &caller, &mut forwarded, encoder).await?;
-        if let Answer::Reply(reply) = &mut answer
+        let mut response = self.run_locally(backend, &caller, &mut forwarded, encoder).await?;
+        if let OperationResponse::Reply(reply) = &mut response
             && !is_timed
         {
             reply.outcomes.iter_mut().for_each(|outcome| outcome.elapsed_ns = 0);
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Runs an operation on this node.
-    async fn run_here<E: Encoder>(
+    async fn run_locally<E: ResultEncoder>(
         &self,
         backend: &Backend,
         caller: &Caller,
         forwarded: &mut ForwardedRequest,
         encoder: impl Fn() -> E,
-    ) -> Result<Answer, RouteError> {
+    ) -> Result<OperationResponse, RouteError> {
         let Some(operation) = &mut forwarded.operation else {
-            return Err(Error::new(FailureKind::Refused, "this operation is not implemented yet").into());
+            return Err(Error::new(
+                FailureKind::Rejected,
+                "unsupported operation; the request may have been forwarded by a node that runs a newer version",
+            )
+            .into());
         };
         let has_statements = matches!(
             operation,
             Operation::Execute(_) | Operation::Query(_) | Operation::Request(_)
         );
-        let answer = if has_statements {
-            self.count_run(operation);
+        let response = if has_statements {
+            self.count_local_operation(operation);
             self.run_sql(backend, caller, operation, encoder).await
         } else if operation.is_transaction() {
-            Box::pin(self.run_transaction(backend, caller, operation)).await
-        } else if backend.node.leads() {
-            if let Operation::Gather(_) | Operation::Load(_) = operation {
-                self.check_restoring()?;
+            Box::pin(self.run_transaction_operation(backend, caller, operation)).await
+        } else if backend.node.is_active_leader() {
+            if let Operation::LoadChunk(_) | Operation::Load(_) = operation {
+                self.check_not_restoring()?;
             }
             Box::pin(operation.run(&backend.node, caller.timeout)).await
         } else {
             Err(RouteError::NotLeader(backend.node.leader()))
         };
-        if matches!(answer, Ok(_) | Err(RouteError::Failed(_))) {
-            self.metrics().ran(operation, caller.began);
+        if matches!(response, Ok(_) | Err(RouteError::Failed(_))) {
+            self.metrics().record_latency(operation, caller.started_at);
         }
-        answer
+        response
     }
 
-    /// Runs an operation on the leader. Follows changes of leadership until the time limit.
-    async fn run_elsewhere<E: Encoder>(
+    /// Runs an operation on the leader, following leader changes until the timeout expires.
+    async fn forward_to_leader<E: ResultEncoder>(
         &self,
         backend: &Backend,
         caller: &Caller,
         forwarded: &mut ForwardedRequest,
         encoder: impl Fn() -> E,
-        detour: RouteError,
-    ) -> Result<Served<Answer>, Error> {
-        let mut search = LeaderSearch::new(backend, Instant::now() + caller.timeout);
-        search.note(&detour);
+        route_error: RouteError,
+    ) -> Result<Served<OperationResponse>, Error> {
+        let mut retry = RetryState::new(backend, Instant::now() + caller.timeout);
+        retry.record_leader_hint(&route_error);
         forwarded.credentials = caller.identity.credentials().cloned();
-        let answered = loop {
-            let leader = match search.leader(caller).await {
+        let result = loop {
+            let leader = match retry.wait_for_leader(caller).await {
                 Ok(leader) => leader,
                 Err(error) => break Err(error),
             };
-            let left = search.deadline.saturating_duration_since(Instant::now());
-            let tried = if leader.id == backend.node.peer().id {
+            let remaining = retry.deadline.saturating_duration_since(Instant::now());
+            // This node may have won an election since the previous attempt.
+            let attempt = if leader.id == backend.node.peer().id {
                 let caller = Caller {
-                    timeout: left,
+                    timeout: remaining,
                     ..caller.clone()
                 };
-                let ran = self.run_here(backend, &caller, forwarded, &encoder).await;
-                ran.map(|answer| Served { answer, by: None })
-            } else if caller.unless_leader == UnlessLeader::Redirect {
-                return Err(self.redirect(&leader, left).await);
+                let local_result = self.run_locally(backend, &caller, forwarded, &encoder).await;
+                local_result.map(|response| Served {
+                    response,
+                    served_by: None,
+                })
+            } else if caller.non_leader_policy == NonLeaderPolicy::Redirect {
+                return Err(self.build_redirect_error(&leader, remaining).await);
             } else {
-                search.ask(&leader, forwarded).await
+                retry.forward(&leader, forwarded).await
             };
-            match tried {
-                Ok(served) => break self.render(caller, forwarded, served, &encoder).await,
-                Err(RouteError::Failed(error)) => break Err(search.failed(error, forwarded)),
-                Err(detour) => search.note(&detour),
+            match attempt {
+                Ok(served) => break self.render_remote_rows(caller, forwarded, served, &encoder).await,
+                Err(RouteError::Failed(error)) => break Err(retry.final_error(error, forwarded)),
+                Err(route_error) => retry.record_leader_hint(&route_error),
             }
-            if let Err(error) = search.go_on(forwarded).await {
+            if let Err(error) = retry.wait_before_retry(forwarded).await {
                 break Err(error);
             }
         };
-        if let Some(operation) = forwarded.operation.as_ref().filter(|_| search.tries > 0) {
-            self.counters().proxy.forwarded(operation, answered.is_ok());
+        if let Some(operation) = forwarded.operation.as_ref().filter(|_| retry.attempts > 0) {
+            self.counters().proxy.count_forwarded(operation, result.is_ok());
         }
-        answered
+        result
     }
 
-    /// Renders the rows of another node for the client of this one.
-    async fn render<E: Encoder>(
+    /// Converts rows received from another node into the format that the local client expects.
+    async fn render_remote_rows<E: ResultEncoder>(
         &self,
         caller: &Caller,
         forwarded: &ForwardedRequest,
-        served: Served<Answer>,
+        served: Served<OperationResponse>,
         encoder: impl Fn() -> E,
-    ) -> Result<Served<Answer>, Error> {
+    ) -> Result<Served<OperationResponse>, Error> {
         let has_rows = matches!(forwarded.operation, Some(Operation::Query(_) | Operation::Request(_)));
         match served {
             Served {
-                answer: Answer::Body(rows),
-                by: Some(by),
+                response: OperationResponse::Body(rows),
+                served_by: Some(served_by),
             } if has_rows => {
-                let most = self.reads().result_bytes_max(caller);
-                let body = read::render(rows, encoder(), most).await?;
+                let bytes_max = self.reads().result_bytes_max(caller);
+                let body = read::render(rows, encoder(), bytes_max).await?;
                 Ok(Served {
-                    answer: Answer::Body(body),
-                    by: Some(by),
+                    response: OperationResponse::Body(body),
+                    served_by: Some(served_by),
                 })
             }
             served => Ok(served),
         }
     }
 
-    /// Waits until a leader is known, and returns whether it is this node.
+    /// Waits until a leader is known, and returns whether this node is the leader.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::NoLeader`], [`FailureKind::Redirect`]
-    pub(crate) async fn is_led_here(&self, caller: &Caller) -> Result<bool, Error> {
+    /// Returns [`FailureKind::NoLeader`] if there is no leader, or [`FailureKind::Redirect`] if another node is the
+    /// leader and the caller requested a redirect.
+    pub(crate) async fn wait_and_check_leadership(&self, caller: &Caller) -> Result<bool, Error> {
         let backend = self.backend()?;
-        let leader = LeaderSearch::new(backend, Instant::now() + caller.timeout)
-            .leader(caller)
+        let leader = RetryState::new(backend, Instant::now() + caller.timeout)
+            .wait_for_leader(caller)
             .await?;
         if leader.id == backend.node.peer().id {
             return Ok(true);
         }
-        match caller.unless_leader {
-            UnlessLeader::Forward => Ok(false),
-            UnlessLeader::Redirect => Err(self.redirect(&leader, caller.timeout).await),
+        match caller.non_leader_policy {
+            NonLeaderPolicy::Forward => Ok(false),
+            NonLeaderPolicy::Redirect => Err(self.build_redirect_error(&leader, caller.timeout).await),
         }
     }
 
-    /// Returns [`FailureKind::Redirect`] with the URL of the leader's own API, or [`FailureKind::NoRedirect`] if that is not known.
-    async fn redirect(&self, leader: &Peer, timeout: Duration) -> Error {
+    /// Returns [`FailureKind::Redirect`] with the leader's API URL, or [`FailureKind::NoRedirect`] if the URL is
+    /// unknown.
+    async fn build_redirect_error(&self, leader: &Peer, timeout: Duration) -> Error {
         match self.describe_peer(&leader.address, timeout).await {
             Ok(description) if !description.api_url.is_empty() => Error {
                 address: description.api_url,
@@ -302,12 +331,12 @@ impl Service {
     }
 }
 
-/// The reason why an operation did not run here.
+/// Why an operation did not complete on this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RouteError {
-    /// Another node leads, or none is known. Certain: nothing was done here.
+    /// Another node is the leader, or no leader is known. The operation had no effect here.
     NotLeader(Option<Peer>),
-    /// Leadership is being handed over: a leader will be known soon. Certain: nothing was done here.
+    /// A leadership transfer is in progress, so a leader will be known soon. The operation had no effect here.
     Transferring,
     /// The operation failed.
     Failed(Error),
@@ -317,13 +346,14 @@ impl From<store::Error> for RouteError {
     fn from(error: store::Error) -> Self {
         match error {
             store::Error::NotLeader { leader } => Self::NotLeader(leader),
-            store::Error::Transferring => Self::Transferring,
+            store::Error::TransferInProgress => Self::Transferring,
             error => Self::Failed(error.into()),
         }
     }
 }
 
-/// Converts the error of an operation that no other node can run.
+/// Converts a routing error into the error that the client receives, for use when the operation cannot be sent to
+/// another node.
 impl From<RouteError> for Error {
     fn from(error: RouteError) -> Self {
         match error {
@@ -339,260 +369,277 @@ impl From<Error> for RouteError {
     }
 }
 
-/// The search for the leader of one operation, with the results of earlier tries.
-struct LeaderSearch<'s> {
+/// The retry state of one forwarded operation.
+struct RetryState<'s> {
     backend: &'s Backend,
     deadline: Instant,
-    /// The leader that another node has named.
-    named: Option<Peer>,
-    /// The end of the wait for a hand-over of leadership, if there is one.
-    handover_until: Option<Instant>,
+    /// The leader reported by the last node that rejected the operation.
+    leader_hint: Option<Peer>,
+    /// The deadline for a leadership transfer in progress.
+    transfer_deadline: Option<Instant>,
     /// Number of requests sent to other nodes.
-    tries: u32,
-    /// Whether the operation was tried more than once.
-    has_gone_on: bool,
-    /// The reason why the last unreachable node could not be reached.
-    unreachable: Option<Error>,
-    /// The error of a node that may have run the operation without an answer.
-    unknown: Option<Error>,
+    attempts: u32,
+    /// Whether the operation has been retried.
+    has_retried: bool,
+    /// The most recent connection error.
+    unreachable_error: Option<Error>,
+    /// The error from an attempt that got no response and may therefore have taken effect.
+    no_response_error: Option<Error>,
 }
 
-impl<'s> LeaderSearch<'s> {
+impl<'s> RetryState<'s> {
     fn new(backend: &'s Backend, deadline: Instant) -> Self {
         Self {
             backend,
             deadline,
-            named: None,
-            handover_until: None,
-            tries: 0,
-            has_gone_on: false,
-            unreachable: None,
-            unknown: None,
+            leader_hint: None,
+            transfer_deadline: None,
+            attempts: 0,
+            has_retried: false,
+            unreachable_error: None,
+            no_response_error: None,
         }
     }
 
-    /// Returns the leader that is known now, or the one that wins a running election.
-    async fn leader(&mut self, caller: &Caller) -> Result<Peer, Error> {
+    /// Returns the current leader. If an election is in progress, waits for its winner.
+    async fn wait_for_leader(&mut self, caller: &Caller) -> Result<Peer, Error> {
         loop {
-            if let Some(leader) = self.named.take().or_else(|| self.backend.node.leader()) {
+            if let Some(leader) = self.leader_hint.take().or_else(|| self.backend.node.leader()) {
                 return Ok(leader);
             }
-            let may_come = self.unknown.is_some() || self.backend.node.expects_leader();
-            if !may_come || Instant::now() >= self.deadline {
-                let kind = match caller.unless_leader {
-                    UnlessLeader::Forward => FailureKind::NoLeader,
-                    UnlessLeader::Redirect => FailureKind::NoRedirect,
+            // Fail fast unless an election is expected to finish. After an attempt with an unknown outcome, always wait
+            // for a leader, because only a retry can determine the outcome.
+            let should_wait = self.no_response_error.is_some() || self.backend.node.expects_leader();
+            if !should_wait || Instant::now() >= self.deadline {
+                let kind = match caller.non_leader_policy {
+                    NonLeaderPolicy::Forward => FailureKind::NoLeader,
+                    NonLeaderPolicy::Redirect => FailureKind::NoRedirect,
                 };
-                return Err(self.unknown.take().unwrap_or(kind.into()));
+                return Err(self.no_response_error.take().unwrap_or(kind.into()));
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
-    /// Sends the operation to `leader`, a write with a key.
-    async fn ask(&mut self, leader: &Peer, forwarded: &mut ForwardedRequest) -> Result<Served<Answer>, RouteError> {
+    /// Forwards the operation to `leader`, first attaching an idempotency key to a write that has none.
+    async fn forward(
+        &mut self,
+        leader: &Peer,
+        forwarded: &mut ForwardedRequest,
+    ) -> Result<Served<OperationResponse>, RouteError> {
         if let Some(key) = forwarded.operation.as_mut().and_then(Operation::key_mut) {
-            key.get_or_insert_with(|| self.backend.forward_keys.next(&self.backend.node));
+            key.get_or_insert_with(|| self.backend.forward_keys.next_key(&self.backend.node));
         }
-        let left = self.deadline.saturating_duration_since(Instant::now());
-        forwarded.timeout_ms = u64::try_from(left.as_millis()).unwrap_or(u64::MAX).max(1);
-        let asked = self
+        let remaining = self.deadline.saturating_duration_since(Instant::now());
+        forwarded.timeout_ms = u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX).max(1);
+        let result = self
             .backend
             .peers
-            .ask(leader, forwarded, self.tries, self.deadline)
+            .forward(leader, forwarded, self.attempts, self.deadline)
             .await;
-        self.tries += 1;
-        let by = Some(leader.address.clone());
-        match asked {
-            Ok(Ok(answer)) => Ok(Served { answer, by }),
-            Ok(Err(RouteError::NotLeader(named))) => {
-                // The node may still name itself, although it no longer leads.
-                let other = named.filter(|named| !named.address.is_empty() && named.id != leader.id);
-                Err(RouteError::NotLeader(other))
+        self.attempts += 1;
+        let served_by = Some(leader.address.clone());
+        match result {
+            Ok(Ok(response)) => Ok(Served { response, served_by }),
+            Ok(Err(RouteError::NotLeader(leader_hint))) => {
+                // A node that just lost leadership may still report itself as the leader.
+                let new_leader =
+                    leader_hint.filter(|leader_hint| !leader_hint.address.is_empty() && leader_hint.id != leader.id);
+                Err(RouteError::NotLeader(new_leader))
             }
             Ok(Err(error)) => Err(error),
             Err(PeerError::Rejected { message, .. }) => Err(Error::new(FailureKind::NotAppended, message).into()),
             Err(PeerError::Unreachable { address, cause }) => {
-                debug!(%address, %cause, "leader not reached");
-                self.unreachable = Some(Error {
+                debug!(%address, %cause, "could not reach leader");
+                self.unreachable_error = Some(Error {
                     address,
                     ..Error::new(FailureKind::Unreachable, cause.to_string())
                 });
                 Err(RouteError::NotLeader(None))
             }
-            Err(PeerError::Unanswered { address, cause }) => {
-                debug!(%address, %cause, "no answer from the leader");
-                self.unknown = Some(if forwarded.operation.as_ref().is_some_and(Operation::is_read) {
+            Err(PeerError::NoResponse { address, cause }) => {
+                debug!(%address, %cause, "no response from leader");
+                self.no_response_error = Some(if forwarded.operation.as_ref().is_some_and(Operation::is_read) {
                     Error::new(
-                        FailureKind::Refused,
-                        format!("no answer from leader at {address}: {cause}"),
+                        FailureKind::Rejected,
+                        format!("no response from leader at {address}: {cause}"),
                     )
                 } else {
                     Error::new(
                         FailureKind::Unknown,
                         format!(
-                            "no answer from leader at {address}, the request may or may not have taken effect: {cause}"
+                            "no response from leader at {address}; the request may or may not have taken effect: \
+                             {cause}"
                         ),
                     )
                 });
                 Err(RouteError::NotLeader(None))
             }
-            Err(error @ PeerError::Unintelligible(_)) => {
+            Err(error @ PeerError::InvalidResponse(_)) => {
                 Err(Error::new(FailureKind::Unknown, error.to_string()).into())
             }
         }
     }
 
-    /// Stores where the operation is to run next.
-    fn note(&mut self, detour: &RouteError) {
-        match detour {
-            RouteError::NotLeader(named) => {
-                self.named.clone_from(named);
-                self.handover_until = None;
+    /// Updates the leader hint or the leadership transfer deadline from the error of the last attempt.
+    fn record_leader_hint(&mut self, route_error: &RouteError) {
+        match route_error {
+            RouteError::NotLeader(leader_hint) => {
+                self.leader_hint.clone_from(leader_hint);
+                self.transfer_deadline = None;
             }
             RouteError::Transferring => {
-                self.handover_until.get_or_insert(Instant::now() + HANDOVER_TIME_MAX);
+                self.transfer_deadline
+                    .get_or_insert(Instant::now() + LEADER_TRANSFER_TIMEOUT);
             }
             RouteError::Failed(_) => {}
         }
     }
 
-    /// Checks that the operation may be tried again, and pauses before the next try.
-    async fn go_on(&mut self, forwarded: &ForwardedRequest) -> Result<(), Error> {
+    /// Waits before the next attempt, or fails if the operation must not be retried.
+    async fn wait_before_retry(&mut self, forwarded: &ForwardedRequest) -> Result<(), Error> {
         let now = Instant::now();
-        let is_harmless = forwarded.operation.as_ref().map(Operation::repeat) == Some(Repeat::Harmless);
-        let is_over = now >= self.deadline || self.handover_until.is_some_and(|until| now >= until);
-        if is_over || (self.unknown.is_some() && !is_harmless) {
-            let unreachable = self.unreachable.take().unwrap_or_else(|| FailureKind::NoLeader.into());
-            return Err(self.unknown.take().unwrap_or(unreachable));
+        let is_safe = forwarded.operation.as_ref().map(Operation::retryability) == Some(Retryability::Safe);
+        let is_expired = now >= self.deadline || self.transfer_deadline.is_some_and(|until| now >= until);
+        if is_expired || (self.no_response_error.is_some() && !is_safe) {
+            let unreachable = self
+                .unreachable_error
+                .take()
+                .unwrap_or_else(|| FailureKind::NoLeader.into());
+            return Err(self.no_response_error.take().unwrap_or(unreachable));
         }
-        // No pause after the first request: its connection may have broken earlier, or the leader may just have
-        // changed.
-        if self.tries != 1 || self.has_gone_on {
-            tokio::time::sleep(PAUSE).await;
+        // The first retry is immediate, because the first attempt may have failed only because its connection was stale
+        // or the leader had just changed.
+        if self.attempts != 1 || self.has_retried {
+            tokio::time::sleep(RETRY_DELAY).await;
         }
-        self.has_gone_on = true;
+        self.has_retried = true;
         Ok(())
     }
 
-    /// Returns the error for the client after a try that ended with `error`.
+    /// Returns the error to report after the last attempt failed with `error`.
     ///
-    /// The error describes this try only, and an earlier one may have arrived.
-    fn failed(&mut self, error: Error, forwarded: &ForwardedRequest) -> Error {
+    /// `error` only describes that attempt. If an earlier attempt may have been received, the outcome is unknown.
+    fn final_error(&mut self, error: Error, forwarded: &ForwardedRequest) -> Error {
         let is_read = forwarded.operation.as_ref().is_some_and(Operation::is_read);
-        match self.unknown.take() {
-            Some(unknown) if !is_read => error.after_unknown(&unknown),
+        match self.no_response_error.take() {
+            Some(unknown) if !is_read => error.after_unknown_outcome(&unknown),
             Some(_) | None => error,
         }
     }
 }
 
-/// The connections to the other nodes: the only interface between this crate and the network.
+/// Connections to the other nodes. This is the crate's only interface to the network.
 ///
-/// `cluster` implements it. Tests inject failures here.
+/// `cluster` implements it, and tests use it to inject failures.
 pub trait Peers: Send + Sync + 'static {
-    /// Sends an operation to `leader` once. Resolves when the answer begins: rows are encoded by [`RowEncoder`]. `tries`
-    /// is the number of earlier requests.
+    /// Sends an operation to `leader` once, and resolves when the response begins. Rows are encoded with
+    /// [`RowEncoder`]. `attempts` is the number of earlier attempts. The outer error is a transport failure, and the
+    /// inner error was returned by the peer.
     ///
-    /// Takes the operation out of `forwarded` to encode it, and puts it back, since it may have to be sent again.
-    fn ask<'a>(
+    /// The implementation takes the operation out of `forwarded` to encode it, and puts it back for a possible retry.
+    fn forward<'a>(
         &'a self,
         leader: &'a Peer,
         forwarded: &'a mut ForwardedRequest,
-        tries: u32,
+        attempts: u32,
         deadline: Instant,
-    ) -> BoxFuture<'a, Result<Result<Answer, RouteError>, PeerError>>;
-    /// Asks the node at an inter-node address for its description.
-    fn describe<'a>(&'a self, address: &'a str, timeout: Duration) -> BoxFuture<'a, Result<Description, PeerError>>;
+    ) -> BoxFuture<'a, Result<Result<OperationResponse, RouteError>, PeerError>>;
+    /// Fetches the description of the node at an inter-node address.
+    fn describe<'a>(&'a self, address: &'a str, timeout: Duration)
+    -> BoxFuture<'a, Result<NodeDescription, PeerError>>;
     /// Returns the counters of requests to and from the other nodes.
     fn counters(&self) -> PeerCounters;
-    /// Returns the connections to the other nodes: their addresses, and the number of requests on each.
+    /// Returns the peer's address and the number of pending requests for each open connection to another node.
     fn connections(&self) -> Vec<(String, usize)>;
 }
 
-/// The reason why a node gave no answer.
+/// An error from a request to another node.
 #[derive(Debug, thiserror::Error)]
 pub enum PeerError {
-    /// The request certainly did not arrive.
-    #[error("cannot reach {address}: {cause}")]
+    /// The request was definitely not delivered.
+    #[error("could not reach {address}: {cause}")]
     Unreachable {
-        /// The node.
+        /// The node's address.
         address: String,
-        /// The cause.
+        /// The underlying I/O error.
         cause: io::Error,
     },
-    /// The request may have arrived, and the node may have run the operation.
-    #[error("no answer from {address}: {cause}")]
-    Unanswered {
-        /// The node.
+    /// The request may have been delivered, and the node may have run the operation.
+    #[error("no response from {address}: {cause}")]
+    NoResponse {
+        /// The node's address.
         address: String,
-        /// The cause.
+        /// The underlying I/O error.
         cause: io::Error,
     },
-    /// The node refused, in its own words, and did nothing.
-    #[error("{address} refused: {message}")]
+    /// The node rejected the request without running it.
+    #[error("{address} rejected the request: {message}")]
     Rejected {
-        /// The node.
+        /// The node's address.
         address: String,
-        /// The reason for the refusal.
+        /// The node's error message.
         message: String,
     },
-    /// The node answered with something that this release does not understand.
-    #[error("{0} gave an answer that this release does not understand")]
-    Unintelligible(String),
+    /// The node sent a response that this release cannot interpret.
+    #[error("unrecognized response from {0}")]
+    InvalidResponse(String),
 }
 
 impl PeerError {
-    /// Returns the reason why the process at the address cannot communicate with this node: another release, cluster,
-    /// secret or TLS configuration. Waiting does not help.
-    pub fn misfit(&self) -> Option<String> {
+    /// Returns a message if the peer is incompatible with this node because of a different release, cluster, secret or
+    /// TLS configuration. Retrying does not help in that case.
+    pub fn incompatibility_reason(&self) -> Option<String> {
         match self {
             Self::Unreachable { address, cause } if cause.kind() == io::ErrorKind::InvalidData => {
-                Some(format!("this node cannot speak with {address}: {cause}"))
+                Some(format!("node at {address} is incompatible: {cause}"))
             }
             _ => None,
         }
     }
 
-    /// Returns the number of the other node's cluster, if it refused the connection because that is not this node's.
-    pub fn other_cluster(&self) -> Option<u64> {
+    /// Returns the peer's cluster ID if the connection failed because the peer belongs to a different cluster.
+    pub fn foreign_cluster_id(&self) -> Option<u64> {
         let Self::Unreachable { cause, .. } = self else {
             return None;
         };
         match cause.get_ref()?.downcast_ref() {
-            Some(Broken::Cluster { theirs, .. }) => Some(*theirs),
+            Some(ConnectionError::ClusterMismatch {
+                remote: remote_cluster_id,
+                ..
+            }) => Some(*remote_cluster_id),
             _ => None,
         }
     }
 }
 
-/// Counters, by the maps of `/debug/vars` that show them.
+/// Inter-node counters, grouped by the section of `/debug/vars` in which they appear.
 #[derive(Clone, Debug, Default)]
 pub struct PeerCounters {
     /// The `cluster` map.
     pub cluster: Vec<(&'static str, u64)>,
     /// The `mux` map.
     pub mux: Vec<(&'static str, u64)>,
-    /// A part of the `store` map.
+    /// Part of the `store` map.
     pub store: Vec<(&'static str, u64)>,
 }
 
-/// A node's description of itself.
+/// The status that a node reports to its peers.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct Description {
-    /// The node.
+pub struct NodeDescription {
+    /// The node's identity.
     #[prost(message, optional, tag = "1")]
     pub peer: Option<PeerRecord>,
     /// The URL of the node's HTTP API, with scheme.
     #[prost(string, tag = "2")]
     pub api_url: String,
-    /// The node's release.
+    /// The node's release version.
     #[prost(string, tag = "3")]
     pub version: String,
     /// The last index that the node knows to be committed.
     #[prost(uint64, tag = "4")]
     pub commit_index: u64,
-    /// Whether the node leads.
+    /// Whether the node is the leader.
     #[prost(bool, tag = "5")]
     pub is_leader: bool,
     /// The leader, if the node knows one.
@@ -601,27 +648,28 @@ pub struct Description {
     /// Whether the node is or was part of a cluster.
     #[prost(bool, tag = "7")]
     pub initialized: bool,
-    /// The reason why the node is in quarantine; empty when it is not.
+    /// Why the node is in quarantine, or an empty string if it is not in quarantine.
     #[prost(string, tag = "8")]
     pub quarantine: String,
-    /// The last index that its database has applied; 0 if its release does not report this.
+    /// The node's applied index; 0 if the node runs an earlier release that does not report this field.
     #[prost(uint64, tag = "9")]
     pub applied_index: u64,
-    /// The incarnations of the members that the node knows; none if its release does not report them.
+    /// The incarnations (internal node IDs) of the members known to the node; empty if the node runs an earlier release
+    /// that does not report this field.
     #[prost(fixed64, repeated, tag = "10")]
     pub members: Vec<u64>,
-    /// The number of the node's cluster; 0 while it is in none.
+    /// The node's cluster ID; 0 if it is not in a cluster.
     #[prost(fixed64, tag = "11")]
     pub cluster: u64,
 }
 
-/// A node's identity in messages.
+/// A node's identity on the wire.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
 pub struct PeerRecord {
-    /// The node's incarnation.
+    /// The node's incarnation: the internal ID that Raft uses, as opposed to the user-assigned `name`.
     #[prost(fixed64, tag = "1")]
     pub id: u64,
-    /// The user's node id.
+    /// The user-assigned node ID.
     #[prost(string, tag = "2")]
     pub name: String,
     /// The advertised inter-node address.

@@ -1,17 +1,23 @@
-//! Runs transactions that last over several requests: keeps those of this node, and finds the others by their tokens.
+//! Interactive transactions, which span several requests.
+//!
+//! BEGIN creates a fork (a private copy-on-write view of the database) on one node, the transaction's owner, and
+//! returns a token. The token identifies the owner, so the client can send later requests to any node, which forwards
+//! them to the owner.
 //!
 //! ```text
-//!  begin ──► token ──► transact, transact, … ──► commit │ rollback
-//!                         │ the token names the node whose fork it is: any node sends the request there
-//!                         └ no request for ten minutes, or a restart: aborted
+//!  begin ──► token ──► transact, transact, … ──► commit or rollback
+//!                         └ aborted after the idle timeout (ten minutes by default), or if the owner restarts
 //! ```
 //!
-//! A COMMIT whose outcome is not known, because its node or its answer was lost, is decided by the log: an entry that aborts the
-//! transaction is added under the key of the COMMIT, and whichever of the two stands first counts.
+//! If the owner crashes or its response is lost during COMMIT, the outcome is unknown. To resolve the outcome, a node
+//! appends an abort entry with the same idempotency key as the COMMIT. Whichever entry comes first in the log
+//! determines the outcome.
 //!
 //! Invariants:
-//! * A statement never runs outside of the transaction that its token names. If that is over, the statement fails.
-//! * The key of a COMMIT is made from the token alone, so that each node that repeats it gets the same answer (D9).
+//! * A statement never runs outside the transaction that its token identifies. If that transaction has ended, the
+//!   statement fails.
+//! * The idempotency key of a COMMIT is derived from the token alone, so a retry on any node returns the same outcome
+//!   (D9).
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::str::FromStr;
@@ -22,83 +28,88 @@ use std::{fmt, mem};
 
 use auth::Permission;
 use command::entry::AbortTransaction;
-use command::request::{ClientKey, Key, KeyOrigin, Kind, SessionCounters, Statement, StatementResult};
+use command::request::{
+    ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement, StatementResult,
+};
 use command::rows::RowEncoder;
 use net::BoxFuture;
 use store::error::WriteOutcome;
-use store::node::transaction::{self, CommitOutcome, Transaction};
+use store::node::transaction::{self, CommitOutcome, InteractiveTransaction};
 use tokio::time::Instant;
 use tracing::debug;
 
 use crate::error::{Error, FailureKind};
-use crate::operation::{Answer, Operation};
+use crate::operation::{Operation, OperationResponse};
 use crate::route::RouteError;
-use crate::{Backend, Caller, Inner, Served, Service, UnlessLeader, authorize, duration};
+use crate::{Backend, Caller, NonLeaderPolicy, Served, Service, ServiceInner, authorize, duration};
 
 #[cfg(test)]
 mod tests;
 
-/// Number of transactions whose end is remembered, for clients that ask again.
-const ENDED_MAX: usize = 4096;
+/// Maximum number of finished transactions whose outcome is cached for client retries.
+const CACHED_OUTCOMES_MAX: usize = 4096;
 
-/// Time after which a transaction is looked at again that still runs a statement although its time is over.
-const BUSY_PAUSE: Duration = Duration::from_secs(1);
+/// Delay before rechecking a transaction that is past its idle timeout but is still running a statement.
+const BUSY_RECHECK_DELAY: Duration = Duration::from_secs(1);
 
-/// Maximum time to find out what became of a COMMIT that got no answer.
-const DECISION_TIME_MAX: Duration = Duration::from_secs(10);
+/// Timeout for resolving a COMMIT whose outcome is unknown.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The name of a transaction, which its client sends with each request. Whoever knows it can use the transaction, so it cannot be
-/// guessed.
+/// Identifies a transaction. The client sends the token with each request. Anyone who has the token can use the
+/// transaction, so it contains an unguessable random ID.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, prost::Message)]
 pub struct TransactionToken {
-    /// The node that holds the transaction.
+    /// The node that owns the transaction.
     #[prost(fixed64, tag = "1")]
     pub node: u64,
-    /// The first half of a random number.
+    /// The high 64 bits of the random ID.
     #[prost(fixed64, tag = "2")]
     high: u64,
-    /// The second half; odd for a transaction that only reads.
+    /// The low 64 bits of the random ID. The lowest bit is set if the transaction is read-only.
     #[prost(fixed64, tag = "3")]
     low: u64,
-    /// A log index from before the COMMIT: the key of the COMMIT must be known since then.
+    /// A log index that precedes the transaction's COMMIT. The outcome of the COMMIT can be determined only as long as
+    /// the cluster still stores all idempotency keys since this index.
     #[prost(uint64, tag = "4")]
     since_index: u64,
 }
 
 impl TransactionToken {
-    fn number(&self) -> u128 {
+    fn id(&self) -> u128 {
         u128::from(self.high) << 64 | u128::from(self.low)
     }
 
-    /// Returns the permission that each request of the transaction needs: the same as its BEGIN.
-    pub(crate) fn permission(&self) -> Permission {
-        match is_read_only(self.number()) {
+    /// Returns the permission required for every request in the transaction. It is the same permission that BEGIN
+    /// required.
+    pub(crate) fn required_permission(&self) -> Permission {
+        match is_read_only(self.id()) {
             true => Permission::Query,
             false => Permission::Request,
         }
     }
 
-    /// Returns the key of the COMMIT. No client can send it: a key in a header has no blanks.
-    fn key(&self) -> Key {
+    /// Returns the idempotency key of the COMMIT. The key contains a space, which is not allowed in an
+    /// `Idempotency-Key` header, so clients cannot forge the key.
+    fn commit_key(&self) -> IdempotencyKey {
         let key = ClientKey {
-            key: format!("transaction {:032x}", self.number()),
+            key: format!("transaction {:032x}", self.id()),
             since_index: self.since_index,
             ..ClientKey::default()
         };
-        Key {
+        IdempotencyKey {
             origin: Some(KeyOrigin::Client(key)),
         }
     }
 }
 
-/// Checks whether the transaction with this number only reads.
-fn is_read_only(number: u128) -> bool {
-    number % 2 == 1
+/// Returns whether the transaction with this ID is read-only.
+fn is_read_only(id: u128) -> bool {
+    id % 2 == 1
 }
 
 impl fmt::Display for TransactionToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}{:032x}{:x}", self.node, self.number(), self.since_index)
+        write!(f, "{:016x}{:032x}{:x}", self.node, self.id(), self.since_index)
     }
 }
 
@@ -106,36 +117,36 @@ impl FromStr for TransactionToken {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self, Error> {
-        let part = |from: usize, to: usize| u64::from_str_radix(text.get(from..to)?, 16).ok();
+        let parse_hex = |from: usize, to: usize| u64::from_str_radix(text.get(from..to)?, 16).ok();
         let token = || {
             Some(Self {
-                node: part(0, 16)?,
-                high: part(16, 32)?,
-                low: part(32, 48)?,
-                since_index: part(48, text.len())?,
+                node: parse_hex(0, 16)?,
+                high: parse_hex(16, 32)?,
+                low: parse_hex(32, 48)?,
+                since_index: parse_hex(48, text.len())?,
             })
         };
-        token().ok_or_else(|| Error::new(FailureKind::Refused, "this is no token of a transaction"))
+        token().ok_or_else(|| Error::new(FailureKind::Rejected, "invalid transaction token"))
     }
 }
 
-/// The modes in which a transaction can begin, with their numbers in messages.
+/// The mode requested at BEGIN. The discriminants are part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
-pub enum TransactionMode {
-    /// `BEGIN`: waits for its turn at its first write.
+pub enum SessionMode {
+    /// `BEGIN`: acquires the write lock at the first write.
     Deferred = 0,
-    /// `BEGIN IMMEDIATE`: waits for its turn at once. Its COMMIT succeeds unless the turn is lost.
+    /// `BEGIN IMMEDIATE`: acquires the write lock immediately. COMMIT succeeds unless the lock is lost.
     Write = 1,
-    /// `BEGIN CONCURRENT`: never waits. Its COMMIT may end in a conflict.
+    /// `BEGIN CONCURRENT`: never waits for the write lock. COMMIT may fail with a conflict.
     Concurrent = 2,
-    /// `BEGIN READONLY`: only reads.
+    /// `BEGIN READONLY`: a read-only transaction.
     Read = 3,
 }
 
-impl TransactionMode {
-    /// Returns the mode with this name in the API.
-    pub fn named(name: &str) -> Option<Self> {
+impl SessionMode {
+    /// Parses the name that the API uses for a mode.
+    pub fn from_name(name: &str) -> Option<Self> {
         match name {
             "deferred" => Some(Self::Deferred),
             "write" => Some(Self::Write),
@@ -145,7 +156,7 @@ impl TransactionMode {
         }
     }
 
-    fn permission(self) -> Permission {
+    fn required_permission(self) -> Permission {
         match self {
             Self::Read => Permission::Query,
             Self::Deferred | Self::Write | Self::Concurrent => Permission::Request,
@@ -153,34 +164,35 @@ impl TransactionMode {
     }
 }
 
-impl From<TransactionMode> for transaction::TransactionMode {
-    fn from(mode: TransactionMode) -> Self {
+impl From<SessionMode> for transaction::TransactionMode {
+    fn from(mode: SessionMode) -> Self {
         match mode {
-            TransactionMode::Deferred => Self::Deferred,
-            TransactionMode::Write => Self::Write,
-            TransactionMode::Concurrent => Self::Concurrent,
-            TransactionMode::Read => Self::Read,
+            SessionMode::Deferred => Self::Deferred,
+            SessionMode::Write => Self::Write,
+            SessionMode::Concurrent => Self::Concurrent,
+            SessionMode::Read => Self::Read,
         }
     }
 }
 
-/// The begin of a transaction.
+/// A request to begin a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct BeginTransaction {
-    /// The mode.
-    #[prost(enumeration = "TransactionMode", tag = "1")]
+    /// The transaction mode.
+    #[prost(enumeration = "SessionMode", tag = "1")]
     pub mode: i32,
-    /// The counters of the client's session, if it has one; those of a new connection otherwise.
+    /// The initial values of `last_insert_rowid()`, `changes()` and `total_changes()`. If absent, they start at zero,
+    /// as on a new connection.
     #[prost(message, optional, tag = "2")]
     pub counters: Option<SessionCounters>,
-    /// Whether foreign keys are enforced; the cluster's setting if absent.
+    /// Whether foreign keys are enforced. Defaults to the cluster setting.
     #[prost(bool, optional, tag = "3")]
     pub foreign_keys: Option<bool>,
 }
 
 impl BeginTransaction {
-    /// Begins a transaction without a session before it.
-    pub fn new(mode: TransactionMode) -> Self {
+    /// Creates a request with zeroed counters and the cluster's foreign key setting.
+    pub fn new(mode: SessionMode) -> Self {
         Self {
             mode: mode.into(),
             counters: None,
@@ -188,40 +200,41 @@ impl BeginTransaction {
         }
     }
 
-    pub(crate) fn permission(self) -> Permission {
-        self.mode().permission()
+    pub(crate) fn required_permission(self) -> Permission {
+        self.mode().required_permission()
     }
 }
 
 /// Statements to run in a transaction.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct TransactionStatements {
-    /// The transaction.
+    /// The transaction's token.
     #[prost(message, required, tag = "1")]
     pub token: TransactionToken,
     /// The statements.
     #[prost(message, repeated, tag = "2")]
     pub statements: Vec<Statement>,
-    /// The form of the results.
-    #[prost(enumeration = "Kind", tag = "3")]
+    /// Whether the statements follow the rules of `/db/execute` or `/db/request`, which determines the form of the
+    /// results.
+    #[prost(enumeration = "RequestKind", tag = "3")]
     pub kind: i32,
 }
 
-/// The end of a transaction.
+/// A request to commit or roll back a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct EndTransaction {
-    /// The transaction.
+    /// The transaction's token.
     #[prost(message, required, tag = "1")]
     pub token: TransactionToken,
-    /// Whether to commit it, or to roll it back.
+    /// True to commit, false to roll back.
     #[prost(bool, tag = "2")]
     pub is_commit: bool,
 }
 
-/// The answer to a request of a transaction.
+/// The response to a request within a transaction.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct TransactionReply {
-    /// The token for the next request. Older ones of the same transaction stay valid.
+    /// The token for the next request. Earlier tokens for the same transaction remain valid.
     #[prost(message, optional, tag = "1")]
     pub token: Option<TransactionToken>,
     /// The result of each statement, in order.
@@ -230,94 +243,96 @@ pub struct TransactionReply {
     /// After a COMMIT: the log index at which the transaction took effect.
     #[prost(uint64, tag = "3")]
     pub index: u64,
-    /// The counters of the client's session after the request.
+    /// The values of `last_insert_rowid()`, `changes()` and `total_changes()` after the request.
     #[prost(message, optional, tag = "4")]
     pub counters: Option<SessionCounters>,
 }
 
-/// The open transactions of a node, and the ends of the latest others.
+/// A node's open transactions, and the outcomes of recently finished transactions.
 #[derive(Default)]
 pub struct Sessions {
     state: Mutex<SessionTable>,
-    /// See [`TransactionCounts`].
+    /// The numbers of committed, rolled back, conflicted and aborted transactions, in that order; see
+    /// [`TransactionCounts`].
     counts: [AtomicU64; 4],
 }
 
 #[derive(Default)]
 struct SessionTable {
-    /// Ordered, so that the simulator ends them in the same order each time.
+    /// The open transactions by ID. The map is ordered so that transactions expire in a deterministic order in the
+    /// simulator.
     open: BTreeMap<u128, Arc<Session>>,
-    /// Whether a task looks for idle transactions.
-    is_watched: bool,
+    /// Whether the task that expires idle transactions is running.
+    has_expiry_task: bool,
     ended: HashMap<u128, TransactionEnd>,
-    /// The numbers in `ended`, the oldest first.
-    order: VecDeque<u128>,
+    /// The IDs in `ended`, oldest first.
+    ended_order: VecDeque<u128>,
 }
 
-/// An open transaction, and the client's use of it.
+/// An open transaction and the time of its last use.
 struct Session {
-    /// `None` once the transaction is over. Locked while a request uses it.
-    transaction: tokio::sync::Mutex<Option<Transaction>>,
+    /// `None` once the transaction has ended. Locked for the duration of each request.
+    transaction: tokio::sync::Mutex<Option<InteractiveTransaction>>,
     last_used: Mutex<Instant>,
 }
 
-/// The end of a transaction.
+/// How a transaction ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum TransactionEnd {
     Committed {
         index: u64,
     },
     RolledBack,
-    /// It ended without its client, or its COMMIT failed, with this error.
+    /// The server aborted the transaction, or its COMMIT failed.
     Failed(Error),
 }
 
-/// Numbers of transactions of a node, since it started.
+/// Transaction statistics since the node started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransactionCounts {
-    /// Transactions that are open now.
+    /// Currently open transactions.
     pub open: usize,
     /// Committed transactions.
     pub committed: u64,
-    /// Transactions that their clients have rolled back.
+    /// Transactions rolled back by the client.
     pub rolled_back: u64,
-    /// Transactions that ended in a conflict.
+    /// Transactions that failed with a conflict.
     pub conflicts: u64,
-    /// Transactions that were ended without their clients.
+    /// Transactions aborted by the server.
     pub aborted: u64,
 }
 
 impl TransactionEnd {
-    /// Returns the error of a request that came after this end.
-    fn error(self) -> Error {
+    /// Returns the error for a request that arrives after the transaction has ended.
+    fn into_error(self) -> Error {
         match self {
             Self::Committed { .. } => Error::new(
                 FailureKind::TransactionCommitted,
-                "the transaction is over: it was committed already",
+                "transaction has ended: it was already committed",
             ),
-            Self::RolledBack => aborted("it was rolled back"),
+            Self::RolledBack => aborted_error("it was rolled back"),
             Self::Failed(error) => error,
         }
     }
 }
 
-pub(crate) fn aborted(reason: &str) -> Error {
-    let text = format!("the transaction is over: {reason}");
+pub(crate) fn aborted_error(reason: &str) -> Error {
+    let text = format!("transaction has ended: {reason}");
     Error::new(FailureKind::TransactionAborted, text)
 }
 
-fn conflict() -> Error {
-    let text = "database is locked: other clients have changed what this transaction has read or written; nothing of it took \
-                effect: run it again from its BEGIN";
+fn conflict_error() -> Error {
+    let text = "database is locked: another client changed data that this transaction read or wrote; the transaction was \
+         rolled back and can be retried from BEGIN";
     Error::new(FailureKind::TransactionConflict, text)
 }
 
 impl Sessions {
-    /// Returns the numbers for `/metrics`.
+    /// Returns the statistics for `/metrics`.
     pub fn counts(&self) -> TransactionCounts {
         let [committed, rolled_back, conflicts, aborted] = &self.counts;
         TransactionCounts {
-            open: self.table().open.len(),
+            open: self.lock_table().open.len(),
             committed: committed.load(Ordering::Relaxed),
             rolled_back: rolled_back.load(Ordering::Relaxed),
             conflicts: conflicts.load(Ordering::Relaxed),
@@ -325,24 +340,25 @@ impl Sessions {
         }
     }
 
-    /// Locks the table. Nothing panics under this lock, so a poisoned one still holds good data.
-    fn table(&self) -> MutexGuard<'_, SessionTable> {
+    /// Locks the table. Nothing panics under this lock, so the data is valid even if the lock is poisoned.
+    fn lock_table(&self) -> MutexGuard<'_, SessionTable> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns an open transaction, or the end of another; `None` if this process does not know it.
-    fn find(&self, number: u128) -> Result<Arc<Session>, Option<TransactionEnd>> {
-        let table = self.table();
-        match table.open.get(&number) {
+    /// Returns the open transaction with this ID. If the transaction is not open, the error contains its cached
+    /// outcome, or `None` if this process does not know the ID.
+    fn find(&self, id: u128) -> Result<Arc<Session>, Option<TransactionEnd>> {
+        let table = self.lock_table();
+        match table.open.get(&id) {
             Some(session) => Ok(Arc::clone(session)),
-            None => Err(table.ended.get(&number).cloned()),
+            None => Err(table.ended.get(&id).cloned()),
         }
     }
 
-    /// Removes a transaction that has ended, and remembers its end.
-    fn end(&self, number: u128, end: TransactionEnd) {
-        let mut table = self.table();
-        if table.open.remove(&number).is_none() {
+    /// Removes a finished transaction and caches its outcome.
+    fn record_end(&self, id: u128, end: TransactionEnd) {
+        let mut table = self.lock_table();
+        if table.open.remove(&id).is_none() {
             return;
         }
         let counter = match &end {
@@ -352,239 +368,253 @@ impl Sessions {
             TransactionEnd::Failed(_) => 3,
         };
         self.counts[counter].fetch_add(1, Ordering::Relaxed);
-        table.ended.insert(number, end);
-        table.order.push_back(number);
-        if table.order.len() > ENDED_MAX
-            && let Some(oldest) = table.order.pop_front()
+        table.ended.insert(id, end);
+        table.ended_order.push_back(id);
+        if table.ended_order.len() > CACHED_OUTCOMES_MAX
+            && let Some(oldest) = table.ended_order.pop_front()
         {
             table.ended.remove(&oldest);
         }
     }
 
-    /// Checks whether `caller` may begin one more of `open_max` transactions. Half of them are reserved for those who may write.
-    fn has_room(&self, caller: &Caller, open_max: usize) -> bool {
-        let open = &self.table().open;
-        let reading = || open.keys().filter(|number| is_read_only(**number)).count();
-        open.len() < open_max && (caller.identity.may(Permission::Request) || reading() < open_max.div_ceil(2))
+    /// Returns whether `caller` may begin another transaction on this node, which allows `open_max` open transactions.
+    /// Read-only users may fill only half of these slots, so that they cannot lock out writers.
+    fn has_capacity(&self, caller: &Caller, open_max: usize) -> bool {
+        let open = &self.lock_table().open;
+        let read_only_count = || open.keys().filter(|id| is_read_only(**id)).count();
+        open.len() < open_max
+            && (caller.identity.has_permission(Permission::Request) || read_only_count() < open_max.div_ceil(2))
     }
 
-    /// Adds a transaction. Returns whether the caller must see to it that idle ones end: nobody does yet.
-    fn begin(&self, number: u128, transaction: Transaction) -> bool {
+    /// Adds a transaction. Returns true if the caller must start the task that expires idle transactions.
+    fn insert(&self, id: u128, transaction: InteractiveTransaction) -> bool {
         let session = Session {
             transaction: tokio::sync::Mutex::new(Some(transaction)),
             last_used: Mutex::new(Instant::now()),
         };
-        let mut table = self.table();
-        table.open.insert(number, Arc::new(session));
-        !mem::replace(&mut table.is_watched, true)
+        let mut table = self.lock_table();
+        table.open.insert(id, Arc::new(session));
+        !mem::replace(&mut table.has_expiry_task, true)
     }
 
-    /// Aborts the transactions that have had no request for `idle_max`. Returns the time until the next look; `None` if none is open.
-    fn expire(&self, idle_max: Duration) -> Option<Duration> {
+    /// Aborts transactions that have been idle for `idle_timeout`. Returns the delay until the next check, or `None` if
+    /// no transaction is open.
+    fn abort_idle_transactions(&self, idle_timeout: Duration) -> Option<Duration> {
         let open: Vec<_> = {
-            let mut table = self.table();
-            table.is_watched = !table.open.is_empty();
+            let mut table = self.lock_table();
+            table.has_expiry_task = !table.open.is_empty();
             table
                 .open
                 .iter()
-                .map(|(number, session)| (*number, Arc::clone(session)))
+                .map(|(id, session)| (*id, Arc::clone(session)))
                 .collect()
         };
-        let next_looks = open.into_iter().map(|(number, session)| {
-            let left = idle_max.saturating_sub(session.idle());
-            if !left.is_zero() {
-                return left;
+        let next_checks = open.into_iter().map(|(id, session)| {
+            let remaining = idle_timeout.saturating_sub(session.idle_time());
+            if !remaining.is_zero() {
+                return remaining;
             }
-            // A request that takes long is no idle client.
+            // If the transaction's mutex is locked, a long request is still running, so the transaction is not idle.
             if let Ok(mut transaction) = session.transaction.try_lock() {
                 transaction.take();
-                let reason = format!("it had no request for {}", duration::text(idle_max));
-                self.end(number, TransactionEnd::Failed(aborted(&reason)));
+                let reason = format!("it was idle for {}", duration::format_duration(idle_timeout));
+                self.record_end(id, TransactionEnd::Failed(aborted_error(&reason)));
             }
-            BUSY_PAUSE
+            BUSY_RECHECK_DELAY
         });
-        next_looks.min()
+        next_checks.min()
     }
 }
 
 impl Session {
-    fn touch(&self) {
+    fn reset_idle_timer(&self) {
         *self.last_used.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
     }
 
-    fn idle(&self) -> Duration {
+    fn idle_time(&self) -> Duration {
         self.last_used.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
     }
 }
 
-/// Aborts each transaction once it has had no request for `idle_max`, until none is open.
-async fn expire(service: Weak<Inner>, idle_max: Duration) {
-    let mut next_look = Some(idle_max);
-    while let Some(pause) = next_look {
-        tokio::time::sleep(pause).await;
-        next_look = service.upgrade().and_then(|inner| inner.sessions.expire(idle_max));
+/// Aborts idle transactions periodically. Exits when no transaction is open.
+async fn expire_idle_transactions(service: Weak<ServiceInner>, idle_timeout: Duration) {
+    let mut next_check = Some(idle_timeout);
+    while let Some(delay) = next_check {
+        tokio::time::sleep(delay).await;
+        next_check = service
+            .upgrade()
+            .and_then(|inner| inner.sessions.abort_idle_transactions(idle_timeout));
     }
 }
 
 impl Service {
-    /// Returns the transactions of this node.
+    /// Returns this node's transactions.
     pub fn sessions(&self) -> &Sessions {
         &self.0.sessions
     }
 
-    /// Begins a transaction. The reply has its token.
+    /// Begins a transaction and returns its token in the reply.
     ///
     /// # Errors
     ///
-    /// Nothing was begun then, or it ends by itself.
+    /// After an error, the client has nothing to clean up. If a transaction was started anyway, it is aborted after the
+    /// idle timeout.
     pub async fn begin(&self, caller: &Caller, begin: BeginTransaction) -> Result<Served<TransactionReply>, Error> {
-        admit(caller, begin.permission())?;
-        self.on_holder(caller, Operation::Begin(begin)).await
+        authorize_transaction(caller, begin.required_permission())?;
+        self.run_on_owner(caller, Operation::Begin(begin)).await
     }
 
-    /// Runs statements in a transaction, one after the other. One that fails has no effect, and the transaction goes on.
+    /// Runs statements in a transaction, in order. A failed statement has no effect, and the transaction stays open.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::TransactionConflict`] and [`FailureKind::TransactionAborted`] say that the transaction is over and nothing of
-    /// it took effect. After any other error it may be open, and the statements may have run in it.
+    /// [`FailureKind::TransactionConflict`] and [`FailureKind::TransactionAborted`] mean that the transaction has ended
+    /// and had no effect. After any other error it may still be open, and the statements may have run in it.
     pub async fn transact(
         &self,
         caller: &Caller,
         token: TransactionToken,
         statements: Vec<Statement>,
-        kind: Kind,
+        kind: RequestKind,
     ) -> Result<Served<TransactionReply>, Error> {
-        admit(caller, token.permission())?;
-        crate::sql::check(&statements)?;
-        crate::sql::check_unconditional(
+        authorize_transaction(caller, token.required_permission())?;
+        crate::sql::check_pragmas(&statements)?;
+        crate::sql::check_no_row_conditions(
             &statements,
-            "a transaction can look at the number of rows, and roll back",
+            "row count conditions are not supported in an interactive transaction (check the row count and roll \
+             back instead)",
         )?;
         let statements = TransactionStatements {
             token,
             statements,
             kind: kind.into(),
         };
-        self.on_holder(caller, Operation::Transact(statements)).await
+        self.run_on_owner(caller, Operation::Transact(statements)).await
     }
 
-    /// Commits a transaction. May be repeated, on any node, and returns the same outcome then.
+    /// Commits a transaction. A retry on any node returns the same outcome.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::TransactionConflict`] and [`FailureKind::TransactionAborted`]: nothing took effect.
-    /// [`FailureKind::Unknown`]: ask again. [`FailureKind::Refused`]: a foreign key is violated, and the transaction is still open.
+    /// * [`FailureKind::TransactionConflict`], [`FailureKind::TransactionAborted`]: the transaction had no effect.
+    /// * [`FailureKind::Unknown`]: retry the COMMIT to learn its outcome.
+    /// * [`FailureKind::Rejected`]: a deferred foreign key constraint is violated, and the transaction is still open.
     pub async fn commit(&self, caller: &Caller, token: TransactionToken) -> Result<Served<TransactionReply>, Error> {
-        admit(caller, token.permission())?;
+        authorize_transaction(caller, token.required_permission())?;
         let end = EndTransaction { token, is_commit: true };
-        // The other half of the time is for the log, if the node does not answer.
-        let patient = Caller {
+        // Keep half of the timeout for resolving the outcome through the log, in case the owner does not respond.
+        let owner_caller = Caller {
             timeout: caller.timeout / 2,
             ..caller.clone()
         };
-        match self.on_holder(&patient, Operation::End(end)).await {
-            Err(error) if error.outcome() != WriteOutcome::Refused => {
-                debug!(%error, "outcome of a COMMIT unknown");
-                let reply = self.decide(caller, token).await?;
+        match self.run_on_owner(&owner_caller, Operation::End(end)).await {
+            Err(error) if error.outcome() != WriteOutcome::Rejected => {
+                debug!(%error, "COMMIT outcome is unknown");
+                let reply = self.resolve_outcome(caller, token).await?;
                 Ok(Served {
-                    answer: reply,
-                    by: None,
+                    response: reply,
+                    served_by: None,
                 })
             }
-            answer => answer,
+            response => response,
         }
     }
 
-    /// Rolls a transaction back. Succeeds for one that is over, too.
+    /// Rolls back a transaction. Also succeeds if the transaction has already ended without committing.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::TransactionCommitted`] if it was committed, [`FailureKind::Unknown`] if nobody can tell now.
+    /// Returns [`FailureKind::TransactionCommitted`] if the transaction was committed, or [`FailureKind::Unknown`] if
+    /// its outcome cannot be determined yet.
     pub async fn rollback(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
-        admit(caller, token.permission())?;
+        authorize_transaction(caller, token.required_permission())?;
         let end = EndTransaction {
             token,
             is_commit: false,
         };
-        match self.on_holder(caller, Operation::End(end)).await {
-            Err(error) if error.outcome() != WriteOutcome::Refused => self.undo(caller, token).await,
-            served => served.map(|served| served.answer),
+        match self.run_on_owner(caller, Operation::End(end)).await {
+            Err(error) if error.outcome() != WriteOutcome::Rejected => self.abort_through_log(caller, token).await,
+            served => served.map(|served| served.response),
         }
     }
 
-    /// Runs an operation on the node that holds its transaction.
-    async fn on_holder(&self, caller: &Caller, operation: Operation) -> Result<Served<TransactionReply>, Error> {
+    /// Runs a transaction operation on the node that owns the transaction or, for BEGIN, on the node that will own it.
+    async fn run_on_owner(&self, caller: &Caller, operation: Operation) -> Result<Served<TransactionReply>, Error> {
         let mut forwarded = operation.into();
         let served = self.run(caller, &mut forwarded, RowEncoder::default).await?;
-        served.try_map(transaction_reply)
+        served.try_map(into_transaction_reply)
     }
 
-    /// Finds out what became of a COMMIT, and aborts the transaction unless it was committed.
-    async fn decide(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
-        if is_read_only(token.number()) {
-            // It has no entry, and those who may only read must not add any.
-            return Err(over(None));
+    /// Determines the outcome of a transaction by appending an abort entry to the log. The entry aborts the transaction
+    /// unless it has already committed. Returns `Ok` only if the transaction committed.
+    async fn resolve_outcome(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
+        if is_read_only(token.id()) {
+            // A read-only transaction has no log entry, and read-only users must not be able to append one.
+            return Err(not_open_error(None));
         }
         let caller = Caller {
-            timeout: caller.timeout.min(DECISION_TIME_MAX),
-            ..forwarding(caller)
+            timeout: caller.timeout.min(RESOLVE_TIMEOUT),
+            ..forwarding_caller(caller)
         };
-        let abort = AbortTransaction { key: Some(token.key()) };
+        let abort = AbortTransaction {
+            key: Some(token.commit_key()),
+        };
         let mut forwarded = Operation::Abort(abort).into();
         let served = self.run(&caller, &mut forwarded, RowEncoder::default).await;
         served
-            .and_then(|served| transaction_reply(served.answer))
-            .map_err(|error| match is_undone(&error) {
+            .and_then(|served| into_transaction_reply(served.response))
+            .map_err(|error| match is_rolled_back(&error) {
                 true => error,
                 false => Error::new(
                     FailureKind::Unknown,
-                    format!("the outcome of this COMMIT is not known yet, send it again: {error}"),
+                    format!(
+                        "the outcome of this COMMIT is not known yet ({error}); retry the COMMIT to learn its outcome"
+                    ),
                 ),
             })
     }
 
-    /// Runs an operation of a transaction on this node.
-    pub(crate) async fn run_transaction(
+    /// Runs a transaction operation on this node.
+    pub(crate) async fn run_transaction_operation(
         &self,
         backend: &Backend,
         caller: &Caller,
         operation: &Operation,
-    ) -> Result<Answer, RouteError> {
-        // This node may have another file of users than the one that the client has asked.
-        admit(caller, operation.permission())?;
+    ) -> Result<OperationResponse, RouteError> {
+        // Authorize again, because this node's users file may differ from the forwarding node's.
+        authorize_transaction(caller, operation.required_permission())?;
         let reply = match operation {
-            Operation::Begin(begin) => self.begin_here(backend, caller, *begin).await?,
-            Operation::Transact(statements) => self.transact_here(backend, caller, statements).await?,
+            Operation::Begin(begin) => self.begin_locally(backend, caller, *begin).await?,
+            Operation::Transact(statements) => self.transact_locally(backend, caller, statements).await?,
             Operation::End(end) if end.is_commit => {
-                // On a task of its own: whether or not the client waits, the outcome must be known here.
+                // Commit in a separate task, so that the outcome is recorded even if the client disconnects.
                 let (service, caller, token) = (self.clone(), caller.clone(), end.token);
-                let committing = tokio::spawn(async move { service.commit_here(&caller, token).await });
-                let lost = |_| Error::new(FailureKind::Unknown, "the COMMIT broke off");
-                committing.await.map_err(lost)??
+                let committing = tokio::spawn(async move { service.commit_locally(&caller, token).await });
+                let join_error = |_| Error::new(FailureKind::Unknown, "COMMIT ended unexpectedly");
+                committing.await.map_err(join_error)??
             }
-            Operation::End(end) => self.rollback_here(caller, end.token).await?,
+            Operation::End(end) => self.rollback_locally(caller, end.token).await?,
             Operation::Commit(entry) => {
-                self.check_restoring()?;
-                committed(backend.node.commit_transaction(entry.clone(), caller.timeout).await?)?
+                self.check_not_restoring()?;
+                commit_outcome_to_reply(backend.node.commit_transaction(entry.clone(), caller.timeout).await?)?
             }
             Operation::Abort(abort) => {
                 let key = abort.key.clone().unwrap_or_default();
-                committed(backend.node.abort_transaction(key, caller.timeout).await?)?
+                commit_outcome_to_reply(backend.node.abort_transaction(key, caller.timeout).await?)?
             }
-            _ => unreachable!("it is no operation of a transaction"),
+            _ => unreachable!("only transaction operations are dispatched to the `session` module"),
         };
-        Ok(Answer::Transaction(reply))
+        Ok(OperationResponse::Transaction(reply))
     }
 
-    async fn begin_here(
+    async fn begin_locally(
         &self,
         backend: &Backend,
         caller: &Caller,
         begin: BeginTransaction,
     ) -> Result<TransactionReply, RouteError> {
         let node = &backend.node;
-        if !self.0.sessions.has_room(caller, node.transactions_max()) {
+        if !self.0.sessions.has_capacity(caller, node.transactions_max()) {
             return Err(Error::new(
                 FailureKind::Busy,
                 "too many transactions are open on this node; try again later",
@@ -592,19 +622,22 @@ impl Service {
             .into());
         }
         let counters = begin.counters.unwrap_or_default();
-        let mut transaction = node.begin(begin.mode().into(), counters, caller.timeout).await?;
+        let mut transaction = node
+            .begin_transaction(begin.mode().into(), counters, caller.timeout)
+            .await?;
         if let Some(on) = begin.foreign_keys {
             transaction.enforce_foreign_keys(on);
         }
         let token = TransactionToken {
             node: node.peer().id.0,
-            high: node.draw_load(),
-            low: node.draw_load() << 1 | u64::from(begin.mode() == TransactionMode::Read),
+            // `generate_load_id` is used here only as a source of random numbers.
+            high: node.generate_load_id(),
+            low: node.generate_load_id() << 1 | u64::from(begin.mode() == SessionMode::Read),
             since_index: node.applied(),
         };
-        if self.0.sessions.begin(token.number(), transaction) {
-            let idle_max = self.0.options.transaction_idle_max;
-            tokio::spawn(expire(Arc::downgrade(&self.0), idle_max));
+        if self.0.sessions.insert(token.id(), transaction) {
+            let idle_timeout = self.0.options.transaction_idle_timeout;
+            tokio::spawn(expire_idle_transactions(Arc::downgrade(&self.0), idle_timeout));
         }
         Ok(TransactionReply {
             token: Some(token),
@@ -613,22 +646,22 @@ impl Service {
         })
     }
 
-    async fn transact_here(
+    async fn transact_locally(
         &self,
         backend: &Backend,
         caller: &Caller,
         request: &TransactionStatements,
     ) -> Result<TransactionReply, Error> {
-        let number = request.token.number();
-        let session = self.0.sessions.find(number).map_err(over)?;
-        let mut guard = lock(&session, caller).await?;
+        let id = request.token.id();
+        let session = self.0.sessions.find(id).map_err(not_open_error)?;
+        let mut guard = lock_transaction(&session, caller).await?;
         let Some(transaction) = guard.as_mut() else {
-            return Err(over(self.0.sessions.find(number).err().flatten()));
+            return Err(not_open_error(self.0.sessions.find(id).err().flatten()));
         };
         let running = transaction.run(request.statements.clone(), request.kind(), caller.timeout);
         match running.await {
             Ok(results) => {
-                session.touch();
+                session.reset_idle_timer();
                 let mut token = request.token;
                 token.since_index = backend.node.applied();
                 Ok(TransactionReply {
@@ -639,44 +672,46 @@ impl Service {
                 })
             }
             Err(error) => {
-                session.touch();
-                let is_over = transaction.aborted().is_some();
+                session.reset_idle_timer();
+                let is_aborted = transaction.abort_reason().is_some();
                 let error = Error::from(error);
-                if is_over || is_undone(&error) {
+                if is_aborted || is_rolled_back(&error) {
                     guard.take();
-                    self.0.sessions.end(number, TransactionEnd::Failed(error.clone()));
+                    self.0.sessions.record_end(id, TransactionEnd::Failed(error.clone()));
                 }
                 Err(error)
             }
         }
     }
 
-    /// Commits a transaction of this node. Boxed, since its COMMIT may go to another node, whose operations may be these.
-    fn commit_here<'a>(
+    /// Commits a transaction owned by this node. Boxed to break the async recursion: the COMMIT may be routed like any
+    /// other operation.
+    fn commit_locally<'a>(
         &'a self,
         caller: &'a Caller,
         token: TransactionToken,
     ) -> BoxFuture<'a, Result<TransactionReply, Error>> {
-        Box::pin(self.commit_once(caller, token))
+        Box::pin(self.commit_locally_inner(caller, token))
     }
 
-    async fn commit_once(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
-        let number = token.number();
-        let session = match self.0.sessions.find(number) {
+    async fn commit_locally_inner(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
+        let id = token.id();
+        let session = match self.0.sessions.find(id) {
             Ok(session) => session,
-            Err(Some(TransactionEnd::Committed { index })) => return Ok(committed_at(index)),
-            Err(Some(end)) => return Err(end.error()),
-            // This process does not know it: the log does.
-            Err(None) => return self.decide(caller, token).await,
+            Err(Some(TransactionEnd::Committed { index })) => return Ok(committed_reply(index)),
+            Err(Some(end)) => return Err(end.into_error()),
+            // This process does not know the transaction, so resolve it through the log.
+            Err(None) => return self.resolve_outcome(caller, token).await,
         };
-        let mut guard = lock(&session, caller).await?;
+        let mut guard = lock_transaction(&session, caller).await?;
         let Some(transaction) = guard.as_mut() else {
+            // Another request ended the transaction while this one waited for the lock. Look up the outcome again.
             drop(guard);
-            return self.commit_here(caller, token).await;
+            return self.commit_locally(caller, token).await;
         };
-        self.check_restoring()?;
+        self.check_not_restoring()?;
         let mut outcome = transaction
-            .commit(token.key(), caller.timeout)
+            .commit(token.commit_key(), caller.timeout)
             .await
             .map_err(Error::from);
         let counters = transaction.counters();
@@ -684,75 +719,78 @@ impl Service {
             && error.outcome() == WriteOutcome::NotAppended
             && let Some(entry) = transaction.take_entry()
         {
-            // Another node leads by now.
+            // Another node is now the leader, so forward the COMMIT entry to that node.
             let mut forwarded = Operation::Commit(entry).into();
-            let served = Box::pin(self.run(&forwarding(caller), &mut forwarded, RowEncoder::default)).await;
+            let served = Box::pin(self.run(&forwarding_caller(caller), &mut forwarded, RowEncoder::default)).await;
             outcome = served
-                .and_then(|served| transaction_reply(served.answer))
+                .and_then(|served| into_transaction_reply(served.response))
                 .map(|reply| CommitOutcome::Committed(reply.index));
         }
-        if let Ok(CommitOutcome::Refused(text)) = outcome {
-            session.touch();
-            return Err(Error::new(FailureKind::Refused, text));
+        if let Ok(CommitOutcome::ForeignKeyViolation(text)) = outcome {
+            session.reset_idle_timer();
+            return Err(Error::new(FailureKind::Rejected, text));
         }
-        let reply = match outcome.and_then(committed) {
-            Err(error) if error.outcome() != WriteOutcome::Refused => Box::pin(self.decide(caller, token)).await,
+        let reply = match outcome.and_then(commit_outcome_to_reply) {
+            Err(error) if error.outcome() != WriteOutcome::Rejected => {
+                Box::pin(self.resolve_outcome(caller, token)).await
+            }
             reply => reply,
         };
         let end = match &reply {
             Ok(reply) => TransactionEnd::Committed { index: reply.index },
             Err(error) if error.outcome() == WriteOutcome::Unknown => {
-                // The client may ask again: nobody must answer from memory.
+                // Do not cache an unknown outcome. A retry must resolve it through the log.
                 guard.take();
-                self.0.sessions.table().open.remove(&number);
+                self.0.sessions.lock_table().open.remove(&id);
                 return reply;
             }
             Err(error) => TransactionEnd::Failed(error.clone()),
         };
         guard.take();
-        self.0.sessions.end(number, end);
+        self.0.sessions.record_end(id, end);
         reply.map(|reply| TransactionReply {
             counters: Some(counters),
             ..reply
         })
     }
 
-    async fn rollback_here(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
-        let number = token.number();
-        let end = match self.0.sessions.find(number) {
+    async fn rollback_locally(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
+        let id = token.id();
+        let end = match self.0.sessions.find(id) {
             Ok(session) => {
-                // Waits for a request that still runs. It may be a COMMIT.
+                // Wait for any request in progress, which may be a COMMIT.
                 if let Some(transaction) = session.transaction.lock().await.take() {
                     let counters = Some(transaction.counters());
                     transaction.rollback();
-                    self.0.sessions.end(number, TransactionEnd::RolledBack);
+                    self.0.sessions.record_end(id, TransactionEnd::RolledBack);
                     return Ok(TransactionReply {
                         counters,
                         ..TransactionReply::default()
                     });
                 }
-                self.0.sessions.find(number).err().flatten()
+                self.0.sessions.find(id).err().flatten()
             }
             Err(end) => end,
         };
         match end {
-            Some(end @ TransactionEnd::Committed { .. }) => Err(end.error()),
+            Some(end @ TransactionEnd::Committed { .. }) => Err(end.into_error()),
             Some(_) => Ok(TransactionReply::default()),
-            None => self.undo(caller, token).await,
+            None => self.abort_through_log(caller, token).await,
         }
     }
 
-    /// Makes sure that a transaction takes no effect which this process does not know. Boxed, since it asks the leader, whose
-    /// operations may be these.
-    fn undo<'a>(
+    /// Rolls back a transaction whose owner is unreachable or has no record of it. Appends an abort entry, so that the
+    /// transaction can never commit. The future is boxed to break the async recursion, because the abort is routed like
+    /// any other operation.
+    fn abort_through_log<'a>(
         &'a self,
         caller: &'a Caller,
         token: TransactionToken,
     ) -> BoxFuture<'a, Result<TransactionReply, Error>> {
         Box::pin(async move {
-            match self.decide(caller, token).await {
-                Ok(TransactionReply { index, .. }) => Err(TransactionEnd::Committed { index }.error()),
-                Err(error) if is_undone(&error) => Ok(TransactionReply::default()),
+            match self.resolve_outcome(caller, token).await {
+                Ok(TransactionReply { index, .. }) => Err(TransactionEnd::Committed { index }.into_error()),
+                Err(error) if is_rolled_back(&error) => Ok(TransactionReply::default()),
                 Err(error) => Err(error),
             }
         })
@@ -760,84 +798,84 @@ impl Service {
 }
 
 /// Checks that `caller` may use a transaction that needs `permission`.
-fn admit(caller: &Caller, permission: Permission) -> Result<(), Error> {
+fn authorize_transaction(caller: &Caller, permission: Permission) -> Result<(), Error> {
     authorize(caller, permission)?;
     if caller.identity.tables().is_some() {
-        let text = "a user who may only query some tables cannot use a transaction";
+        let text = "users restricted to specific tables cannot use transactions";
         return Err(Error::new(FailureKind::Unauthorized, text));
     }
     Ok(())
 }
 
-/// Checks whether an error says that nothing of a transaction took effect.
-fn is_undone(error: &Error) -> bool {
+/// Returns whether the error guarantees that the transaction had no effect.
+fn is_rolled_back(error: &Error) -> bool {
     matches!(
         error.kind(),
         FailureKind::TransactionAborted | FailureKind::TransactionConflict
     )
 }
 
-/// Returns the caller for an operation that this node sends to the leader, whatever its client wants to be told.
-fn forwarding(caller: &Caller) -> Caller {
+/// Returns a caller whose operations are forwarded to the leader, even if the client requested redirects.
+fn forwarding_caller(caller: &Caller) -> Caller {
     Caller {
         client: None,
-        unless_leader: UnlessLeader::Forward,
+        non_leader_policy: NonLeaderPolicy::Forward,
         ..caller.clone()
     }
 }
 
-/// Waits until no other request uses the transaction.
-async fn lock<'s>(
+/// Locks the session's transaction, waiting for any other request that is using it.
+async fn lock_transaction<'s>(
     session: &'s Session,
     caller: &Caller,
-) -> Result<tokio::sync::MutexGuard<'s, Option<Transaction>>, Error> {
-    session.touch();
+) -> Result<tokio::sync::MutexGuard<'s, Option<InteractiveTransaction>>, Error> {
+    session.reset_idle_timer();
     let locked = tokio::time::timeout(caller.timeout, session.transaction.lock()).await;
     locked.map_err(|_| {
         Error::new(
             FailureKind::Busy,
-            "another request of this transaction is still running",
+            "another request in this transaction is still running",
         )
     })
 }
 
-/// Returns the error of a request for a transaction that is not open here.
-fn over(end: Option<TransactionEnd>) -> Error {
+/// Returns the error for a transaction that is not open on this node.
+fn not_open_error(end: Option<TransactionEnd>) -> Error {
     match end {
-        Some(end) => end.error(),
-        None => aborted("its node has restarted, or it ended long ago"),
+        Some(end) => end.into_error(),
+        None => aborted_error(
+            "the node that owned the transaction has restarted, or the transaction ended so long ago that its \
+             outcome is no longer cached",
+        ),
     }
 }
 
-fn committed_at(index: u64) -> TransactionReply {
+fn committed_reply(index: u64) -> TransactionReply {
     TransactionReply {
         index,
         ..TransactionReply::default()
     }
 }
 
-/// Converts the outcome of a COMMIT.
-fn committed(outcome: CommitOutcome) -> Result<TransactionReply, Error> {
+/// Converts the outcome of a COMMIT to a reply or an error.
+fn commit_outcome_to_reply(outcome: CommitOutcome) -> Result<TransactionReply, Error> {
     match outcome {
-        CommitOutcome::Committed(index) => Ok(committed_at(index)),
-        CommitOutcome::Conflict => Err(conflict()),
-        CommitOutcome::Aborted => Err(aborted(
-            "it was aborted before its COMMIT, and nothing of it took effect",
-        )),
+        CommitOutcome::Committed(index) => Ok(committed_reply(index)),
+        CommitOutcome::Conflict => Err(conflict_error()),
+        CommitOutcome::Aborted => Err(aborted_error("it was aborted before COMMIT and had no effect")),
         CommitOutcome::Unknown => Err(Error::new(
             FailureKind::Unknown,
-            "this COMMIT is too long ago for its outcome to be known",
+            "the outcome of this COMMIT can no longer be determined because its idempotency key may have expired",
         )),
-        CommitOutcome::Refused(text) => Err(Error::new(FailureKind::Refused, text)),
+        CommitOutcome::ForeignKeyViolation(text) => Err(Error::new(FailureKind::Rejected, text)),
     }
 }
 
-fn transaction_reply(answer: Answer) -> Result<TransactionReply, Error> {
-    match answer {
-        Answer::Transaction(reply) => Ok(reply),
-        Answer::Reply(_) | Answer::Body(_) => Err(Error::new(
-            FailureKind::Unknown,
-            "the other node answered another question",
-        )),
+fn into_transaction_reply(response: OperationResponse) -> Result<TransactionReply, Error> {
+    match response {
+        OperationResponse::Transaction(reply) => Ok(reply),
+        OperationResponse::Reply(_) | OperationResponse::Body(_) => {
+            Err(Error::new(FailureKind::Unknown, "unexpected response type from peer"))
+        }
     }
 }

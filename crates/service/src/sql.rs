@@ -1,36 +1,38 @@
-//! Runs statements: writes through the log, reads on this node once their level is confirmed.
+//! Runs SQL statements. Writes go through the Raft log. Reads run on the local database, after this node has confirmed
+//! that it can satisfy the requested consistency level.
 //!
 //! ```text
 //!  execute ─────────────► write ──► reply
 //!  request ─ needs log? ─► write
 //!              │ no
-//!  query ──────┴────────► confirm ──► read ──► rows, as they are produced
+//!  query ──────┴────────► confirm ──► read ──► streamed rows
 //! ```
 
 use std::mem;
 use std::time::{Duration, Instant};
 
 use auth::Permission;
-use command::request::{Kind, Statement, WriteReply, WriteRequest, steps_in};
+use command::request::{RequestKind, Statement, WriteReply, WriteRequest, steps_for_timeout};
 use command::rows::RowEncoder;
 use command::sql;
 use sqlite::QueryOptions;
 use store::node::ReadRequest;
 
-use crate::counters::count;
+use crate::counters::increment;
 use crate::error::{Error, FailureKind};
-use crate::operation::{Answer, Operation, Sql};
-use crate::read::{self, Body, Encoder, Need, Query};
+use crate::operation::{Operation, OperationResponse, SqlRequest};
+use crate::read::{self, ConfirmedRead, ExecutionPath, ResponseBody, ResultEncoder};
 use crate::route::RouteError;
 use crate::{Backend, Caller, Served, Service, authorize};
 
 #[cfg(test)]
 mod tests;
 
-/// Returns the reply to the write at `index` whose results this node has no memory to send.
-pub fn without_results(index: u64) -> WriteReply {
-    let text = "the request has run, and its changes are not undone, but its results take more memory than this node has \
-                left for reads: do not send it again, read the rows with a query";
+/// Returns a substitute reply for the write that was applied at `index`, for use when this node does not have enough
+/// memory to send the real results.
+pub fn reply_without_results(index: u64) -> WriteReply {
+    let text = "the request was applied, but its results do not fit in the memory that this node has available for reads; \
+         do not retry the request; use a query to read the rows";
     WriteReply {
         index,
         ..WriteReply::failed(text, crate::queue::REPLY_NOT_KEPT)
@@ -38,86 +40,89 @@ pub fn without_results(index: u64) -> WriteReply {
 }
 
 impl Service {
-    /// Runs writes.
+    /// Runs write statements through the log, forwarding them to the leader if necessary.
     ///
     /// # Errors
     ///
-    /// [`Error::outcome`] says whether they may have taken effect.
-    pub async fn execute(&self, caller: &Caller, sql: Sql) -> Result<Served<WriteReply>, Error> {
+    /// [`Error::outcome`] reports whether the statements may have taken effect.
+    pub async fn execute(&self, caller: &Caller, sql: SqlRequest) -> Result<Served<WriteReply>, Error> {
         authorize(caller, Permission::Execute)?;
         check_request(caller, &sql)?;
         let mut forwarded = Operation::Execute(sql).into();
         self.run(caller, &mut forwarded, RowEncoder::default)
             .await?
-            .try_map(reply)
+            .try_map(into_reply)
     }
 
-    /// Runs reads, and renders their results.
-    ///
-    /// # Errors
-    ///
-    /// Nothing was sent to the client then.
-    pub async fn query<E: Encoder>(
+    /// Runs read statements, and encodes their results with an encoder created by `encoder`. If this function fails,
+    /// nothing has been sent to the client yet.
+    pub async fn query<E: ResultEncoder>(
         &self,
         caller: &Caller,
-        sql: Sql,
+        sql: SqlRequest,
         encoder: impl Fn() -> E,
-    ) -> Result<Served<Body>, Error> {
+    ) -> Result<Served<ResponseBody>, Error> {
         authorize(caller, Permission::Query)?;
         check_request(caller, &sql)?;
-        check_unconditional(&sql.statements, "a read changes no rows")?;
+        check_no_row_conditions(&sql.statements, "row count conditions are not supported in a query")?;
         let mut forwarded = Operation::Query(sql).into();
-        self.run(caller, &mut forwarded, encoder).await?.try_map(body)
+        self.run(caller, &mut forwarded, encoder).await?.try_map(into_body)
     }
 
-    /// Runs reads and writes together; through the log only if a statement needs it. Returns rows if all of them only
-    /// read.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::execute`].
-    pub async fn request<E: Encoder>(
+    /// Runs a mix of reads and writes. If all statements are reads, they bypass the log and the response is an
+    /// [`OperationResponse::Body`]. Otherwise the response is an [`OperationResponse::Reply`]. Returns the same errors
+    /// as [`Self::execute`].
+    pub async fn request<E: ResultEncoder>(
         &self,
         caller: &Caller,
-        sql: Sql,
+        sql: SqlRequest,
         encoder: impl Fn() -> E,
-    ) -> Result<Served<Answer>, Error> {
+    ) -> Result<Served<OperationResponse>, Error> {
         authorize(caller, Permission::Request)?;
         check_request(caller, &sql)?;
         let mut forwarded = Operation::Request(sql).into();
         let served = self.run(caller, &mut forwarded, encoder).await?;
-        served.try_map(|answer| match answer {
-            Answer::Reply(_) | Answer::Body(_) => Ok(answer),
-            Answer::Transaction(_) => Err(Error::new(FailureKind::Unknown, "the leader answered another question")),
+        served.try_map(|response| match response {
+            OperationResponse::Reply(_) | OperationResponse::Body(_) => Ok(response),
+            OperationResponse::Transaction(_) => {
+                Err(Error::new(FailureKind::Unknown, "unexpected response type from leader"))
+            }
         })
     }
 
     /// Runs the statements of `operation` on this node.
-    pub(crate) async fn run_sql<E: Encoder>(
+    pub(crate) async fn run_sql<E: ResultEncoder>(
         &self,
         backend: &Backend,
         caller: &Caller,
         operation: &mut Operation,
         encoder: impl Fn() -> E,
-    ) -> Result<Answer, RouteError> {
+    ) -> Result<OperationResponse, RouteError> {
         match operation {
-            Operation::Execute(sql) => self.write(backend, caller, sql, Kind::Execute).await,
-            Operation::Query(sql) => self.read(backend, caller, sql, encoder).await,
-            Operation::Request(sql) => match self.need(backend, sql).await? {
-                Need::Readers => self.read(backend, caller, sql, encoder).await,
-                Need::Log => self.write(backend, caller, sql, Kind::Request).await,
+            Operation::Execute(sql) => self.run_write(backend, caller, sql, RequestKind::Execute).await,
+            Operation::Query(sql) => self.run_read(backend, caller, sql, encoder).await,
+            Operation::Request(sql) => match self.choose_execution_path(backend, sql).await? {
+                ExecutionPath::Readers => self.run_read(backend, caller, sql, encoder).await,
+                ExecutionPath::Log => self.run_write(backend, caller, sql, RequestKind::Request).await,
             },
-            _ => unreachable!("it has no statements"),
+            _ => unreachable!("only Execute, Query and Request operations are dispatched to the `sql` module"),
         }
     }
 
-    /// Proposes a write. If it fails, its statements are back in `sql`, since they may have to be sent to another node.
-    async fn write(&self, backend: &Backend, caller: &Caller, sql: &mut Sql, kind: Kind) -> Result<Answer, RouteError> {
-        self.check_restoring()?;
-        let prepared = backend.node.prepare(WriteRequest {
+    /// Proposes a write and waits until it is applied. On failure, the statements and the idempotency key are moved
+    /// back into `sql` so that the request can be forwarded to another node.
+    async fn run_write(
+        &self,
+        backend: &Backend,
+        caller: &Caller,
+        sql: &mut SqlRequest,
+        kind: RequestKind,
+    ) -> Result<OperationResponse, RouteError> {
+        self.check_not_restoring()?;
+        let prepared = backend.node.prepare_write(WriteRequest {
             steps_max: match sql.db_timeout_us {
                 0 => 0,
-                us => steps_in(Duration::from_micros(us)),
+                us => steps_for_timeout(Duration::from_micros(us)),
             },
             key: sql.key.take(),
             application_tables: sql.application_tables,
@@ -128,9 +133,9 @@ impl Service {
                 let ns = reply.outcomes.iter().map(|outcome| outcome.elapsed_ns).sum();
                 let time = Duration::from_nanos(ns);
                 if self.is_slow(time) {
-                    self.log_slow(backend, prepared.into_write().statements, time, caller);
+                    self.log_slow_in_background(backend, prepared.into_write().statements, time, caller);
                 }
-                Ok(Answer::Reply(reply))
+                Ok(OperationResponse::Reply(reply))
             }
             Err(error) => {
                 let write = prepared.into_write();
@@ -140,21 +145,21 @@ impl Service {
         }
     }
 
-    /// Runs reads on this node once their level is confirmed.
-    async fn read<E: Encoder>(
+    /// Waits until this node satisfies the requested consistency level, and then runs the reads locally.
+    async fn run_read<E: ResultEncoder>(
         &self,
         backend: &Backend,
         caller: &Caller,
-        sql: &mut Sql,
+        sql: &mut SqlRequest,
         encoder: impl Fn() -> E,
-    ) -> Result<Answer, RouteError> {
-        let confirmed = backend.node.confirm(read_request(caller, sql)).await?;
-        let query = Query {
+    ) -> Result<OperationResponse, RouteError> {
+        let confirmed = backend.node.confirm_read(make_read_request(caller, sql)).await?;
+        let query = ConfirmedRead {
             options: QueryOptions {
                 first_only: false,
                 transaction: sql.atomic,
                 qualify_columns: sql.qualify_columns,
-                deadline: deadline(sql),
+                deadline: query_deadline(sql),
                 tables: caller.identity.tables().cloned(),
                 application_tables: sql.application_tables,
             },
@@ -162,69 +167,73 @@ impl Service {
             index: confirmed.index,
             caller,
         };
-        Ok(Answer::Body(read::run(self, backend, query, encoder).await?))
+        Ok(OperationResponse::Body(read::run(self, backend, query, encoder).await?))
     }
 
-    /// Returns whether the statements of a request can run on readers, or need the log.
-    async fn need(&self, backend: &Backend, sql: &mut Sql) -> Result<Need, Error> {
-        if is_plainly_a_write(&sql.statements) {
-            return Ok(Need::Log);
+    /// Determines whether a request can run on read connections or must go through the log.
+    async fn choose_execution_path(&self, backend: &Backend, sql: &mut SqlRequest) -> Result<ExecutionPath, Error> {
+        if is_obvious_write(&sql.statements) {
+            return Ok(ExecutionPath::Log);
         }
-        if read::are_brief(&backend.node, self.reads().limits.runner, &sql.statements) {
-            return Ok(Need::Readers);
+        if read::are_short_reads(&backend.node, self.reads().limits.runner, &sql.statements) {
+            return Ok(ExecutionPath::Readers);
         }
-        let _permit = self.reads().admit(deadline(sql)).await?;
+        // Classifying prepares each statement, which needs a read connection and may block.
+        let _permit = self.reads().admit(query_deadline(sql)).await?;
         let (node, statements) = (backend.node.clone(), mem::take(&mut sql.statements));
-        let classified = tokio::task::spawn_blocking(move || (read::need(&node, &statements), statements));
-        let (need, statements) = classified.await.map_err(|_| read::lost())?;
+        let classified =
+            tokio::task::spawn_blocking(move || (read::classify_execution_path(&node, &statements), statements));
+        let (execution_path, statements) = classified.await.map_err(|_| read::thread_exited_error())?;
         sql.statements = statements;
-        need.map_err(read::failed)
+        execution_path.map_err(read::read_error)
     }
 
-    /// Counts an operation that runs on this node.
-    pub(crate) fn count_run(&self, operation: &Operation) {
+    /// Increments the `db` counters for a SQL operation that runs on this node.
+    pub(crate) fn count_local_operation(&self, operation: &Operation) {
         let db = &self.counters().db;
-        let (requests, units, sql) = match operation {
+        let (requests, transactions, sql) = match operation {
             Operation::Execute(sql) => (&db.executions, &db.execute_transactions, sql),
             Operation::Query(sql) => (&db.queries, &db.query_transactions, sql),
             Operation::Request(sql) => (&db.requests, &db.request_transactions, sql),
             _ => return,
         };
-        count(requests);
+        increment(requests);
         if sql.atomic {
-            count(units);
+            increment(transactions);
         }
     }
 }
 
-/// Returns the reply from the answer to an operation without rows. Another node may send any answer.
-pub(crate) fn reply(answer: Answer) -> Result<WriteReply, Error> {
-    match answer {
-        Answer::Reply(reply) => Ok(reply),
-        Answer::Body(_) | Answer::Transaction(_) => {
-            Err(Error::new(FailureKind::Unknown, "the leader answered another question"))
+/// Extracts the reply from a response. A peer can send any response type, so a mismatch is an error.
+pub(crate) fn into_reply(response: OperationResponse) -> Result<WriteReply, Error> {
+    match response {
+        OperationResponse::Reply(reply) => Ok(reply),
+        OperationResponse::Body(_) | OperationResponse::Transaction(_) => {
+            Err(Error::new(FailureKind::Unknown, "unexpected response type from leader"))
         }
     }
 }
 
-/// Returns the body from the answer to a read or a backup.
-pub(crate) fn body(answer: Answer) -> Result<Body, Error> {
-    match answer {
-        Answer::Body(body) => Ok(body),
-        Answer::Reply(_) | Answer::Transaction(_) => {
-            Err(Error::new(FailureKind::Failed, "the leader answered another question"))
+/// Extracts the body from the response to a read or a backup.
+pub(crate) fn into_body(response: OperationResponse) -> Result<ResponseBody, Error> {
+    match response {
+        OperationResponse::Body(body) => Ok(body),
+        OperationResponse::Reply(_) | OperationResponse::Transaction(_) => {
+            Err(Error::new(FailureKind::Failed, "unexpected response type from leader"))
         }
     }
 }
 
-/// Returns whether a statement is certainly a write. Saves the common case from asking SQLite.
-fn is_plainly_a_write(statements: &[Statement]) -> bool {
-    const VERBS: [&str; 7] = ["INSERT", "REPLACE", "UPDATE", "DELETE", "CREATE", "DROP", "ALTER"];
-    let is_write = |statement: &Statement| statement.condition.is_some() || sql::begins_with(&statement.sql, &VERBS);
+/// Returns whether any statement is recognizable as a write from its first keyword or its row count condition. This
+/// avoids preparing statements in the common case.
+fn is_obvious_write(statements: &[Statement]) -> bool {
+    const WRITE_KEYWORDS: [&str; 7] = ["INSERT", "REPLACE", "UPDATE", "DELETE", "CREATE", "DROP", "ALTER"];
+    let is_write =
+        |statement: &Statement| statement.condition.is_some() || sql::begins_with(&statement.sql, &WRITE_KEYWORDS);
     statements.iter().any(is_write)
 }
 
-fn read_request(caller: &Caller, sql: &Sql) -> ReadRequest {
+fn make_read_request(caller: &Caller, sql: &SqlRequest) -> ReadRequest {
     let read = sql.read.unwrap_or_default();
     ReadRequest {
         level: read.level(),
@@ -238,7 +247,8 @@ fn read_request(caller: &Caller, sql: &Sql) -> ReadRequest {
     }
 }
 
-fn deadline(sql: &Sql) -> Option<Instant> {
+/// Returns the deadline for a read that starts now, or `None` if the request has no `db_timeout`.
+fn query_deadline(sql: &SqlRequest) -> Option<Instant> {
     match sql.db_timeout_us {
         0 => None,
         us => Instant::now().checked_add(Duration::from_micros(us)),
@@ -246,65 +256,59 @@ fn deadline(sql: &Sql) -> Option<Instant> {
 }
 
 /// The error message for a blocked PRAGMA.
-const BLOCKED_PRAGMA: &str = "disallowed pragma";
+const BLOCKED_PRAGMA_MESSAGE: &str = "disallowed pragma";
 
-/// PRAGMAs that may be read, but not set.
+/// PRAGMAs that clients may read but not set.
 const READ_ONLY_PRAGMAS: [&str; 4] = ["journal_mode", "wal_autocheckpoint", "synchronous", "query_only"];
 
-/// The prefix of PRAGMAs that may not be used at all.
-const FORBIDDEN_PRAGMAS: &str = "wal_checkpoint";
+/// Name prefix of the PRAGMAs that clients may not use at all.
+const FORBIDDEN_PRAGMA_PREFIX: &str = "wal_checkpoint";
 
-/// Refuses a request if one of its texts begins with a PRAGMA that clients may not set.
+/// Rejects a request if any of its SQL strings begins with a disallowed PRAGMA.
 ///
-/// Looks only at the first statement of a text, after comments and semicolons. SQLite's authorizer refuses the same
-/// PRAGMAs in later statements when they are prepared.
-///
-/// # Errors
-///
-/// [`FailureKind::Refused`]
-pub fn check(statements: &[Statement]) -> Result<(), Error> {
-    if statements.iter().any(|statement| is_blocked(&statement.sql)) {
-        return Err(Error::new(FailureKind::Refused, BLOCKED_PRAGMA));
+/// This checks only the first statement of each string, after comments and semicolons. SQLite's authorizer rejects the
+/// same PRAGMAs in later statements when they are prepared.
+pub fn check_pragmas(statements: &[Statement]) -> Result<(), Error> {
+    if statements.iter().any(|statement| is_blocked_pragma(&statement.sql)) {
+        return Err(Error::new(FailureKind::Rejected, BLOCKED_PRAGMA_MESSAGE));
     }
     Ok(())
 }
 
-/// Refuses statements with a condition on the rows that they change, `because` they cannot have one here.
-///
-/// # Errors
-///
-/// [`FailureKind::Refused`]
-pub fn check_unconditional(statements: &[Statement], because: &str) -> Result<(), Error> {
+/// Rejects statements that have a row count condition. `reason` explains why conditions are not supported in this
+/// context.
+pub fn check_no_row_conditions(statements: &[Statement], reason: &str) -> Result<(), Error> {
     if statements.iter().all(|statement| statement.condition.is_none()) {
         return Ok(());
     }
-    let text = format!("{because}: send a statement with a condition on its rows as a write of its own");
-    Err(Error::new(FailureKind::Refused, text))
+    let text = format!("{reason}: a statement with a row count condition must be sent as a separate write");
+    Err(Error::new(FailureKind::Rejected, text))
 }
 
-/// Refuses what [`check`] refuses, and the mark that opens the tables of applications, from a caller who may not use them.
-fn check_request(caller: &Caller, sql: &Sql) -> Result<(), Error> {
-    check(&sql.statements)?;
+/// Rejects a request that contains a disallowed PRAGMA. Also rejects a request for access to the internal tables of
+/// `quorlite run`, unless the caller has [`Permission::Run`].
+fn check_request(caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
+    check_pragmas(&sql.statements)?;
     match sql.application_tables {
         true => authorize(caller, Permission::Run),
         false => Ok(()),
     }
 }
 
-fn is_blocked(sql: &str) -> bool {
-    let mut words = sql::words(sql);
+fn is_blocked_pragma(sql: &str) -> bool {
+    let mut words = sql::tokenize(sql);
     if !words.accept("pragma") {
         return false;
     }
     let Some(mut name) = words.next() else {
         return false;
     };
-    let mut follows = words.next();
-    if follows == Some(".") {
+    let mut next_token = words.next();
+    if next_token == Some(".") {
         name = words.next().unwrap_or_default();
-        follows = words.next();
+        next_token = words.next();
     }
     let name = sql::unquoted(name).to_ascii_lowercase();
-    let is_set = matches!(follows, Some("=" | "("));
-    name.starts_with(FORBIDDEN_PRAGMAS) || is_set && READ_ONLY_PRAGMAS.contains(&name.as_str())
+    let is_set = matches!(next_token, Some("=" | "("));
+    name.starts_with(FORBIDDEN_PRAGMA_PREFIX) || is_set && READ_ONLY_PRAGMAS.contains(&name.as_str())
 }

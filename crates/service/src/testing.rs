@@ -1,5 +1,8 @@
-//! Starts real nodes for tests: in temporary directories, within milliseconds.
-#![expect(clippy::expect_used, reason = "a test's own scaffolding may fail the test")]
+//! Test support: starts real nodes in temporary directories within milliseconds.
+#![expect(
+    clippy::expect_used,
+    reason = "panicking in test support code fails the test, as intended"
+)]
 
 use std::io;
 use std::sync::Arc;
@@ -9,20 +12,20 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use net::{BoxFuture, Channel, Dial, Duplex};
 use store::Node;
 use store::config::Config;
-use store::environment::{Clock, Environment, Machine, Random, Runner, log_disk};
+use store::environment::{Clock, Environment, HostMachine, Random, Runner, open_log_disk};
 use store::member::Peer;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-use crate::operation::{Answer, ForwardedRequest};
-use crate::route::{Description, PeerCounters, PeerError, Peers, RouteError};
-use crate::{Options, Service, queue, read};
+use crate::operation::{ForwardedRequest, OperationResponse};
+use crate::route::{NodeDescription, PeerCounters, PeerError, Peers, RouteError};
+use crate::{Service, ServiceOptions, queue, read};
 
-/// Maximum time for anything that a test waits for, before the test fails.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout for any condition that a test waits for.
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A node that leads its own cluster, and its service.
-pub struct LoneNode {
+/// A single-node cluster and its service.
+pub struct SingleNode {
     /// The store.
     pub node: Node,
     /// The service.
@@ -30,26 +33,32 @@ pub struct LoneNode {
     _dir: TempDir,
 }
 
-impl LoneNode {
-    /// Starts a node that leads its own cluster, and opens `service` on it.
+impl SingleNode {
+    /// Starts a node, attaches it to `service`, and bootstraps a single-node cluster.
     pub async fn start(service: Service) -> Self {
-        let idle = Self::start_idle(service).await;
-        idle.lead().await;
-        idle
+        let single_node = Self::start_without_cluster(service).await;
+        single_node.bootstrap().await;
+        single_node
     }
 
-    /// Forms a cluster of this node alone.
-    pub async fn lead(&self) {
-        let me = self.node.peer().clone();
-        self.node.initialize(vec![me]).await.expect("a new cluster");
-        self.node.ready(PATIENCE).await.expect("a ready node");
+    /// Bootstraps a cluster with this node as its only member.
+    pub async fn bootstrap(&self) {
+        let local_peer = self.node.peer().clone();
+        self.node
+            .initialize(vec![local_peer])
+            .await
+            .expect("could not initialize the cluster");
+        self.node
+            .wait_ready(TEST_TIMEOUT)
+            .await
+            .expect("node did not become ready");
     }
 
-    /// Starts a node that is in no cluster, and so knows no leader.
-    pub async fn start_idle(service: Service) -> Self {
-        let dir = tempfile::tempdir().expect("a temporary directory");
-        let node = open_node(&dir, "here", "here:4002", Nobody).await;
-        service.open(node.clone(), Arc::new(Nobody), 1);
+    /// Starts a node that is not in a cluster and therefore has no leader.
+    pub async fn start_without_cluster(service: Service) -> Self {
+        let dir = tempfile::tempdir().expect("could not create a temporary directory");
+        let node = open_node(&dir, "here", "here:4002", NoPeers).await;
+        service.open(node.clone(), Arc::new(NoPeers), 1);
         Self {
             node,
             service,
@@ -58,77 +67,78 @@ impl LoneNode {
     }
 }
 
-/// Opens a node that is in no cluster yet.
+/// Opens a node that is not yet in a cluster.
 pub async fn open_node(dir: &TempDir, name: &str, address: &str, transport: impl Dial) -> Node {
     let environment = Environment {
         transport: Arc::new(transport),
-        disk: log_disk(dir.path()).expect("a folder for the log"),
+        disk: open_log_disk(dir.path()).expect("could not open the log directory"),
         clock: Arc::new(WallClock),
-        random: Arc::new(Numbers::default()),
+        random: Arc::new(TestRandom::default()),
         runner: Runner::Threads,
-        machine: Machine::default(),
-        guard: Arc::default(),
+        machine: HostMachine::default(),
+        crash_guard: Arc::default(),
     };
-    // Long enough for machines that are busy with other work.
+    // The election timeout is long enough to avoid spurious elections on a busy machine.
     let config = Config {
         election_timeout: Duration::from_millis(1500),
         ..Config::new(dir.path().to_owned(), name.to_owned(), address.to_owned())
     };
-    Node::open(config, environment).await.expect("an open node")
+    Node::open(config, environment).await.expect("could not open the node")
 }
 
-/// Returns the server's defaults, except for a queue that does not wait long.
-pub fn options() -> Options {
-    Options {
+/// Returns service options for tests. They differ from the server's defaults: for example, the queue timeout is short,
+/// and the read limits are small.
+pub fn test_options() -> ServiceOptions {
+    ServiceOptions {
         api_url: "http://here:4001".to_owned(),
-        queue: queue::Options {
+        queue: queue::QueueOptions {
             capacity: 1024,
             batch_size: 128,
             timeout: Duration::from_millis(5),
             transaction: false,
         },
-        reads: read::Limits {
+        reads: read::ReadLimits {
             result_bytes_max: 0,
             count_max: 16,
             readers_max: 4,
-            stall_max: PATIENCE,
+            stall_timeout: TEST_TIMEOUT,
             runner: Runner::Threads,
         },
-        transaction_idle_max: Duration::from_secs(600),
-        slow: Duration::ZERO,
+        transaction_idle_timeout: Duration::from_secs(600),
+        slow_query_threshold: Duration::ZERO,
     }
 }
 
-/// A network without other nodes.
+/// A network on which every other node is unreachable.
 #[derive(Debug)]
-pub struct Nobody;
+pub struct NoPeers;
 
-fn unreachable(address: &str) -> PeerError {
+fn unreachable_error(address: &str) -> PeerError {
     PeerError::Unreachable {
         address: address.to_owned(),
         cause: io::ErrorKind::ConnectionRefused.into(),
     }
 }
 
-impl Dial for Nobody {
+impl Dial for NoPeers {
     fn dial(&self, _: &str, _: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
         Box::pin(std::future::ready(Err(io::ErrorKind::ConnectionRefused.into())))
     }
 }
 
-impl Peers for Nobody {
-    fn ask<'a>(
+impl Peers for NoPeers {
+    fn forward<'a>(
         &'a self,
         leader: &'a Peer,
         _: &'a mut ForwardedRequest,
         _: u32,
         _: Instant,
-    ) -> BoxFuture<'a, Result<Result<Answer, RouteError>, PeerError>> {
-        Box::pin(std::future::ready(Err(unreachable(&leader.address))))
+    ) -> BoxFuture<'a, Result<Result<OperationResponse, RouteError>, PeerError>> {
+        Box::pin(std::future::ready(Err(unreachable_error(&leader.address))))
     }
 
-    fn describe<'a>(&'a self, address: &'a str, _: Duration) -> BoxFuture<'a, Result<Description, PeerError>> {
-        Box::pin(std::future::ready(Err(unreachable(address))))
+    fn describe<'a>(&'a self, address: &'a str, _: Duration) -> BoxFuture<'a, Result<NodeDescription, PeerError>> {
+        Box::pin(std::future::ready(Err(unreachable_error(address))))
     }
 
     fn counters(&self) -> PeerCounters {
@@ -144,22 +154,24 @@ struct WallClock;
 
 impl Clock for WallClock {
     fn now_us(&self) -> i64 {
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
-        i64::try_from(since.as_micros()).expect("before the year 294,000")
+        let since_epoch = SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .expect("system clock is before 1970");
+        i64::try_from(since_epoch.as_micros()).expect("system clock is after the year 294,000")
     }
 }
 
-/// Numbers that differ between the nodes of a process.
-struct Numbers(AtomicU64);
+/// A deterministic number sequence that differs for each node in the process.
+struct TestRandom(AtomicU64);
 
-impl Default for Numbers {
+impl Default for TestRandom {
     fn default() -> Self {
         static NODES: AtomicU64 = AtomicU64::new(1);
         Self(AtomicU64::new(NODES.fetch_add(1, Ordering::Relaxed) << 32))
     }
 }
 
-impl Random for Numbers {
+impl Random for TestRandom {
     fn next(&self) -> u64 {
         self.0.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed)
     }

@@ -1,12 +1,13 @@
-//! Makes backups, also of past states, and loads whole databases.
+//! Backups, including point-in-time backups, and loads of whole databases.
 //!
-//! A backup is made on a thread of its own, which sends its bytes as they are read. A follower makes a backup itself,
-//! once it has applied all that the leader had committed at the time of the request, to spare the leader the work. If
-//! that takes too long, or the follower's database cannot be read, the leader makes it.
+//! A backup runs on its own thread and streams its bytes as they are read. To offload the leader, a follower that
+//! receives a backup request takes the backup itself. The follower first applies everything that the leader had
+//! committed at the time of the request. If catching up takes too long or the follower's database cannot be read, the
+//! request is forwarded to the leader.
 //!
-//! Invariants of backups:
-//! * At most [`CHUNKS_MAX`] chunks wait for the client, and the thread waits with them (D12).
-//! * A body that broke off ends in an error, never like a complete one.
+//! Backup invariants:
+//! * At most [`CHUNKS_MAX`] chunks are buffered for the client. The thread waits while the buffer is full (D12).
+//! * A truncated body always ends with an error, so it cannot be mistaken for a complete backup.
 //! * Dropping the body cancels the backup.
 
 use std::io::{self, Write};
@@ -17,15 +18,15 @@ use auth::Permission;
 use bytes::Bytes;
 use command::entry;
 use command::request::ReadLevel;
-use command::request::{Key, WriteReply};
+use command::request::{IdempotencyKey, WriteReply};
 use command::rows::RowEncoder;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use net::BoxFuture;
-use sqlite::{Cancel, Journal};
-use store::error::chain;
-use store::node::archive::Replay;
-use store::node::backup::{Begun, Form, Piece, Revision};
+use sqlite::{JournalMode, QueryCancelToken};
+use store::error::error_chain;
+use store::node::archive::ArchiveReplay;
+use store::node::backup::{BackupChunk, BackupKind, BackupSnapshot, Revision};
 use store::node::{ReadRequest, load};
 use store::{Node, environment};
 use tokio::runtime::Handle;
@@ -33,194 +34,210 @@ use tokio::sync::{mpsc, oneshot};
 use tracing::{info, warn};
 
 use crate::error::{Error, FailureKind};
-use crate::operation::{self, Backup, BackupForm, LoadChunk, Operation};
+use crate::operation::{self, BackupFormat, BackupRequest, LoadChunkRequest, Operation};
 use crate::read::thread::{BodyReceiver, CancelOnDrop};
-use crate::read::{Body, Broken, CHUNKS_MAX, Chunk};
-use crate::{Caller, Served, Service, UnlessLeader, authorize, sql};
+use crate::read::{BodyChunk, CHUNKS_MAX, ResponseBody, TruncatedBody};
+use crate::{Caller, NonLeaderPolicy, Served, Service, authorize, sql};
 
-/// Bytes of a chunk that is filled with small pieces.
+/// Size of the chunks in which a backup is sent. Smaller writes are buffered until they fill a chunk.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// Disk space for a copy without free pages, as a multiple of the database's size.
-const COMPACT_COPIES: u64 = 2;
+/// Disk space needed for a vacuumed backup, as a multiple of the database size.
+const VACUUM_SPACE_PER_DATABASE_BYTE: u64 = 2;
 
-/// Maximum time for a follower to catch up before the leader makes the backup.
-const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(2);
+/// How long a follower may take to catch up before it forwards the backup to the leader.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Pause before a piece of a load is sent again.
-const PAUSE: Duration = Duration::from_millis(20);
+/// Delay before retrying a chunk of a load.
+const LOAD_CHUNK_RETRY_DELAY: Duration = Duration::from_millis(20);
 
-/// Time limit for the end of a load if the request has none. Time for the size of the load is added.
-const END_TIME: Duration = Duration::from_secs(600);
+/// The fixed part of the default timeout for finishing a load. [`LoadUpload::default_finish_timeout`] adds time in
+/// proportion to the load's size.
+const FINISH_TIMEOUT_BASE: Duration = Duration::from_secs(600);
 
-/// Minimum bytes of a load that are assumed to be checked or run per second. Slower loads need a `timeout`.
-const BYTES_PER_SECOND_MIN: u64 = 1_000_000;
+/// Assumed minimum throughput for validating or executing a load. A slower load needs an explicit `timeout`.
+const LOAD_BYTES_PER_SECOND_MIN: u64 = 1_000_000;
 
 impl Service {
-    /// Begins a backup; resolves with its first bytes, and the index of an entry through which it is complete.
-    ///
-    /// # Errors
-    ///
-    /// Nothing was sent to the client then.
-    pub async fn backup(&self, caller: &Caller, backup: Backup, source: Source) -> Result<(Body, u64), Error> {
+    /// Starts a backup. Returns its body and a log index; the backup includes at least all writes through that index.
+    /// Returns as soon as the first bytes are ready, so nothing has been sent to the client if this function fails.
+    pub async fn backup(
+        &self,
+        caller: &Caller,
+        backup: BackupRequest,
+        source: BackupSource,
+    ) -> Result<(ResponseBody, u64), Error> {
         authorize(caller, Permission::Backup)?;
-        let begun = self.begin_backup(caller, backup, source).await;
-        self.audit(caller, "back up", &begun);
-        begun
+        let result = self.begin_backup(caller, backup, source).await;
+        self.audit(caller, "back up", &result);
+        result
     }
 
-    async fn begin_backup(&self, caller: &Caller, backup: Backup, source: Source) -> Result<(Body, u64), Error> {
+    async fn begin_backup(
+        &self,
+        caller: &Caller,
+        backup: BackupRequest,
+        source: BackupSource,
+    ) -> Result<(ResponseBody, u64), Error> {
         let backend = self.backend()?;
-        if source == Source::Node || self.is_led_here(caller).await? {
-            let made = make(&backend.node, &backup).await?;
-            return Ok((made.body, made.revision.index));
+        if source == BackupSource::Node || self.wait_and_check_leadership(caller).await? {
+            let result = start_local_backup(&backend.node, &backup).await?;
+            return Ok((result.body, result.revision.index));
         }
-        if let Some(made) = instead_of_leader(&backend.node, &backup, caller.timeout).await {
-            return made;
+        if let Some(result) = try_backup_on_follower(&backend.node, &backup, caller.timeout).await {
+            return result;
         }
         let mut forwarded = Operation::Backup(backup).into();
-        // The leader has at least what this node has.
+        // The leader has applied at least as much as this node, so its backup includes everything through this index.
         let applied = backend.node.applied();
         let served = self.run(caller, &mut forwarded, RowEncoder::default).await?;
-        Ok((sql::body(served.answer)?, applied))
+        Ok((sql::into_body(served.response)?, applied))
     }
 
-    /// Begins a backup of this node's present database, and returns it with its revision.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::backup`].
-    pub async fn copy(&self, backup: Backup) -> Result<BackupStream, Error> {
-        Ok(make(&self.backend()?.node, &backup).await?)
+    /// Starts a backup of the local database, and returns it with its revision.
+    pub async fn stream_local_backup(&self, backup: BackupRequest) -> Result<BackupStream, Error> {
+        Ok(start_local_backup(&self.backend()?.node, &backup).await?)
     }
 
-    /// Begins a copy of this node's present database for the archive, compressed with gzip, and returns it with its
+    /// Starts a gzip-compressed base backup of the local database for the log archive, and returns it with its
     /// revision.
     ///
     /// # Errors
     ///
-    /// See [`Self::backup`]; also while a load is under way.
-    pub async fn archive_copy(&self) -> Result<BackupStream, Error> {
-        Ok(stream(self.backend()?.node.clone(), Form::Archive, true).await?)
+    /// Fails if the database cannot be read, or if a load is in progress.
+    pub async fn stream_base_backup(&self) -> Result<BackupStream, Error> {
+        Ok(stream_backup(self.backend()?.node.clone(), BackupKind::Archive, true).await?)
     }
 
-    /// Returns the revision of this node's database.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`]
+    /// Returns the revision of the local database, which identifies the version of its content.
     pub async fn revision(&self) -> Result<Revision, Error> {
-        Ok(self.backend()?.node.revision().await?)
+        Ok(self.backend()?.node.fetch_revision().await?)
     }
 }
 
-/// The database that is backed up.
+/// Which copy of the database to back up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source {
-    /// The cluster's database, as fresh as the leader's.
+pub enum BackupSource {
+    /// A copy that is as up to date as the leader's.
     Cluster,
-    /// This node's database, as it is.
+    /// The local copy, even if it is stale.
     Node,
 }
 
-/// A backup that is being made, and its revision.
+/// A backup in progress, and its revision.
 #[derive(Debug)]
 pub struct BackupStream {
     /// The revision of the database that the backup contains.
     pub revision: Revision,
     /// The bytes of the backup.
-    pub body: Body,
+    pub body: ResponseBody,
 }
 
-/// Makes a backup on this node that is as fresh as the leader's. Returns `None` if the leader has to make it.
-async fn instead_of_leader(node: &Node, backup: &Backup, timeout: Duration) -> Option<Result<(Body, u64), Error>> {
-    // If this fails, the client still has to wait for the leader.
-    let patience = CATCH_UP_TIME_MAX.min(timeout / 2);
+/// Takes a backup on a follower after catching up with the leader. Returns `None` if the leader must take the backup
+/// instead.
+async fn try_backup_on_follower(
+    node: &Node,
+    backup: &BackupRequest,
+    timeout: Duration,
+) -> Option<Result<(ResponseBody, u64), Error>> {
+    // Leave half of the timeout for falling back to the leader.
+    let catch_up_timeout = CATCH_UP_TIMEOUT.min(timeout / 2);
     let read = ReadRequest {
         level: ReadLevel::Linearizable,
         freshness: None,
         freshness_strict: false,
         min_index: 0,
-        timeout: patience,
+        timeout: catch_up_timeout,
     };
-    // `confirm` may wait more than once, for `patience` each time.
-    let confirmed = tokio::time::timeout(patience, node.confirm(read)).await;
+    // `confirm_read` applies its timeout to each of several waits, so also limit the total.
+    let confirmed = tokio::time::timeout(catch_up_timeout, node.confirm_read(read)).await;
     confirmed.ok()?.ok()?;
-    match make(node, backup).await {
-        Ok(made) => Some(Ok((made.body, made.revision.index))),
-        // The leader has the same tables.
-        Err(missing @ store::Error::Sqlite(sqlite::Error::NoTable { .. })) => Some(Err(missing.into())),
+    match start_local_backup(node, backup).await {
+        Ok(result) => Some(Ok((result.body, result.revision.index))),
+        // The table is missing on the leader too, so forwarding would not help.
+        Err(missing @ store::Error::Sqlite(sqlite::Error::NoSuchTable { .. })) => Some(Err(missing.into())),
         Err(error) => {
-            warn!(error = chain(&error), "backup left to the leader");
+            warn!(
+                error = error_chain(&error),
+                "local backup failed; forwarding to the leader"
+            );
             None
         }
     }
 }
 
-/// Starts a backup of this node's database. Resolves with the first bytes.
-pub(crate) async fn make(node: &Node, backup: &Backup) -> Result<BackupStream, store::Error> {
-    check_room(node, backup)?;
-    stream(node.clone(), form(backup), backup.compress).await
+/// Starts a backup of the local database. Resolves when the first bytes are ready.
+pub(crate) async fn start_local_backup(node: &Node, backup: &BackupRequest) -> Result<BackupStream, store::Error> {
+    check_vacuum_space(node, backup)?;
+    stream_backup(node.clone(), backup_kind(backup), backup.compress).await
 }
 
-/// Refuses a backup without free pages if there is too little room for the copy: writes would be refused before it is
-/// complete.
-fn check_room(node: &Node, backup: &Backup) -> Result<(), store::Error> {
-    if backup.form() != BackupForm::Compact {
+/// Rejects a vacuumed backup if there is not enough disk space for its temporary copy of the database. Otherwise the
+/// copy would fill the disk, and the node would start rejecting writes.
+fn check_vacuum_space(node: &Node, backup: &BackupRequest) -> Result<(), store::Error> {
+    if backup.form() != BackupFormat::Compact {
         return Ok(());
     }
-    let database = std::fs::metadata(node.status().database).map_or(0, |metadata| metadata.len());
-    let (needed, room) = (COMPACT_COPIES * database, node.room());
-    if needed > room {
-        return Err(store::Error::Waiting(format!(
-            "a backup without free pages takes {needed} bytes beside the database, and there is room for {room}: make one without \
-             `vacuum`"
+    let database_bytes = std::fs::metadata(node.status().database).map_or(0, |metadata| metadata.len());
+    let (needed, available) = (
+        VACUUM_SPACE_PER_DATABASE_BYTE * database_bytes,
+        node.disk_headroom_bytes(),
+    );
+    if needed > available {
+        return Err(store::Error::ApplyPaused(format!(
+            "not enough disk space for a vacuumed backup: {needed} bytes needed, {available} available; retry \
+             without `vacuum`"
         )));
     }
     Ok(())
 }
 
-fn form(backup: &Backup) -> Form {
+fn backup_kind(backup: &BackupRequest) -> BackupKind {
     match backup.form() {
-        BackupForm::Wal => Form::File(Journal::Wal),
-        BackupForm::Rollback => Form::File(Journal::Rollback),
-        BackupForm::Compact => Form::Compact,
-        BackupForm::Text => Form::Text(backup.tables.clone()),
+        BackupFormat::Wal => BackupKind::File(JournalMode::Wal),
+        BackupFormat::Rollback => BackupKind::File(JournalMode::Rollback),
+        BackupFormat::Compact => BackupKind::Compact,
+        BackupFormat::Sql => BackupKind::Sql(backup.tables.clone()),
     }
 }
 
-/// Starts a backup of `origin` on a thread, and keeps `origin` until the backup ends. Resolves with the first bytes.
-async fn stream(origin: impl Origin, form: Form, compress: bool) -> Result<BackupStream, store::Error> {
+/// Starts a backup of `origin` on a blocking thread, which keeps `origin` alive until the backup finishes. Returns as
+/// soon as the first bytes are ready.
+async fn stream_backup(
+    origin: impl BackupOrigin,
+    form: BackupKind,
+    compress: bool,
+) -> Result<BackupStream, store::Error> {
     let (tx, chunks) = mpsc::channel(CHUNKS_MAX);
-    let (begun, beginning) = oneshot::channel();
-    let cancel = CancelOnDrop(Cancel::new());
-    let cancelled = cancel.0.clone();
-    let threads = match form {
-        // No client waits for this one, so it runs at low priority.
-        Form::Archive => environment::runtime(),
-        Form::File(_) | Form::Compact | Form::Text(_) => Handle::current(),
+    let (started_tx, started_rx) = oneshot::channel();
+    let cancel = CancelOnDrop(QueryCancelToken::new());
+    let cancel_token = cancel.0.clone();
+    let runtime = match form {
+        // No client is waiting for a base backup, so it runs at low priority.
+        BackupKind::Archive => environment::transfer_runtime(),
+        BackupKind::File(_) | BackupKind::Compact | BackupKind::Sql(_) => Handle::current(),
     };
-    threads.spawn_blocking(move || {
-        let backup = match origin.begin(&form, &cancelled) {
+    runtime.spawn_blocking(move || {
+        let backup = match origin.begin(&form, &cancel_token) {
             Ok(backup) => backup,
-            // If nothing receives the error, the client has gone.
-            Err(error) => return drop(begun.send(Err(error))),
+            // If the send fails, the client has disconnected.
+            Err(error) => return drop(started_tx.send(Err(error))),
         };
-        let mut sink = Sink {
+        let mut sink = BackupSink {
             tx,
-            begun: Some((begun, backup.revision.clone())),
+            begun: Some((started_tx, backup.revision.clone())),
             buffer: Vec::with_capacity(CHUNK_BYTES),
         };
-        let made = match compress {
+        let result = match compress {
             true => write_compressed(backup, &mut sink),
-            false => write(backup, &mut sink),
+            false => write_uncompressed(backup, &mut sink),
         };
-        sink.end(made);
+        sink.finish_body(result);
     });
-    match beginning.await {
+    match started_rx.await {
         Ok(Ok(revision)) => Ok(BackupStream {
             revision,
-            body: Body::Stream(Box::pin(BodyReceiver {
+            body: ResponseBody::Stream(Box::pin(BodyReceiver {
                 chunks,
                 _cancel: cancel,
             })),
@@ -230,53 +247,55 @@ async fn stream(origin: impl Origin, form: Form, compress: bool) -> Result<Backu
     }
 }
 
-/// A database that backups can be made of: the present one or a past state.
-trait Origin: Send + 'static {
-    /// Takes the snapshot. Blocks.
-    fn begin(&self, form: &Form, cancel: &Cancel) -> Result<Begun, sqlite::Error>;
+/// A database that can be backed up: the live database, or a database rebuilt by point-in-time recovery.
+trait BackupOrigin: Send + 'static {
+    /// Opens a consistent snapshot of the database for the backup. Blocks.
+    fn begin(&self, kind: &BackupKind, cancel: &QueryCancelToken) -> Result<BackupSnapshot, sqlite::Error>;
 }
 
-impl Origin for Node {
-    fn begin(&self, form: &Form, cancel: &Cancel) -> Result<Begun, sqlite::Error> {
-        self.begin_backup(form, cancel)
+impl BackupOrigin for Node {
+    fn begin(&self, kind: &BackupKind, cancel: &QueryCancelToken) -> Result<BackupSnapshot, sqlite::Error> {
+        self.begin_backup(kind, cancel)
     }
 }
 
-fn write(backup: Begun, sink: &mut Sink) -> Result<(), sqlite::Error> {
-    backup.write(&mut |piece| {
-        flow(match piece {
-            Piece::Large(bytes) => sink.send_large(bytes),
-            Piece::Small(bytes) => sink.write_all(bytes),
+fn write_uncompressed(backup: BackupSnapshot, sink: &mut BackupSink) -> Result<(), sqlite::Error> {
+    backup.write(&mut |part| {
+        stop_if_disconnected(match part {
+            BackupChunk::Large(bytes) => sink.send_large(bytes),
+            BackupChunk::Small(bytes) => sink.write_all(bytes),
         })
     })
 }
 
-fn write_compressed(backup: Begun, sink: &mut Sink) -> Result<(), sqlite::Error> {
+fn write_compressed(backup: BackupSnapshot, sink: &mut BackupSink) -> Result<(), sqlite::Error> {
     let mut gzip = GzEncoder::new(sink, Compression::fast());
-    backup.write(&mut |piece| flow(gzip.write_all(piece.as_ref())))?;
+    backup.write(&mut |part| stop_if_disconnected(gzip.write_all(part.as_ref())))?;
     gzip.finish().map(drop).map_err(|_| sqlite::Error::Interrupted)
 }
 
-/// Stops the backup if the client has gone.
-fn flow(written: io::Result<()>) -> ControlFlow<()> {
+/// Stops the backup if the client has disconnected.
+fn stop_if_disconnected(written: io::Result<()>) -> ControlFlow<()> {
     match written {
         Ok(()) => ControlFlow::Continue(()),
         Err(_) => ControlFlow::Break(()),
     }
 }
 
-/// The sending end of a backup's body, on its thread.
-struct Sink {
-    tx: mpsc::Sender<Chunk>,
-    /// Receives the revision with the first chunk, or the error that came before it.
+/// The sending half of a backup's body, owned by the backup thread.
+struct BackupSink {
+    tx: mpsc::Sender<BodyChunk>,
+    /// The channel on which `stream_backup` waits for the backup to start, and the revision to send on it with the
+    /// first chunk. An error before the first chunk is sent on this channel instead. `None` once the channel has been
+    /// used.
     begun: Option<(oneshot::Sender<Result<Revision, sqlite::Error>>, Revision)>,
     buffer: Vec<u8>,
 }
 
-impl Sink {
-    fn send(&mut self, chunk: Chunk) -> io::Result<()> {
+impl BackupSink {
+    fn send(&mut self, chunk: BodyChunk) -> io::Result<()> {
         if let Some((begun, revision)) = self.begun.take() {
-            // If the client has gone, sending the chunk fails as well.
+            // If the client has disconnected, sending the chunk fails too.
             begun.send(Ok(revision)).ok();
         }
         self.tx
@@ -284,23 +303,23 @@ impl Sink {
             .map_err(|_| io::ErrorKind::BrokenPipe.into())
     }
 
-    fn end(mut self, made: Result<(), sqlite::Error>) {
-        match (made, self.begun.take()) {
+    fn finish_body(mut self, result: Result<(), sqlite::Error>) {
+        match (result, self.begun.take()) {
             (Ok(()), begun) => {
                 self.begun = begun;
-                // An error means that the client has gone.
+                // An error means that the client has disconnected.
                 self.send_buffer().ok();
             }
             (Err(error), Some((begun, _))) => drop(begun.send(Err(error))),
             (Err(error), None) => {
-                let why = chain(&error);
-                info!(why, "backup broke off");
-                self.send(Err(Broken(why))).ok();
+                let reason = error_chain(&error);
+                info!(reason, "backup failed while streaming");
+                self.send(Err(TruncatedBody(reason))).ok();
             }
         }
     }
 
-    /// Sends `bytes` without copying them, after the bytes in the buffer.
+    /// Flushes the buffer, and then sends `bytes` without copying them.
     fn send_large(&mut self, bytes: Bytes) -> io::Result<()> {
         if !self.buffer.is_empty() {
             self.send_buffer()?;
@@ -314,7 +333,7 @@ impl Sink {
     }
 }
 
-impl Write for Sink {
+impl Write for BackupSink {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let taken = bytes.len().min(CHUNK_BYTES - self.buffer.len());
         self.buffer.extend_from_slice(&bytes[..taken]);
@@ -330,199 +349,199 @@ impl Write for Sink {
 }
 
 impl Service {
-    /// Connects the service with the archive. Only the first call counts.
-    pub fn open_past(&self, states: Box<dyn PastStates>) {
-        self.past_states().set(states).ok();
+    /// Attaches the log archive. Later calls are ignored.
+    pub fn set_log_archive(&self, reader: Box<dyn LogArchiveReader>) {
+        self.log_archive().set(reader).ok();
     }
 
-    /// Begins a backup of the database as it was `at` a time, or after the entry of that index. Resolves with its first
-    /// bytes.
+    /// Starts a point-in-time backup. `at` is a timestamp or a log index. Returns as soon as the first bytes are ready.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::Refused`] when there is no archive, or it does not reach back that far.
-    pub async fn past_backup(&self, caller: &Caller, backup: Backup, at: &str) -> Result<Body, Error> {
-        authorize(caller, Permission::Backup)?;
-        let begun = async {
-            let state = self.archive()?.build(at).await?;
-            Ok(stream(state, form(&backup), backup.compress).await?.body)
-        };
-        let begun = begun.await;
-        self.audit(caller, "back up a past state", &begun);
-        begun
-    }
-
-    /// Lists entries of the archive: what was written, and when.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::past_backup`].
-    pub async fn archived_entries(
+    /// Returns [`FailureKind::Rejected`] if there is no log archive, or if the archive does not go back as far as `at`.
+    pub async fn point_in_time_backup(
         &self,
         caller: &Caller,
-        wanted: WantedEntries<'_>,
-    ) -> Result<Vec<ArchivedEntry>, Error> {
+        backup: BackupRequest,
+        at: &str,
+    ) -> Result<ResponseBody, Error> {
         authorize(caller, Permission::Backup)?;
-        self.archive()?.list(wanted).await
+        let result = async {
+            let state = self.require_log_archive()?.build(at).await?;
+            Ok(stream_backup(state, backup_kind(&backup), backup.compress).await?.body)
+        };
+        let result = result.await;
+        self.audit(caller, "take a point-in-time backup", &result);
+        result
     }
 
-    fn archive(&self) -> Result<&dyn PastStates, Error> {
-        let states = self.past_states().get().ok_or_else(|| {
-            let why =
-                "no archive is kept here: start the nodes with -auto-backup, and \"continuous\": true in its file";
-            Error::new(FailureKind::Refused, why.to_owned())
+    /// Lists entries in the log archive, with their statements and timestamps. Returns the same errors as
+    /// [`Self::point_in_time_backup`].
+    pub async fn list_archived_entries(
+        &self,
+        caller: &Caller,
+        filter: ArchiveFilter<'_>,
+    ) -> Result<Vec<ArchivedEntrySummary>, Error> {
+        authorize(caller, Permission::Backup)?;
+        self.require_log_archive()?.list(filter).await
+    }
+
+    fn require_log_archive(&self) -> Result<&dyn LogArchiveReader, Error> {
+        let reader = self.log_archive().get().ok_or_else(|| {
+            let reason =
+                "log archiving is not enabled; start the nodes with -auto-backup and set \"continuous\": true in \
+                 the backup configuration file";
+            Error::new(FailureKind::Rejected, reason.to_owned())
         })?;
-        Ok(&**states)
+        Ok(&**reader)
     }
 }
 
-/// The archive, from which past states of the database are built. The crate `backup` implements it.
-pub trait PastStates: Send + Sync + 'static {
-    /// Builds the database as it was `at` a time, or after the entry of that index. Does not touch the present
-    /// database.
-    fn build<'a>(&'a self, at: &'a str) -> BoxFuture<'a, Result<PastState, Error>>;
+/// Read access to the log archive, for point-in-time recovery. Implemented by the `backup` crate.
+pub trait LogArchiveReader: Send + Sync + 'static {
+    /// Rebuilds the database as of `at`, a timestamp or a log index. The live database is not affected.
+    fn build<'a>(&'a self, at: &'a str) -> BoxFuture<'a, Result<RecoveredDatabase, Error>>;
 
-    /// Lists entries, the oldest first.
-    fn list<'a>(&'a self, wanted: WantedEntries<'a>) -> BoxFuture<'a, Result<Vec<ArchivedEntry>, Error>>;
+    /// Lists matching entries, oldest first.
+    fn list<'a>(&'a self, filter: ArchiveFilter<'a>) -> BoxFuture<'a, Result<Vec<ArchivedEntrySummary>, Error>>;
 }
 
-/// A database as it was.
-pub struct PastState {
-    /// The database.
-    pub replay: Replay,
-    /// The folder of the database, which is removed when this value is dropped.
-    pub folder: Box<dyn Send>,
+/// A database rebuilt as of a past point in time.
+pub struct RecoveredDatabase {
+    /// The rebuilt database.
+    pub replay: ArchiveReplay,
+    /// A guard that removes the database's directory when dropped.
+    pub dir_guard: Box<dyn Send>,
 }
 
-impl Origin for PastState {
-    fn begin(&self, form: &Form, cancel: &Cancel) -> Result<Begun, sqlite::Error> {
-        self.replay.begin_backup(form, cancel)
+impl BackupOrigin for RecoveredDatabase {
+    fn begin(&self, kind: &BackupKind, cancel: &QueryCancelToken) -> Result<BackupSnapshot, sqlite::Error> {
+        self.replay.begin_backup(kind, cancel)
     }
 }
 
-/// Entries of the archive that a client asks for.
+/// Selects the log archive entries to list.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct WantedEntries<'a> {
-    /// The time of the first entry; empty for an hour before the last one.
+pub struct ArchiveFilter<'a> {
+    /// The time of the earliest entry to list. If empty, defaults to one hour before the last entry.
     pub since: &'a str,
-    /// The time or the index of the last entry; empty for the latest one.
+    /// The time or log index of the last entry to list. If empty, defaults to the latest archived entry.
     pub at: &'a str,
-    /// Text that the statements must contain, in upper or lower case.
+    /// A substring that the statements must contain, ignoring case.
     pub contains: &'a str,
-    /// The number of entries, of which the latest are listed.
+    /// Maximum number of entries. If more match, the latest are returned.
     pub count_max: usize,
 }
 
-/// An entry of the archive.
+/// A summary of an entry in the log archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ArchivedEntry {
+pub struct ArchivedEntrySummary {
     /// The entry's index.
     pub index: u64,
-    /// When the entry was proposed, by the clock of the leader.
+    /// When the entry was proposed, according to the leader's clock.
     pub time: SystemTime,
-    /// The entry's statements without their parameters, or a description of its other effect.
+    /// The entry's statements without parameters, or a description if it has no statements.
     pub text: String,
 }
 
 impl Service {
-    /// Begins a load, once a leader is known.
+    /// Waits until a leader is known, and starts a `/db/load` import.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::NoLeader`], [`FailureKind::Redirect`]
-    pub async fn begin_load(&self, caller: &Caller) -> Result<Load, Error> {
+    /// Returns [`FailureKind::NoLeader`] if there is no leader, or [`FailureKind::Redirect`] if another node is the
+    /// leader and the caller requested a redirect.
+    pub async fn begin_load(&self, caller: &Caller) -> Result<LoadUpload, Error> {
         authorize(caller, Permission::Load)?;
-        self.is_led_here(caller).await?;
-        Ok(Load {
+        self.wait_and_check_leadership(caller).await?;
+        Ok(LoadUpload {
             service: self.clone(),
-            // Only the begin of a load redirects the caller. Its pieces are forwarded to the leader.
+            // The caller can only be redirected before the load starts. Chunks are always forwarded.
             caller: Caller {
-                unless_leader: UnlessLeader::Forward,
+                non_leader_policy: NonLeaderPolicy::Forward,
                 ..caller.clone()
             },
-            number: self.backend()?.node.draw_load(),
+            load_id: self.backend()?.node.generate_load_id(),
             bytes: 0,
             timings: false,
         })
     }
 
-    /// Begins to receive a SQLite file that replaces the database of this lone node.
+    /// Starts a `/boot` import: receives a SQLite file that replaces the database of a single-node cluster.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::Refused`] when other nodes belong to the cluster.
-    pub fn begin_boot(&self, caller: &Caller) -> Result<Boot, Error> {
+    /// Returns [`FailureKind::Rejected`] if the cluster has other nodes.
+    pub fn begin_boot(&self, caller: &Caller) -> Result<BootUpload, Error> {
         authorize(caller, Permission::Load)?;
         let boot = self.backend()?.node.begin_boot()?;
-        Ok(Boot {
+        Ok(BootUpload {
             service: self.clone(),
             caller: caller.clone(),
             boot,
         })
     }
 
-    /// Checks that a body of `bytes` fits beside this node's database without using the room that writes need.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::DiskFull`]
-    pub fn check_room_for(&self, bytes: u64) -> Result<(), Error> {
-        let room = self.backend()?.node.room();
-        if bytes <= room {
+    /// Fails with [`FailureKind::DiskFull`] unless `bytes` fit on the database's disk without using the space reserved
+    /// for writes.
+    pub fn check_disk_space(&self, bytes: u64) -> Result<(), Error> {
+        let available = self.backend()?.node.disk_headroom_bytes();
+        if bytes <= available {
             return Ok(());
         }
         Err(Error::new(
             FailureKind::DiskFull,
             format!(
-                "{bytes} bytes have no room beside the database: the disk of this node takes {room} more before writes are refused"
+                "not enough disk space on this node: {bytes} bytes needed, {available} available without using the \
+                 space reserved for writes"
             ),
         ))
     }
 }
 
-/// A load that is under way: a file or SQL text that replaces or changes the database of the whole cluster.
+/// A `/db/load` import in progress. The uploaded data is a SQLite file that replaces the cluster's database, or SQL
+/// text that modifies the database.
 ///
 /// ```text
-///  append_chunk ──► every node, one piece after the other ──► finish: loaded
-///                        └── give_up
+///  append_chunk ──► replicated to every node, chunk by chunk ──► finish: loaded
+///                        └── cancel
 /// ```
 ///
-/// The end carries a key, so that it can be sent again as well.
-pub struct Load {
+/// Every step is safe to retry: storing a chunk twice has no effect, and the final request carries an idempotency key.
+pub struct LoadUpload {
     service: Service,
     caller: Caller,
-    number: u64,
-    /// Bytes of the pieces that were stored.
+    load_id: u64,
+    /// Total size of the chunks stored so far.
     bytes: u64,
-    /// Whether the client wants to know how long the load took.
+    /// Whether to report the load's execution time.
     pub timings: bool,
 }
 
-impl Load {
-    /// Stores the next piece on all nodes, through changes of leadership. A piece that may have arrived is sent again,
-    /// which is harmless.
+impl LoadUpload {
+    /// Replicates the next chunk to all nodes, retrying across leader changes. Storing a chunk twice has no effect.
     ///
     /// # Errors
     ///
-    /// An error that would occur again, or the last one when the caller's time is over.
+    /// Returns a non-retryable error immediately, or the last error when the caller's timeout expires.
     pub async fn append_chunk(&mut self, chunk: Bytes) -> Result<(), Error> {
         let deadline = Instant::now() + self.caller.timeout;
         let offset = self.bytes;
         self.bytes += chunk.len() as u64;
         loop {
-            let operation = Operation::Gather(LoadChunk {
-                load: self.number,
+            let operation = Operation::LoadChunk(LoadChunkRequest {
+                load_id: self.load_id,
                 offset,
                 bytes: chunk.clone(),
             });
-            let error = match self.service.on_leader(&self.caller, operation).await {
-                Ok(served) => match served.answer.error {
+            let error = match self.service.run_on_leader(&self.caller, operation).await {
+                Ok(served) => match served.response.error {
                     None => return Ok(()),
-                    Some(failure) => return Err(Error::new(FailureKind::Refused, failure.message)),
+                    Some(failure) => return Err(Error::new(FailureKind::Rejected, failure.message)),
                 },
                 Err(error) => error,
             };
-            let may_succeed = matches!(
+            let is_retryable = matches!(
                 error.kind(),
                 FailureKind::NoLeader
                     | FailureKind::Unreachable
@@ -530,63 +549,60 @@ impl Load {
                     | FailureKind::NotAppended
                     | FailureKind::Unknown
             );
-            if !may_succeed || Instant::now() >= deadline {
+            if !is_retryable || Instant::now() >= deadline {
                 return Err(error);
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(LOAD_CHUNK_RETRY_DELAY).await;
         }
     }
 
-    /// Loads the pieces that were stored.
+    /// Imports the stored chunks into the database.
     ///
     /// # Errors
     ///
-    /// See [`Service::execute`]. The reply says if the file cannot be loaded.
+    /// Fails like [`Service::execute`]. If the data itself cannot be loaded, the call succeeds and the reply contains
+    /// the error.
     pub async fn finish(
         self,
-        form: entry::Form,
-        key: Option<Key>,
+        form: entry::LoadFormat,
+        key: Option<IdempotencyKey>,
         timeout: Duration,
     ) -> Result<Served<WriteReply>, Error> {
-        let end = operation::Load {
-            load: self.number,
+        let request = operation::FinishLoadRequest {
+            load_id: self.load_id,
             bytes: self.bytes,
             form: form.into(),
             key,
             timings: self.timings,
         };
         let caller = Caller { timeout, ..self.caller };
-        self.service.on_leader(&caller, Operation::Load(end)).await
+        self.service.run_on_leader(&caller, Operation::Load(request)).await
     }
 
-    /// Returns the time limit for [`Self::finish`] if the request has none. It grows with the load, since a file is
-    /// checked and SQL text is run.
-    pub fn end_time_max(&self) -> Duration {
-        END_TIME + Duration::from_secs(self.bytes / BYTES_PER_SECOND_MIN)
+    /// Returns the default timeout for [`Self::finish`]. It grows with the load's size, because the file must be
+    /// validated or the SQL executed.
+    pub fn default_finish_timeout(&self) -> Duration {
+        FINISH_TIMEOUT_BASE + Duration::from_secs(self.bytes / LOAD_BYTES_PER_SECOND_MIN)
     }
 
-    /// Discards the load if a leader can be reached. Otherwise later loads replace it.
-    pub async fn give_up(self) {
-        let (number, timeout) = (self.number, self.caller.timeout);
-        if let Err(error) = self.finish(entry::Form::Nothing, None, timeout).await {
-            info!(load = number, %error, "a load was not given up");
+    /// Discards the stored chunks. If no leader is reachable, the chunks remain until a later load replaces them.
+    pub async fn cancel(self) {
+        let (load_id, timeout) = (self.load_id, self.caller.timeout);
+        if let Err(error) = self.finish(entry::LoadFormat::Cancel, None, timeout).await {
+            info!(load = load_id, %error, "could not cancel the database load");
         }
     }
 }
 
-/// A file that is being received for [`Service::begin_boot`].
-pub struct Boot {
+/// A file upload started by [`Service::begin_boot`].
+pub struct BootUpload {
     service: Service,
     caller: Caller,
-    boot: load::Boot,
+    boot: load::PendingBoot,
 }
 
-impl Boot {
-    /// Writes the next bytes, on a thread that may block.
-    ///
-    /// # Errors
-    ///
-    /// Errors of the file system.
+impl BootUpload {
+    /// Appends `bytes` to the file on a blocking thread.
     pub async fn write(self, bytes: Bytes) -> Result<Self, Error> {
         let written = tokio::task::spawn_blocking(move || {
             let mut boot = self;
@@ -599,11 +615,11 @@ impl Boot {
         }
     }
 
-    /// Replaces the database with the file.
+    /// Replaces the database with the uploaded file.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::Unfit`] when it is no database for this node.
+    /// Returns [`FailureKind::InvalidDatabase`] if the file is not a database that this node can use.
     pub async fn finish(self) -> Result<(), Error> {
         let booted = self.service.backend()?.node.boot(self.boot, self.caller.timeout).await;
         let booted = booted.map_err(Error::from);

@@ -1,11 +1,14 @@
-//! Checks databases for damage: those of a stopped node without changing them, and any by SQLite's integrity check.
+//! Integrity checks: a read-only inspection of a stopped node's files, and a wrapper around SQLite's integrity check.
 //!
 //! ```text
-//!  quorlited check ─┬─► folder      the current generation, and what is left over
-//!                   ├─► wal         frames that are good, and frames that must be (the high-water mark)
-//!                   └─► database    our row, and ─┐
-//!  loads, received databases, verification ───────┴─► check    SQLite's integrity check, without what is no damage
+//!  quorlited check ─┬─► inspect_dir        the current generation and leftover files
+//!                   ├─► inspect_wal        valid frames, compared with the WAL floor
+//!                   └─► inspect_database   the replica state, and ─┐
+//!  loads, received databases, verification ────────────────────────┴─► check_integrity
 //! ```
+//!
+//! `PRAGMA integrity_check` also reports problems that are not corruption, such as a NULL in a column that was later
+//! declared NOT NULL. [`check_integrity`] filters those out.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -15,248 +18,251 @@ use std::{fs, io};
 
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 
-use crate::disk::{self, Action, FileFaults};
+use crate::disk::{self, FaultAction, FileFaults};
 use crate::error::{self, Error};
 use crate::ffi::{connection, vfs};
 use crate::generations::GenerationStore;
-use crate::open::{self, Options};
-use crate::system_tables::{self, Found};
+use crate::open::{self, DatabaseOptions};
+use crate::system_tables::{self, SystemTableStatus};
 use crate::transfer::load::{self, StoredLoad};
-use crate::wal::{self, Frames};
-use crate::write::writer::Writer;
+use crate::wal::{self, WalFrameReader};
+use crate::write::writer::DatabaseWriter;
 
 #[cfg(test)]
 mod tests {
-    mod check;
-    mod damage;
+    mod foreign_files;
+    mod inspect;
 }
 
-/// Greatest number of faults that [`database`] returns: more of them tell no more.
-const FAULTS_MAX: usize = 100;
+/// Maximum number of problems that [`inspect_database`] collects. A longer list would not be more useful.
+const PROBLEMS_MAX: usize = 100;
 
-/// Steps of SQLite's virtual machine, or pages, between two calls of a check's ticker.
-pub(crate) const STEPS_PER_TICK: i32 = 100_000;
+/// Number of VM steps, or pages, between two progress callbacks during a check.
+pub(crate) const STEPS_PER_PROGRESS_CALLBACK: i32 = 100_000;
 
-/// Contents of the folder `db`.
+/// The contents of the `db` directory.
 #[derive(Clone, Debug, Default)]
-pub struct Folder {
-    /// The number and the file of the current database; `None` before there is one.
+pub struct DirectoryReport {
+    /// The generation number and path of the current database, or `None` if no database exists yet.
     pub current: Option<(u64, PathBuf)>,
-    /// Other databases, temporary files of backups, and files that were not written to their end: the next start removes them.
+    /// Files that the next startup removes: other generations, temporary backup files, and partially written files.
     pub leftovers: Vec<PathBuf>,
-    /// The files of the loads under way.
+    /// The files of loads in progress.
     pub loads: Vec<LoadFile>,
 }
 
-/// The file of a load under way.
+/// The file of a load in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoadFile {
-    /// Number of the load.
+    /// ID of the load.
     pub id: u64,
-    /// The file.
+    /// Path of the file.
     pub path: PathBuf,
     /// Size of the file.
     pub bytes: u64,
 }
 
-/// Result of reading a WAL to its end.
+/// The result of scanning a WAL file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wal {
-    /// The file.
+pub struct WalReport {
+    /// Path of the file.
     pub path: PathBuf,
     /// Size of the file.
     pub bytes: u64,
-    /// Number of frames from its start whose checksums hold.
+    /// Number of consecutive frames with valid checksums at the start of the file.
     pub frames: u32,
-    /// Number of these frames that SQLite uses: those up to the last end of a transaction.
+    /// Number of valid frames up to the last commit. SQLite ignores the rest.
     pub committed: u32,
-    /// Number of frames that it must have, since they were to be copied to the database.
-    pub high_water: u32,
-    /// Offset of the first frame that is not good.
-    pub end: u64,
-    /// Number of frames from there on that were written in the same life of the file: cut by a loss of power, or damaged.
-    pub behind: u32,
+    /// The WAL floor: the number of frames that must be valid, because a checkpoint may have copied them to the
+    /// database.
+    pub floor: u32,
+    /// Offset of the first invalid frame.
+    pub valid_end: u64,
+    /// Number of frames from `valid_end` onward that have the WAL's current salts, i.e. that were written since the WAL
+    /// last restarted. A nonzero count indicates a torn write or corruption.
+    pub trailing_frames: u32,
 }
 
-/// Result of SQLite's check of a database.
+/// The result of checking a database file.
 #[derive(Debug)]
-pub struct Database {
-    /// Bytes of a page.
+pub struct DatabaseReport {
+    /// Page size in bytes.
     pub page_bytes: u64,
-    /// Number of pages, including the WAL's.
+    /// Number of pages, including pages that are only in the WAL.
     pub pages: u64,
-    /// Our row, if there is one.
-    pub found: Found,
-    /// The loads under way, according to our tables.
+    /// The status of the system tables, with the replica state if it exists.
+    pub system_tables: SystemTableStatus,
+    /// The loads in progress according to the system tables.
     pub loads: Vec<StoredLoad>,
-    /// Faults of the database; `FAULTS_MAX` at most.
-    pub faults: Vec<Fault>,
+    /// The problems found, up to `PROBLEMS_MAX`.
+    pub problems: Vec<IntegrityProblem>,
 }
 
-/// A fault of a database.
+/// A problem that the integrity check found.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fault {
-    /// Offset in the file of the page that SQLite names; `None` when it names none.
+pub struct IntegrityProblem {
+    /// File offset of the affected page, or `None` if SQLite's message names no page.
     pub offset: Option<u64>,
-    /// SQLite's text.
-    pub text: String,
+    /// SQLite's message.
+    pub message: String,
 }
 
-/// Lists the contents of the folder `db` of `data_dir`.
+/// Lists the contents of the `db` directory in `data_dir`.
 ///
 /// # Errors
 ///
-/// [`Error::Foreign`] for files that are not ours or damaged; [`Error::Io`].
-pub fn folder(data_dir: &Path) -> Result<Folder, Error> {
-    let (current, leftovers) = GenerationStore::look(data_dir)?;
+/// [`Error::UnrecognizedFile`] if a file is corrupt or was not created by Quorlite.
+pub fn inspect_dir(data_dir: &Path) -> Result<DirectoryReport, Error> {
+    let (current, leftovers) = GenerationStore::inspect(data_dir)?;
     let Some(current) = current else {
-        return Ok(Folder::default());
+        return Ok(DirectoryReport::default());
     };
-    let mut folder = Folder {
+    let mut report = DirectoryReport {
         current: Some((current.number(), current.database())),
         leftovers,
         loads: Vec::new(),
     };
-    let home = current.home();
-    let what = || format!("list {}", home.display());
-    for entry in fs::read_dir(home).map_err(Error::io(what()))? {
+    let db_dir = current.db_dir();
+    let what = || format!("list {}", db_dir.display());
+    for entry in fs::read_dir(db_dir).map_err(Error::io(what()))? {
         let entry = entry.map_err(Error::io(what()))?;
         let (name, path) = (entry.file_name(), entry.path());
         let name = name.to_string_lossy();
-        if let Some(id) = load::number(&name) {
+        if let Some(id) = load::parse_load_id(&name) {
             let bytes = entry.metadata().map_err(Error::io(what()))?.len();
-            folder.loads.push(LoadFile { id, path, bytes });
-        } else if name.starts_with(disk::SCRATCH) || name.ends_with(".new") {
-            folder.leftovers.push(path);
+            report.loads.push(LoadFile { id, path, bytes });
+        } else if name.starts_with(disk::SCRATCH_PREFIX) || name.ends_with(".new") {
+            report.leftovers.push(path);
         }
     }
-    folder.leftovers.sort();
-    folder.loads.sort_by_key(|load| load.id);
-    Ok(folder)
+    report.leftovers.sort();
+    report.loads.sort_by_key(|load| load.id);
+    Ok(report)
 }
 
-/// Reads the WAL of the database at `database`; `None` when there is none, and none is needed.
+/// Scans the WAL of `database`. Returns `None` if there is no WAL and the WAL floor does not require one.
 ///
 /// # Errors
 ///
-/// [`Error::Damaged`] when it lacks frames that were to be copied to the database, or the file of the high-water mark is damaged;
-/// [`Error::Foreign`] for a mark of a newer release; [`Error::Io`].
-pub fn wal(database: &Path) -> Result<Option<Wal>, Error> {
-    wal::check(database)?;
-    let path = disk::beside(database, "-wal");
-    let reading = || Error::io(format!("read {}", path.display()));
+/// [`Error::CorruptFile`] if frames below the WAL floor are missing or the floor file is corrupt, and
+/// [`Error::UnrecognizedFile`] if a newer version wrote the floor file.
+pub fn inspect_wal(database: &Path) -> Result<Option<WalReport>, Error> {
+    wal::verify_floor(database)?;
+    let path = disk::sidecar_path(database, "-wal");
+    let read_error = || Error::io(format!("read {}", path.display()));
     let bytes = match fs::metadata(&path) {
         Ok(metadata) => metadata.len(),
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(reading()(error)),
+        Err(error) => return Err(read_error()(error)),
     };
-    let Some(mut frames) = Frames::open(&path).map_err(reading())? else {
-        // SQLite would ignore the file.
-        return Ok(Some(Wal {
+    let Some(mut frames) = WalFrameReader::open(&path).map_err(read_error())? else {
+        // The WAL header is invalid, so SQLite would ignore the whole file.
+        return Ok(Some(WalReport {
             path,
             bytes,
             frames: 0,
             committed: 0,
-            high_water: 0,
-            end: 0,
-            behind: 0,
+            floor: 0,
+            valid_end: 0,
+            trailing_frames: 0,
         }));
     };
-    let high_water = wal::read_high_water(&disk::beside(database, wal::HIGH_WATER_SUFFIX))?;
-    let high_water = high_water.filter(|high_water| high_water.salts == frames.salts());
-    let count = frames.count(u32::MAX).map_err(reading())?;
-    Ok(Some(Wal {
+    let floor = wal::read_floor(&disk::sidecar_path(database, wal::FLOOR_SUFFIX))?;
+    let floor = floor.filter(|floor| floor.salts == frames.salts());
+    let count = frames.read_valid_frames(u32::MAX).map_err(read_error())?;
+    Ok(Some(WalReport {
         bytes,
         frames: count,
-        committed: frames.committed(),
-        high_water: high_water.map_or(0, |high_water| high_water.frames),
-        end: frames.offset(),
-        behind: frames.leftovers().map_err(reading())?,
+        committed: frames.committed_frames(),
+        floor: floor.map_or(0, |floor| floor.frames),
+        valid_end: frames.offset(),
+        trailing_frames: frames.count_trailing_frames().map_err(read_error())?,
         path,
     }))
 }
 
-/// Has SQLite check the database at `path`, on which no connection is open, and reads our tables. A missing file is an empty
-/// database. Calls `tick` now and then.
+/// Runs the integrity check on the database at `path` and reads its system tables, calling `on_progress` periodically.
+/// The database must not be open. A missing file counts as an empty database.
 ///
-/// SQLite opens the database alone and locked, so that it keeps the index of the WAL in memory instead of a file, and every write
-/// is refused before it reaches the disk. A database without a WAL is opened as one that cannot change.
+/// This never modifies a file. The database is opened in exclusive locking mode, so SQLite keeps the WAL index in
+/// memory, and every write is rejected before it reaches the disk. A database without a WAL is opened as immutable.
 ///
 /// # Errors
 ///
-/// The failures that prevent the check: [`Error::Io`], [`Error::Node`], [`Error::Sqlite`]. Damage is part of the result.
-pub fn database(path: &Path, tick: impl FnMut() + Send + 'static) -> Result<Database, Error> {
-    let nothing = |faults| Database {
+/// Fails only if the check cannot run. Corruption is reported in the result.
+pub fn inspect_database(path: &Path, on_progress: impl FnMut() + Send + 'static) -> Result<DatabaseReport, Error> {
+    let empty_report = |problems| DatabaseReport {
         page_bytes: 0,
         pages: 0,
-        found: Found::Nothing,
+        system_tables: SystemTableStatus::Empty,
         loads: Vec::new(),
-        faults,
+        problems,
     };
     if !path.exists() {
-        return Ok(nothing(Vec::new()));
+        return Ok(empty_report(Vec::new()));
     }
-    let folder = path.parent().unwrap_or(path).to_owned();
-    disk::install(&folder, Arc::new(Untouched));
-    disk::forget();
-    let checked = examine(path, tick);
-    disk::remove(&folder);
-    match checked {
-        Err(error) if error.is_damage() => Ok(nothing(vec![fault(&reason(&error), 0)])),
-        checked => checked,
+    let dir = path.parent().unwrap_or(path).to_owned();
+    disk::install_faults(&dir, Arc::new(RejectWrites));
+    disk::clear_failure();
+    let report = inspect_read_only(path, on_progress);
+    disk::remove_faults(&dir);
+    match report {
+        Err(error) if error.is_corruption() => Ok(empty_report(vec![parse_problem(&error_cause(&error), 0)])),
+        report => report,
     }
 }
 
-fn examine(path: &Path, mut tick: impl FnMut() + Send + 'static) -> Result<Database, Error> {
-    let mut connection = open_unchanged(path)?;
-    connection::stand_in(&connection);
+fn inspect_read_only(path: &Path, mut on_progress: impl FnMut() + Send + 'static) -> Result<DatabaseReport, Error> {
+    let mut connection = open_read_only(path)?;
+    connection::use_placeholder_collations(&connection);
     connection
         .progress_handler(
-            STEPS_PER_TICK,
+            STEPS_PER_PROGRESS_CALLBACK,
             Some(move || {
-                tick();
+                on_progress();
                 false
             }),
         )
-        .map_err(Error::sqlite("watch a check"))?;
-    let number = |sql: &str| connection.query_row(sql, [], |row| row.get::<_, i64>(0));
-    let page_bytes = number("PRAGMA page_size").map_err(Error::sqlite("read the size of a page"))?;
+        .map_err(Error::sqlite("install the progress handler"))?;
+    let query_number = |sql: &str| connection.query_row(sql, [], |row| row.get::<_, i64>(0));
+    let page_bytes = query_number("PRAGMA page_size").map_err(Error::sqlite("read the page size"))?;
     let page_bytes = u64::try_from(page_bytes).unwrap_or(0);
-    let pages = number("PRAGMA page_count").map_err(Error::sqlite("read the number of pages"))?;
-    // The owner of a database may have stored rows that break a CHECK.
-    open::pragma(&connection, "ignore_check_constraints", "ON")?;
-    let mut faults = integrity(&connection, page_bytes)?;
-    let (found, loads) = match system_tables::find(&connection).and_then(|found| Ok((found, loads(&connection)?))) {
-        Err(error) if error.is_damage() => {
-            let fault = fault(&reason(&error), page_bytes);
-            if !faults.contains(&fault) {
-                faults.push(fault);
+    let pages = query_number("PRAGMA page_count").map_err(Error::sqlite("read the page count"))?;
+    // Rows that violate a CHECK constraint are not corruption: the user may have stored them deliberately.
+    open::set_pragma(&connection, "ignore_check_constraints", "ON")?;
+    let mut problems = find_problems(&connection, page_bytes)?;
+    let (found, loads) =
+        match system_tables::read_status(&connection).and_then(|found| Ok((found, read_stored_loads(&connection)?))) {
+            Err(error) if error.is_corruption() => {
+                let problem = parse_problem(&error_cause(&error), page_bytes);
+                if !problems.contains(&problem) {
+                    problems.push(problem);
+                }
+                (SystemTableStatus::Empty, Vec::new())
             }
-            (Found::Nothing, Vec::new())
-        }
-        read => read?,
-    };
-    Ok(Database {
+            read => read?,
+        };
+    Ok(DatabaseReport {
         page_bytes,
         pages: u64::try_from(pages).unwrap_or(0),
-        found,
+        system_tables: found,
         loads,
-        faults,
+        problems,
     })
 }
 
-fn open_unchanged(path: &Path) -> Result<Connection, Error> {
-    if disk::beside(path, "-wal").exists() {
-        return open::open_private(path, &Options::default());
+fn open_read_only(path: &Path) -> Result<Connection, Error> {
+    if disk::sidecar_path(path, "-wal").exists() {
+        return open::open_private(path, &DatabaseOptions::default());
     }
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX | OpenFlags::SQLITE_OPEN_URI;
-    let vfs = vfs::beside(path, vfs::Clock::Wall)?;
-    Connection::open_with_flags_and_vfs(immutable(path), flags, vfs.as_c_str())
+    let vfs = vfs::ensure_registered(path, vfs::VfsClock::Wall)?;
+    Connection::open_with_flags_and_vfs(immutable_uri(path), flags, vfs.as_c_str())
         .map_err(Error::sqlite("open a database"))
 }
 
-/// Returns the URI by which SQLite opens the database at `path` as a file that cannot change.
-fn immutable(path: &Path) -> OsString {
+/// Returns the URI that opens the database at `path` as an immutable file.
+fn immutable_uri(path: &Path) -> OsString {
     let mut name = b"file:".to_vec();
     for byte in path.as_os_str().as_bytes() {
         match byte {
@@ -268,296 +274,310 @@ fn immutable(path: &Path) -> OsString {
     OsString::from_vec(name)
 }
 
-fn integrity(connection: &Connection, page_bytes: u64) -> Result<Vec<Fault>, Error> {
-    let checked = check(connection, Depth::Indexes, FAULTS_MAX);
-    match checked.map_err(Error::sqlite("check the integrity of a database")) {
-        Err(error) if error.is_damage() => Ok(vec![fault(&reason(&error), page_bytes)]),
+fn find_problems(connection: &Connection, page_bytes: u64) -> Result<Vec<IntegrityProblem>, Error> {
+    let report = check_integrity(connection, CheckDepth::Indexes, PROBLEMS_MAX);
+    match report.map_err(Error::sqlite("check database integrity")) {
+        Err(error) if error.is_corruption() => Ok(vec![parse_problem(&error_cause(&error), page_bytes)]),
         Err(error) => Err(error),
-        Ok(checked) => {
-            // A fault may have several lines.
-            let found = checked.damage.iter().chain(&checked.virtual_tables);
+        Ok(report) => {
+            // One message can describe several problems, one per line.
+            let found = report.corruption.iter().chain(&report.virtual_table_problems);
             let lines = found.flat_map(|found| found.lines());
-            Ok(lines.map(|line| fault(line, page_bytes)).collect())
+            Ok(lines.map(|line| parse_problem(line, page_bytes)).collect())
         }
     }
 }
 
-fn loads(connection: &Connection) -> Result<Vec<StoredLoad>, Error> {
-    let is_there = connection
+fn read_stored_loads(connection: &Connection) -> Result<Vec<StoredLoad>, Error> {
+    let table_count = connection
         .query_row(
             "SELECT count(*) FROM sqlite_schema WHERE name='sqlite_quorlite_loads'",
             [],
             |row| row.get::<_, i64>(0),
         )
         .map_err(Error::sqlite("read the schema"))?;
-    if is_there == 0 {
+    if table_count == 0 {
         return Ok(Vec::new());
     }
     load::read_loads(connection)
 }
 
-/// Makes a fault of SQLite's text, which names pages by number, from 1.
-fn fault(text: &str, page_bytes: u64) -> Fault {
+/// Parses a message from SQLite. If it names a page (numbered from 1), the problem includes that page's offset.
+fn parse_problem(text: &str, page_bytes: u64) -> IntegrityProblem {
     let lower = text.to_ascii_lowercase();
     let page = lower.split_once("page ").and_then(|(_, rest)| {
-        let digits = rest.split(|letter: char| !letter.is_ascii_digit()).next()?;
+        let digits = rest.split(|character: char| !character.is_ascii_digit()).next()?;
         digits.parse::<u64>().ok()?.checked_sub(1)
     });
-    Fault {
+    IntegrityProblem {
         offset: page.and_then(|page| page.checked_mul(page_bytes)),
-        text: text.to_owned(),
+        message: text.to_owned(),
     }
 }
 
-/// Returns the message of an error about a file, without the operation.
-fn reason(error: &Error) -> String {
+/// Returns the cause of `error` without the name of the operation.
+fn error_cause(error: &Error) -> String {
     match error {
-        Error::Sqlite { source, .. } => error::text(source),
+        Error::Sqlite { source, .. } => error::sqlite_message(source),
         other => other.to_string(),
     }
 }
 
-/// Refuses all changes of files.
-struct Untouched;
+/// Rejects every operation that would modify a file.
+struct RejectWrites;
 
-impl FileFaults for Untouched {
-    fn on_write(&self, _path: &Path, _offset: u64, _data: &[u8]) -> Action {
-        Action::Fail
+impl FileFaults for RejectWrites {
+    fn on_write(&self, _path: &Path, _offset: u64, _data: &[u8]) -> FaultAction {
+        FaultAction::Fail
     }
 
-    fn on_truncate(&self, _path: &Path, _size: u64) -> Action {
-        Action::Fail
+    fn on_truncate(&self, _path: &Path, _size: u64) -> FaultAction {
+        FaultAction::Fail
     }
 
-    fn on_delete(&self, _path: &Path) -> Action {
-        Action::Fail
+    fn on_delete(&self, _path: &Path) -> FaultAction {
+        FaultAction::Fail
     }
 }
 
-/// Arguments of the check, one for each table.
-const TABLES: &str = "SELECT quote(name) FROM sqlite_schema WHERE type='table' AND rootpage>0 ORDER BY name";
+/// Query for the quoted table names, which are needed to check one table at a time.
+const SELECT_QUOTED_TABLE_NAMES: &str =
+    "SELECT quote(name) FROM sqlite_schema WHERE type='table' AND rootpage>0 ORDER BY name";
 
-const INDEXES: &str =
+const SELECT_QUOTED_INDEX_NAMES: &str =
     "SELECT format('\"%w\"', name) FROM sqlite_schema WHERE type='index' AND rootpage>0 ORDER BY name";
 
-/// Query for the indexes that are sorted by the collation `?1`, with their tables.
-const SORTED_BY: &str = "SELECT DISTINCT i.name, t.name FROM sqlite_schema AS t, pragma_index_list(t.name) AS i, \
+/// Query for the indexes that use the collation `?1`, with their tables.
+const SELECT_INDEXES_WITH_COLLATION: &str = "SELECT DISTINCT i.name, t.name FROM sqlite_schema AS t, pragma_index_list(t.name) AS i, \
                          pragma_index_xinfo(i.name) AS c WHERE t.type='table' AND t.rootpage>0 AND c.coll=?1 COLLATE NOCASE";
 
-/// Start of SQLite's message about an index that has more or fewer entries than its table has rows.
-const WRONG_COUNT: &str = "wrong # of entries in index ";
+/// Prefix of SQLite's message for an index whose entry count differs from its table's row count.
+const WRONG_ENTRY_COUNT_PREFIX: &str = "wrong # of entries in index ";
 
-/// Least number of faults after which SQLite may stop, so that a few that are no damage do not need a second check.
-const FAULTS_MIN: usize = 100;
+/// Lower bound for the problem limit that is passed to SQLite's integrity check. With a lower value, a few harmless
+/// problems could use up the limit, which would force a second run.
+const PROBLEM_LIMIT_MIN: usize = 100;
 
-/// Extent of a check.
+/// How thorough an integrity check is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Depth {
-    /// Checks every page, and that its rows can be read.
+pub(crate) enum CheckDepth {
+    /// Checks that every page is valid and its rows are readable (`PRAGMA quick_check`).
     Pages,
-    /// Also checks that each index holds the rows of its table.
+    /// Also checks that each index matches its table (`PRAGMA integrity_check`).
     Indexes,
 }
 
-/// Result of SQLite's integrity check.
+/// The classified output of SQLite's integrity check.
 #[derive(Debug, Default)]
-pub(crate) struct Checked {
-    /// SQLite's messages about damage.
-    pub(crate) damage: Vec<String>,
-    /// SQLite's messages about virtual tables that contradict themselves.
-    pub(crate) virtual_tables: Vec<String>,
-    /// The reason why not everything could be checked.
-    pub(crate) unchecked: Option<String>,
-    /// Number of faults that are no damage.
-    ignored: usize,
+pub(crate) struct IntegrityReport {
+    /// Messages that indicate corruption.
+    pub(crate) corruption: Vec<String>,
+    /// Messages about internally inconsistent virtual tables.
+    pub(crate) virtual_table_problems: Vec<String>,
+    /// The reason why part of the database could not be checked.
+    pub(crate) skip_reason: Option<String>,
+    /// Number of reported problems that are not corruption.
+    ignored_count: usize,
 }
 
-/// Has SQLite check the database of `connection`, until it has found `damage_max` faults, and tells damage from what the owner of
-/// a sound database may have done.
+/// Runs SQLite's integrity check and separates corruption from harmless problems. Stops after `corruption_max` reports
+/// of corruption.
 ///
-/// A sound file may hold rows that its schema would refuse today: NULL in a column that became NOT NULL later, numbers in one that
-/// became TEXT. And it may need a collation, a tokenizer or a function that only its own program has. SQLite's check reports the
-/// first as faults, and fails because of the second.
+/// An intact file can contain rows that its current schema would reject, such as NULL in a column that later became NOT
+/// NULL, or numbers in a column that became TEXT. SQLite reports these as problems. The file can also need a collation,
+/// tokenizer or function that only its original application provides, which makes the whole check fail.
 ///
 /// ```text
-///  check of all ─┬─ faults ──► those of pages and indexes are damage, those of values are not
-///                └─ fails ───► each table by itself; those that cannot be checked are skipped
+///  full check ─┬─ problems ──► page and index problems are corruption; value problems are not
+///              └─ fails ─────► check each table separately, and skip tables that cannot be checked
 /// ```
 ///
-/// Two more kinds of faults are no damage:
-/// * An index that is sorted by an unknown collation cannot be searched here, so SQLite misses rows in it. It refuses every write
-///   to such an index.
-/// * A full-text index may contradict itself by what its users wrote to it. Its statements fail then, the same on every replica,
-///   and `INSERT INTO t(t) VALUES('rebuild')` repairs it.
+/// Two more kinds of problem are not corruption:
+/// * An index with an unknown collation cannot be searched, so SQLite reports its rows as missing. SQLite rejects all
+///   writes to such an index.
+/// * Users can make a full-text index inconsistent by writing to it. Statements on it then fail identically on every
+///   replica, and `INSERT INTO t(t) VALUES('rebuild')` repairs it.
 ///
 /// # Errors
 ///
-/// The errors of SQLite: a failure of the disk, an interrupt, or damage that prevents the check.
-pub(crate) fn check(connection: &Connection, depth: Depth, damage_max: usize) -> rusqlite::Result<Checked> {
-    let (pragma, unsearchable) = match depth {
-        Depth::Indexes => ("integrity_check", unsearchable(connection)?),
-        Depth::Pages => ("quick_check", Vec::new()),
+/// Fails on a disk error, an interrupt, or corruption that prevents the check from running.
+pub(crate) fn check_integrity(
+    connection: &Connection,
+    depth: CheckDepth,
+    corruption_max: usize,
+) -> rusqlite::Result<IntegrityReport> {
+    let (pragma, ignored_suffixes) = match depth {
+        CheckDepth::Indexes => ("integrity_check", list_ignored_message_suffixes(connection)?),
+        CheckDepth::Pages => ("quick_check", Vec::new()),
     };
-    let check = Check {
+    let check = IntegrityCheck {
         connection,
         pragma,
-        unsearchable,
-        damage_max,
+        ignored_suffixes,
+        corruption_max,
     };
-    let error = match check.run_all() {
-        Err(error) if lacks_something(&error) => error,
-        checked => return checked,
+    let error = match check.check_whole_database() {
+        Err(error) if is_unsupported(&error) => error,
+        report => return report,
     };
-    let mut tables = connection.prepare(TABLES)?;
+    // One unsupported table fails the full check, so fall back to checking the tables one by one.
+    let mut tables = connection.prepare(SELECT_QUOTED_TABLE_NAMES)?;
     let tables: Vec<String> = tables.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
-    let mut checked = Checked {
-        unchecked: Some(error::text(&error)),
-        ..Checked::default()
+    let mut report = IntegrityReport {
+        skip_reason: Some(error::sqlite_message(&error)),
+        ..IntegrityReport::default()
     };
     for table in tables {
-        match check.run(&table) {
-            Err(error) if lacks_something(&error) => {}
-            result => checked.damage.extend(result?.damage),
+        match check.run_pragma(&table) {
+            Err(error) if is_unsupported(&error) => {}
+            result => report.corruption.extend(result?.corruption),
         }
     }
-    checked.damage.truncate(damage_max);
-    Ok(checked)
+    report.corruption.truncate(corruption_max);
+    Ok(report)
 }
 
-/// Returns the ends of messages to ignore: those about indexes that are sorted by a collation which this SQLite lacks.
-fn unsearchable(connection: &Connection) -> rusqlite::Result<Vec<String>> {
-    // Preparing the check looks up all collations. If that fails, so will the check.
+/// Returns the suffixes that identify integrity check messages about an index with an unknown collation. SQLite cannot
+/// search such an index, so these messages do not indicate corruption.
+fn list_ignored_message_suffixes(connection: &Connection) -> rusqlite::Result<Vec<String>> {
+    // Preparing the check resolves every collation, which registers a placeholder for each unknown collation. An error
+    // can be ignored here, because the check itself will then fail too.
     drop(connection.prepare("PRAGMA integrity_check"));
-    let mut ends = Vec::new();
-    for collation in connection::stand_ins(connection)? {
-        let mut statement = connection.prepare(SORTED_BY)?;
+    let mut suffixes = Vec::new();
+    for collation in connection::placeholder_collations(connection)? {
+        let mut statement = connection.prepare(SELECT_INDEXES_WITH_COLLATION)?;
         let mut rows = statement.query([collation])?;
         while let Some(row) = rows.next()? {
             let (index, table): (String, String) = (row.get(0)?, row.get(1)?);
-            ends.push(format!(" index {index}"));
-            ends.push(format!("row not in PRIMARY KEY order for {table}"));
+            suffixes.push(format!(" index {index}"));
+            suffixes.push(format!("row not in PRIMARY KEY order for {table}"));
         }
     }
-    Ok(ends)
+    Ok(suffixes)
 }
 
-/// Checks whether only a collation, a tokenizer, a module or a function is missing here: the file may be sound.
-fn lacks_something(error: &rusqlite::Error) -> bool {
+/// Returns whether `error` only means that a collation, tokenizer, module or function is unavailable. The file may be
+/// intact.
+fn is_unsupported(error: &rusqlite::Error) -> bool {
     error.sqlite_error_code() == Some(ErrorCode::Unknown)
 }
 
-/// A check with the faults that it ignores.
-struct Check<'c> {
+/// The parameters of one integrity check.
+struct IntegrityCheck<'c> {
     connection: &'c Connection,
     pragma: &'static str,
-    /// See [`unsearchable`].
-    unsearchable: Vec<String>,
-    damage_max: usize,
+    /// See [`list_ignored_message_suffixes`].
+    ignored_suffixes: Vec<String>,
+    corruption_max: usize,
 }
 
-impl Check<'_> {
+impl IntegrityCheck<'_> {
     /// Checks the whole database.
-    fn run_all(&self) -> rusqlite::Result<Checked> {
-        let wanted = self.damage_max.max(FAULTS_MIN);
-        let checked = self.run(&wanted.to_string())?;
-        if checked.ignored == 0 || checked.damage.len() + checked.ignored < wanted {
-            return Ok(checked);
+    fn check_whole_database(&self) -> rusqlite::Result<IntegrityReport> {
+        let limit = self.corruption_max.max(PROBLEM_LIMIT_MIN);
+        let report = self.run_pragma(&limit.to_string())?;
+        if report.ignored_count == 0 || report.corruption.len() + report.ignored_count < limit {
+            return Ok(report);
         }
-        // SQLite stopped at faults that are no damage. It reports those of pages first, but there may be others of indexes.
-        self.run(&i32::MAX.to_string())
+        // Ignored problems used up SQLite's limit. Page problems are reported first, but index problems may have been
+        // left out, so run again without a limit.
+        self.run_pragma(&i32::MAX.to_string())
     }
 
-    /// Runs the check with `argument`: a table, or the number of faults after which SQLite stops.
-    fn run(&self, argument: &str) -> rusqlite::Result<Checked> {
+    /// Runs the PRAGMA with `argument`, which is a table name or a problem limit.
+    fn run_pragma(&self, argument: &str) -> rusqlite::Result<IntegrityReport> {
         let mut statement = self
             .connection
             .prepare(&format!("PRAGMA {}({argument})", self.pragma))?;
         let mut rows = statement.query([])?;
-        let mut checked = Checked::default();
-        while checked.damage.len() < self.damage_max
+        let mut report = IntegrityReport::default();
+        while report.corruption.len() < self.corruption_max
             && let Some(row) = rows.next()?
         {
-            let fault: String = row.get(0)?;
-            if is_of_values(&fault) || self.is_of_search(&fault) {
-                checked.ignored += 1;
-            } else if is_of_virtual_table(&fault) {
-                checked.ignored += 1;
-                checked.virtual_tables.push(fault);
-            } else if fault != "ok" {
-                checked.damage.push(fault);
+            let problem: String = row.get(0)?;
+            if is_value_problem(&problem) || self.is_collation_problem(&problem) {
+                report.ignored_count += 1;
+            } else if is_virtual_table_problem(&problem) {
+                report.ignored_count += 1;
+                report.virtual_table_problems.push(problem);
+            } else if problem != "ok" {
+                report.corruption.push(problem);
             }
         }
-        Ok(checked)
+        Ok(report)
     }
 
-    /// Checks whether a fault only says that an index cannot be searched here. The number of its entries is known all the same.
-    fn is_of_search(&self, fault: &str) -> bool {
-        !fault.starts_with(WRONG_COUNT) && self.unsearchable.iter().any(|end| fault.ends_with(end))
+    /// Returns whether `problem` results from searching an index with an unknown collation. A wrong entry count does
+    /// not depend on the collation, so it is still corruption.
+    fn is_collation_problem(&self, problem: &str) -> bool {
+        !problem.starts_with(WRONG_ENTRY_COUNT_PREFIX) && self.ignored_suffixes.iter().any(|end| problem.ends_with(end))
     }
 }
 
-/// Checks whether a virtual table found the fault in the content of its own tables.
+/// Returns whether a virtual table reported `problem` about its shadow tables.
 ///
 /// Source: the messages in SQLite's `fts3.c`, `fts5_main.c` and `rtree.c`.
-fn is_of_virtual_table(fault: &str) -> bool {
-    let heads = [
+fn is_virtual_table_problem(problem: &str) -> bool {
+    let prefixes = [
         "fts5: corrupt",
         "malformed inverted index for FTS",
         "unable to validate the inverted index for FTS",
         "In RTree ",
     ];
-    heads.iter().any(|head| fault.starts_with(head))
+    prefixes.iter().any(|prefix| problem.starts_with(prefix))
 }
 
-/// Checks whether a fault is about a value that its column would refuse today, or that an older SQLite rounded otherwise.
+/// Returns whether `problem` is about a value rather than about corruption. Either the value violates its column's
+/// current definition, or an older SQLite version rounded the value differently.
 ///
 /// Source: the messages in SQLite's `pragma.c`.
-fn is_of_values(fault: &str) -> bool {
-    let is_typed = fault.starts_with("non-") && fault.contains(" value in ");
-    let heads = [
+fn is_value_problem(problem: &str) -> bool {
+    let is_type_mismatch = problem.starts_with("non-") && problem.contains(" value in ");
+    let prefixes = [
         "NULL value in ",
         "NUMERIC value in ",
         "TEXT value in ",
         "CHECK constraint failed in ",
     ];
-    is_typed
-        || heads.iter().any(|head| fault.starts_with(head))
-        || fault.contains(" stores an imprecise floating-point value ")
+    is_type_mismatch
+        || prefixes.iter().any(|prefix| problem.starts_with(prefix))
+        || problem.contains(" stores an imprecise floating-point value ")
 }
 
-impl Writer {
-    /// Rebuilds all indexes from their tables, durably, if SQLite finds no damage afterwards. Blocks for as long as that takes.
+impl DatabaseWriter {
+    /// Rebuilds all indexes, and commits durably if the database then passes the integrity check. Blocks until done.
     ///
     /// # Errors
     ///
-    /// [`Error::Unsound`] with the remaining damage, [`Error::Sqlite`]: nothing was changed. The writer must not be used any more.
+    /// [`Error::CorruptDatabase`] if corruption remains, or [`Error::Sqlite`]. The database is then unchanged, and the
+    /// writer must not be used again.
     pub fn rebuild_indexes(&mut self) -> Result<(), Error> {
         self.begin()?;
-        let rebuilt = self.past_authorizer(|connection| {
-            rebuild(connection)?;
-            check(connection, Depth::Indexes, 1)
+        let rebuilt = self.without_authorizer(|connection| {
+            reindex_all(connection)?;
+            check_integrity(connection, CheckDepth::Indexes, 1)
         });
-        let checked = rebuilt.map_err(Error::sqlite("make the indexes anew"))?;
-        let failed = |message| Error::Unsound {
-            what: "make the indexes anew".to_owned(),
+        let report = rebuilt.map_err(Error::sqlite("rebuild the indexes"))?;
+        let failed = |message| Error::CorruptDatabase {
+            what: "rebuild the indexes".to_owned(),
             message,
         };
-        if let Some(fault) = checked.damage.into_iter().next() {
-            return Err(failed(fault));
+        if let Some(problem) = report.corruption.into_iter().next() {
+            return Err(failed(problem));
         }
         self.commit()?.map_err(|error| failed(error.message))?;
         self.make_durable().map(drop)
     }
 }
 
-/// Rebuilds the indexes that can be searched here.
-fn rebuild(connection: &Connection) -> rusqlite::Result<()> {
-    let mut indexes = connection.prepare(INDEXES)?;
+/// Rebuilds every index whose collation is available.
+fn reindex_all(connection: &Connection) -> rusqlite::Result<()> {
+    let mut indexes = connection.prepare(SELECT_QUOTED_INDEX_NAMES)?;
     let indexes: Vec<String> = indexes.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
     for index in indexes {
         match connection.execute_batch(&format!("REINDEX main.{index}")) {
-            // Only its own program has the collation of this index: nothing is written to it here.
-            Err(error) if lacks_something(&error) => {}
+            // Only the original application has this index's collation, so Quorlite never writes to the index.
+            Err(error) if is_unsupported(&error) => {}
             rebuilt => rebuilt?,
         }
     }

@@ -1,45 +1,46 @@
-//! Computes the time of a log entry, and gives it to plain SQLite connections, for tests that compare replicas with SQLite.
+//! Computes the timestamps of log entries, and lets tests run plain SQLite at a given time.
 //!
-//! `'now'` and `CURRENT_TIMESTAMP` come from SQLite's VFS, so a comparison needs this clock below SQLite. To rewrite `'now'`
-//! in SQL texts would miss defaults, triggers and views, and break SQLite's rules on what is deterministic.
+//! SQLite gets `'now'` and `CURRENT_TIMESTAMP` from its VFS, so a test that compares a replica with plain SQLite has to
+//! inject the clock there. Rewriting `'now'` in the SQL would miss defaults, triggers and views, and would bypass
+//! SQLite's rules about which expressions are deterministic.
 
 use std::path::Path;
 
 use rusqlite::{Connection, OpenFlags};
 
 use crate::error::Error;
-use crate::ffi::vfs::{self, BoundClock, Clock};
+use crate::ffi::vfs::{self, ClockGuard, VfsClock};
 
-/// Longest that a proposer's clock may be behind the latest entry before time goes back: the clocks of nodes differ a little,
-/// and proposals overtake each other.
-pub const BEHIND_MAX_US: i64 = 1_000_000;
+/// Maximum clock skew that is absorbed without moving time backward. Small differences are normal, because node clocks
+/// drift and proposals can be reordered.
+pub const SKEW_MAX_US: i64 = 1_000_000;
 
-/// Returns the time of an entry that was proposed at `clock_us` by its proposer's clock, and follows on an entry of `last_us`.
+/// Returns the timestamp of an entry that was proposed at `clock_us`, given the previous entry's timestamp `last_us`.
+/// All times are in microseconds since the Unix epoch.
 ///
-/// This is the proposer's time. If that is at most [`BEHIND_MAX_US`] behind, it is `last_us` and a microsecond. Further behind,
-/// time goes back: the clock before was wrong, and all later entries would have nearly the same time until it is reached.
-pub fn following(last_us: i64, clock_us: i64) -> i64 {
-    if clock_us <= last_us && last_us.saturating_sub(clock_us) <= BEHIND_MAX_US {
+/// The result is normally `clock_us`. If `clock_us` is behind `last_us` by at most [`SKEW_MAX_US`], the result is
+/// `last_us + 1`, so that time keeps increasing. If `clock_us` is further behind, `last_us` is assumed to have come
+/// from a clock that was set too far ahead, and time moves backward to `clock_us`. Otherwise all later entries would
+/// get nearly the same timestamp until real time caught up.
+pub fn next_timestamp(last_us: i64, clock_us: i64) -> i64 {
+    if clock_us <= last_us && last_us.saturating_sub(clock_us) <= SKEW_MAX_US {
         last_us.saturating_add(1)
     } else {
         clock_us
     }
 }
 
-/// Opens an empty database in memory, without our authorizer, functions and limits: only with the VFS, for its clock.
-///
-/// # Errors
-///
-/// [`Error::Sqlite`] when SQLite refuses.
-pub fn plain_database() -> Result<Connection, Error> {
+/// Opens an empty in-memory database that uses Quorlite's VFS for its clock, but none of Quorlite's authorizers,
+/// functions or limits.
+pub fn open_plain_database() -> Result<Connection, Error> {
     let memory = Path::new(":memory:");
-    let vfs = vfs::beside(memory, Clock::Entry)?;
+    let vfs = vfs::ensure_registered(memory, VfsClock::Entry)?;
     Connection::open_with_flags_and_vfs(memory, OpenFlags::default(), vfs.as_c_str())
-        .map_err(Error::sqlite("open a database in memory"))
+        .map_err(Error::sqlite("open an in-memory database"))
 }
 
-/// Runs `work` at the time `clock_us`, microseconds since 1970 UTC, for the connections of this thread.
-pub fn at<T>(clock_us: i64, work: impl FnOnce() -> T) -> T {
-    let _clock = BoundClock::bind(clock_us);
+/// Runs `work` with this thread's SQLite clock set to `clock_us` (microseconds since the Unix epoch).
+pub fn with_sqlite_clock<T>(clock_us: i64, work: impl FnOnce() -> T) -> T {
+    let _clock = ClockGuard::bind(clock_us);
     work()
 }

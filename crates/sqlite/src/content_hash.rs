@@ -1,17 +1,19 @@
-//! Hashes the content of a database, to compare replicas.
+//! Hashes the logical content of a database, so that replicas can be checked for divergence.
 //!
-//! The content is what a user can tell apart: the text of the schema, `user_version`, `application_id`, and the rows of all
-//! tables, also of shadow tables and SQLite's own, but not of ours. The history of the file does not matter: neither free pages
-//! nor the order of inserts, neither VACUUM nor batches.
+//! The hash covers everything that a user can observe: the schema SQL, `user_version`, `application_id`, and the rows
+//! of all tables. That includes shadow tables and SQLite's internal tables, but not Quorlite's system tables. Physical
+//! layout is irrelevant. For example, two databases with the same rows have the same hash even if the rows were
+//! inserted in a different order or in different batches, or one database was vacuumed.
 //!
 //! ```text
 //!  hash of:  format | user_version | application_id
-//!            'S' type name table sql      each schema row, by type and name
-//!            'T' name columns             each table that has pages of its own, by name
-//!            'R' rowid? cell…             its rows, in key order
+//!            'S' type name table sql      each schema row, ordered by type and name
+//!            'T' name columns             each table that has its own pages, ordered by name
+//!            'R' rowid? cell…             the table's rows, in key order
 //! ```
 //!
-//! Memory is constant: one row. Fields have their lengths, so that no two contents give the same bytes.
+//! Only one row is in memory at a time. Fields are length-prefixed, so different contents never encode to the same
+//! bytes.
 
 use std::time::Duration;
 
@@ -20,41 +22,44 @@ use command::rows::CellRef;
 use rusqlite::{Connection, ffi};
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::check::{self, Checked, Depth};
+use crate::check::{self, CheckDepth, IntegrityReport};
 use crate::error::Error;
-use crate::ffi::statement::StatementError;
+use crate::ffi::statement::SqlError;
 use crate::generations::Generation;
-use crate::open::{self, Options};
-use crate::read::pool::Readers;
-use crate::read::reader::{self, Cancel, Clock};
-use crate::transfer::dump::quoted;
+use crate::open::{self, DatabaseOptions};
+use crate::read::pool::ReaderPool;
+use crate::read::reader::{self, MonotonicClock, QueryCancelToken};
+use crate::transfer::dump::quote_identifier;
 use crate::transfer::stream::{SnapshotGuard, SnapshotLimits};
 
 #[cfg(test)]
 mod tests;
 
-/// Version of the hash, which is hashed first: a new version must not look like a divergence.
-const FORMAT: u64 = 1;
+/// Version of the hash format, which is the first input to the hash. Changing the format changes every hash, so a new
+/// format must be rolled out in a way that replicas do not mistake for divergence.
+const HASH_FORMAT_VERSION: u64 = 1;
 
-/// Longest time that [`content_hash`] holds its snapshot: enough for some hundred gigabytes at the speed of a disk.
-const AGE_MAX: Duration = Duration::from_secs(600);
+/// Maximum snapshot age for [`content_hash`], enough to read a few hundred gigabytes at disk speed.
+const SNAPSHOT_AGE_MAX: Duration = Duration::from_secs(600);
 
-/// Names that may stand for the rowid, unless a column has them.
+/// The names under which SQLite exposes the rowid. A name is unusable in a table that has a column with that name.
 const ROWID_NAMES: [&str; 3] = ["rowid", "_rowid_", "oid"];
 
-const SCHEMA: &str = "SELECT type, name, tbl_name, sql FROM sqlite_schema \
+/// Query for the schema rows, excluding Quorlite's system tables.
+const SELECT_SCHEMA: &str = "SELECT type, name, tbl_name, sql FROM sqlite_schema \
                       WHERE tbl_name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' ORDER BY type, name";
 
-/// Query for the tables with pages of their own: shadow tables, but not their virtual tables.
-const TABLES: &str = "SELECT s.name, l.wr FROM sqlite_schema AS s JOIN pragma_table_list AS l ON l.name=s.name \
+/// Query for the tables that have their own pages. This includes shadow tables but not virtual tables.
+const SELECT_TABLES: &str = "SELECT s.name, l.wr FROM sqlite_schema AS s JOIN pragma_table_list AS l ON l.name=s.name \
                       WHERE s.type='table' AND s.rootpage>0 AND l.schema='main' \
                       AND s.name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' ORDER BY s.name";
 
-/// Query for the stored columns; a virtual generated column is computed from them.
-const COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, 'main') WHERE hidden IN (0, 3) ORDER BY cid";
+/// Query for a table's stored columns. Virtual generated columns are omitted, because they are derived from the stored
+/// columns.
+const SELECT_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, 'main') WHERE hidden IN (0, 3) ORDER BY cid";
 
-/// Queries for the rows of our own tables, in an order that is the same everywhere.
-const MEMORY: [&str; 5] = [
+/// Queries for the rows of the system tables, each in a deterministic order.
+const SYSTEM_TABLE_QUERIES: [&str; 5] = [
     "SELECT * FROM sqlite_quorlite ORDER BY id",
     "SELECT * FROM sqlite_quorlite_keys ORDER BY idx",
     "SELECT * FROM sqlite_quorlite_replies ORDER BY idx",
@@ -62,191 +67,198 @@ const MEMORY: [&str; 5] = [
     "SELECT * FROM sqlite_quorlite_loads ORDER BY id",
 ];
 
-/// Query for the terms that order the index of a primary key. This is a total order: the key is unique under its collations.
-const PRIMARY_KEY: &str = "SELECT format('\"%w\" COLLATE \"%w\" %s', x.name, x.coll, iif(x.\"desc\", 'DESC', 'ASC')) \
+/// Query that builds the ORDER BY terms for a table's primary key. No two rows compare equal under these terms, because
+/// the terms use the same collations as the key's uniqueness constraint.
+const SELECT_PRIMARY_KEY_TERMS: &str = "SELECT format('\"%w\" COLLATE \"%w\" %s', x.name, x.coll, iif(x.\"desc\", 'DESC', 'ASC')) \
                            FROM pragma_index_list(?1, 'main') AS l JOIN pragma_index_xinfo(l.name, 'main') AS x \
                            WHERE l.origin='pk' AND x.key ORDER BY x.seqno";
 
-/// A content hash, and where it was taken.
+/// A content hash and the log index at which it was computed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ContentHash {
-    /// Index of the last entry applied in the hashed snapshot; 0 before the first.
+pub struct SnapshotHash {
+    /// The applied index of the hashed snapshot, or 0 if no entry has been applied.
     pub index: u64,
     /// XXH3-64 of the content.
     pub hash: u64,
 }
 
-/// Result of verifying one snapshot, to be compared with the results of other replicas at the same index.
+/// The result of verifying a snapshot. Replicas compare their results for the same log index.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verified {
+pub struct VerificationResult {
     /// The content hash.
-    pub content: u64,
-    /// XXH3-64 of our own tables: row, keys, windows, loads.
-    pub memory: u64,
-    /// Result of SQLite's own check.
-    pub verdict: Verdict,
+    pub content_hash: u64,
+    /// XXH3-64 of the system tables, which contain the replica state, the idempotency keys with their stored replies,
+    /// and the loads in progress.
+    pub system_tables_hash: u64,
+    /// The result of SQLite's integrity check.
+    pub integrity: IntegrityStatus,
 }
 
-/// Result of SQLite's own check of a database.
+/// The result of SQLite's integrity check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
-    /// The pages and indexes have no fault.
-    Sound,
-    /// The first fault.
-    Unsound(String),
-    /// The check failed, for this reason. A virtual table may not open: its own tables are damaged, or this node lacks its module.
+pub enum IntegrityStatus {
+    /// All pages and indexes are valid.
+    Intact,
+    /// The database is corrupt. Contains the first problem found.
+    Corrupt(String),
+    /// The check could not complete, for the given reason. For example, a virtual table fails to open if its shadow
+    /// tables are corrupt or its module is missing on this node.
     Unknown(String),
 }
 
-/// A snapshot of a database whose content is to be hashed.
-pub struct Content {
+/// A read transaction that is kept open so that the database can be hashed at a fixed log index.
+pub struct ContentSnapshot {
     snapshot_guard: SnapshotGuard,
 }
 
-/// A running hash over rows.
-struct Digest<'p> {
+/// A streaming hash over rows.
+struct RowHasher<'p> {
     hasher: Xxh3,
-    /// Bytes of one row: the hasher is faster with larger pieces.
+    /// Buffers one row, because the hasher is faster with larger inputs.
     buffer: Vec<u8>,
     rows: u64,
     progress: &'p mut dyn FnMut(u64),
 }
 
-/// A table to be hashed.
 struct Table {
     name: String,
     columns: Vec<String>,
-    key: Key,
+    key: RowOrderKey,
 }
 
-/// The key that orders a table's rows.
-enum Key {
-    /// The rowid, by a name that no column has.
+/// The key that determines the order of a table's rows.
+enum RowOrderKey {
+    /// The rowid, under an alias that no column shadows.
     Rowid(&'static str),
-    /// The rowid, which cannot be read: columns have all its names.
+    /// The rowid, which cannot be selected because columns shadow all of its aliases.
     Shadowed,
-    /// The primary key: terms of an ORDER BY.
+    /// The primary key, as ORDER BY terms.
     Primary(Vec<String>),
 }
 
-/// Hashes the current content of the database of `readers`. Blocks until all of it is read.
+/// Hashes the current content of the database behind `readers`. Blocks until the whole database has been read.
 ///
 /// # Errors
 ///
-/// As [`Content::hash`].
-pub fn content_hash(readers: &Readers) -> Result<ContentHash, Error> {
+/// See [`ContentSnapshot::hash`].
+pub fn content_hash(readers: &ReaderPool) -> Result<SnapshotHash, Error> {
     let limits = SnapshotLimits {
-        age_max: AGE_MAX,
-        cancel: Cancel::new(),
+        age_max: SNAPSHOT_AGE_MAX,
+        cancel: QueryCancelToken::new(),
     };
     readers.pin_content(limits)?.hash(&mut |_| ())
 }
 
-impl Content {
-    /// Takes a snapshot of the content now; hashing may take place later, on any thread.
-    ///
-    /// # Errors
-    ///
-    /// The errors of opening and reading.
+impl ContentSnapshot {
+    /// Takes a snapshot now. It can be hashed later, on any thread.
     pub fn pin(
         generation: &Generation,
-        options: &Options,
-        clock: Clock,
+        options: &DatabaseOptions,
+        clock: MonotonicClock,
         limits: SnapshotLimits,
     ) -> Result<Self, Error> {
         SnapshotGuard::take(generation, options, clock, limits).map(|snapshot_guard| Self { snapshot_guard })
     }
 
-    /// Returns the position of the last entry that was applied in this snapshot.
+    /// Returns the position of the last entry applied in this snapshot.
     pub fn position(&self) -> Option<Position> {
         self.snapshot_guard.state().applied
     }
 
-    /// Hashes the content. Blocks until the whole database is read; calls `progress` with the number of rows so far, every
-    /// thousand rows.
+    /// Hashes the content. Blocks until the whole database has been read. Every 1,024 rows, calls `progress` with the
+    /// number of rows hashed so far.
     ///
     /// # Errors
     ///
-    /// [`Error::Interrupted`] once [`SnapshotLimits::cancel`] was used, [`Error::Expired`] past its age.
-    pub fn hash(self, progress: &mut dyn FnMut(u64)) -> Result<ContentHash, Error> {
-        Ok(ContentHash {
+    /// [`Error::Interrupted`] if [`SnapshotLimits::cancel`] is triggered, and [`Error::SnapshotExpired`] if the
+    /// snapshot exceeds its maximum age.
+    pub fn hash(self, progress: &mut dyn FnMut(u64)) -> Result<SnapshotHash, Error> {
+        Ok(SnapshotHash {
             index: self.position().map_or(0, |position| position.index),
-            hash: self.digest(progress)?,
+            hash: self.hash_content(progress)?,
         })
     }
 
-    /// Hashes the content and our own tables, and has SQLite check every page and index. Blocks several times as long as
-    /// [`Self::hash`].
+    /// Hashes the content and the system tables, and runs SQLite's integrity check on every page and index. Takes
+    /// several times as long as [`Self::hash`].
     ///
     /// # Errors
     ///
-    /// As [`Self::hash`]; [`Error::Unsound`] when the pages are so damaged that the content cannot be read.
-    pub fn verify(&self) -> Result<Verified, Error> {
-        let content = self.digest(&mut |_| ())?;
-        let memory = self.memory().map_err(|error| self.snapshot_guard.stopped(error))?;
-        Ok(Verified {
-            content,
-            memory,
-            verdict: self.check()?,
+    /// The errors of [`Self::hash`], and [`Error::CorruptDatabase`] if corruption makes the content unreadable.
+    pub fn verify(&self) -> Result<VerificationResult, Error> {
+        let content_hash = self.hash_content(&mut |_| ())?;
+        let system_tables_hash = self
+            .hash_system_tables()
+            .map_err(|error| self.snapshot_guard.convert_error(error))?;
+        Ok(VerificationResult {
+            content_hash,
+            system_tables_hash,
+            integrity: self.check_integrity()?,
         })
     }
 
-    fn digest(&self, progress: &mut dyn FnMut(u64)) -> Result<u64, Error> {
-        let mut digest = Digest::new(progress);
-        self.feed(&mut digest)
-            .map_err(|error| self.snapshot_guard.stopped(error))?;
-        Ok(digest.hasher.digest())
+    fn hash_content(&self, progress: &mut dyn FnMut(u64)) -> Result<u64, Error> {
+        let mut row_hasher = RowHasher::new(progress);
+        self.add_content_to_hasher(&mut row_hasher)
+            .map_err(|error| self.snapshot_guard.convert_error(error))?;
+        Ok(row_hasher.hasher.digest())
     }
 
-    fn memory(&self) -> Result<u64, StatementError> {
-        let mut nobody = |_| ();
-        let mut digest = Digest::new(&mut nobody);
-        for sql in MEMORY {
-            digest.number(FORMAT);
-            self.rows(sql, None, |cells| digest.row(b'M', cells))?;
+    fn hash_system_tables(&self) -> Result<u64, SqlError> {
+        let mut no_progress = |_| ();
+        let mut row_hasher = RowHasher::new(&mut no_progress);
+        for sql in SYSTEM_TABLE_QUERIES {
+            row_hasher.add_number(HASH_FORMAT_VERSION);
+            self.for_each_row(sql, None, |cells| row_hasher.add_row(b'M', cells))?;
         }
-        Ok(digest.hasher.digest())
+        Ok(row_hasher.hasher.digest())
     }
 
-    /// Has SQLite check the file. If the check fails, that is part of the result: the content is compared all the same.
-    fn check(&self) -> Result<Verdict, Error> {
+    /// Runs SQLite's integrity check. A check that cannot complete yields [`IntegrityStatus::Unknown`] rather than an
+    /// error, so that the content hash can still be compared with other replicas.
+    fn check_integrity(&self) -> Result<IntegrityStatus, Error> {
         let connection = self.snapshot_guard.connection();
-        // The owner of a database may have stored rows that break a CHECK.
-        open::pragma(connection, "ignore_check_constraints", "ON")?;
-        match check::check(connection, Depth::Indexes, 1) {
-            Ok(Checked { damage, unchecked, .. }) => Ok(match (damage.into_iter().next(), unchecked) {
-                (Some(fault), _) => Verdict::Unsound(fault),
-                (None, Some(why)) => Verdict::Unknown(why),
-                (None, None) => Verdict::Sound,
+        // Rows that violate a CHECK constraint are not corruption: the user may have stored them deliberately.
+        open::set_pragma(connection, "ignore_check_constraints", "ON")?;
+        match check::check_integrity(connection, CheckDepth::Indexes, 1) {
+            Ok(IntegrityReport {
+                corruption,
+                skip_reason,
+                ..
+            }) => Ok(match (corruption.into_iter().next(), skip_reason) {
+                (Some(problem), _) => IntegrityStatus::Corrupt(problem),
+                (None, Some(reason)) => IntegrityStatus::Unknown(reason),
+                (None, None) => IntegrityStatus::Intact,
             }),
             Err(error) => {
-                self.snapshot_guard.check()?;
-                let error = StatementError::from(error);
-                // This may come from a virtual table, too: there was no user's command that could have caused it.
-                if error.primary() == ffi::SQLITE_CORRUPT {
-                    return Ok(Verdict::Unsound(error.message));
+                self.snapshot_guard.check_limits()?;
+                let error = SqlError::from(error);
+                // A virtual table can also return SQLITE_CORRUPT. That counts as corruption here, because no user
+                // statement can have caused it.
+                if error.primary_code() == ffi::SQLITE_CORRUPT {
+                    return Ok(IntegrityStatus::Corrupt(error.message));
                 }
-                reader::node_failure(&error).map_or(Ok(Verdict::Unknown(error.message)), Err)
+                reader::node_failure(&error).map_or(Ok(IntegrityStatus::Unknown(error.message)), Err)
             }
         }
     }
 
-    fn feed(&self, digest: &mut Digest<'_>) -> Result<(), StatementError> {
-        digest.number(FORMAT);
+    fn add_content_to_hasher(&self, row_hasher: &mut RowHasher<'_>) -> Result<(), SqlError> {
+        row_hasher.add_number(HASH_FORMAT_VERSION);
         for pragma in ["PRAGMA user_version", "PRAGMA application_id"] {
-            self.rows(pragma, None, |cells| digest.row(b'P', cells))?;
+            self.for_each_row(pragma, None, |cells| row_hasher.add_row(b'P', cells))?;
         }
-        self.rows(SCHEMA, None, |cells| digest.row(b'S', cells))?;
-        for table in self.tables()? {
-            digest.table(&table);
-            self.rows(&table.select(), None, |cells| digest.row(b'R', cells))?;
+        self.for_each_row(SELECT_SCHEMA, None, |cells| row_hasher.add_row(b'S', cells))?;
+        for table in self.list_tables()? {
+            row_hasher.add_table(&table);
+            self.for_each_row(&table.select_sql(), None, |cells| row_hasher.add_row(b'R', cells))?;
         }
         Ok(())
     }
 
-    fn tables(&self) -> Result<Vec<Table>, StatementError> {
+    fn list_tables(&self) -> Result<Vec<Table>, SqlError> {
         let mut found = Vec::new();
-        self.rows(TABLES, None, |cells| {
+        self.for_each_row(SELECT_TABLES, None, |cells| {
             if let [CellRef::Text(name), CellRef::Integer(without_rowid)] = cells {
                 found.push((String::from_utf8_lossy(name).into_owned(), *without_rowid == 0));
             }
@@ -254,86 +266,88 @@ impl Content {
         found
             .into_iter()
             .map(|(name, has_rowid)| {
-                let columns = self.texts(COLUMNS, &name)?;
+                let columns = self.query_strings(SELECT_COLUMNS, &name)?;
                 let key = if has_rowid {
-                    Key::of_rowid(&columns)
+                    RowOrderKey::for_rowid(&columns)
                 } else {
-                    Key::Primary(self.texts(PRIMARY_KEY, &name)?)
+                    RowOrderKey::Primary(self.query_strings(SELECT_PRIMARY_KEY_TERMS, &name)?)
                 };
                 Ok(Table { name, columns, key })
             })
             .collect()
     }
 
-    /// Returns the texts that the statement `sql` finds for a table.
-    fn texts(&self, sql: &str, table: &str) -> Result<Vec<String>, StatementError> {
-        let mut texts = Vec::new();
-        self.rows(sql, Some(table), |cells| {
+    /// Runs `sql` with `table` as its parameter, and returns the single text column of each row.
+    fn query_strings(&self, sql: &str, table: &str) -> Result<Vec<String>, SqlError> {
+        let mut strings = Vec::new();
+        self.for_each_row(sql, Some(table), |cells| {
             if let [CellRef::Text(text)] = cells {
-                texts.push(String::from_utf8_lossy(text).into_owned());
+                strings.push(String::from_utf8_lossy(text).into_owned());
             }
         })?;
-        Ok(texts)
+        Ok(strings)
     }
 
-    /// Runs a statement like [`SnapshotGuard::rows`], with a `show` that cannot fail.
-    fn rows(
+    /// Like [`SnapshotGuard::for_each_row`], but with a callback that cannot fail.
+    fn for_each_row(
         &self,
         sql: &str,
         parameter: Option<&str>,
-        mut show: impl FnMut(&[CellRef<'_>]),
-    ) -> Result<(), StatementError> {
-        self.snapshot_guard.rows(sql, parameter, |cells| {
-            show(cells);
+        mut on_row: impl FnMut(&[CellRef<'_>]),
+    ) -> Result<(), SqlError> {
+        self.snapshot_guard.for_each_row(sql, parameter, |cells| {
+            on_row(cells);
             Ok(())
         })
     }
 }
 
-/// Lists the tables whose rowids can be read: the quoted name of each, and a name for its rowid.
-pub(crate) fn rowid_tables(connection: &Connection) -> rusqlite::Result<Vec<(String, &'static str)>> {
-    let mut tables = connection.prepare(TABLES)?;
+/// Lists the tables that have a readable rowid, each as its quoted name and a usable rowid alias.
+pub(crate) fn list_rowid_tables(connection: &Connection) -> rusqlite::Result<Vec<(String, &'static str)>> {
+    let mut tables = connection.prepare(SELECT_TABLES)?;
     let found: Vec<(String, bool)> = tables
         .query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?
         .collect::<Result<_, _>>()?;
-    let mut columns = connection.prepare(COLUMNS)?;
-    let mut named = Vec::new();
+    let mut columns = connection.prepare(SELECT_COLUMNS)?;
+    let mut rowid_tables = Vec::new();
     for (name, _) in found.into_iter().filter(|(_, without_rowid)| !without_rowid) {
         let columns: Vec<String> = columns
             .query_map([&name], |row| row.get(0))?
             .collect::<Result<_, _>>()?;
-        if let Key::Rowid(rowid) = Key::of_rowid(&columns) {
-            named.push((quoted(&name), rowid));
+        if let RowOrderKey::Rowid(rowid) = RowOrderKey::for_rowid(&columns) {
+            rowid_tables.push((quote_identifier(&name), rowid));
         }
     }
-    Ok(named)
+    Ok(rowid_tables)
 }
 
-impl Key {
-    fn of_rowid(columns: &[String]) -> Self {
-        let is_free = |name: &&str| !columns.iter().any(|column| column.eq_ignore_ascii_case(name));
+impl RowOrderKey {
+    fn for_rowid(columns: &[String]) -> Self {
+        let is_unshadowed = |name: &&str| !columns.iter().any(|column| column.eq_ignore_ascii_case(name));
         ROWID_NAMES
             .into_iter()
-            .find(is_free)
+            .find(is_unshadowed)
             .map_or(Self::Shadowed, Self::Rowid)
     }
 }
 
 impl Table {
-    /// Returns a query for all rows in the order of the key, whatever indexes there are.
-    fn select(&self) -> String {
-        let columns: Vec<String> = self.columns.iter().map(|column| quoted(column)).collect();
-        let (columns, name) = (columns.join(", "), quoted(&self.name));
+    /// Returns a query that selects all rows in key order, regardless of which indexes exist.
+    fn select_sql(&self) -> String {
+        let columns: Vec<String> = self.columns.iter().map(|column| quote_identifier(column)).collect();
+        let (columns, name) = (columns.join(", "), quote_identifier(&self.name));
         match &self.key {
-            Key::Rowid(rowid) => format!("SELECT {rowid}, {columns} FROM main.{name} NOT INDEXED ORDER BY {rowid}"),
-            // Without an index, SQLite reads the rows in the order of their rowids.
-            Key::Shadowed => format!("SELECT {columns} FROM main.{name} NOT INDEXED"),
-            Key::Primary(terms) => format!("SELECT {columns} FROM main.{name} ORDER BY {}", terms.join(", ")),
+            RowOrderKey::Rowid(rowid) => {
+                format!("SELECT {rowid}, {columns} FROM main.{name} NOT INDEXED ORDER BY {rowid}")
+            }
+            // A table scan returns rows in rowid order.
+            RowOrderKey::Shadowed => format!("SELECT {columns} FROM main.{name} NOT INDEXED"),
+            RowOrderKey::Primary(terms) => format!("SELECT {columns} FROM main.{name} ORDER BY {}", terms.join(", ")),
         }
     }
 }
 
-impl<'p> Digest<'p> {
+impl<'p> RowHasher<'p> {
     fn new(progress: &'p mut dyn FnMut(u64)) -> Self {
         Self {
             hasher: Xxh3::new(),
@@ -344,26 +358,26 @@ impl<'p> Digest<'p> {
     }
 }
 
-impl Digest<'_> {
-    fn number(&mut self, number: u64) {
+impl RowHasher<'_> {
+    fn add_number(&mut self, number: u64) {
         self.hasher.update(&number.to_le_bytes());
     }
 
-    fn table(&mut self, table: &Table) {
+    fn add_table(&mut self, table: &Table) {
         let columns = table.columns.iter().map(|column| CellRef::Text(column.as_bytes()));
         let cells: Vec<CellRef<'_>> = [CellRef::Text(table.name.as_bytes())]
             .into_iter()
             .chain(columns)
             .collect();
-        self.row(b'T', &cells);
+        self.add_row(b'T', &cells);
     }
 
-    fn row(&mut self, kind: u8, cells: &[CellRef<'_>]) {
+    fn add_row(&mut self, kind: u8, cells: &[CellRef<'_>]) {
         self.buffer.clear();
         self.buffer.push(kind);
         self.buffer.extend_from_slice(&(cells.len() as u64).to_le_bytes());
         for cell in cells {
-            self.cell(*cell);
+            self.encode_cell(*cell);
         }
         self.hasher.update(&self.buffer);
         self.rows += 1;
@@ -372,7 +386,7 @@ impl Digest<'_> {
         }
     }
 
-    fn cell(&mut self, cell: CellRef<'_>) {
+    fn encode_cell(&mut self, cell: CellRef<'_>) {
         match cell {
             CellRef::Null => self.buffer.push(0),
             CellRef::Integer(value) => {
@@ -383,12 +397,12 @@ impl Digest<'_> {
                 self.buffer.push(2);
                 self.buffer.extend_from_slice(&value.to_bits().to_le_bytes());
             }
-            CellRef::Text(text) => self.bytes(3, text),
-            CellRef::Blob(bytes) => self.bytes(4, bytes),
+            CellRef::Text(text) => self.encode_bytes(3, text),
+            CellRef::Blob(bytes) => self.encode_bytes(4, bytes),
         }
     }
 
-    fn bytes(&mut self, tag: u8, bytes: &[u8]) {
+    fn encode_bytes(&mut self, tag: u8, bytes: &[u8]) {
         self.buffer.push(tag);
         self.buffer.extend_from_slice(&(bytes.len() as u64).to_le_bytes());
         self.buffer.extend_from_slice(bytes);

@@ -1,11 +1,15 @@
-//! Records disk failures, keeps disk space free for the log, and flushes and deletes large files in pieces.
+//! Disk failure tracking, reserved disk space for the log, and incremental fsync and deletion of large files.
 //!
-//! SQLite is synchronous: a failed operation is recorded for the thread on which it happened, and the caller of a statement
-//! finds it there afterwards, whatever result code SQLite made of it (D4). A file whose flush failed is poisoned: it is never
-//! flushed again (D5). A lack of space, memory or descriptors is told apart from a defect ([`Failure::is_shortage`]), since it
-//! can be waited out.
+//! SQLite's result codes do not reliably distinguish a failing disk from a failing statement. The VFS therefore records
+//! each failure in a thread-local slot, which works because SQLite is synchronous. The caller clears the slot with
+//! [`clear_failure`], runs a statement, and then calls [`check_failure`], regardless of what SQLite returned (D4).
+//! Running out of disk space, memory or file descriptors is reported separately
+//! ([`LocalFailure::is_resource_exhausted`]), because the node can wait and retry.
 //!
-//! A simulator takes the place of the disk below a folder when it [`install`]s its [`FileFaults`].
+//! A file whose fsync has failed is poisoned and is never synced again (D5).
+//!
+//! The simulator injects disk faults by registering a [`FileFaults`] implementation for a directory with
+//! [`install_faults`].
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -26,74 +30,76 @@ use crate::error::Error;
 #[cfg(test)]
 mod tests;
 
-/// Watches the files below a folder, with every write and flush, and decides what becomes of each operation before it is
-/// carried out.
+/// Fault injection hooks for the files in a directory. Each `on_` method is called before an operation and decides the
+/// outcome of that operation. Each `after_` method reports an operation that has completed.
 pub trait FileFaults: Send + Sync {
-    /// A file is opened, or created.
-    fn on_open(&self, _path: &Path) -> Action {
-        Action::Proceed
+    /// Called before a file is opened or created.
+    fn on_open(&self, _path: &Path) -> FaultAction {
+        FaultAction::Proceed
     }
-    /// `length` bytes are read at `offset`; [`Action::Pretend`] is taken as [`Action::Proceed`].
-    fn on_read(&self, _path: &Path, _offset: u64, _length: usize) -> Action {
-        Action::Proceed
+    /// Called before `length` bytes are read at `offset`. [`FaultAction::Pretend`] is treated as
+    /// [`FaultAction::Proceed`].
+    fn on_read(&self, _path: &Path, _offset: u64, _length: usize) -> FaultAction {
+        FaultAction::Proceed
     }
-    /// `data` is written at `offset`.
-    fn on_write(&self, _path: &Path, _offset: u64, _data: &[u8]) -> Action {
-        Action::Proceed
+    /// Called before `data` is written at `offset`.
+    fn on_write(&self, _path: &Path, _offset: u64, _data: &[u8]) -> FaultAction {
+        FaultAction::Proceed
     }
-    /// The file is cut or grown to `size` bytes.
-    fn on_truncate(&self, _path: &Path, _size: u64) -> Action {
-        Action::Proceed
+    /// Called before a file is truncated or extended to `size` bytes.
+    fn on_truncate(&self, _path: &Path, _size: u64) -> FaultAction {
+        FaultAction::Proceed
     }
-    /// Called before everything written to the file so far is flushed.
-    fn on_sync(&self, _path: &Path) -> Action {
-        Action::Proceed
+    /// Called before a file is fsynced.
+    fn on_sync(&self, _path: &Path) -> FaultAction {
+        FaultAction::Proceed
     }
-    /// The names in a folder are flushed.
-    fn on_sync_folder(&self, _folder: &Path) -> Action {
-        Action::Proceed
+    /// Called before a directory is fsynced.
+    fn on_sync_dir(&self, _dir: &Path) -> FaultAction {
+        FaultAction::Proceed
     }
-    /// A flush has succeeded: what was written before it is durable.
-    fn synced(&self, _path: &Path) {}
-    /// The file is deleted.
-    fn on_delete(&self, _path: &Path) -> Action {
-        Action::Proceed
+    /// Called after a successful fsync. All earlier writes to the file are now durable.
+    fn after_sync(&self, _path: &Path) {}
+    /// Called before a file is deleted.
+    fn on_delete(&self, _path: &Path) -> FaultAction {
+        FaultAction::Proceed
     }
-    /// A temporary file is created in a folder: what SQLite sorts, or needs to undo a statement.
-    fn on_temporary(&self, _folder: &Path) -> Action {
-        Action::Proceed
+    /// Called before SQLite creates a temporary file in a directory, e.g. for a sort or a statement journal.
+    fn on_create_temporary_file(&self, _dir: &Path) -> FaultAction {
+        FaultAction::Proceed
     }
-    /// The file, or a copy of it, has got another name too.
-    fn linked(&self, _path: &Path, _to: &Path) {}
+    /// Called after a file has been hard-linked or copied to another path.
+    fn after_link(&self, _path: &Path, _to: &Path) {}
 }
 
-/// The decision of [`FileFaults`] about an operation.
+/// The outcome that [`FileFaults`] chooses for an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
-    /// The operation is carried out.
+pub enum FaultAction {
+    /// Perform the operation.
     Proceed,
-    /// The operation is reported as done, and nothing happens to the file.
+    /// Report success without touching the file, e.g. to simulate a disk that ignores fsync.
     Pretend,
-    /// The operation fails as on a broken disk.
+    /// Fail with an I/O error.
     Fail,
-    /// The operation fails as on a full disk.
+    /// Fail with a disk-full error.
     Full,
 }
 
-/// A disk or memory failure that our VFS or allocator saw.
+/// A disk or memory failure recorded by Quorlite's VFS or allocator.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure {
+pub struct LocalFailure {
     /// The operation, such as `write`.
     pub operation: &'static str,
-    /// The file; `None` for a temporary file and for memory.
+    /// The affected file or directory, if there is one.
     pub path: Option<PathBuf>,
-    /// Message of the operating system.
+    /// The error message from the operating system.
     pub message: String,
-    /// Nothing is broken: there is no room, no memory or no descriptor now, or no right to a temporary file.
-    pub is_shortage: bool,
+    /// Whether the failure is temporary: the node ran out of disk space, memory or file descriptors, or was not
+    /// permitted to create a temporary file.
+    pub is_resource_exhausted: bool,
 }
 
-impl fmt::Display for Failure {
+impl fmt::Display for LocalFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.path {
             Some(path) => write!(f, "{} {}: {}", self.operation, path.display(), self.message),
@@ -102,54 +108,57 @@ impl fmt::Display for Failure {
     }
 }
 
-/// The operation of a [`Failure`] of an entry that takes more memory than there is for it.
-pub(crate) const HOLD: &str = "hold in memory";
+/// The value of [`LocalFailure::operation`] which indicates that applying a log entry exceeded this node's memory
+/// limit.
+pub(crate) const MEMORY_LIMIT_OPERATION: &str = "allocate memory";
 
-impl Failure {
-    /// Returns the error of the operation `what`, which has failed because of this.
-    fn error(self, what: &str) -> Error {
+impl LocalFailure {
+    /// Converts this failure into an [`Error`]. `what` is the verb phrase that completes "could not ...".
+    fn into_error(self, what: &str) -> Error {
         let (what, message) = (what.to_owned(), self.to_string());
-        match self.is_shortage {
-            true if self.operation == HOLD => Error::NoMemory(self.message),
-            true => Error::Shortage { what, message },
-            false => Error::Node { what, message },
+        match self.is_resource_exhausted {
+            true if self.operation == MEMORY_LIMIT_OPERATION => Error::OutOfMemory(self.message),
+            true => Error::ResourceExhausted { what, message },
+            false => Error::NodeFailure { what, message },
         }
     }
 }
 
-type Installed = Vec<(PathBuf, Arc<dyn FileFaults>)>;
+type Injectors = Vec<(PathBuf, Arc<dyn FileFaults>)>;
 
-/// The watchers, by the folders that they watch.
-static INSTALLED: Mutex<Installed> = Mutex::new(Vec::new());
-/// The files of which a flush has failed.
-static POISONED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
-/// Spares healthy nodes the lock of [`POISONED`].
+/// The installed fault injectors, each with its directory.
+static INJECTORS: Mutex<Injectors> = Mutex::new(Vec::new());
+/// Files whose fsync has failed.
+static POISONED_FILES: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+/// Whether any file has ever been poisoned. While this is false, [`is_poisoned`] does not need to lock
+/// [`POISONED_FILES`].
 static ANY_POISONED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
-    /// The failure seen on this thread since [`forget`].
-    static FAILURE: RefCell<Option<Failure>> = const { RefCell::new(None) };
+    /// The failure recorded on this thread since [`clear_failure`].
+    static RECORDED_FAILURE: RefCell<Option<LocalFailure>> = const { RefCell::new(None) };
 }
 
-/// Lets `faults` watch every file below `prefix` that is opened from now on.
+/// Installs `faults` for every file under `prefix` that is opened from now on, replacing any injector with the same
+/// prefix.
 ///
-/// This counts as a new process on these files: flush failures below `prefix` are forgotten. Replaces the watcher that was
-/// installed under the same prefix.
-pub fn install(prefix: impl Into<PathBuf>, faults: Arc<dyn FileFaults>) {
+/// Installing an injector simulates a process restart, so files under `prefix` are no longer poisoned.
+pub fn install_faults(prefix: impl Into<PathBuf>, faults: Arc<dyn FileFaults>) {
     let prefix = prefix.into();
-    remove(&prefix);
-    INSTALLED.lock().push((prefix, faults));
+    remove_faults(&prefix);
+    INJECTORS.lock().push((prefix, faults));
 }
 
-/// Removes the watcher of `prefix`, and forgets flush failures below it; files that are open keep their watcher.
-pub fn remove(prefix: &Path) {
-    INSTALLED.lock().retain(|(installed, _)| installed != prefix);
-    POISONED.lock().retain(|path| !path.starts_with(prefix));
+/// Removes the fault injector for `prefix` and unpoisons the files under it. Files that are already open keep their
+/// injector.
+pub fn remove_faults(prefix: &Path) {
+    INJECTORS.lock().retain(|(installed, _)| installed != prefix);
+    POISONED_FILES.lock().retain(|path| !path.starts_with(prefix));
 }
 
-/// Returns the watcher of `path`: the one with the longest prefix.
-pub(crate) fn watcher(path: &Path) -> Option<Arc<dyn FileFaults>> {
-    INSTALLED
+/// Returns the fault injector with the longest prefix that matches `path`.
+pub(crate) fn injector_for(path: &Path) -> Option<Arc<dyn FileFaults>> {
+    INJECTORS
         .lock()
         .iter()
         .filter(|(prefix, _)| path.starts_with(prefix))
@@ -157,333 +166,332 @@ pub(crate) fn watcher(path: &Path) -> Option<Arc<dyn FileFaults>> {
         .map(|(_, faults)| Arc::clone(faults))
 }
 
-/// Carries out `operation`, unless the watcher answers `question` otherwise.
-pub(crate) fn act(
-    watcher: Option<&dyn FileFaults>,
-    question: impl FnOnce(&dyn FileFaults) -> Action,
+/// Runs `operation` unless `injector` injects a different outcome through `hook`.
+pub(crate) fn with_faults(
+    injector: Option<&dyn FileFaults>,
+    hook: impl FnOnce(&dyn FileFaults) -> FaultAction,
     operation: impl FnOnce() -> io::Result<()>,
 ) -> io::Result<()> {
-    match watcher.map_or(Action::Proceed, question) {
-        Action::Proceed => operation(),
-        Action::Pretend => Ok(()),
-        Action::Fail => Err(io::Error::other("injected")),
-        Action::Full => Err(ErrorKind::StorageFull.into()),
+    match injector.map_or(FaultAction::Proceed, hook) {
+        FaultAction::Proceed => operation(),
+        FaultAction::Pretend => Ok(()),
+        FaultAction::Fail => Err(io::Error::other("injected")),
+        FaultAction::Full => Err(ErrorKind::StorageFull.into()),
     }
 }
 
-/// Makes the name of `path`, or its deletion, durable by a flush of its folder.
+/// Fsyncs the parent directory of `path`, which makes the file's creation or deletion durable.
 ///
 /// # Errors
 ///
-/// The error of the folder or the watcher, with the folder's name; `path` is poisoned then (D5).
-pub(crate) fn sync_folder_of(path: &Path, watcher: Option<&dyn FileFaults>) -> io::Result<()> {
-    let Some(folder) = path.parent() else {
+/// On failure, `path` is poisoned (D5). The error names the directory.
+pub(crate) fn sync_parent_dir(path: &Path, injector: Option<&dyn FileFaults>) -> io::Result<()> {
+    let Some(dir) = path.parent() else {
         return Ok(());
     };
-    let flush = || File::open(folder)?.sync_all();
-    act(watcher, |it| it.on_sync_folder(folder), flush).map_err(|error| {
+    let sync = || File::open(dir)?.sync_all();
+    with_faults(injector, |faults| faults.on_sync_dir(dir), sync).map_err(|error| {
         poison(path);
-        io::Error::new(error.kind(), format!("flush {}: {error}", folder.display()))
+        io::Error::new(
+            error.kind(),
+            format!("could not sync directory {}: {error}", dir.display()),
+        )
     })
 }
 
-/// Returns the path of the file that belongs to `database` and ends in `suffix`, such as `-wal`.
-pub(crate) fn beside(database: &Path, suffix: &str) -> PathBuf {
+/// Appends `suffix`, such as `-wal`, to the path of `database`.
+pub(crate) fn sidecar_path(database: &Path, suffix: &str) -> PathBuf {
     let mut name = database.as_os_str().to_owned();
     name.push(suffix);
     name.into()
 }
 
-/// Removes the file at `path`, if there is one.
-///
-/// # Errors
-///
-/// [`Error::Io`].
-pub(crate) fn remove_if_there(path: &Path) -> Result<(), Error> {
+pub(crate) fn remove_if_exists(path: &Path) -> Result<(), Error> {
     match fs::remove_file(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         result => result.map_err(Error::io(format!("remove {}", path.display()))),
     }
 }
 
-/// Opens a file that SQLite does not have open.
-///
-/// # Errors
-///
-/// The error of the file or the watcher.
-pub(crate) fn open(path: &Path, options: &OpenOptions) -> io::Result<File> {
-    act(watcher(path).as_deref(), |it| it.on_open(path), || Ok(()))?;
+/// Opens a file, subject to fault injection. SQLite must not have the file open.
+pub(crate) fn open_file(path: &Path, options: &OpenOptions) -> io::Result<File> {
+    with_faults(injector_for(path).as_deref(), |faults| faults.on_open(path), || Ok(()))?;
     options.open(path)
 }
 
-/// Writes to a file that [`open`] has opened.
-///
-/// # Errors
-///
-/// The error of the file or the watcher.
+/// Writes to a file from [`open_file`], subject to fault injection.
 pub(crate) fn write_at(file: &File, path: &Path, offset: u64, data: &[u8]) -> io::Result<()> {
     let write = || file.write_all_at(data, offset);
-    act(watcher(path).as_deref(), |it| it.on_write(path, offset, data), write)
+    with_faults(
+        injector_for(path).as_deref(),
+        |faults| faults.on_write(path, offset, data),
+        write,
+    )
 }
 
-/// Flushes a file that no connection has open. After a failure its content is not used any more.
+/// Fsyncs a file that no connection has open.
 ///
 /// # Errors
 ///
-/// The error of the file or the watcher; `path` is poisoned then (D5).
+/// On failure, `path` is poisoned and its content must not be used (D5).
 pub(crate) fn sync_file(path: &Path) -> io::Result<()> {
-    sync_by(path, || File::open(path)?.sync_all())
+    sync_with(path, || File::open(path)?.sync_all())
 }
 
-/// Flushes a file like [`sync_file`], by calling `flush`.
-///
-/// # Errors
-///
-/// As [`sync_file`].
-pub(crate) fn sync_by(path: &Path, flush: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-    let watcher = watcher(path);
-    act(watcher.as_deref(), |it| it.on_sync(path), flush).inspect_err(|_| poison(path))?;
-    if let Some(watcher) = watcher {
-        watcher.synced(path);
+/// Like [`sync_file`], but calls `sync` to perform the fsync.
+pub(crate) fn sync_with(path: &Path, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    let injector = injector_for(path);
+    with_faults(injector.as_deref(), |faults| faults.on_sync(path), sync).inspect_err(|_| poison(path))?;
+    if let Some(injector) = injector {
+        injector.after_sync(path);
     }
     Ok(())
 }
 
-/// Records that a flush of `path` failed: none succeeds any more in this process.
+/// Records that an fsync of `path` failed. All later fsyncs of the file in this process fail too.
 pub(crate) fn poison(path: &Path) {
-    POISONED.lock().insert(path.to_owned());
+    POISONED_FILES.lock().insert(path.to_owned());
     ANY_POISONED.store(true, Ordering::Release);
 }
 
-/// Checks whether a flush of `path` failed before.
+/// Returns whether an earlier fsync of `path` failed.
 pub(crate) fn is_poisoned(path: &Path) -> bool {
-    ANY_POISONED.load(Ordering::Acquire) && POISONED.lock().contains(path)
+    ANY_POISONED.load(Ordering::Acquire) && POISONED_FILES.lock().contains(path)
 }
 
-/// Checks whether `error` only says that there is no room, memory or descriptor now.
-pub(crate) fn is_shortage(error: &io::Error) -> bool {
-    const SHORTAGES: [i32; 5] = [libc::ENOSPC, libc::EDQUOT, libc::ENOMEM, libc::EMFILE, libc::ENFILE];
-    let is_named = error.raw_os_error().is_some_and(|code| SHORTAGES.contains(&code));
-    // A watcher's error has no number.
-    is_named || error.kind() == ErrorKind::StorageFull
+/// Returns whether `error` means that disk space, memory or file descriptors ran out.
+pub(crate) fn is_resource_exhausted(error: &io::Error) -> bool {
+    const EXHAUSTION_CODES: [i32; 5] = [libc::ENOSPC, libc::EDQUOT, libc::ENOMEM, libc::EMFILE, libc::ENFILE];
+    let has_exhaustion_code = error
+        .raw_os_error()
+        .is_some_and(|code| EXHAUSTION_CODES.contains(&code));
+    // Injected errors have no errno.
+    has_exhaustion_code || error.kind() == ErrorKind::StorageFull
 }
 
-/// Records a failure for this thread. The first one stays until it is taken, but a defect replaces a shortage.
-pub(crate) fn note(failure: Failure) {
-    FAILURE.with_borrow_mut(|noted| {
-        let is_worse = |before: &Failure| before.is_shortage && !failure.is_shortage;
-        if noted.as_ref().is_none_or(is_worse) {
-            *noted = Some(failure);
+/// Records a failure in this thread's failure slot. If the slot is occupied, the earlier failure is kept, except that a
+/// permanent failure replaces resource exhaustion.
+pub(crate) fn record_failure(failure: LocalFailure) {
+    RECORDED_FAILURE.with_borrow_mut(|recorded| {
+        let should_replace = |before: &LocalFailure| before.is_resource_exhausted && !failure.is_resource_exhausted;
+        if recorded.as_ref().is_none_or(should_replace) {
+            *recorded = Some(failure);
         }
     });
 }
 
-/// Takes the failure seen on this thread since [`forget`] if it is a shortage, and leaves any other.
-pub(crate) fn take_shortage() -> Option<Failure> {
-    FAILURE.with_borrow_mut(|noted| noted.take_if(|failure| failure.is_shortage))
+/// Takes this thread's recorded failure if it is resource exhaustion. Any other failure stays recorded.
+pub(crate) fn take_exhaustion() -> Option<LocalFailure> {
+    RECORDED_FAILURE.with_borrow_mut(|recorded| recorded.take_if(|failure| failure.is_resource_exhausted))
 }
 
-/// Returns `error` of the operation `what`, or the shortage behind it, if one was seen on this thread since [`forget`].
-pub(crate) fn explain(what: &str, error: Error) -> Error {
-    match take_shortage() {
-        Some(shortage) => shortage.error(what),
+/// Takes the resource exhaustion recorded on this thread and returns it as an [`Error`] for the operation `what`.
+/// Returns `error` if no exhaustion was recorded.
+pub(crate) fn take_exhaustion_error_or(what: &str, error: Error) -> Error {
+    match take_exhaustion() {
+        Some(exhaustion) => exhaustion.into_error(what),
         None => error,
     }
 }
 
-/// Forgets the failure of this thread: another operation begins.
-pub(crate) fn forget() {
-    FAILURE.with_borrow_mut(|noted| *noted = None);
+/// Clears this thread's recorded failure. Call this before starting an operation.
+pub(crate) fn clear_failure() {
+    RECORDED_FAILURE.with_borrow_mut(|recorded| *recorded = None);
 }
 
-/// Takes the failure seen on this thread since [`forget`], and returns it as the error of the operation `what`.
+/// Takes the failure recorded on this thread since [`clear_failure`], if any, and returns it as an error. `what` is the
+/// verb phrase that completes "could not ..." in the error message.
 ///
 /// # Errors
 ///
-/// [`Error::Node`] for a defect; [`Error::Shortage`] and [`Error::NoMemory`] for failures that can be waited out.
-pub(crate) fn check(what: &str) -> Result<(), Error> {
-    FAILURE.take().map_or(Ok(()), |failure| Err(failure.error(what)))
+/// [`Error::NodeFailure`] for a permanent failure, and [`Error::ResourceExhausted`] or [`Error::OutOfMemory`] for a
+/// retryable failure.
+pub(crate) fn check_failure(what: &str) -> Result<(), Error> {
+    RECORDED_FAILURE
+        .take()
+        .map_or(Ok(()), |failure| Err(failure.into_error(what)))
 }
 
-/// Bytes that a thread may add to files between two queries of the free space.
-const UNCHECKED_BYTES: u64 = 1 << 20;
+/// Bytes that a thread may append to files between two free space checks.
+const SPACE_CHECK_INTERVAL_BYTES: u64 = 1 << 20;
 
-/// Bytes that a transaction of the writer may add before the first query.
+/// Bytes that a write transaction may append before its first free space check.
 const TRANSACTION_UNCHECKED_BYTES: u64 = 4 << 20;
 
-/// Bytes on each disk that SQLite's files may not take.
-static KEPT_BYTES: AtomicU64 = AtomicU64::new(0);
+/// Bytes of free space on each disk that are reserved for the Raft log. SQLite's files must not grow into this space.
+static RESERVED_BYTES: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// Bytes that this thread may add before the next query.
-    static UNCHECKED: Cell<u64> = const { Cell::new(0) };
+    /// Bytes that this thread may append before its next free space check.
+    static UNCHECKED_BYTES_LEFT: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Keeps the last `bytes` of each disk free of SQLite's files from now on.
+/// Reserves the last `bytes` of free space on each disk for the Raft log.
 ///
-/// They are for the log. A statement can write as much as a disk holds; then the log could not go on, and the node would stop.
-pub fn keep_free_space(bytes: u64) {
-    KEPT_BYTES.store(bytes, Ordering::Relaxed);
+/// Without a reserve, a single statement could fill the disk. The next log append would then fail and stop the node.
+pub fn reserve_free_space(bytes: u64) {
+    RESERVED_BYTES.store(bytes, Ordering::Relaxed);
 }
 
-/// Begins a transaction of the writer on this thread.
+/// Marks the start of a write transaction on this thread.
 ///
-/// Small transactions do not query the free space. So entries of the log can be applied as long as there is any room, also the
-/// one that skips an entry which had too little.
+/// Small transactions skip the free space check, so they can be applied as long as the disk has any space left. This
+/// matters when apply is paused at a large write because the disk is nearly full. The leader may then decide to skip
+/// that write, and this node must still be able to commit the small transaction that records the skip.
 pub(crate) fn begin_transaction() {
-    UNCHECKED.set(TRANSACTION_UNCHECKED_BYTES);
+    UNCHECKED_BYTES_LEFT.set(TRANSACTION_UNCHECKED_BYTES);
 }
 
-/// Ends the transaction of this thread: what is written next belongs to none.
+/// Marks the end of this thread's write transaction, so that the next append to a file checks the free space.
 pub(crate) fn end_transaction() {
-    UNCHECKED.set(0);
+    UNCHECKED_BYTES_LEFT.set(0);
 }
 
-/// Checks whether a file in `folder` may grow by `bytes`. Queries the free space of the disk now and then.
-pub fn take_free_space(folder: &Path, bytes: u64) -> bool {
-    if let Some(left) = UNCHECKED.get().checked_sub(bytes) {
-        UNCHECKED.set(left);
+/// Returns whether a file in `dir` may grow by `bytes` without using the space reserved for the Raft log. To keep
+/// writes cheap, this calls `statvfs` only about once per MiB.
+pub fn try_claim_space(dir: &Path, bytes: u64) -> bool {
+    if let Some(left) = UNCHECKED_BYTES_LEFT.get().checked_sub(bytes) {
+        UNCHECKED_BYTES_LEFT.set(left);
         return true;
     }
-    let kept = KEPT_BYTES.load(Ordering::Relaxed);
-    // If the disk does not tell, the write fails once it is full.
-    let has_room = kept == 0
-        || rustix::fs::statvfs(folder).map_or(true, |disk| {
-            disk.f_bavail.saturating_mul(disk.f_frsize) >= kept.saturating_add(bytes)
+    let reserved = RESERVED_BYTES.load(Ordering::Relaxed);
+    // If `statvfs` fails, allow the write. The write itself will fail if the disk is full.
+    let has_space = reserved == 0
+        || rustix::fs::statvfs(dir).map_or(true, |disk| {
+            disk.f_bavail.saturating_mul(disk.f_frsize) >= reserved.saturating_add(bytes)
         });
-    if has_room {
-        UNCHECKED.set(UNCHECKED_BYTES);
+    if has_space {
+        UNCHECKED_BYTES_LEFT.set(SPACE_CHECK_INTERVAL_BYTES);
     }
-    has_room
+    has_space
 }
 
-/// Bytes that are flushed at a time.
-const FLUSH_PIECE_BYTES: usize = 2 << 20;
+/// Bytes written between two fsyncs.
+const SYNC_CHUNK_BYTES: usize = 2 << 20;
 
-/// Flushes a long file in pieces while it is written, so that other flushes on the disk do not wait.
+/// Fsyncs a large file incrementally while it is being written, to avoid stalling other fsyncs on the same disk.
 ///
-/// A flush writes all that the system holds of a file at once, and every other flush on that disk waits for it: a quarter of a
-/// second for a gigabyte. If it is done in pieces, others wait for ten milliseconds at most, and the whole takes hardly longer
+/// An fsync writes all of a file's dirty pages, and other fsyncs on the disk wait for it: about 250 ms per gigabyte.
+/// Syncing in chunks limits that stall to 10 ms and barely increases the total time
 /// (docs/internals/design-decisions.md#build-network-and-file-optimizations).
 #[derive(Debug, Default)]
-pub struct PacedFlush {
-    unflushed_bytes: usize,
+pub struct IncrementalSync {
+    unsynced_bytes: usize,
 }
 
-impl PacedFlush {
-    /// Counts `bytes` that were written to `file`, and flushes it once they are a piece.
+impl IncrementalSync {
+    /// Records that `bytes` were written to `file`, and fsyncs the file once a full chunk has accumulated.
     ///
     /// # Errors
     ///
-    /// The error of the flush: the content of the file is not used any more.
-    pub fn wrote(&mut self, file: &File, bytes: usize) -> io::Result<()> {
-        self.unflushed_bytes += bytes;
-        if self.unflushed_bytes < FLUSH_PIECE_BYTES {
+    /// If the fsync fails, the file's content must not be used.
+    pub fn record_write(&mut self, file: &File, bytes: usize) -> io::Result<()> {
+        self.unsynced_bytes += bytes;
+        if self.unsynced_bytes < SYNC_CHUNK_BYTES {
             return Ok(());
         }
-        self.unflushed_bytes = 0;
+        self.unsynced_bytes = 0;
         file.sync_data()
     }
 }
 
-/// Prefix of the names of folders that are of no use after a crash: the next start removes them.
-pub(crate) const SCRATCH: &str = "scratch-";
+/// Name prefix of temporary directories, which are removed at the next startup.
+pub(crate) const SCRATCH_PREFIX: &str = "scratch-";
 
-/// Bytes that are cut off a file at a time. If the file system tells the disk which blocks are free (`discard`), a disk may take
-/// a millisecond for each MiB, and do nothing else meanwhile (docs/internals/design-decisions.md#build-network-and-file-optimizations).
-const REMOVAL_PIECE_BYTES: u64 = 4 << 20;
+/// Bytes truncated per step when deleting a large file. With the `discard` mount option, a disk can block for 1 ms per
+/// freed MiB (docs/internals/design-decisions.md#build-network-and-file-optimizations).
+const REMOVAL_CHUNK_BYTES: u64 = 4 << 20;
 
-/// Pause between two cuts.
+/// Pause between two truncation steps.
 const REMOVAL_PAUSE: Duration = Duration::from_millis(50);
 
-/// Removes the folders of databases, at once or in pieces.
+/// The strategy for deleting database directories.
 ///
-/// To remove a file of a gigabyte takes a second, and stops every flush on its disk for half of one: the file system frees all
-/// blocks in the next commit of its journal. So a running node removes large files in pieces, on a thread of its own:
+/// Deleting a 1 GB file takes a second and stalls every fsync on the disk for half a second, because the file system
+/// frees all blocks in its next journal commit. A running node therefore deletes large files incrementally on a
+/// background thread:
 ///
 /// ```text
-///  db/7 ──rename──► db/scratch-gone-7 ──► cut by 4 MiB each 50 ms ──► removed
-///                          └── a crash: the next start goes on ◄──┘
+///  db/7 ──rename──► db/scratch-deleting-7 ──► truncate 4 MiB every 50 ms ──► deleted
+///                          └── after a crash, startup resumes ◄──┘
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileRemover {
-    /// Removes a folder on the caller's thread, at once.
-    AtOnce,
-    /// Removes a folder on a thread of its own, in pieces; its name is free at once.
-    InPieces,
+    /// Deletes the directory on the calling thread.
+    Immediate,
+    /// Renames the directory immediately, and deletes it incrementally on a background thread.
+    Incremental,
 }
 
 impl FileRemover {
-    /// Removes `folder`, none of whose files is open. Failures of the thread are only logged: the next start tries again.
-    ///
-    /// # Errors
-    ///
-    /// The errors of the file system.
-    pub(crate) fn remove(self, folder: &Path) -> io::Result<()> {
-        if self == FileRemover::AtOnce {
-            return fs::remove_dir_all(folder);
+    /// Deletes `dir`, which must contain no open files. Failures on the background thread are only logged, because the
+    /// next startup retries the deletion.
+    pub(crate) fn remove(self, dir: &Path) -> io::Result<()> {
+        if self == FileRemover::Immediate {
+            return fs::remove_dir_all(dir);
         }
-        let scratch = scratch_path(folder);
-        if scratch != folder && fs::rename(folder, &scratch).is_err() {
-            // An earlier folder of this name is still being removed.
-            return fs::remove_dir_all(folder);
+        let scratch = deletion_path(dir);
+        if scratch != dir && fs::rename(dir, &scratch).is_err() {
+            // The rename fails if an earlier directory with the same name is still being deleted.
+            return fs::remove_dir_all(dir);
         }
         let thread = thread::Builder::new().name("removal".to_owned());
-        let moved = scratch.clone();
-        match thread.spawn(move || remove_in_pieces(&moved)) {
+        let dir_to_remove = scratch.clone();
+        match thread.spawn(move || remove_incrementally(&dir_to_remove)) {
             Ok(_) => Ok(()),
             Err(_) => fs::remove_dir_all(scratch),
         }
     }
 }
 
-/// Returns the name under which `folder` is removed. After a crash, the next start removes folders of such names.
-fn scratch_path(folder: &Path) -> PathBuf {
-    let name = folder.file_name().unwrap_or_default().to_string_lossy();
-    if name.starts_with(SCRATCH) {
-        return folder.to_owned();
+/// Returns the scratch name that `dir` has while it is being deleted. Startup removes directories with such names.
+fn deletion_path(dir: &Path) -> PathBuf {
+    let name = dir.file_name().unwrap_or_default().to_string_lossy();
+    if name.starts_with(SCRATCH_PREFIX) {
+        return dir.to_owned();
     }
-    folder.with_file_name(format!("{SCRATCH}gone-{name}"))
+    dir.with_file_name(format!("{SCRATCH_PREFIX}deleting-{name}"))
 }
 
-fn remove_in_pieces(folder: &Path) {
+fn remove_incrementally(dir: &Path) {
     let remove = || -> io::Result<()> {
-        for entry in fs::read_dir(folder)? {
-            shrink(&entry?.path())?;
+        for entry in fs::read_dir(dir)? {
+            shrink_file(&entry?.path())?;
         }
-        fs::remove_dir_all(folder)
+        fs::remove_dir_all(dir)
     };
     match remove() {
-        // Another node of this process may have opened the same directory, and removed it.
+        // NotFound is fine: another node in this process may have opened the same data directory and already deleted
+        // `dir`.
         Err(error) if error.kind() != ErrorKind::NotFound => {
-            tracing::warn!(%error, folder = %folder.display(), "old database not removed; the next start tries again");
+            tracing::warn!(%error, dir = %dir.display(), "could not remove old database; removal will be retried at the next startup");
         }
         Ok(()) | Err(_) => {}
     }
 }
 
-/// Cuts a file until a piece is left. A file that has another name is still in use, and stays as it is.
-fn shrink(path: &Path) -> io::Result<()> {
-    let found = fs::symlink_metadata(path)?;
-    if !found.is_file() || found.nlink() > 1 || found.len() <= REMOVAL_PIECE_BYTES {
+/// Truncates a file step by step until at most one chunk remains. Skips hard-linked files, which are still in use.
+fn shrink_file(path: &Path) -> io::Result<()> {
+    let metadata = fs::symlink_metadata(path)?;
+    if !metadata.is_file() || metadata.nlink() > 1 || metadata.len() <= REMOVAL_CHUNK_BYTES {
         return Ok(());
     }
-    cut(&File::options().write(true).open(path)?, found.len())
+    truncate_incrementally(&File::options().write(true).open(path)?, metadata.len())
 }
 
-/// Cuts a file of `bytes` until a piece is left.
-fn cut(file: &File, bytes: u64) -> io::Result<()> {
+/// Truncates a file of length `bytes` step by step until at most one chunk remains.
+fn truncate_incrementally(file: &File, bytes: u64) -> io::Result<()> {
     let mut left = bytes;
-    while left > REMOVAL_PIECE_BYTES {
-        left -= REMOVAL_PIECE_BYTES;
+    while left > REMOVAL_CHUNK_BYTES {
+        left -= REMOVAL_CHUNK_BYTES;
         file.set_len(left)?;
         thread::sleep(REMOVAL_PAUSE);
     }
     Ok(())
 }
 
-/// A file without a name, or about to lose it, which is deleted when this is dropped. A long file is cut in pieces first, on a
-/// thread of its own, as by [`FileRemover::InPieces`].
+/// An unlinked (or soon to be unlinked) file that is deleted on drop. A large file is first truncated on a background
+/// thread, as with [`FileRemover::Incremental`].
 #[derive(Debug)]
 pub struct TemporaryFile(File);
 
@@ -510,36 +518,34 @@ impl DerefMut for TemporaryFile {
 
 impl Drop for TemporaryFile {
     fn drop(&mut self) {
-        let Ok(bytes) = self.0.metadata().map(|found| found.len()) else {
+        let Ok(bytes) = self.0.metadata().map(|metadata| metadata.len()) else {
             return;
         };
-        if bytes <= REMOVAL_PIECE_BYTES {
+        if bytes <= REMOVAL_CHUNK_BYTES {
             return;
         }
-        // Without another handle or a thread, it is deleted at once: other flushes wait, and nothing worse happens.
+        // If the handle cannot be cloned or the thread cannot start, the file is deleted in one step. The only drawback
+        // is that other fsyncs stall briefly.
         if let Ok(file) = self.0.try_clone() {
             let _ = thread::Builder::new()
                 .name("removal".to_owned())
-                .spawn(move || cut(&file, bytes));
+                .spawn(move || truncate_incrementally(&file, bytes));
         }
     }
 }
 
-/// Creates a file without a name in `folder`, which is deleted when it is closed, also by a crash of the process.
-///
-/// # Errors
-///
-/// The errors of the operating system.
-pub fn nameless_file(folder: &Path) -> io::Result<TemporaryFile> {
+/// Creates an unlinked file in `dir`. The operating system deletes it when it is closed, even if the process crashes.
+pub fn create_unlinked_file(dir: &Path) -> io::Result<TemporaryFile> {
     for number in 0_u64.. {
-        let path = folder.join(format!("spill-{number}"));
+        let path = dir.join(format!("spill-{number}"));
         match File::options().read(true).write(true).create_new(true).open(&path) {
             Ok(file) => {
                 let file = TemporaryFile::new(file);
                 fs::remove_file(&path)?;
                 return Ok(file);
             }
-            // Another caller is about to remove this name, or a crash has left it.
+            // The name is taken. Either a concurrent call has not unlinked its file yet, or a crash left the file
+            // behind.
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),
         }
@@ -547,52 +553,52 @@ pub fn nameless_file(folder: &Path) -> io::Result<TemporaryFile> {
     Err(ErrorKind::AlreadyExists.into())
 }
 
-/// A folder for temporary files. It is removed when this is dropped, and after a crash by the next start.
-pub(crate) struct Scratch {
-    folder: PathBuf,
+/// A directory for temporary files. It is removed on drop, or at the next startup after a crash.
+pub(crate) struct ScratchDir {
+    dir: PathBuf,
 }
 
-impl Scratch {
-    /// Creates a folder within `folder`.
-    pub(crate) fn new(folder: &Path) -> Result<Self, Error> {
+impl ScratchDir {
+    /// Creates a scratch directory inside `dir`.
+    pub(crate) fn new(dir: &Path) -> Result<Self, Error> {
         for number in 0_u64.. {
-            let folder = folder.join(format!("{SCRATCH}{number}"));
-            match fs::create_dir(&folder) {
-                // It is in use, or a crash has left it.
+            let dir = dir.join(format!("{SCRATCH_PREFIX}{number}"));
+            match fs::create_dir(&dir) {
+                // The name is in use, or was left behind by a crash.
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
                 result => {
-                    result.map_err(Error::io(format!("create {}", folder.display())))?;
-                    return Ok(Self { folder });
+                    result.map_err(Error::io(format!("create {}", dir.display())))?;
+                    return Ok(Self { dir });
                 }
             }
         }
-        Err(Error::io("create a scratch folder")(ErrorKind::AlreadyExists.into()))
+        Err(Error::io("create a scratch directory")(ErrorKind::AlreadyExists.into()))
     }
 
-    /// Returns the path of the file `name` in this folder.
-    pub(crate) fn file(&self, name: &str) -> PathBuf {
-        self.folder.join(name)
+    /// Returns the path of the file `name` in this directory.
+    pub(crate) fn file_path(&self, name: &str) -> PathBuf {
+        self.dir.join(name)
     }
 }
 
-impl Drop for Scratch {
+impl Drop for ScratchDir {
     fn drop(&mut self) {
-        if let Err(error) = fs::remove_dir_all(&self.folder) {
-            tracing::warn!(%error, folder = %self.folder.display(), "scratch folder not removed");
+        if let Err(error) = fs::remove_dir_all(&self.dir) {
+            tracing::warn!(%error, dir = %self.dir.display(), "could not remove scratch directory");
         }
     }
 }
 
-/// Removes the scratch folders in `folder`, none of which may be in use.
-pub(crate) fn remove_scratch(folder: &Path, removal: FileRemover) -> Result<(), Error> {
+/// Removes all scratch directories in `dir`. None of them may be in use.
+pub(crate) fn remove_scratch_dirs(dir: &Path, remover: FileRemover) -> Result<(), Error> {
     let remove = || -> io::Result<()> {
-        for entry in fs::read_dir(folder)? {
+        for entry in fs::read_dir(dir)? {
             let entry = entry?;
-            if entry.file_name().to_string_lossy().starts_with(SCRATCH) {
-                removal.remove(&entry.path())?;
+            if entry.file_name().to_string_lossy().starts_with(SCRATCH_PREFIX) {
+                remover.remove(&entry.path())?;
             }
         }
         Ok(())
     };
-    remove().map_err(Error::io(format!("remove scratch folders of {}", folder.display())))
+    remove().map_err(Error::io(format!("remove scratch directories in {}", dir.display())))
 }

@@ -1,7 +1,7 @@
-//! Lists the errors of the SQLite boundary, one variant for each thing that a caller handles differently.
+//! The error type of this crate, with one variant for each case that callers handle differently.
 //!
-//! These errors stop an operation of this node. The failure of a statement is none of them: it is a result of the request
-//! (`command::request::StatementResult`), with SQLite's text unchanged.
+//! These errors abort an operation on the local node. The failure of a client's SQL statement is not represented here.
+//! It is a regular result (`command::request::StatementResult`) that carries SQLite's message unchanged.
 
 use std::io;
 use std::path::PathBuf;
@@ -11,133 +11,135 @@ use rusqlite::ErrorCode;
 
 use crate::disk;
 
-/// Number of tables that an error names.
+/// Maximum number of table names in an error message.
 const TABLES_SHOWN_MAX: usize = 30;
 
-/// A failure of the SQLite boundary.
+/// An error that aborts a database operation on this node.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The node's disk or memory failed, as our VFS or SQLite's allocator saw it (D4): this node stops applying.
-    #[error("node failure: {what}: {message}")]
-    Node {
-        /// The operation and its object.
+    /// The VFS or SQLite's allocator reported a disk or memory failure. The node stops applying entries (D4).
+    #[error("node failure: could not {what}: {message}")]
+    NodeFailure {
+        /// The operation that failed, as a verb phrase such as `sync db.sqlite-wal`.
         what: String,
-        /// Message of the disk, the allocator or SQLite.
+        /// The message from the operating system, the allocator or SQLite.
         message: String,
     },
-    /// This node has no room, no memory or no descriptors now, or no right to a temporary file. Nothing is broken: the same
-    /// operation succeeds once there is room.
-    #[error("no room: {what}: {message}")]
-    Shortage {
-        /// The operation and its object.
+    /// The node has run out of disk space, memory or file descriptors, or is not permitted to create a temporary file.
+    /// The operation can be retried once the resource is available.
+    #[error("out of resources: could not {what}: {message}")]
+    ResourceExhausted {
+        /// The operation that failed, as a verb phrase.
         what: String,
-        /// Description of what there is too little of.
+        /// Describes the exhausted resource.
         message: String,
     },
-    /// The entry to be applied takes more memory than this node has for it.
+    /// The entry being applied exceeds this node's memory limit for a write.
     #[error("{0}")]
-    NoMemory(String),
-    /// The cluster uses extensions that this node does not have. Nothing is applied until the node is started with them.
-    #[error("this node lacks extensions that the cluster uses: {missing}")]
-    NoExtension {
-        /// The names of these extensions.
+    OutOfMemory(String),
+    /// The cluster uses extensions that this node does not have. Apply pauses until the node is restarted with them.
+    #[error("this node is missing extensions that the cluster uses: {missing}")]
+    MissingExtensions {
+        /// The names of the missing extensions.
         missing: String,
     },
-    /// The entry to be applied has ended the process each time that it was tried, so it is held back.
-    #[error("it has ended this node's process {ends} times while it was applied")]
-    Held {
-        /// Number of times that the entry has ended the process.
-        ends: u32,
+    /// This node has stopped trying to apply a log entry, because every attempt has crashed the process.
+    #[error("applying the log entry has crashed this node {crashes} times")]
+    EntryBlocked {
+        /// Number of crashes that the entry has caused.
+        crashes: u32,
     },
-    /// A flush of this file failed earlier; it is never retried (D5).
-    #[error("sync {}: an earlier flush of this file failed, restart the node", path.display())]
+    /// An earlier fsync of this file failed, and a failed fsync is never retried (D5).
+    #[error("could not sync {}: an earlier fsync of this file failed; restart the node", path.display())]
     Poisoned {
-        /// The file whose flush failed.
+        /// The file whose fsync failed.
         path: PathBuf,
     },
-    /// SQLite refused an operation that this crate itself issued.
-    #[error("{what}")]
+    /// SQLite returned an error for an internal operation.
+    #[error("could not {what}")]
     Sqlite {
-        /// The operation and its object.
+        /// The operation that failed, as a verb phrase.
         what: &'static str,
-        /// SQLite's own error.
+        /// The error from SQLite.
         #[source]
         source: rusqlite::Error,
     },
-    /// The file is a database, but not one that this program made, or it is damaged.
+    /// A file was not created by Quorlite, has an unsupported version, or is corrupt.
     #[error("{}: {reason}", path.display())]
-    Foreign {
-        /// The database file.
+    UnrecognizedFile {
+        /// Path of the file.
         path: PathBuf,
-        /// Description of what is wrong with the file.
+        /// Describes the problem.
         reason: String,
     },
-    /// Bytes that were flushed are not what was written: the database must not be opened (D7).
-    #[error("{} is damaged at offset {offset}: {found}", path.display())]
-    Damaged {
-        /// The file.
+    /// The content of a file differs from what was written and fsynced. The database must not be opened (D7).
+    #[error("{} is corrupt at offset {offset}: {detail}", path.display())]
+    CorruptFile {
+        /// Path of the file.
         path: PathBuf,
-        /// Offset of the first bad bytes.
+        /// Offset of the first corrupt byte.
         offset: u64,
-        /// Description of what is wrong at the offset.
-        found: String,
+        /// Describes the corruption.
+        detail: String,
     },
-    /// The database differs from what the log makes of it, or SQLite finds its pages damaged, with a disk that reported no
-    /// failure: the database of another node must take its place.
-    #[error("{what}: {message}")]
-    Unsound {
-        /// The operation and its object.
+    /// The database is inconsistent with the log or has corrupt pages, although the disk reported no error. The node
+    /// must resync from another node.
+    #[error("could not {what}: {message}")]
+    CorruptDatabase {
+        /// The operation that failed, as a verb phrase.
         what: String,
-        /// Description of what is wrong.
+        /// Describes the corruption.
         message: String,
     },
-    /// Operating-system failure outside SQLite.
-    #[error("{what}")]
+    /// An I/O error outside SQLite.
+    #[error("could not {what}")]
     Io {
-        /// The operation and its object.
+        /// The operation that failed, as a verb phrase.
         what: String,
-        /// The operating system's error.
+        /// The error from the operating system.
         #[source]
         source: io::Error,
     },
-    /// All readers are in use, and none was returned in time.
-    #[error("no read connection became free in time")]
+    /// No read connection or fork is available, because all of them are in use or there is not enough memory to open
+    /// another.
+    #[error("timed out waiting for a read connection")]
     Busy,
-    /// A snapshot was held for as long as one may be (D10).
-    #[error("a snapshot was held for more than {age_max:?}")]
-    Expired {
-        /// The greatest age of a snapshot.
+    /// A read transaction (snapshot) stayed open for longer than allowed (D10).
+    #[error("database snapshot was open for more than {age_max:?}")]
+    SnapshotExpired {
+        /// The maximum age of a snapshot.
         age_max: Duration,
     },
-    /// The database that arrived is not the one that was sent (D7).
-    #[error("received database: {0}")]
+    /// A received database does not match what the sender sent (D7).
+    #[error("invalid database transfer: {0}")]
     Transfer(String),
-    /// A dump was requested of a table or view that does not exist.
-    #[error("no such table: {missing}; {}", there_are(there))]
-    NoTable {
-        /// The table or view that was asked for and does not exist.
+    /// A dump requested a table or view that does not exist.
+    #[error("no such table: {missing}; {}", available_tables_hint(available))]
+    NoSuchTable {
+        /// The requested table or view.
         missing: String,
-        /// The names of the tables and views that exist.
-        there: Vec<String>,
+        /// The names of the existing tables and views.
+        available: Vec<String>,
     },
-    /// A database that is to be loaded cannot become that of a replica.
+    /// The file that a user wants to load is corrupt, is not a SQLite database, or cannot be replicated safely.
     #[error("invalid SQLite data: {0}")]
-    Unfit(String),
-    /// Chunks of a load wait beside the database, and a copy of the database would lack them.
-    #[error("a load is under way: a copy for the archive has to wait for its end")]
-    Loading,
-    /// The operation was interrupted: its client went away, or the node stops.
+    InvalidDatabase(String),
+    /// The database cannot be copied for the log archive, because a load is in progress. The load's chunks are stored
+    /// outside the database, so the copy would be incomplete.
+    #[error("cannot copy the database for the log archive while a load is in progress")]
+    LoadInProgress,
+    /// The operation was canceled because its client disconnected or the node is shutting down.
     #[error("interrupted")]
     Interrupted,
 }
 
 impl Error {
-    /// Wraps a rusqlite error of the operation `what`; for use with `map_err`.
+    /// Returns a `map_err` closure that wraps a rusqlite error. `what` completes the phrase "could not ...".
     pub fn sqlite(what: &'static str) -> impl FnOnce(rusqlite::Error) -> Self {
         move |source| Self::Sqlite { what, source }
     }
 
-    /// Wraps an operating-system error of the operation `what`; for use with `map_err`.
+    /// Returns a `map_err` closure that wraps an I/O error. `what` completes the phrase "could not ...".
     pub fn io(what: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
         move |source| Self::Io {
             what: what.into(),
@@ -145,85 +147,90 @@ impl Error {
         }
     }
 
-    /// Checks whether the disk holds something other than what was written there, so that trying again does not help.
-    pub fn is_damage(&self) -> bool {
+    /// Returns whether the error indicates corrupt data on disk, in which case retrying does not help.
+    pub fn is_corruption(&self) -> bool {
         match self {
-            Self::Foreign { .. } | Self::Damaged { .. } | Self::Unsound { .. } => true,
+            Self::UnrecognizedFile { .. } | Self::CorruptFile { .. } | Self::CorruptDatabase { .. } => true,
             Self::Sqlite { source, .. } => {
                 let code = source.sqlite_error_code();
                 matches!(code, Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase))
             }
-            Self::Node { .. }
-            | Self::Shortage { .. }
-            | Self::NoMemory(_)
-            | Self::NoExtension { .. }
-            | Self::Held { .. }
+            Self::NodeFailure { .. }
+            | Self::ResourceExhausted { .. }
+            | Self::OutOfMemory(_)
+            | Self::MissingExtensions { .. }
+            | Self::EntryBlocked { .. }
             | Self::Poisoned { .. }
             | Self::Io { .. }
             | Self::Busy
-            | Self::Expired { .. }
+            | Self::SnapshotExpired { .. }
             | Self::Transfer(_)
-            | Self::NoTable { .. }
-            | Self::Unfit(_)
-            | Self::Loading
+            | Self::NoSuchTable { .. }
+            | Self::InvalidDatabase(_)
+            | Self::LoadInProgress
             | Self::Interrupted => false,
         }
     }
 
-    /// Checks whether the same operation may succeed later: there is no room, memory, descriptor or extension now, or the entry
-    /// is held back.
-    pub fn may_succeed_later(&self) -> bool {
+    /// Returns whether a retry may succeed once an operator or the node has fixed the cause: a resource is exhausted,
+    /// an extension is missing, or the log entry is blocked after repeated crashes.
+    pub fn is_retryable(&self) -> bool {
         match self {
-            Self::Shortage { .. } | Self::NoMemory(_) | Self::NoExtension { .. } | Self::Held { .. } => true,
-            Self::Io { source, .. } => disk::is_shortage(source),
-            Self::Node { .. }
+            Self::ResourceExhausted { .. }
+            | Self::OutOfMemory(_)
+            | Self::MissingExtensions { .. }
+            | Self::EntryBlocked { .. } => true,
+            Self::Io { source, .. } => disk::is_resource_exhausted(source),
+            Self::NodeFailure { .. }
             | Self::Poisoned { .. }
             | Self::Sqlite { .. }
-            | Self::Foreign { .. }
-            | Self::Damaged { .. }
-            | Self::Unsound { .. }
+            | Self::UnrecognizedFile { .. }
+            | Self::CorruptFile { .. }
+            | Self::CorruptDatabase { .. }
             | Self::Busy
-            | Self::Expired { .. }
+            | Self::SnapshotExpired { .. }
             | Self::Transfer(_)
-            | Self::NoTable { .. }
-            | Self::Unfit(_)
-            | Self::Loading
+            | Self::NoSuchTable { .. }
+            | Self::InvalidDatabase(_)
+            | Self::LoadInProgress
             | Self::Interrupted => false,
         }
     }
 
-    /// Turns a shortage into a failure of the node, for an operation that is half done and cannot be tried again.
+    /// Converts a retryable error into a node failure. Use this for a partially completed operation that cannot be
+    /// retried.
     #[must_use]
-    pub fn lasting(self) -> Self {
-        if !self.may_succeed_later() {
+    pub fn into_fatal(self) -> Self {
+        if !self.is_retryable() {
             return self;
         }
         let cause = std::error::Error::source(&self).map_or_else(String::new, |cause| format!(": {cause}"));
-        Self::Node {
-            what: "finish what cannot be tried again".to_owned(),
+        Self::NodeFailure {
+            what: "finish an operation that cannot be retried".to_owned(),
             message: format!("{self}{cause}"),
         }
     }
 
-    /// Checks whether the database, our own row in it or its WAL cannot be read, though the disk reported no failure.
+    /// Returns whether the database, its `sqlite_quorlite` row or its WAL is unreadable although the disk reported no
+    /// error.
     pub fn is_unreadable(&self) -> bool {
         match self {
-            Self::Sqlite { source, .. } => self.is_damage() || source.sqlite_error_code().is_none(),
-            Self::Damaged { .. } | Self::Unsound { .. } => true,
-            Self::Foreign { .. }
-            | Self::Node { .. }
-            | Self::Shortage { .. }
-            | Self::NoMemory(_)
-            | Self::NoExtension { .. }
-            | Self::Held { .. }
+            Self::Sqlite { source, .. } => self.is_corruption() || source.sqlite_error_code().is_none(),
+            Self::CorruptFile { .. } | Self::CorruptDatabase { .. } => true,
+            Self::UnrecognizedFile { .. }
+            | Self::NodeFailure { .. }
+            | Self::ResourceExhausted { .. }
+            | Self::OutOfMemory(_)
+            | Self::MissingExtensions { .. }
+            | Self::EntryBlocked { .. }
             | Self::Poisoned { .. }
             | Self::Io { .. }
             | Self::Busy
-            | Self::Expired { .. }
+            | Self::SnapshotExpired { .. }
             | Self::Transfer(_)
-            | Self::NoTable { .. }
-            | Self::Unfit(_)
-            | Self::Loading
+            | Self::NoSuchTable { .. }
+            | Self::InvalidDatabase(_)
+            | Self::LoadInProgress
             | Self::Interrupted => false,
         }
     }
@@ -232,31 +239,30 @@ impl Error {
 impl From<statefile::Error> for Error {
     fn from(error: statefile::Error) -> Self {
         match error {
-            statefile::Error::Damaged { path, what: reason } | statefile::Error::Newer { path, what: reason } => {
-                Self::Foreign { path, reason }
-            }
+            statefile::Error::Corrupt { path, what: reason }
+            | statefile::Error::NewerVersion { path, what: reason } => Self::UnrecognizedFile { path, reason },
             statefile::Error::Io { what, source } => Self::Io { what, source },
         }
     }
 }
 
-/// Lists the tables that the user may have meant, but not thousands of them.
-fn there_are(tables: &[String]) -> String {
+/// Lists up to [`TABLES_SHOWN_MAX`] existing tables as a hint for the user.
+fn available_tables_hint(tables: &[String]) -> String {
     let more = match tables.len().saturating_sub(TABLES_SHOWN_MAX) {
         0 => String::new(),
         more => format!(" and {more} more"),
     };
     match tables {
-        [] => "there are none".to_owned(),
+        [] => "the database has no tables".to_owned(),
         _ => format!(
-            "there are {}{more}",
+            "available tables: {}{more}",
             tables[..tables.len().min(TABLES_SHOWN_MAX)].join(", ")
         ),
     }
 }
 
-/// Returns SQLite's text for a failure as users see it, without code prefix or position.
-pub fn text(error: &rusqlite::Error) -> String {
+/// Returns SQLite's error message as users see it, without a result code or position.
+pub fn sqlite_message(error: &rusqlite::Error) -> String {
     match error {
         rusqlite::Error::SqliteFailure(_, Some(message)) => message.clone(),
         rusqlite::Error::SqliteFailure(code, None) => rusqlite::ffi::code_to_str(code.extended_code).to_owned(),

@@ -1,10 +1,11 @@
-//! Loads SQLite extensions into connections: those that are compiled in, and shared libraries.
+//! Loads built-in extensions and shared libraries into connections.
 //!
-//! The extensions in force are cluster state, and every connection loads exactly these (D3). A node offers the extensions that it
-//! was started with. The cluster changes to them once all members offer the same.
+//! Extensions affect the results of writes, so all replicas must use the same set (D3). A node's flags determine which
+//! extensions are *available* on that node. The cluster settings determine which are *enabled*, and every connection
+//! loads exactly those. For example, a new extension takes effect only after every member has been restarted with it.
 //!
 //! ```text
-//!  flags ──► offered ──compared by the leader──► entry ──► the database's settings ──► in force ──► every connection
+//!  flags ──► available ──leader compares all nodes──► log entry ──► settings ──► enabled ──► connections
 //! ```
 
 use std::borrow::Cow;
@@ -32,52 +33,53 @@ use crate::ffi::connection;
 #[cfg(test)]
 mod tests;
 
-/// Fills bytes with random numbers: those of the log entry on the writer, those of the node elsewhere.
+/// Fills a buffer with random bytes. The writer derives them from the log entry's seed, and other connections use a
+/// local generator.
 pub(crate) type FillRandom = Arc<dyn Fn(&mut [u8]) + Send + Sync>;
 
-/// An extension that this node has.
+/// An extension that is present on this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Extension {
+pub enum LocalExtension {
     /// An extension that is compiled in.
     BuiltIn(BuiltIn),
     /// A shared library.
     Library(Library),
 }
 
-/// The extensions of one database, shared by all parts that open connections to it.
+/// The available and enabled extensions of a database. Shared by all components that open connections to it.
 #[derive(Clone, Debug, Default)]
-pub struct Extensions(Arc<Shared>);
+pub struct Extensions(Arc<ExtensionsState>);
 
 #[derive(Debug, Default)]
-struct Shared {
-    offered: Vec<Extension>,
-    /// Libraries kept by earlier starts, some of which may still be in force.
-    kept: Mutex<Vec<Library>>,
-    in_force: RwLock<InForce>,
-    /// Number of changes of `in_force`.
+struct ExtensionsState {
+    available: Vec<LocalExtension>,
+    /// Libraries cached by earlier runs, some of which may still be enabled.
+    cached: Mutex<Vec<Library>>,
+    enabled: RwLock<EnabledExtensions>,
+    /// Incremented whenever `enabled` changes.
     revision: AtomicU64,
 }
 
 /// The extensions that connections load.
 #[derive(Clone, Debug, Default)]
-struct InForce {
-    /// The extensions as the cluster names them, for all platforms.
-    named: Vec<entry::Extension>,
-    /// The extensions as this node has them.
-    found: Vec<Extension>,
-    /// The extensions that this node lacks.
+struct EnabledExtensions {
+    /// The platform-independent descriptors from the cluster settings.
+    descriptors: Vec<entry::ExtensionId>,
+    /// The matching extensions on this node.
+    found: Vec<LocalExtension>,
+    /// The names of enabled extensions that this node does not have.
     missing: Vec<String>,
 }
 
-impl Extension {
-    /// Returns the extension as the cluster names it.
-    pub fn described(&self) -> entry::Extension {
+impl LocalExtension {
+    /// Returns the descriptor that identifies this extension in the cluster settings.
+    pub fn descriptor(&self) -> entry::ExtensionId {
         match self {
-            Self::BuiltIn(built_in) => entry::Extension {
+            Self::BuiltIn(built_in) => entry::ExtensionId {
                 name: built_in.name().to_owned(),
                 hashes: BTreeMap::new(),
             },
-            Self::Library(library) => entry::Extension {
+            Self::Library(library) => entry::ExtensionId {
                 name: library.name.clone(),
                 hashes: BTreeMap::from([(platform(), library.hash.clone())]),
             },
@@ -86,66 +88,71 @@ impl Extension {
 }
 
 impl Extensions {
-    /// Creates the extensions of a node that was started with `offered`. They are in force until the database names others.
-    pub fn new(mut offered: Vec<Extension>) -> Self {
-        offered.sort_by_key(Extension::described);
-        offered.dedup();
-        let in_force = InForce {
-            named: offered.iter().map(Extension::described).collect(),
-            found: offered.clone(),
+    /// Creates the extension set for a node started with `available`. These extensions are enabled until the database's
+    /// settings specify others.
+    pub fn new(mut available: Vec<LocalExtension>) -> Self {
+        available.sort_by_key(LocalExtension::descriptor);
+        available.dedup();
+        let enabled = EnabledExtensions {
+            descriptors: available.iter().map(LocalExtension::descriptor).collect(),
+            found: available.clone(),
             missing: Vec::new(),
         };
-        Self(Arc::new(Shared {
-            in_force: RwLock::new(in_force),
-            kept: Mutex::default(),
-            offered,
+        Self(Arc::new(ExtensionsState {
+            enabled: RwLock::new(enabled),
+            cached: Mutex::default(),
+            available,
             revision: AtomicU64::new(0),
         }))
     }
 
-    /// Creates the extensions like [`Self::new`], for a node that keeps the libraries of earlier starts in `folder`.
+    /// Like [`Self::new`], but also finds the libraries that earlier runs cached in `dir`.
     ///
     /// # Errors
     ///
-    /// [`Error::Io`] when the kept extensions cannot be read. [`Error::Foreign`] when SQLite refuses one of `offered`: in force,
-    /// it would stop all nodes.
-    pub fn open(offered: Vec<Extension>, folder: &Path) -> Result<Self, Error> {
-        let extensions = Self::new(offered);
-        // Through our VFS: the first connection of a process decides whether SQLite's allocator is watched.
-        let trial = clock::plain_database()?;
-        extensions.install(&trial)?;
-        *extensions.0.kept.lock() = Library::kept(folder)?;
+    /// [`Error::Io`] if the cached libraries cannot be read. [`Error::UnrecognizedFile`] if SQLite cannot load one of
+    /// the `available` extensions. Failing early matters, because enabling a broken extension would stop every node.
+    pub fn open(available: Vec<LocalExtension>, dir: &Path) -> Result<Self, Error> {
+        let extensions = Self::new(available);
+        // Test the extensions on a connection that uses Quorlite's VFS. Registering the VFS also installs the allocator
+        // that tracks SQLite's memory usage, which is possible only before the process opens its first connection.
+        let test_connection = clock::open_plain_database()?;
+        extensions.install(&test_connection)?;
+        *extensions.0.cached.lock() = Library::list_cached(dir)?;
         Ok(extensions)
     }
 
-    /// Returns the extensions that this node was started with, by name.
-    pub fn offered(&self) -> Vec<entry::Extension> {
-        self.0.offered.iter().map(Extension::described).collect()
+    /// Returns the extensions that this node was started with, sorted by name.
+    pub fn available(&self) -> Vec<entry::ExtensionId> {
+        self.0.available.iter().map(LocalExtension::descriptor).collect()
     }
 
-    /// Returns the extensions that connections load, by name.
-    pub fn in_force(&self) -> Vec<entry::Extension> {
-        self.0.in_force.read().named.clone()
+    /// Returns the extensions that connections load, sorted by name.
+    pub fn enabled(&self) -> Vec<entry::ExtensionId> {
+        self.0.enabled.read().descriptors.clone()
     }
 
-    /// Returns the extensions that connections load, for a node that is to offer the same.
-    pub fn loaded(&self) -> Vec<Extension> {
-        self.0.in_force.read().found.clone()
+    /// Returns the enabled extensions that this node has, including their library paths, e.g. to start another node
+    /// with the same set.
+    pub fn loaded(&self) -> Vec<LocalExtension> {
+        self.0.enabled.read().found.clone()
     }
 
-    /// Returns the extensions that this node was started with, and the libraries of earlier starts.
-    pub fn libraries(&self) -> Vec<Extension> {
-        let kept = self.0.kept.lock().clone().into_iter().map(Extension::Library);
-        let offered = self.0.offered.iter().cloned();
-        offered.chain(kept).collect()
+    /// Returns every extension that is present on this node: the available extensions, and the libraries cached by
+    /// earlier runs.
+    pub fn present_extensions(&self) -> Vec<LocalExtension> {
+        let cached = self.0.cached.lock().clone().into_iter().map(LocalExtension::Library);
+        let available = self.0.available.iter().cloned();
+        available.chain(cached).collect()
     }
 
-    /// Removes the libraries that are neither offered nor in force. No entry that may need them is to be applied any more.
+    /// Deletes cached libraries that are neither available nor enabled. Call this only when no entry that needs them
+    /// remains to be applied.
     pub fn remove_unused(&self) {
-        let in_force = self.loaded();
-        self.0.kept.lock().retain(|library| {
-            let is_same = |other: &Extension| *other == Extension::Library(library.clone());
-            let is_used = in_force.iter().chain(&self.0.offered).any(is_same);
+        let enabled = self.loaded();
+        self.0.cached.lock().retain(|library| {
+            let is_same = |other: &LocalExtension| *other == LocalExtension::Library(library.clone());
+            let is_used = enabled.iter().chain(&self.0.available).any(is_same);
             if !is_used {
                 library.remove();
             }
@@ -153,129 +160,134 @@ impl Extensions {
         });
     }
 
-    /// Checks that this node has all extensions in force: nothing may be written without them.
+    /// Checks that this node has every enabled extension. A node that is missing one must not apply writes.
     ///
     /// # Errors
     ///
-    /// [`Error::NoExtension`] with the missing ones.
-    pub fn check(&self) -> Result<(), Error> {
-        let in_force = self.0.in_force.read();
-        if in_force.missing.is_empty() {
+    /// [`Error::MissingExtensions`] with the missing names.
+    pub fn check_none_missing(&self) -> Result<(), Error> {
+        let enabled = self.0.enabled.read();
+        if enabled.missing.is_empty() {
             return Ok(());
         }
-        Err(Error::NoExtension {
-            missing: in_force.missing.join(", "),
+        Err(Error::MissingExtensions {
+            missing: enabled.missing.join(", "),
         })
     }
 
-    /// Puts `wanted` in force, for the connections that are opened from now on.
-    pub(crate) fn follow(&self, wanted: &[entry::Extension]) {
-        let mut in_force = self.0.in_force.write();
-        if in_force.named == wanted {
+    /// Enables exactly the extensions in `wanted`, for connections opened from now on.
+    pub(crate) fn set_enabled(&self, wanted: &[entry::ExtensionId]) {
+        let mut enabled = self.0.enabled.write();
+        if enabled.descriptors == wanted {
             return;
         }
-        let mut next = InForce {
-            named: wanted.to_vec(),
-            ..InForce::default()
+        let mut next = EnabledExtensions {
+            descriptors: wanted.to_vec(),
+            ..EnabledExtensions::default()
         };
         for wanted in wanted {
-            match self.find(wanted) {
+            match self.find_local(wanted) {
                 Some(extension) => next.found.push(extension),
-                None => next.missing.push(named(wanted)),
+                None => next.missing.push(display_name(wanted)),
             }
         }
-        *in_force = next;
+        *enabled = next;
         self.0.revision.fetch_add(1, Ordering::Release);
     }
 
-    /// Returns a number that changes whenever the extensions in force do.
+    /// Returns a counter that changes whenever the enabled extensions change.
     pub(crate) fn revision(&self) -> u64 {
         self.0.revision.load(Ordering::Acquire)
     }
 
-    /// Loads the extensions in force into `connection`, which reads.
+    /// Loads the enabled extensions into a read connection.
     pub(crate) fn install(&self, connection: &Connection) -> Result<(), Error> {
         self.load_libraries(connection)?;
         self.register_built_in(connection, &(Arc::new(connection::fill_random) as FillRandom))
     }
 
-    /// Loads the extensions in force into `connection`, which applies the log. Functions whose results may differ between nodes
-    /// are refused there (D3). `random` gives the random numbers of the log entry.
+    /// Loads the enabled extensions into a connection that applies log entries, and disables their nondeterministic
+    /// functions (D3). `random` supplies the entry's random bytes.
     pub(crate) fn install_for_writes(&self, connection: &Connection, random: &FillRandom) -> Result<(), Error> {
-        refuse_undeclared(connection, || self.load_libraries(connection))?;
+        disable_nondeterministic_functions(connection, || self.load_libraries(connection))?;
         self.register_built_in(connection, random)
     }
 
-    /// Logs the names of the extensions in force, if there are any.
+    /// Logs the names of the enabled extensions, if there are any.
     pub(crate) fn log_loaded(&self) {
         let names: Vec<String> = self
             .loaded()
             .iter()
-            .map(|extension| extension.described().name)
+            .map(|extension| extension.descriptor().name)
             .collect();
         if !names.is_empty() {
-            info!(extensions = names.join(", "), "SQLite's extensions loaded");
+            info!(extensions = names.join(", "), "loaded SQLite extensions");
         }
     }
 
     fn load_libraries(&self, connection: &Connection) -> Result<(), Error> {
         self.loaded().iter().try_for_each(|extension| match extension {
-            Extension::BuiltIn(_) => Ok(()),
-            Extension::Library(library) => connection::load(connection, &library.path),
+            LocalExtension::BuiltIn(_) => Ok(()),
+            LocalExtension::Library(library) => connection::load_extension(connection, &library.path),
         })
     }
 
-    /// Registers the extensions that are compiled in. This follows the libraries, so that our functions replace theirs.
+    /// Registers the built-in extensions. Call this after loading the libraries, so that built-in functions take
+    /// precedence.
     fn register_built_in(&self, connection: &Connection, random: &FillRandom) -> Result<(), Error> {
         self.loaded().iter().try_for_each(|extension| match extension {
-            Extension::BuiltIn(BuiltIn::Regexp) => install_regexp(connection),
-            Extension::BuiltIn(BuiltIn::Uuid) => install_uuid(connection, random),
-            Extension::BuiltIn(BuiltIn::Vec) => connection::install_vec(connection),
-            Extension::Library(_) => Ok(()),
+            LocalExtension::BuiltIn(BuiltIn::Regexp) => install_regexp(connection),
+            LocalExtension::BuiltIn(BuiltIn::Uuid) => install_uuid(connection, random),
+            LocalExtension::BuiltIn(BuiltIn::Vec) => connection::install_sqlite_vec(connection),
+            LocalExtension::Library(_) => Ok(()),
         })
     }
 
-    fn find(&self, wanted: &entry::Extension) -> Option<Extension> {
+    fn find_local(&self, wanted: &entry::ExtensionId) -> Option<LocalExtension> {
         if wanted.hashes.is_empty() {
-            return BuiltIn::named(&wanted.name).map(Extension::BuiltIn);
+            return BuiltIn::from_name(&wanted.name).map(LocalExtension::BuiltIn);
         }
         let hash = wanted.hashes.get(&platform());
-        let is_wanted = |extension: &&Extension| match extension {
-            Extension::BuiltIn(_) => false,
-            // The first node of a platform brings the library for it.
-            Extension::Library(library) => library.name == wanted.name && hash.is_none_or(|hash| *hash == library.hash),
+        let is_wanted = |extension: &&LocalExtension| match extension {
+            LocalExtension::BuiltIn(_) => false,
+            // If the cluster settings have no hash for this node's platform yet, any local library with the right name
+            // is accepted.
+            LocalExtension::Library(library) => {
+                library.name == wanted.name && hash.is_none_or(|hash| *hash == library.hash)
+            }
         };
-        self.libraries().iter().find(is_wanted).cloned()
+        self.present_extensions().iter().find(is_wanted).cloned()
     }
 }
 
-/// Returns the name of an extension for users, with the hash of a library.
-pub fn named(extension: &entry::Extension) -> String {
+/// Returns an extension's name for messages, followed by its hash if it is a library.
+pub fn display_name(extension: &entry::ExtensionId) -> String {
     match extension.hashes.get(&platform()) {
         Some(hash) => format!("{} ({hash})", extension.name),
         None => extension.name.clone(),
     }
 }
 
-/// An extension that is compiled in, and loaded when the cluster uses it.
+/// An extension that is compiled in, and loaded only if the cluster enables it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BuiltIn {
-    /// The operator `REGEXP`.
+    /// The `REGEXP` operator.
     Regexp,
     /// `uuid()`, `uuid_str()` and `uuid_blob()`.
     Uuid,
-    /// `vec0` tables and the functions on vectors of sqlite-vec.
+    /// sqlite-vec's `vec0` tables and vector functions.
     Vec,
 }
 
-/// An extension that is always loaded. Users may name it all the same.
-const ALWAYS_LOADED: &str = "percentile";
+/// An extension that is always loaded and so does not need to be enabled. [`BuiltIn::parse`] accepts its name and
+/// ignores it.
+const ALWAYS_LOADED_EXTENSION: &str = "percentile";
 
 impl BuiltIn {
-    /// All built-in extensions, ordered by name.
+    /// All built-in extensions, sorted by name.
     pub const ALL: &[Self] = &[Self::Regexp, Self::Uuid, Self::Vec];
 
-    /// Returns the name that users write.
+    /// Returns the name used in flags.
     pub fn name(self) -> &'static str {
         match self {
             Self::Regexp => "regexp",
@@ -284,83 +296,76 @@ impl BuiltIn {
         }
     }
 
-    /// Returns the extension that is called `name`.
-    pub fn named(name: &str) -> Option<Self> {
+    /// Looks up a built-in extension by name.
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|built_in| built_in.name() == name)
     }
 
-    /// Returns the extensions that a user has named.
+    /// Parses a user-supplied list of extension names.
     ///
     /// # Errors
     ///
-    /// A message for the user, when a name is unknown.
+    /// Returns a message for the user if a name is unknown.
     pub fn parse(names: &[String]) -> Result<Vec<Self>, String> {
-        let switched = names
+        let optional = names
             .iter()
             .map(|name| name.trim())
-            .filter(|name| *name != ALWAYS_LOADED);
-        let named = |name| {
+            .filter(|name| *name != ALWAYS_LOADED_EXTENSION);
+        let parse_name = |name| {
             let all: Vec<_> = Self::ALL.iter().map(|built_in| built_in.name()).collect();
-            Self::named(name).ok_or_else(|| {
+            Self::from_name(name).ok_or_else(|| {
                 format!(
-                    "there is no built-in extension \"{name}\", but {ALWAYS_LOADED}, {}; libraries are loaded by -extensions-path",
+                    "unknown built-in extension \"{name}\"; choose from {ALWAYS_LOADED_EXTENSION}, {}, or load a library with \
+                     -extensions-path",
                     all.join(", ")
                 )
             })
         };
-        switched.map(named).collect()
+        optional.map(parse_name).collect()
     }
 }
 
-/// Name of the file of a library that is being written.
-const UNFINISHED: &str = ".unfinished";
+/// File name of a library while it is being written.
+const UNFINISHED_FILE_NAME: &str = ".unfinished";
 
-/// A shared library that extends SQLite.
+/// A SQLite extension in a shared library.
 ///
-/// A node keeps libraries in its data directory, each under the hash of its bytes. So it still has those that its cluster uses
-/// after it was started with others.
+/// A node caches each library in its data directory under the hash of its content. If the node is restarted with
+/// different libraries, it therefore still has the versions that the cluster currently uses.
 ///
 /// ```text
 ///  DATA_DIR/extensions/5f0c…/rot13.so
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Library {
-    /// File name of the library, with the suffix: `rot13.so`.
+    /// File name including the suffix, such as `rot13.so`.
     pub name: String,
     /// Path of the library.
     pub path: PathBuf,
-    /// Hash of its bytes, in hexadecimal digits.
+    /// Hexadecimal hash of the file's content.
     pub hash: String,
 }
 
 impl Library {
-    /// Reads the library at `path`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
+    /// Reads and hashes the library at `path`.
     pub fn read(path: &Path) -> Result<Self, Error> {
-        let bytes = fs::read(path).map_err(Error::io(format!("read the extension {}", path.display())))?;
+        let bytes = fs::read(path).map_err(Error::io(format!("read extension {}", path.display())))?;
         let name = path.file_name().unwrap_or(path.as_os_str());
         Ok(Self {
             name: name.to_string_lossy().into_owned(),
             path: path.to_owned(),
-            hash: hash(&bytes),
+            hash: hash_library(&bytes),
         })
     }
 
-    /// Keeps `bytes` as the library `name` in `folder`. Durable on return.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
-    pub fn keep(folder: &Path, name: &str, bytes: &[u8]) -> Result<Self, Error> {
-        let hash = hash(bytes);
-        let own = folder.join(&hash);
-        let path = own.join(name);
-        let is_there = Self::read(&path).is_ok_and(|there| there.hash == hash);
-        if !is_there {
-            write_library(folder, &own, &path, bytes).map_err(Error::io(format!("write {}", path.display())))?;
+    /// Durably caches `bytes` as the library `name` in `dir`.
+    pub fn store(dir: &Path, name: &str, bytes: &[u8]) -> Result<Self, Error> {
+        let hash = hash_library(bytes);
+        let hash_dir = dir.join(&hash);
+        let path = hash_dir.join(name);
+        let is_cached = Self::read(&path).is_ok_and(|existing| existing.hash == hash);
+        if !is_cached {
+            write_library(dir, &hash_dir, &path, bytes).map_err(Error::io(format!("write {}", path.display())))?;
         }
         Ok(Self {
             name: name.to_owned(),
@@ -369,128 +374,133 @@ impl Library {
         })
     }
 
-    /// Lists the libraries that [`Self::keep`] has written to `folder`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
-    fn kept(folder: &Path) -> Result<Vec<Self>, Error> {
-        let list = |folder: &Path| match fs::read_dir(folder) {
+    /// Lists the libraries that [`Self::store`] has cached in `dir`.
+    fn list_cached(dir: &Path) -> Result<Vec<Self>, Error> {
+        let list = |dir: &Path| match fs::read_dir(dir) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
             entries => {
                 entries.and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>())
             }
         };
-        let failed = || Error::io(format!("list {}", folder.display()));
-        let mut libraries = Vec::new();
-        for own in list(folder).map_err(failed())? {
-            for path in list(&own).map_err(failed())? {
+        let failed = || Error::io(format!("list {}", dir.display()));
+        let mut cached_libraries = Vec::new();
+        for hash_dir in list(dir).map_err(failed())? {
+            for path in list(&hash_dir).map_err(failed())? {
                 let library = Self::read(&path)?;
-                if own.file_name().is_some_and(|name| *name == *library.hash) {
-                    libraries.push(library);
-                } else if library.name != UNFINISHED {
-                    warn!(path = %path.display(), "this extension is damaged, and not used");
+                if hash_dir.file_name().is_some_and(|name| *name == *library.hash) {
+                    cached_libraries.push(library);
+                } else if library.name != UNFINISHED_FILE_NAME {
+                    warn!(path = %path.display(), "ignoring corrupt extension library");
                 }
             }
         }
-        Ok(libraries)
+        Ok(cached_libraries)
     }
 
-    /// Removes the library from the folder in which it is kept.
+    /// Deletes the library from the cache.
     fn remove(&self) {
         let removed = fs::remove_file(&self.path);
-        // Another library with the same bytes may be there.
+        // Remove the hash directory too. This fails harmlessly if the directory still contains an identical library
+        // under another name.
         let _ = self.path.parent().map(fs::remove_dir);
         if let Err(error) = removed {
-            warn!(path = %self.path.display(), %error, "an extension that nobody uses stays");
+            warn!(path = %self.path.display(), %error, "could not remove unused extension library");
         }
     }
 }
 
-/// Writes a library to `path`, in its `own` folder within `folder`, durably.
-fn write_library(folder: &Path, own: &Path, path: &Path, bytes: &[u8]) -> io::Result<()> {
-    fs::create_dir_all(own)?;
-    let unfinished = own.join(UNFINISHED);
+/// Atomically and durably writes a library to `path`, which is in `hash_dir`, a child of `dir`.
+fn write_library(dir: &Path, hash_dir: &Path, path: &Path, bytes: &[u8]) -> io::Result<()> {
+    fs::create_dir_all(hash_dir)?;
+    let unfinished = hash_dir.join(UNFINISHED_FILE_NAME);
     let mut file = File::create(&unfinished)?;
     file.write_all(bytes)?;
     file.sync_all()?;
     fs::rename(&unfinished, path)?;
-    File::open(own)?.sync_all()?;
-    File::open(folder)?.sync_all()
+    File::open(hash_dir)?.sync_all()?;
+    File::open(dir)?.sync_all()
 }
 
-/// Returns the hash that distinguishes one library from another.
-fn hash(bytes: &[u8]) -> String {
+/// Returns the content hash that identifies a library.
+fn hash_library(bytes: &[u8]) -> String {
     format!("{:032x}", xxh3_128(bytes))
 }
 
-/// Returns the platform that the libraries of this node are compiled for, such as `x86_64-linux`.
+/// Returns this node's platform, such as `x86_64-linux`.
 pub fn platform() -> String {
     format!("{}-{}", consts::ARCH, consts::OS)
 }
 
-/// Query for the scalar functions that are not declared deterministic.
-const UNDECLARED: &str = "SELECT name, narg FROM pragma_function_list WHERE type = 's' AND flags & 0x800 = 0";
+/// Query for the scalar functions that are not declared deterministic (0x800 is `SQLITE_DETERMINISTIC`).
+const SELECT_NONDETERMINISTIC_FUNCTIONS: &str =
+    "SELECT name, narg FROM pragma_function_list WHERE type = 's' AND flags & 0x800 = 0";
 
-/// Runs `load`, which adds functions to `connection`, and makes those fail that are not declared deterministic: in a write, their
-/// results may differ between nodes (D3).
-fn refuse_undeclared(connection: &Connection, load: impl FnOnce() -> Result<(), Error>) -> Result<(), Error> {
-    let before = undeclared(connection)?;
+/// Runs `load`, and replaces each nondeterministic function that `load` added to `connection` with a stub that fails.
+/// In a write, such a function could return different results on different nodes (D3).
+fn disable_nondeterministic_functions(
+    connection: &Connection,
+    load: impl FnOnce() -> Result<(), Error>,
+) -> Result<(), Error> {
+    let before = list_nondeterministic_functions(connection)?;
     load()?;
-    let brought = undeclared(connection)?;
-    brought.difference(&before).try_for_each(|(name, arguments)| {
-        let why = format!("{name}() may answer otherwise on each node: ask for its value in a query, and write that");
+    let after = list_nondeterministic_functions(connection)?;
+    after.difference(&before).try_for_each(|(name, arguments)| {
+        let message = format!(
+            "{name}() is not deterministic and cannot be used in a write; compute its value in a query and write \
+             the result"
+        );
         let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_INNOCUOUS;
-        let refuse = move |_: &mut Context<'_>| Err::<bool, _>(rusqlite::Error::UserFunctionError(why.clone().into()));
+        let reject =
+            move |_: &mut Context<'_>| Err::<bool, _>(rusqlite::Error::UserFunctionError(message.clone().into()));
         connection
-            .create_scalar_function(name.as_str(), *arguments, flags, refuse)
-            .map_err(Error::sqlite("refuse a function of an extension"))
+            .create_scalar_function(name.as_str(), *arguments, flags, reject)
+            .map_err(Error::sqlite("disable an extension function"))
     })
 }
 
-fn undeclared(connection: &Connection) -> Result<BTreeSet<(String, i32)>, Error> {
+fn list_nondeterministic_functions(connection: &Connection) -> Result<BTreeSet<(String, i32)>, Error> {
     let list = || {
-        let mut statement = connection.prepare(UNDECLARED)?;
+        let mut statement = connection.prepare(SELECT_NONDETERMINISTIC_FUNCTIONS)?;
         let rows = statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?;
         rows.collect::<rusqlite::Result<_>>()
     };
-    list().map_err(Error::sqlite("list the functions of extensions"))
+    list().map_err(Error::sqlite("list extension functions"))
 }
 
-/// Greatest size of a compiled `REGEXP` pattern: `\w{1000}` does not fit.
-const PATTERN_BYTES_MAX: usize = 1 << 20;
+/// Maximum size of a compiled `REGEXP` pattern. For example, `\w{1000}` exceeds it.
+const REGEXP_PATTERN_BYTES_MAX: usize = 1 << 20;
 
-/// Registers `regexp(pattern, text)`, which `text REGEXP pattern` calls, and `regexpi`, which ignores case. Both take time linear
-/// in the text.
+/// Registers `regexp(pattern, text)`, which implements `text REGEXP pattern`, and the case-insensitive `regexpi`. Both
+/// run in time linear in the length of the text.
 fn install_regexp(connection: &Connection) -> Result<(), Error> {
     for (name, ignores_case) in [("regexp", false), ("regexpi", true)] {
         let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_INNOCUOUS;
         connection
-            .create_scalar_function(name, 2, flags, move |call| matches(call, ignores_case))
+            .create_scalar_function(name, 2, flags, move |call| regexp_matches(call, ignores_case))
             .map_err(Error::sqlite("register regexp()"))?;
     }
     Ok(())
 }
 
-fn matches(call: &mut Context<'_>, ignores_case: bool) -> rusqlite::Result<Option<bool>> {
+fn regexp_matches(call: &mut Context<'_>, ignores_case: bool) -> rusqlite::Result<Option<bool>> {
     if (0..2).any(|argument| matches!(call.get_raw(argument), ValueRef::Null)) {
         return Ok(None);
     }
-    // Compiled once for a pattern that is the same in all rows.
-    let pattern = call.get_or_create_aux(0, |pattern| compile(&text(pattern), ignores_case))?;
-    Ok(Some(pattern.is_match(&text(call.get_raw(1)))))
+    // SQLite caches the compiled pattern as long as it is the same for every row.
+    let pattern = call.get_or_create_aux(0, |pattern| compile_regexp(&value_to_text(pattern), ignores_case))?;
+    Ok(Some(pattern.is_match(&value_to_text(call.get_raw(1)))))
 }
 
-fn compile(pattern: &str, ignores_case: bool) -> Result<Regex, String> {
+fn compile_regexp(pattern: &str, ignores_case: bool) -> Result<Regex, String> {
     RegexBuilder::new(pattern)
         .case_insensitive(ignores_case)
-        .size_limit(PATTERN_BYTES_MAX)
+        .size_limit(REGEXP_PATTERN_BYTES_MAX)
         .build()
         .map_err(|error| format!("invalid REGEXP pattern: {error}"))
 }
 
-/// Converts a value to text. Numbers with an exponent differ from those that SQLite writes.
-fn text(value: ValueRef<'_>) -> Cow<'_, str> {
+/// Converts a value to text. Floating-point numbers with an exponent are formatted differently than in SQLite.
+fn value_to_text(value: ValueRef<'_>) -> Cow<'_, str> {
     match value {
         ValueRef::Null => "".into(),
         ValueRef::Integer(number) => number.to_string().into(),
@@ -499,39 +509,41 @@ fn text(value: ValueRef<'_>) -> Cow<'_, str> {
     }
 }
 
-/// Registers `uuid()`, which makes a UUID of version 4 from `random`, and the conversions `uuid_str(x)` and `uuid_blob(x)`.
+/// Registers `uuid()`, which generates a version 4 UUID from `random`, and the conversions `uuid_str(x)` and
+/// `uuid_blob(x)`.
 fn install_uuid(connection: &Connection, random: &FillRandom) -> Result<(), Error> {
     let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_INNOCUOUS;
     let random = Arc::clone(random);
-    let made = connection.create_scalar_function("uuid", 0, flags, move |_| {
+    let registered = connection.create_scalar_function("uuid", 0, flags, move |_| {
         let mut bytes = [0; 16];
         random(&mut bytes);
-        Ok(uuid_text(version_4(bytes)))
+        Ok(format_uuid(set_uuid_version_4(bytes)))
     });
     let flags = flags | FunctionFlags::SQLITE_DETERMINISTIC;
-    made.and_then(|()| {
-        connection.create_scalar_function("uuid_str", 1, flags, |call| {
-            Ok(parse_uuid(call.get_raw(0)).map(uuid_text))
+    registered
+        .and_then(|()| {
+            connection.create_scalar_function("uuid_str", 1, flags, |call| {
+                Ok(parse_uuid(call.get_raw(0)).map(format_uuid))
+            })
         })
-    })
-    .and_then(|()| {
-        connection.create_scalar_function("uuid_blob", 1, flags, |call| {
-            Ok(parse_uuid(call.get_raw(0)).map(|bytes| bytes.to_vec()))
+        .and_then(|()| {
+            connection.create_scalar_function("uuid_blob", 1, flags, |call| {
+                Ok(parse_uuid(call.get_raw(0)).map(|bytes| bytes.to_vec()))
+            })
         })
-    })
-    .map_err(Error::sqlite("register uuid()"))
+        .map_err(Error::sqlite("register uuid()"))
 }
 
-/// Sets the version and the variant in random bytes.
+/// Sets the version and variant bits of a random UUID.
 ///
 /// Source: RFC 9562, section 5.4.
-fn version_4(mut bytes: [u8; 16]) -> [u8; 16] {
+fn set_uuid_version_4(mut bytes: [u8; 16]) -> [u8; 16] {
     bytes[6] = bytes[6] & 0x0f | 0x40;
     bytes[8] = bytes[8] & 0x3f | 0x80;
     bytes
 }
 
-fn uuid_text(bytes: [u8; 16]) -> String {
+fn format_uuid(bytes: [u8; 16]) -> String {
     let mut text = String::with_capacity(36);
     for (at, byte) in bytes.iter().enumerate() {
         if matches!(at, 4 | 6 | 8 | 10) {
@@ -544,7 +556,7 @@ fn uuid_text(bytes: [u8; 16]) -> String {
     text
 }
 
-/// Returns the UUID in a BLOB of 16 bytes, or in a text, with or without hyphens and braces. `None` for any other value.
+/// Parses a 16-byte BLOB, or a string with optional hyphens and braces. Returns `None` for any other value.
 fn parse_uuid(value: ValueRef<'_>) -> Option<[u8; 16]> {
     let text = match value {
         ValueRef::Blob(bytes) => return bytes.try_into().ok(),

@@ -1,74 +1,82 @@
-//! Runs the statements of a transaction in a fork: a private, writable view of the database at one log index.
+//! Forks: private copy-on-write views of the database, in which interactive transactions run.
+//!
+//! An interactive transaction must see its own writes before they are replicated. For example, after `BEGIN; INSERT
+//! INTO t VALUES(1)`, a `SELECT` in the same transaction returns the new row, but no other client sees it. A fork reads
+//! pages from a snapshot of the replicated database and writes changed pages to a private WAL.
 //!
 //! ```text
-//!  ForkPool ──open──► Fork ──run, run, …──► dropped: all is undone, and the connections wait for the next fork
+//!  ForkPool ──open──► Fork ──run, run, …──► drop: roll back, and return the connections to the pool
 //!                      │
-//!                      ├─ connection   an ordinary WAL database, whose WAL is private (`ffi::fork_vfs`)
-//!                      └─ Snapshot     a read transaction on the replicated database; any thread may give it up
+//!                      ├─ connection     an ordinary WAL database with a private WAL (`ffi::fork_vfs`)
+//!                      └─ ForkSnapshot   a read transaction on the replicated database; any thread can abort it
 //! ```
 //!
-//! A fork never commits. Its statements run again in apply, on every replica ([`Writer::run_transaction`]).
+//! A fork never commits. Instead, every replica replays its statements during apply
+//! ([`DatabaseWriter::run_transaction`]).
 //!
 //! Invariants:
-//! * A fork computes what the writer would at the same place in the log (D3): functions, limits, authorizer and settings are the
-//!   writer's.
-//! * After a failure of this node or of the snapshot nothing runs in the fork any more. SQLite would run the next statement outside
-//!   of a transaction.
-//! * A connection that saw such a failure serves no other fork.
+//! * A fork produces the same results as the writer would at the same log position (D3). It uses the writer's
+//!   functions, limits, authorizer and settings.
+//! * After a node failure or a snapshot failure, the fork runs no more statements. SQLite would run them outside a
+//!   transaction.
+//! * A connection that has seen such a failure is not reused.
 //!
-//! [`Writer::run_transaction`]: crate::Writer::run_transaction
+//! [`DatabaseWriter::run_transaction`]: crate::DatabaseWriter::run_transaction
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
-use command::request::{Kind, SessionCounters, Statement, StatementResult};
+use command::request::{RequestKind, SessionCounters, Statement, StatementResult};
 use command::rows::CellRef;
 use parking_lot::Mutex;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, ffi};
 
-use crate::disk::{self, Failure};
+use crate::disk::{self, LocalFailure};
 use crate::error::Error;
 use crate::extensions::FillRandom;
 use crate::ffi::fork_vfs;
-use crate::ffi::statement::{CachedConnection, Control, StatementError};
-use crate::ffi::vfs::{self, Clock};
+use crate::ffi::statement::{CachedConnection, ControlStatement, SqlError};
+use crate::ffi::vfs::{self, VfsClock};
 use crate::generations::Generation;
-use crate::limits::{self, Accounting};
-use crate::open::{self, Options, READER_BUSY};
-use crate::read::pool::Readers;
+use crate::limits::{self, MemoryScope};
+use crate::open::{self, DatabaseOptions, READER_BUSY_TIMEOUT};
+use crate::read::pool::ReaderPool;
 use crate::system_tables;
-use crate::write::authorizer::{Setting, Settings};
-use crate::write::engine::{Context, Engine, StatementFlags};
-use crate::write::transaction::{self, StatementEnd, TimedStatement, TransactionRun};
+use crate::write::authorizer::{EnabledSettings, Setting};
+use crate::write::engine::{Engine, StatementFlags, WriterContext};
+use crate::write::transaction::{self, TimedStatement, TransactionRun, TransactionStepOutcome};
 use crate::write::writer::{self, Interrupt};
 
 #[cfg(test)]
 mod tests;
 
-/// Prepared statements that a fork caches.
+/// Size of a fork's prepared statement cache.
 const CACHED_STATEMENTS_MAX: usize = 64;
-/// Pages that the connection of a snapshot caches. The fork has a cache of its own.
+/// Page cache size of a snapshot connection. It can be small, because the fork has its own cache.
 const SNAPSHOT_CACHE_PAGES: &str = "16";
 
-/// Message for a transaction that has used up [`ForkLimits::wal_bytes_max`].
-const TOO_MANY_BYTES: &str = "it has written more than a transaction may: commit in smaller steps";
+/// Error message for a transaction that exceeds [`ForkLimits::wal_bytes_max`].
+const TRANSACTION_TOO_LARGE_MESSAGE: &str =
+    "the transaction exceeded its size limit; split the work into smaller steps and commit each step separately";
 
-const APPLIED: &str = "SELECT idx, effect, clock_us FROM sqlite_quorlite WHERE id=1";
-const PAGE_COUNT: &str = "PRAGMA page_count";
-const PAGE: &str = "SELECT data FROM sqlite_dbpage WHERE pgno=?1";
-/// Place of the schema's version in the first page.
+/// Query for the applied index and for the two values from which [`system_tables::content_id`] is computed.
+const SELECT_APPLIED_STATE: &str = "SELECT idx, effect, clock_us FROM sqlite_quorlite WHERE id=1";
+const SELECT_PAGE_COUNT: &str = "PRAGMA page_count";
+const SELECT_PAGE: &str = "SELECT data FROM sqlite_dbpage WHERE pgno=?1";
+/// Offset of the schema version in the first page.
 ///
 /// Source: <https://sqlite.org/fileformat2.html#the_database_header>
-const SCHEMA_VERSION_AT: usize = 40;
+const SCHEMA_VERSION_OFFSET: usize = 40;
 
 /// Limits on forks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ForkLimits {
-    /// Most forks open at once.
+    /// Maximum number of concurrently open forks.
     pub open_max: usize,
-    /// Bytes that a fork may write beyond its page cache. The first MiB is in memory, the rest in a temporary file.
+    /// Maximum size of a fork's private WAL, which receives the writes that overflow its page cache. The first MiB is
+    /// kept in memory and the rest in a temporary file.
     pub wal_bytes_max: u64,
 }
 
@@ -81,50 +89,54 @@ impl Default for ForkLimits {
     }
 }
 
-/// Options of a fork.
+/// Options for opening a fork.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ForkOptions {
-    /// Writes are refused.
+    /// Whether writes are rejected.
     pub is_read_only: bool,
-    /// Foreign keys are enforced: [`State::settings`](crate::State::settings) says so.
+    /// Whether foreign keys are enforced, according to [`ReplicaState::settings`](crate::ReplicaState::settings).
     pub foreign_keys: bool,
-    /// Counters of the client's session at BEGIN.
+    /// The client session's counters at BEGIN.
     pub counters: SessionCounters,
-    /// Virtual-machine steps that all writes together may take; 0 means the usual number.
+    /// Maximum number of VM steps for all writes combined. 0 selects the default.
     pub steps_max: u64,
 }
 
-/// Limits on one statement of a fork.
+/// Limits on one statement in a fork.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct RunLimits {
-    /// Virtual-machine steps that the statement may take; 0 means the usual number for a query, and for a write what is left.
+pub struct ForkStatementLimits {
+    /// Maximum number of VM steps. 0 selects the default for a query, and the transaction's remaining budget for a
+    /// write.
     pub steps_max: u64,
 }
 
-/// The forks of the current database, and the connections for them.
+/// Opens forks of the current database and pools their connections.
 pub struct ForkPool {
-    readers: Arc<Readers>,
-    database: Options,
+    readers: Arc<ReaderPool>,
+    database: DatabaseOptions,
     limits: ForkLimits,
     state: Arc<Mutex<PoolState>>,
 }
 
 #[derive(Default)]
 struct PoolState {
-    /// Connections for the next forks. The one that was used last is taken first.
+    /// Idle connections, reused in LIFO order.
     idle: Vec<ForkConnection>,
-    /// Lowest number of them since the last [`ForkPool::trim`].
+    /// The lowest value of `idle.len()` since the last [`ForkPool::close_unused_connections`], i.e. the number of
+    /// connections that no fork has needed since then.
     idle_min: usize,
-    /// Number of forks that are open.
+    /// Number of open forks.
     open: usize,
-    snapshots: Vec<Weak<Snapshot>>,
-    /// Number of calls of [`ForkPool::clear`].
-    cleared: u64,
+    /// The snapshots of open forks, which [`ForkPool::abort_before`] searches.
+    snapshots: Vec<Weak<ForkSnapshot>>,
+    /// Incremented by [`ForkPool::invalidate_connections`]. A connection that was opened before the latest increment is
+    /// not reused.
+    epoch: u64,
 }
 
 impl ForkPool {
-    /// Creates the pool for the generation that `readers` read, also after they switch to another.
-    pub fn new(readers: Arc<Readers>, database: Options, limits: ForkLimits) -> Self {
+    /// Creates a pool that always forks the current generation of `readers`.
+    pub fn new(readers: Arc<ReaderPool>, database: DatabaseOptions, limits: ForkLimits) -> Self {
         Self {
             readers,
             database,
@@ -133,33 +145,37 @@ impl ForkPool {
         }
     }
 
-    /// Opens a fork of the database as it is now.
+    /// Opens a fork of the current state of the database.
     ///
     /// # Errors
     ///
-    /// [`Error::Busy`] while as many are open as may be, or there is no memory for another; otherwise the failure to open or read the database.
+    /// [`Error::Busy`] if the maximum number of forks is open or there is not enough memory for another. Other errors
+    /// mean that the database could not be opened or read.
     pub fn open(&self, options: &ForkOptions) -> Result<Fork, Error> {
-        let place = Place::take(&self.state, &self.limits)?;
+        let slot = ForkSlot::acquire(&self.state, &self.limits)?;
         let idle = self.take_idle();
-        disk::forget();
-        // Each connection reads the whole schema.
-        let accounting = Accounting::read();
-        let connection = idle.map_or_else(|| self.connect(), Ok);
-        let mut connection = connection.map_err(limits::busy_if_refused)?;
-        let pin = connection.pin.take().ok_or(Error::Busy)?;
+        disk::clear_failure();
+        // Each connection parses the whole schema, so opening a connection counts against the node's memory limit for
+        // reads.
+        let memory_scope = MemoryScope::for_read();
+        let connection = idle.map_or_else(|| self.open_connection(), Ok);
+        let mut connection = connection.map_err(limits::busy_if_out_of_memory)?;
+        let reader = connection.reader.take().ok_or(Error::Busy)?;
         let interrupt = connection.context.budget.interrupt.clone();
-        let (snapshot, schema_version) = Snapshot::take(pin, interrupt).map_err(limits::busy_if_refused)?;
+        let (snapshot, schema_version) =
+            ForkSnapshot::take(reader, interrupt).map_err(limits::busy_if_out_of_memory)?;
         let snapshot = Arc::new(snapshot);
-        let begun = connection.begin(&snapshot, schema_version, options, &self.limits);
-        begun.map_err(limits::busy_if_refused)?;
-        // `begin` ignores a virtual table that it cannot connect, even if the reason was a lack of memory.
-        if limits::memory_refusal().is_some() {
-            connection.end(&snapshot);
+        let begin_result = connection.begin_transaction(&snapshot, schema_version, options, &self.limits);
+        begin_result.map_err(limits::busy_if_out_of_memory)?;
+        // `begin_transaction` succeeds even if a virtual table runs out of memory while connecting, so check separately
+        // whether the memory limit was hit.
+        if limits::take_memory_error().is_some() {
+            connection.roll_back(&snapshot);
             return Err(Error::Busy);
         }
-        connection.cached_connection.count_retained(&accounting);
-        if let Some(pin) = &*snapshot.pin.lock() {
-            pin.count_retained(&accounting);
+        connection.cached_connection.reserve_retained_memory(&memory_scope);
+        if let Some(reader) = &*snapshot.reader.lock() {
+            reader.reserve_retained_memory(&memory_scope);
         }
         let mut state = self.state.lock();
         state.snapshots.retain(|known| known.strong_count() > 0);
@@ -170,29 +186,32 @@ impl ForkPool {
             run: TransactionRun::new(options.counters, options.steps_max, options.is_read_only),
             limits: self.database.limits,
             snapshot,
-            is_over: false,
-            place,
+            has_ended: false,
+            slot,
         })
     }
 
-    /// Gives up all forks that were opened before the entry at `index` was applied, and returns their number.
-    pub fn give_up_before(&self, index: u64) -> usize {
+    /// Aborts all forks that were opened before the entry at `index` was applied, and returns how many there were.
+    pub fn abort_before(&self, index: u64) -> usize {
         let snapshots = self.state.lock().snapshots.clone();
-        let old = snapshots
+        let outdated = snapshots
             .iter()
             .filter_map(Weak::upgrade)
-            .filter(|snapshot| snapshot.applied < index && !snapshot.is_given_up());
-        old.map(|snapshot| snapshot.give_up()).count()
+            .filter(|snapshot| snapshot.applied_index < index && !snapshot.is_aborted());
+        outdated.map(|snapshot| snapshot.abort()).count()
     }
 
-    /// Replaces the connections that wait for the next forks. Call it after an ANALYZE: they would plan by the old statistics.
-    pub fn clear(&self) {
-        // They are closed when the next fork is opened: apply, which calls this, has no time for it.
-        self.state.lock().cleared += 1;
+    /// Invalidates all pooled connections. Call this after ANALYZE, because the connections would otherwise keep
+    /// planning queries with the old statistics.
+    pub fn invalidate_connections(&self) {
+        // The apply thread calls this method and must not be delayed, so the stale connections are closed later, when
+        // the next fork is opened.
+        self.state.lock().epoch += 1;
     }
 
-    /// Closes the connections that no fork has needed since the last call, except for one. Call it every few seconds.
-    pub fn trim(&self) {
+    /// Closes the idle connections that have not been used since the last call, but keeps one of them as a spare. Call
+    /// this every few seconds.
+    pub fn close_unused_connections(&self) {
         let unneeded: Vec<_> = {
             let mut state = self.state.lock();
             let count = state.idle_min.saturating_sub(1);
@@ -200,7 +219,7 @@ impl ForkPool {
             state.idle_min = state.idle.len();
             unneeded
         };
-        // Closing may touch the disk: outside the lock.
+        // Closing a connection can do disk I/O, so do it outside the lock.
         drop(unneeded);
     }
 
@@ -209,34 +228,35 @@ impl ForkPool {
         self.state.lock().open
     }
 
-    /// Takes a connection to the current generation, with the extensions in force. Closes those that have others.
+    /// Takes an idle connection that matches the current generation and extensions. Closes stale connections along the
+    /// way.
     fn take_idle(&self) -> Option<ForkConnection> {
         let generation = self.readers.generation().number();
         let revision = self.database.extensions.revision();
         loop {
-            let (idle, cleared) = {
+            let (idle, epoch) = {
                 let mut state = self.state.lock();
                 let idle = state.idle.pop()?;
                 state.idle_min = state.idle_min.min(state.idle.len());
-                (idle, state.cleared)
+                (idle, state.epoch)
             };
-            if idle.generation.number() == generation && idle.revision == revision && idle.cleared == cleared {
+            if idle.generation.number() == generation && idle.extensions_revision == revision && idle.epoch == epoch {
                 return Some(idle);
             }
         }
     }
 
-    fn connect(&self) -> Result<ForkConnection, Error> {
-        let cleared = self.state.lock().cleared;
-        ForkConnection::open(self.readers.generation(), &self.database, cleared)
+    fn open_connection(&self) -> Result<ForkConnection, Error> {
+        let epoch = self.state.lock().epoch;
+        ForkConnection::open(self.readers.generation(), &self.database, epoch)
     }
 }
 
-/// The place of an open fork among those that may be open.
-struct Place(Arc<Mutex<PoolState>>);
+/// One of the [`ForkLimits::open_max`] slots for an open fork. Released on drop.
+struct ForkSlot(Arc<Mutex<PoolState>>);
 
-impl Place {
-    fn take(pool: &Arc<Mutex<PoolState>>, limits: &ForkLimits) -> Result<Self, Error> {
+impl ForkSlot {
+    fn acquire(pool: &Arc<Mutex<PoolState>>, limits: &ForkLimits) -> Result<Self, Error> {
         let mut state = pool.lock();
         if state.open >= limits.open_max {
             return Err(Error::Busy);
@@ -246,9 +266,9 @@ impl Place {
         Ok(Self(Arc::clone(pool)))
     }
 
-    fn give_back(&self, connection: ForkConnection) {
+    fn return_connection(&self, connection: ForkConnection) {
         let mut state = self.0.lock();
-        if state.cleared == connection.cleared {
+        if state.epoch == connection.epoch {
             state.idle.push(connection);
         } else {
             drop(state);
@@ -257,55 +277,55 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for ForkSlot {
     fn drop(&mut self) {
         self.0.lock().open -= 1;
     }
 }
 
-/// The connection of a fork, and the one that reads its snapshot.
+/// A fork's connection, paired with the connection that reads its snapshot.
 struct ForkConnection {
-    // Before the context, so that it is closed first: its callbacks refer to the context.
+    // Declared before `context` so that it is closed first, because its callbacks refer to the context.
     cached_connection: CachedConnection,
-    context: Arc<Context>,
-    /// The connection for the next snapshot; `None` while one is open.
-    pin: Option<CachedConnection>,
-    /// Version of the schema that the connection has read; `None` if it may have changed that itself.
+    context: Arc<WriterContext>,
+    /// The connection for the next snapshot, or `None` while a snapshot is using it.
+    reader: Option<CachedConnection>,
+    /// The schema version that the connection has cached, or `None` if a transaction may have changed the schema.
     schema_version: Option<[u8; 4]>,
     generation: Generation,
     /// Revision of the extensions that the connection has loaded.
-    revision: u64,
-    /// Value of [`PoolState::cleared`] when the connection was opened.
-    cleared: u64,
+    extensions_revision: u64,
+    /// The value of [`PoolState::epoch`] when the connection was opened.
+    epoch: u64,
 }
 
 impl ForkConnection {
-    fn open(generation: Generation, options: &Options, cleared: u64) -> Result<Self, Error> {
+    fn open(generation: Generation, options: &DatabaseOptions, epoch: u64) -> Result<Self, Error> {
         let revision = options.extensions.revision();
         let path = generation.database();
-        let pin = open_pin(&path)?;
-        let context = Arc::new(Context::new(options));
-        context.has_savepoints.store(true, Ordering::Relaxed);
-        // SQLite reads the schema while the connection is configured.
-        let (snapshot, _) = Snapshot::take(pin, Interrupt::default())?;
+        let reader = open_snapshot_reader(&path)?;
+        let context = Arc::new(WriterContext::new(options));
+        context.allows_savepoints.store(true, Ordering::Relaxed);
+        // Configuring the fork's connection reads the schema, so take a temporary snapshot to read it from.
+        let (snapshot, _) = ForkSnapshot::take(reader, Interrupt::default())?;
         let snapshot = Arc::new(snapshot);
         let mut connection = open::open_fork(&path, options, &snapshot)?;
         context
             .budget
-            .bound_values(snapshot.page_bytes as u64, options.limits.held_bytes_max);
+            .set_large_value_limit(snapshot.page_bytes as u64, options.limits.large_value_bytes_max);
         let random = Arc::clone(&context);
         let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
         options.extensions.install_for_writes(&connection, &random)?;
         writer::install_callbacks(&mut connection, &context)?;
-        fork_vfs::attach(&connection, None, 0);
+        fork_vfs::attach_snapshot(&connection, None, 0);
         Ok(Self {
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             context,
-            pin: snapshot.end(),
+            reader: snapshot.end(),
             schema_version: None,
             generation,
-            revision,
-            cleared,
+            extensions_revision: revision,
+            epoch,
         })
     }
 
@@ -317,18 +337,18 @@ impl ForkConnection {
     }
 
     /// Begins a transaction on `snapshot`.
-    fn begin(
+    fn begin_transaction(
         &mut self,
-        snapshot: &Arc<Snapshot>,
+        snapshot: &Arc<ForkSnapshot>,
         schema_version: [u8; 4],
         options: &ForkOptions,
         limits: &ForkLimits,
     ) -> Result<(), Error> {
         let connection = self.cached_connection.connection();
-        fork_vfs::attach(connection, Some(Arc::clone(snapshot)), limits.wal_bytes_max);
+        fork_vfs::attach_snapshot(connection, Some(Arc::clone(snapshot)), limits.wal_bytes_max);
         let engine = self.engine();
-        engine.set(Settings::default().with(Setting::ForeignKeys, options.foreign_keys))?;
-        engine.own("BEGIN")?;
+        engine.apply_settings(EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys))?;
+        engine.run_internal("BEGIN")?;
         if self.schema_version != Some(schema_version) {
             engine.reload_schema(StatementFlags::SCHEMA)?;
         }
@@ -337,64 +357,68 @@ impl ForkConnection {
         Ok(())
     }
 
-    /// Undoes the transaction. Returns false if the connection must be closed.
-    fn end(&mut self, snapshot: &Snapshot) -> bool {
+    /// Rolls back the transaction and releases the snapshot. Returns false if the connection cannot be reused.
+    fn roll_back(&mut self, snapshot: &ForkSnapshot) -> bool {
         if self.context.schema_changed.load(Ordering::Relaxed) {
             self.schema_version = None;
         }
-        let is_undone = self.engine().is_rolled_back() || self.engine().own("ROLLBACK").is_ok();
-        self.pin = snapshot.end();
-        fork_vfs::attach(self.cached_connection.connection(), None, 0);
-        is_undone && self.pin.is_some()
+        let is_rolled_back = self.engine().is_rolled_back() || self.engine().run_internal("ROLLBACK").is_ok();
+        self.reader = snapshot.end();
+        fork_vfs::attach_snapshot(self.cached_connection.connection(), None, 0);
+        is_rolled_back && self.reader.is_some()
     }
 }
 
-/// Opens the connection that reads the pages of a snapshot.
-fn open_pin(path: &Path) -> Result<CachedConnection, Error> {
+/// Opens the connection that reads a snapshot's pages.
+fn open_snapshot_reader(path: &Path) -> Result<CachedConnection, Error> {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    let vfs = vfs::beside(path, Clock::Wall)?;
-    let connection =
-        Connection::open_with_flags_and_vfs(path, flags, vfs.as_c_str()).map_err(Error::sqlite("open a snapshot"))?;
+    let vfs = vfs::ensure_registered(path, VfsClock::Wall)?;
+    let connection = Connection::open_with_flags_and_vfs(path, flags, vfs.as_c_str())
+        .map_err(Error::sqlite("open a read connection for an interactive transaction"))?;
     connection
-        .busy_timeout(READER_BUSY)
+        .busy_timeout(READER_BUSY_TIMEOUT)
         .map_err(Error::sqlite("set the busy timeout"))?;
-    // A read-only connection cannot even try a checkpoint: its file refuses the lock.
+    // A read-only connection must not attempt a checkpoint on close, because it cannot take the lock.
     connection
         .set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)
-        .map_err(Error::sqlite("configure a snapshot"))?;
-    open::pragma(&connection, "cache_size", SNAPSHOT_CACHE_PAGES)?;
+        .map_err(Error::sqlite(
+            "configure a read connection for an interactive transaction",
+        ))?;
+    open::set_pragma(&connection, "cache_size", SNAPSHOT_CACHE_PAGES)?;
     Ok(CachedConnection::new(connection, 4))
 }
 
-/// A read transaction on the replicated database, whose pages are the database file of a fork.
-pub(crate) struct Snapshot {
-    /// `None` once the fork was dropped.
-    pin: Mutex<Option<CachedConnection>>,
-    is_given_up: AtomicBool,
-    /// Stops the statement that runs in the fork.
+/// A read transaction on the replicated database. Its pages serve as the database file of a fork.
+pub(crate) struct ForkSnapshot {
+    /// `None` after the fork has been dropped.
+    reader: Mutex<Option<CachedConnection>>,
+    is_aborted: AtomicBool,
+    /// Interrupts the statement that is running in the fork.
     interrupt: Interrupt,
-    /// The log index that was applied.
-    applied: u64,
-    /// The identity of the content: see [`crate::State::content_id`].
+    /// The applied index of the snapshot.
+    applied_index: u64,
+    /// See [`crate::ReplicaState::content_id`].
     content_id: u64,
     page_bytes: usize,
     page_count: u64,
 }
 
-/// The failure to read a page: the snapshot was given up, or the node has failed, which is recorded.
-pub(crate) struct Unread;
+/// A page could not be read, because the snapshot was aborted or a node failure was recorded.
+pub(crate) struct PageUnavailable;
 
-impl Snapshot {
-    /// Begins a read transaction on `pin`. Returns the version of the schema too.
-    fn take(pin: CachedConnection, interrupt: Interrupt) -> Result<(Self, [u8; 4]), Error> {
-        let failed = |error: StatementError| {
+impl ForkSnapshot {
+    /// Begins a read transaction on `reader`. Returns the snapshot and its schema version.
+    fn take(reader: CachedConnection, interrupt: Interrupt) -> Result<(Self, [u8; 4]), Error> {
+        let convert_error = |error: SqlError| {
             let source = rusqlite::Error::SqliteFailure(ffi::Error::new(error.code), Some(error.message));
-            disk::explain("take a snapshot", Error::sqlite("take a snapshot")(source))
+            disk::take_exhaustion_error_or("take a snapshot", Error::sqlite("take a snapshot")(source))
         };
-        pin.control(Control::Begin).map_err(failed)?;
+        reader
+            .run_control_statement(ControlStatement::Begin)
+            .map_err(convert_error)?;
         let number = |sql: &str| {
             let mut number = 0;
-            system_tables::visit(&pin, sql, &[], |row| {
+            system_tables::for_each_row(&reader, sql, &[], |row| {
                 if let [CellRef::Integer(found)] = row {
                     number = *found as u64;
                 }
@@ -402,9 +426,9 @@ impl Snapshot {
             .map(|()| number)
         };
         let (mut applied, mut content_id) = (0, 0);
-        system_tables::visit(&pin, APPLIED, &[], |row| {
+        system_tables::for_each_row(&reader, SELECT_APPLIED_STATE, &[], |row| {
             if let [index, CellRef::Integer(effect), CellRef::Integer(clock_us)] = row {
-                // NULL before the first entry.
+                // The index is NULL until the first entry is applied.
                 applied = if let CellRef::Integer(index) = index {
                     *index as u64
                 } else {
@@ -413,21 +437,21 @@ impl Snapshot {
                 content_id = system_tables::content_id(*effect as u64, *clock_us);
             }
         })
-        .map_err(failed)?;
-        let page_count = number(PAGE_COUNT).map_err(failed)?;
+        .map_err(convert_error)?;
+        let page_count = number(SELECT_PAGE_COUNT).map_err(convert_error)?;
         let (mut page_bytes, mut schema_version) = (0, [0; 4]);
-        system_tables::visit(&pin, PAGE, &[CellRef::Integer(1)], |row| {
+        system_tables::for_each_row(&reader, SELECT_PAGE, &[CellRef::Integer(1)], |row| {
             if let [CellRef::Blob(page)] = row {
                 page_bytes = page.len();
-                schema_version.copy_from_slice(&page[SCHEMA_VERSION_AT..][..4]);
+                schema_version.copy_from_slice(&page[SCHEMA_VERSION_OFFSET..][..4]);
             }
         })
-        .map_err(failed)?;
+        .map_err(convert_error)?;
         let snapshot = Self {
-            pin: Mutex::new(Some(pin)),
-            is_given_up: AtomicBool::new(false),
+            reader: Mutex::new(Some(reader)),
+            is_aborted: AtomicBool::new(false),
             interrupt,
-            applied,
+            applied_index: applied,
             content_id,
             page_bytes,
             page_count,
@@ -435,28 +459,28 @@ impl Snapshot {
         Ok((snapshot, schema_version))
     }
 
-    /// Returns the length of the database file.
+    /// Returns the size of the database file.
     pub(crate) fn bytes(&self) -> u64 {
         self.page_count * self.page_bytes as u64
     }
 
-    /// Fills `buffer` from the database file at `offset`, and returns the number of bytes that there were.
-    pub(crate) fn read(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, Unread> {
-        let pin = self.pin.lock();
-        let Some(pin) = pin.as_ref().filter(|_| !self.is_given_up()) else {
-            return Err(Unread);
+    /// Reads from the database file at `offset` into `buffer`, and returns the number of bytes read.
+    pub(crate) fn read(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, PageUnavailable> {
+        let reader = self.reader.lock();
+        let Some(reader) = reader.as_ref().filter(|_| !self.is_aborted()) else {
+            return Err(PageUnavailable);
         };
         let mut filled = 0;
         while filled < buffer.len() && offset + (filled as u64) < self.bytes() {
             let at = offset + filled as u64;
-            let (number, within) = (at / self.page_bytes as u64 + 1, (at % self.page_bytes as u64) as usize);
+            let (number, page_offset) = (at / self.page_bytes as u64 + 1, (at % self.page_bytes as u64) as usize);
             let mut copied = 0;
-            // The statement of the client that needs the page must not be charged for this one's memory.
-            let read = limits::without_counting(|| {
-                system_tables::visit(pin, PAGE, &[CellRef::Integer(number as i64)], |row| {
+            // This internal query's memory must not be charged to the client statement that needs the page.
+            let read = limits::without_value_tracking(|| {
+                system_tables::for_each_row(reader, SELECT_PAGE, &[CellRef::Integer(number as i64)], |row| {
                     if let [CellRef::Blob(page)] = row {
-                        copied = page.len().saturating_sub(within).min(buffer.len() - filled);
-                        buffer[filled..][..copied].copy_from_slice(&page[within..][..copied]);
+                        copied = page.len().saturating_sub(page_offset).min(buffer.len() - filled);
+                        buffer[filled..][..copied].copy_from_slice(&page[page_offset..][..copied]);
                     }
                 })
             });
@@ -468,88 +492,92 @@ impl Snapshot {
                 Ok(()) => "the page is missing".to_owned(),
                 Err(error) => error.message,
             };
-            disk::note(Failure {
-                operation: "read a page of a snapshot",
+            disk::record_failure(LocalFailure {
+                operation: "read a snapshot page",
                 path: None,
                 message,
-                is_shortage: false,
+                is_resource_exhausted: false,
             });
-            return Err(Unread);
+            return Err(PageUnavailable);
         }
         Ok(filled)
     }
 
-    /// Checks whether [`Self::give_up`] was called before [`Self::end`].
-    fn is_given_up(&self) -> bool {
-        self.is_given_up.load(Ordering::Acquire)
+    /// Returns whether [`Self::abort`] was called before [`Self::end`].
+    fn is_aborted(&self) -> bool {
+        self.is_aborted.load(Ordering::Acquire)
     }
 
-    /// Ends the read transaction, and stops what runs in the fork.
-    fn give_up(&self) {
-        // Within the lock, so that the interrupt cannot meet the next fork on the same connection.
-        let pin = self.pin.lock();
-        if let Some(pin) = pin.as_ref().filter(|_| !self.is_given_up()) {
-            self.is_given_up.store(true, Ordering::Release);
-            if let Err(error) = pin.control(Control::Commit) {
-                tracing::warn!(%error, "snapshot did not end before its fork");
+    /// Ends the read transaction, and interrupts the fork's running statement.
+    fn abort(&self) {
+        // Keep the lock while interrupting. Otherwise this fork could be dropped in the meantime, and the interrupt
+        // could hit the next fork that uses the same connection.
+        let reader = self.reader.lock();
+        if let Some(reader) = reader.as_ref().filter(|_| !self.is_aborted()) {
+            self.is_aborted.store(true, Ordering::Release);
+            if let Err(error) = reader.run_control_statement(ControlStatement::Commit) {
+                tracing::warn!(%error, "could not release the snapshot of an aborted transaction");
             }
-            self.interrupt.ask();
+            self.interrupt.request();
         }
     }
 
-    /// Ends the read transaction, and returns its connection for the next; `None` if it was given up or fails.
+    /// Ends the read transaction, and returns its connection for reuse. Returns `None` if the snapshot was aborted or
+    /// cannot be ended.
     fn end(&self) -> Option<CachedConnection> {
-        let pin = self.pin.lock().take()?;
-        (!self.is_given_up() && pin.control(Control::Commit).is_ok()).then_some(pin)
+        let reader = self.reader.lock().take()?;
+        (!self.is_aborted() && reader.run_control_statement(ControlStatement::Commit).is_ok()).then_some(reader)
     }
 }
 
-/// A private, writable view of the database at one log index. Dropping it undoes everything.
+/// A private, writable view of the database at one log index. Dropping it discards all changes.
 pub struct Fork {
     /// `None` only while the fork is being dropped.
     connection: Option<ForkConnection>,
     run: TransactionRun,
-    limits: open::Limits,
-    snapshot: Arc<Snapshot>,
-    /// Set once nothing may run any more.
-    is_over: bool,
-    place: Place,
+    limits: open::SqlLimits,
+    snapshot: Arc<ForkSnapshot>,
+    /// Whether the transaction has ended, so that no more statements can run.
+    has_ended: bool,
+    slot: ForkSlot,
 }
 
 impl Fork {
-    /// Returns the log index that was applied when the fork was opened.
-    pub fn base(&self) -> u64 {
-        self.snapshot.applied
+    /// Returns the applied index at the time the fork was opened.
+    pub fn base_index(&self) -> u64 {
+        self.snapshot.applied_index
     }
 
-    /// Returns [`State::content_id`](crate::State::content_id) of the snapshot.
+    /// Returns the snapshot's [`ReplicaState::content_id`](crate::ReplicaState::content_id).
     pub fn content_id(&self) -> u64 {
         self.snapshot.content_id
     }
 
-    /// Runs a statement at the time `clock_us`, with random numbers from `seed`.
+    /// Runs a statement in the fork. `clock_us` is the time that SQL date functions see, in microseconds since the Unix
+    /// epoch, and `seed` determines the random numbers that the statement generates.
     ///
-    /// The failure of a statement is a result, and the transaction goes on, unless [`ShownResult::ended_transaction`].
+    /// A SQL error is an ordinary result. The transaction continues unless [`ForkStatementResult::ended_transaction`]
+    /// is set.
     ///
     /// # Errors
     ///
-    /// The reason why the transaction is over, and can only be rolled back.
+    /// After any [`ForkError`], the transaction can only be rolled back.
     pub fn run(
         &mut self,
         statement: &Statement,
-        kind: Kind,
+        kind: RequestKind,
         clock_us: i64,
         seed: u64,
-        limits: RunLimits,
-    ) -> Result<ShownResult, ForkError> {
-        if self.snapshot.is_given_up() {
-            return Err(ForkError::GivenUp);
+        limits: ForkStatementLimits,
+    ) -> Result<ForkStatementResult, ForkError> {
+        if self.snapshot.is_aborted() {
+            return Err(ForkError::Aborted);
         }
-        let Some(connection) = self.connection.as_ref().filter(|_| !self.is_over) else {
+        let Some(connection) = self.connection.as_ref().filter(|_| !self.has_ended) else {
             return Err(ForkError::Ended);
         };
-        let accounting = Accounting::read();
-        disk::forget();
+        let memory_scope = MemoryScope::for_read();
+        disk::clear_failure();
         let timed = TimedStatement {
             text: statement,
             kind,
@@ -557,50 +585,55 @@ impl Fork {
             seed,
             steps_max: limits.steps_max,
         };
-        let ended = self.run.run(connection.engine(), &self.limits, &timed);
-        let ended = self.judge(connection, ended);
-        connection.cached_connection.count_retained(&accounting);
-        self.is_over = ended.as_ref().map_or(true, |shown| shown.ended_transaction);
-        ended
+        let outcome = self.run.execute_sql(connection.engine(), &self.limits, &timed);
+        let outcome = self.classify_outcome(connection, outcome);
+        connection.cached_connection.reserve_retained_memory(&memory_scope);
+        self.has_ended = outcome.as_ref().map_or(true, |result| result.ended_transaction);
+        outcome
     }
 
-    /// Decides whether the end of a statement is a result. SQLite's code does not tell: after a failure it may be any.
-    fn judge(&self, connection: &ForkConnection, ended: Result<StatementEnd, Error>) -> Result<ShownResult, ForkError> {
-        if self.snapshot.is_given_up() {
-            return Err(ForkError::GivenUp);
+    /// Determines whether a statement's outcome is a real result or was caused by an abort or a limit. SQLite's result
+    /// code cannot distinguish these cases, because SQLite may return any code after an abort or an exceeded limit.
+    fn classify_outcome(
+        &self,
+        connection: &ForkConnection,
+        outcome: Result<TransactionStepOutcome, Error>,
+    ) -> Result<ForkStatementResult, ForkError> {
+        if self.snapshot.is_aborted() {
+            return Err(ForkError::Aborted);
         }
-        if let Some(refusal) = limits::memory_refusal() {
-            return Err(ForkError::Exceeded(refusal));
+        if let Some(message) = limits::take_memory_error() {
+            return Err(ForkError::LimitExceeded(message));
         }
-        if fork_vfs::is_full(connection.cached_connection.connection()) {
-            return Err(ForkError::Exceeded(TOO_MANY_BYTES.to_owned()));
+        if fork_vfs::is_wal_full(connection.cached_connection.connection()) {
+            return Err(ForkError::LimitExceeded(TRANSACTION_TOO_LARGE_MESSAGE.to_owned()));
         }
-        let ended = ended.map_err(ForkError::Node)?;
-        match ended.exceeded {
-            Some(limit) => Err(ForkError::Exceeded(limit.to_owned())),
-            None => Ok(ended.shown),
+        let outcome = outcome.map_err(ForkError::Node)?;
+        match outcome.exceeded_limit {
+            Some(limit) => Err(ForkError::LimitExceeded(limit.to_owned())),
+            None => Ok(outcome.client_result),
         }
     }
 
-    /// Checks whether the transaction may commit. The text is SQLite's: `FOREIGN KEY constraint failed`.
+    /// Checks that no deferred foreign key violation would prevent a commit.
     ///
     /// # Errors
     ///
-    /// The violation; the transaction is still open.
-    pub fn check_deferred_foreign_keys(&self) -> Result<(), StatementError> {
+    /// Returns SQLite's `FOREIGN KEY constraint failed`. The transaction stays open.
+    pub fn check_deferred_foreign_keys(&self) -> Result<(), SqlError> {
         let violation = self.connection.as_ref().and_then(|connection| {
             let connection = connection.cached_connection.connection();
-            transaction::deferred_violation(connection)
+            transaction::deferred_violation_error(connection)
         });
         violation.map_or(Ok(()), Err)
     }
 
-    /// Returns the counters of the client's session after the last statement.
+    /// Returns the client session's counters after the last statement.
     pub fn counters(&self) -> SessionCounters {
         self.run.counters()
     }
 
-    /// Returns a handle by which any thread can end the fork.
+    /// Returns a handle that can abort the fork from any thread.
     pub fn handle(&self) -> ForkHandle {
         ForkHandle {
             snapshot: Arc::clone(&self.snapshot),
@@ -613,61 +646,65 @@ impl Drop for Fork {
         let Some(mut connection) = self.connection.take() else {
             return;
         };
-        // One that `OR ROLLBACK` has ended is sound, but rare.
-        if connection.end(&self.snapshot) && !self.is_over && !connection.cached_connection.is_costly() {
-            self.place.give_back(connection);
+        // Reuse the connection only if no statement ended the transaction early. Reuse would also be safe after `OR
+        // ROLLBACK`, but that case is too rare to handle separately.
+        if connection.roll_back(&self.snapshot) && !self.has_ended && !connection.cached_connection.should_close() {
+            self.slot.return_connection(connection);
         }
     }
 }
 
-/// A handle by which any thread can end a [`Fork`]; cheap to clone.
+/// A cheaply cloneable handle that can abort a [`Fork`] from any thread.
 #[derive(Clone)]
 pub struct ForkHandle {
-    snapshot: Arc<Snapshot>,
+    snapshot: Arc<ForkSnapshot>,
 }
 
 impl ForkHandle {
-    /// Releases the snapshot of the fork, and stops its running statement. Does nothing to a fork that was dropped.
-    pub fn give_up(&self) {
-        self.snapshot.give_up();
+    /// Releases the fork's snapshot and interrupts its running statement. Has no effect after the fork has been
+    /// dropped.
+    pub fn abort(&self) {
+        self.snapshot.abort();
     }
 }
 
-/// A result that the client of a transaction was shown.
+/// The result of a statement in a fork, with the metadata needed to replay it at commit.
 #[derive(Clone, Debug, PartialEq)]
-pub struct ShownResult {
-    /// The result of the statement.
+pub struct ForkStatementResult {
+    /// The result that the client receives.
     pub result: StatementResult,
     /// SQLite's extended result code if the statement failed.
     pub error_code: Option<i32>,
-    /// Hash of the result, for [`command::entry::TransactionStatement`].
+    /// Hash of the result, for [`command::entry::TransactionStatement`]. At commit, each replica replays the statement
+    /// and compares its own result with this hash.
     pub digest: [u8; 16],
-    /// The statement only reads: it may be left out when the transaction commits, if no content has changed.
+    /// Whether the statement is read-only. The replay at commit can omit such a statement if the database has not
+    /// changed since the fork was opened.
     pub can_skip: bool,
-    /// The transaction may only commit if no content has changed: the result may differ between nodes, or the reads took too many
-    /// steps to run again.
-    pub is_once: bool,
-    /// The statement has written, or tried to.
+    /// Whether the transaction can commit only if the database has not changed since the fork was opened. This is set
+    /// if the result may differ between nodes, or if the transaction's reads are too expensive to replay.
+    pub requires_unchanged: bool,
+    /// Whether the statement wrote or attempted to write.
     pub has_written: bool,
-    /// The statement has rolled back the transaction, as `OR ROLLBACK` does. The fork is over.
+    /// Whether the statement rolled back the transaction, as `OR ROLLBACK` does. The fork cannot be used afterward.
     pub ended_transaction: bool,
-    /// Virtual-machine steps that the statement took.
+    /// Number of VM steps that the statement took.
     pub steps: u64,
 }
 
-/// The reason why a fork is over, though no statement asked for it.
+/// The reason why a fork can no longer run statements.
 #[derive(Debug, thiserror::Error)]
 pub enum ForkError {
-    /// [`ForkHandle::give_up`] or [`ForkPool::give_up_before`] was called.
-    #[error("its snapshot of the database was given up")]
-    GivenUp,
-    /// The transaction has exceeded a limit.
+    /// [`ForkHandle::abort`] or [`ForkPool::abort_before`] was called.
+    #[error("the transaction's database snapshot was released")]
+    Aborted,
+    /// The transaction exceeded a limit.
     #[error("{0}")]
-    Exceeded(String),
-    /// An earlier statement has ended the transaction.
-    #[error("an earlier statement has rolled it back")]
+    LimitExceeded(String),
+    /// An earlier statement ended the transaction.
+    #[error("an earlier statement rolled back the transaction")]
     Ended,
-    /// The disk or memory of this node has failed, or has no room.
+    /// This node had a disk or memory failure, or ran out of resources.
     #[error(transparent)]
     Node(Error),
 }

@@ -1,23 +1,26 @@
-//! Keeps each database in a folder of its own, a generation, and replaces one by another atomically.
+//! Replaces the database atomically by keeping each version in its own directory, called a generation.
 //!
-//! Owns the folder `db` of the data directory, whatever the databases contain.
+//! A load or a resync replaces the whole database while readers may still be using the old one. The new database is
+//! therefore built in a new directory, and a small pointer file is then switched to that directory. This module owns
+//! the `db` directory and does not look inside the databases.
 //!
 //! ```text
 //!  db/current        the number of the current generation
-//!  db/7/db.sqlite    the current one, with its -wal and -shm
-//!  db/8/db.sqlite    one that is being built, or an old one that is still read
-//!  db/damaged-5      one that could not be opened, kept for examination
-//!  db/scratch-0      temporary files of a backup, or an old database that is being removed
+//!  db/7/db.sqlite    the current database, with its -wal and -shm
+//!  db/8/db.sqlite    a database being built, or an old database that still has readers
+//!  db/corrupt-5      a database that could not be opened, kept for inspection
+//!  db/scratch-0      temporary backup files, or an old database being deleted
 //!
-//!  begin ──► folder 8 ──► built, validated, flushed ──switch──► current = 8 ──► folder 7 goes with its last user
-//!    └───────────── a crash: the next start removes folder 8 ◄──┘└──► … removes folder 7
+//!  begin ──► db/8 ──► built, validated, fsynced ──switch──► current = 8 ──► last user deletes db/7
 //! ```
 //!
+//! After a crash, startup deletes the generation that is not current: `db/8` before the switch, and `db/7` after it.
+//!
 //! Invariants:
-//! * `current` is a state file, replaced as a whole: at each moment, and after a crash at each moment, it names one whole
-//!   generation.
-//! * It names a generation only once every byte of that generation is flushed.
-//! * Files that are not recognised are refused by name, never removed.
+//! * `current` is a state file that is replaced atomically. It always points to a complete generation, even after a
+//!   crash.
+//! * `current` points to a generation only after all of that generation's files have been fsynced.
+//! * Unrecognized files are never deleted. Errors about them include their path.
 
 use std::fs::{self, File};
 use std::io;
@@ -26,7 +29,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use prost::Message;
-use statefile::Format;
+use statefile::StateFileFormat;
 
 use crate::disk::{self, FileRemover};
 use crate::error::Error;
@@ -34,121 +37,121 @@ use crate::error::Error;
 #[cfg(test)]
 mod tests;
 
-const FOLDER: &str = "db";
-const POINTER: &str = "current";
-const DATABASE: &str = "db.sqlite";
-/// Prefix of the names of folders whose database could not be opened.
-const DAMAGED: &str = "damaged-";
+const DB_DIR: &str = "db";
+const POINTER_FILE: &str = "current";
+const DATABASE_FILE: &str = "db.sqlite";
+/// Name prefix of directories whose database could not be opened.
+const CORRUPT_PREFIX: &str = "corrupt-";
 
-/// Format of the file `current`.
-const FORMAT: Format = Format {
+/// Format of the `current` file.
+const POINTER_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLDB\0",
     version: 1,
 };
 
-/// The generations of one data directory; one owner at a time.
+/// Manages the generations in one data directory. Only one `GenerationStore` may use a directory at a time.
 #[derive(Debug)]
 pub struct GenerationStore {
-    folder: PathBuf,
+    dir: PathBuf,
     current: Generation,
-    /// The greatest number in use so far: none is used twice while this process lives.
-    last: u64,
-    removal: FileRemover,
-    /// Shared with each [`Building`] that is not finished or removed yet.
+    /// The highest generation number so far. Numbers are never reused within a process.
+    last_number: u64,
+    remover: FileRemover,
+    /// Cloned into each [`PendingGeneration`], so that the reference count reveals whether any exist.
     unfinished: Arc<()>,
 }
 
-/// The folder of a database. All users of the database hold a clone, which is cheap.
+/// A cheaply cloneable handle to a database directory. Every user of the database keeps a handle, which prevents the
+/// directory from being deleted.
 #[derive(Clone, Debug)]
 pub struct Generation {
-    inner: Arc<Inner>,
+    inner: Arc<GenerationDir>,
 }
 
-/// A generation that is being built. It is removed when this is dropped before [`GenerationStore::switch`].
+/// A generation that is being built. Dropping it without [`GenerationStore::switch`] deletes its directory.
 #[derive(Debug)]
-pub struct Building {
-    // Dropped first: the folder is gone before the store counts this as finished.
+pub struct PendingGeneration {
+    // Declared first so that it is dropped first: the directory must be gone before `is_building` returns false.
     generation: Generation,
     _unfinished: Arc<()>,
 }
 
 #[derive(Debug)]
-struct Inner {
+struct GenerationDir {
     number: u64,
-    folder: PathBuf,
-    /// The folder is removed with its last user: it was replaced, or is not current yet.
-    is_condemned: AtomicBool,
-    removal: FileRemover,
+    dir: PathBuf,
+    /// Whether the directory is deleted when the last handle is dropped. This is set for a generation that has been
+    /// replaced or is not current yet.
+    delete_on_drop: AtomicBool,
+    remover: FileRemover,
 }
 
 impl GenerationStore {
-    /// Finds the current generation of `data_dir`, or creates an empty first one, and removes what a crash has left unfinished.
+    /// Opens the current generation in `data_dir`, or durably creates an empty first generation. Also cleans up after a
+    /// crash.
     ///
-    /// Durable on return. No connection may be open on any of these databases.
+    /// None of the databases may be open.
     ///
     /// # Errors
     ///
-    /// [`Error::Foreign`] for files that are not ours or damaged: nothing was removed then. [`Error::Io`].
+    /// [`Error::UnrecognizedFile`] if a file is corrupt or was not created by Quorlite. Nothing is deleted in that
+    /// case.
     pub fn open(data_dir: &Path) -> Result<Self, Error> {
-        Self::open_with(data_dir, FileRemover::AtOnce)
+        Self::open_with(data_dir, FileRemover::Immediate)
     }
 
-    /// Opens the store like [`Self::open`]; `removal` determines how databases are removed that are no longer used.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::open`].
-    pub fn open_with(data_dir: &Path, removal: FileRemover) -> Result<Self, Error> {
-        refuse_rqlite(data_dir)?;
-        let folder = data_dir.join(FOLDER);
-        fs::create_dir_all(&folder).map_err(Error::io(format!("create {}", folder.display())))?;
-        flush_folder(data_dir)?;
-        let found = generations(&folder)?;
-        let number = match read_pointer(&folder.join(POINTER))? {
+    /// Like [`Self::open`], but uses `remover` to delete unused databases.
+    pub fn open_with(data_dir: &Path, remover: FileRemover) -> Result<Self, Error> {
+        reject_rqlite_dir(data_dir)?;
+        let dir = data_dir.join(DB_DIR);
+        fs::create_dir_all(&dir).map_err(Error::io(format!("create {}", dir.display())))?;
+        sync_dir(data_dir)?;
+        let found = list_generations(&dir)?;
+        let number = match read_pointer(&dir.join(POINTER_FILE))? {
             Some(number) => number,
             None => {
-                refuse_orphans(&folder, &found)?;
-                make_folder(&folder, 1)?;
-                write_pointer(&folder, 1)?;
+                reject_databases_without_pointer(&dir, &found)?;
+                create_generation_dir(&dir, 1)?;
+                write_pointer(&dir, 1)?;
                 1
             }
         };
-        let current = Generation::new(&folder, number, removal, false);
-        refuse_missing(&current)?;
+        let current = Generation::new(&dir, number, remover, false);
+        check_dir_exists(&current)?;
         for number in found.iter().filter(|number| **number != current.number()) {
-            remove_folder(&folder.join(number.to_string()), removal)?;
+            remove_dir(&dir.join(number.to_string()), remover)?;
         }
-        disk::remove_scratch(&folder, removal)?;
+        disk::remove_scratch_dirs(&dir, remover)?;
         Ok(Self {
-            folder,
-            last: number,
+            dir,
+            last_number: number,
             current,
-            removal,
+            remover,
             unfinished: Arc::default(),
         })
     }
 
-    /// Returns the current generation, `None` before there is one, and the folders of all others, which the next start removes.
-    /// Changes nothing.
+    /// Returns the current generation, if there is one, and the directories of all other generations, which the next
+    /// startup deletes. Does not modify any files.
     ///
     /// # Errors
     ///
-    /// As [`Self::open`].
-    pub fn look(data_dir: &Path) -> Result<(Option<Generation>, Vec<PathBuf>), Error> {
-        refuse_rqlite(data_dir)?;
-        let folder = data_dir.join(FOLDER);
-        if !folder.is_dir() {
+    /// See [`Self::open`].
+    pub fn inspect(data_dir: &Path) -> Result<(Option<Generation>, Vec<PathBuf>), Error> {
+        reject_rqlite_dir(data_dir)?;
+        let dir = data_dir.join(DB_DIR);
+        if !dir.is_dir() {
             return Ok((None, Vec::new()));
         }
-        let found = generations(&folder)?;
-        let Some(number) = read_pointer(&folder.join(POINTER))? else {
-            refuse_orphans(&folder, &found)?;
+        let found = list_generations(&dir)?;
+        let Some(number) = read_pointer(&dir.join(POINTER_FILE))? else {
+            reject_databases_without_pointer(&dir, &found)?;
             return Ok((None, Vec::new()));
         };
-        let current = Generation::new(&folder, number, FileRemover::AtOnce, false);
-        refuse_missing(&current)?;
+        let current = Generation::new(&dir, number, FileRemover::Immediate, false);
+        check_dir_exists(&current)?;
         let others = found.iter().filter(|other| **other != number);
-        let others = others.map(|other| folder.join(other.to_string())).collect();
+        let others = others.map(|other| dir.join(other.to_string())).collect();
         Ok((Some(current), others))
     }
 
@@ -157,130 +160,124 @@ impl GenerationStore {
         &self.current
     }
 
-    /// Creates an empty folder for the next database.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
-    pub fn begin(&mut self) -> Result<Building, Error> {
-        self.last += 1;
-        make_folder(&self.folder, self.last)?;
-        Ok(Building {
-            generation: Generation::new(&self.folder, self.last, self.removal, true),
+    /// Creates an empty directory for the next database.
+    pub fn begin_generation(&mut self) -> Result<PendingGeneration, Error> {
+        self.last_number += 1;
+        create_generation_dir(&self.dir, self.last_number)?;
+        Ok(PendingGeneration {
+            generation: Generation::new(&self.dir, self.last_number, self.remover, true),
             _unfinished: self.unfinished.clone(),
         })
     }
 
-    /// Returns whether some [`Building`] still exists. Its folder may be written to, or removed, until it does not.
+    /// Returns whether any [`PendingGeneration`] exists. The directory of a pending generation may still be written to
+    /// or deleted.
     pub fn is_building(&self) -> bool {
         Arc::strong_count(&self.unfinished) > 1
     }
 
-    /// Makes `building` the current generation. The folder of the previous one is removed with its last user.
-    ///
-    /// Flushes every file of `building` first; no connection may be open on it. Durable on return.
+    /// Fsyncs all files of `pending` and durably makes it the current generation. Its database must not be open. The
+    /// previous generation is deleted when its last handle is dropped.
     ///
     /// # Errors
     ///
-    /// [`Error::Io`]: only a restart then tells which generation is current, and a failed flush is fatal (D5).
-    pub fn switch(&mut self, building: Building) -> Result<Generation, Error> {
-        let previous = self.point_at(building)?;
-        previous.inner.is_condemned.store(true, Ordering::Release);
+    /// After an [`Error::Io`], only a restart can determine which generation is current. A failed fsync is fatal (D5).
+    pub fn switch(&mut self, pending: PendingGeneration) -> Result<Generation, Error> {
+        let previous = self.make_current(pending)?;
+        previous.inner.delete_on_drop.store(true, Ordering::Release);
         Ok(self.current.clone())
     }
 
-    /// Makes `building` the current generation like [`Self::switch`], but keeps the previous one, which cannot be opened, in a
-    /// folder whose path is returned. Removes one that was kept there earlier.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::switch`].
-    pub fn set_aside(&mut self, building: Building) -> Result<(Generation, PathBuf), Error> {
-        for old in damaged(&self.folder)? {
-            remove_folder(&old, self.removal)?;
+    /// Like [`Self::switch`], but for a previous database that could not be opened. That database is moved to a
+    /// `corrupt-N` directory for inspection, and any older `corrupt-N` directory is deleted. Returns the new generation
+    /// and the path of the `corrupt-N` directory.
+    pub fn replace_corrupt(&mut self, pending: PendingGeneration) -> Result<(Generation, PathBuf), Error> {
+        for old in list_corrupt_dirs(&self.dir)? {
+            remove_dir(&old, self.remover)?;
         }
-        let previous = self.point_at(building)?;
-        // After a crash before this point, the next start removes the previous one.
-        let aside = self.folder.join(format!("{DAMAGED}{}", previous.number()));
-        fs::rename(previous.folder(), &aside).map_err(Error::io(format!("rename {}", previous.folder().display())))?;
-        flush_folder(&self.folder)?;
-        Ok((self.current.clone(), aside))
+        let previous = self.make_current(pending)?;
+        // If the process crashes before this rename, the next startup deletes the previous generation.
+        let corrupt_dir = self.dir.join(format!("{CORRUPT_PREFIX}{}", previous.number()));
+        fs::rename(previous.dir(), &corrupt_dir).map_err(Error::io(format!("rename {}", previous.dir().display())))?;
+        sync_dir(&self.dir)?;
+        Ok((self.current.clone(), corrupt_dir))
     }
 
-    /// Makes `building` the current generation, and returns the previous one.
-    fn point_at(&mut self, building: Building) -> Result<Generation, Error> {
-        let next = building.generation;
-        flush_files(next.folder())?;
-        flush_folder(&self.folder)?;
-        write_pointer(&self.folder, next.number())?;
-        next.inner.is_condemned.store(false, Ordering::Release);
+    /// Makes `pending` the current generation, and returns the previous generation.
+    fn make_current(&mut self, pending: PendingGeneration) -> Result<Generation, Error> {
+        let next = pending.generation;
+        sync_files(next.dir())?;
+        sync_dir(&self.dir)?;
+        write_pointer(&self.dir, next.number())?;
+        next.inner.delete_on_drop.store(false, Ordering::Release);
         Ok(std::mem::replace(&mut self.current, next))
     }
 }
 
 impl Generation {
-    fn new(home: &Path, number: u64, removal: FileRemover, is_condemned: bool) -> Self {
+    fn new(db_dir: &Path, number: u64, remover: FileRemover, delete_on_drop: bool) -> Self {
         Self {
-            inner: Arc::new(Inner {
+            inner: Arc::new(GenerationDir {
                 number,
-                folder: home.join(number.to_string()),
-                is_condemned: AtomicBool::new(is_condemned),
-                removal,
+                dir: db_dir.join(number.to_string()),
+                delete_on_drop: AtomicBool::new(delete_on_drop),
+                remover,
             }),
         }
     }
 
-    /// Returns the generation's number, which is greater than that of every generation before it.
+    /// Returns the generation number, which increases with each generation.
     pub fn number(&self) -> u64 {
         self.inner.number
     }
 
-    /// Returns the generation's folder.
-    pub fn folder(&self) -> &Path {
-        &self.inner.folder
+    /// Returns the generation's directory.
+    pub fn dir(&self) -> &Path {
+        &self.inner.dir
     }
 
     /// Returns the path of the generation's database file.
     pub fn database(&self) -> PathBuf {
-        self.inner.folder.join(DATABASE)
+        self.inner.dir.join(DATABASE_FILE)
     }
 
-    /// Returns the folder of all generations, which is also the place for temporary files: the next start removes them there.
-    pub fn home(&self) -> &Path {
-        // The folder of a generation is always created as a child of its home.
-        self.inner.folder.parent().unwrap_or(&self.inner.folder)
+    /// Returns the parent directory of all generations. Temporary files also go there, because startup removes
+    /// leftovers from that directory.
+    pub fn db_dir(&self) -> &Path {
+        // A generation's directory always has a parent.
+        self.inner.dir.parent().unwrap_or(&self.inner.dir)
     }
 }
 
-impl Building {
-    /// Returns the folder of the new generation.
-    pub fn folder(&self) -> &Path {
-        self.generation.folder()
+impl PendingGeneration {
+    /// Returns the new generation's directory.
+    pub fn dir(&self) -> &Path {
+        self.generation.dir()
     }
 
-    /// Returns the path at which the new generation's database file belongs.
+    /// Returns the path at which to create the new database file.
     pub fn database(&self) -> PathBuf {
         self.generation.database()
     }
 }
 
-impl Drop for Inner {
+impl Drop for GenerationDir {
     fn drop(&mut self) {
-        if !*self.is_condemned.get_mut() {
+        if !*self.delete_on_drop.get_mut() {
             return;
         }
-        if let Err(error) = self.removal.remove(&self.folder) {
-            // The next start removes it.
-            tracing::warn!(%error, folder = %self.folder.display(), "old database not removed");
+        if let Err(error) = self.remover.remove(&self.dir) {
+            // The next startup retries the deletion.
+            tracing::warn!(%error, dir = %self.dir.display(), "could not remove old database");
         }
     }
 }
 
-/// Lists the numbered folders, in order. Anything else is not ours, and left alone.
-fn generations(home: &Path) -> Result<Vec<u64>, Error> {
-    let what = || format!("list {}", home.display());
+/// Returns the sorted numbers of all generation directories. Ignores other entries.
+fn list_generations(db_dir: &Path) -> Result<Vec<u64>, Error> {
+    let what = || format!("list {}", db_dir.display());
     let mut numbers = Vec::new();
-    for entry in fs::read_dir(home).map_err(Error::io(what()))? {
+    for entry in fs::read_dir(db_dir).map_err(Error::io(what()))? {
         let entry = entry.map_err(Error::io(what()))?;
         let number = entry.file_name().to_str().and_then(|name| name.parse().ok());
         if let Some(number) = number.filter(|_| entry.path().is_dir()) {
@@ -291,103 +288,109 @@ fn generations(home: &Path) -> Result<Vec<u64>, Error> {
     Ok(numbers)
 }
 
-/// Lists the folders of databases that could not be opened.
-fn damaged(home: &Path) -> Result<Vec<PathBuf>, Error> {
-    let what = || format!("list {}", home.display());
-    let mut folders = Vec::new();
-    for entry in fs::read_dir(home).map_err(Error::io(what()))? {
+/// Lists the directories of databases that could not be opened.
+fn list_corrupt_dirs(db_dir: &Path) -> Result<Vec<PathBuf>, Error> {
+    let what = || format!("list {}", db_dir.display());
+    let mut dirs = Vec::new();
+    for entry in fs::read_dir(db_dir).map_err(Error::io(what()))? {
         let entry = entry.map_err(Error::io(what()))?;
-        if entry.file_name().to_str().is_some_and(|name| name.starts_with(DAMAGED)) {
-            folders.push(entry.path());
+        if entry
+            .file_name()
+            .to_str()
+            .is_some_and(|name| name.starts_with(CORRUPT_PREFIX))
+        {
+            dirs.push(entry.path());
         }
     }
-    Ok(folders)
+    Ok(dirs)
 }
 
-/// Content of the file `current`.
+/// Content of the `current` file.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 struct Pointer {
-    /// Number of the current generation, which is the name of its folder.
+    /// Number of the current generation, which is also its directory name.
     #[prost(uint64, tag = "1")]
     generation: u64,
 }
 
-/// Reads the pointer; `None` when there is none.
+/// Returns the current generation number, or `None` if the pointer file does not exist.
 fn read_pointer(path: &Path) -> Result<Option<u64>, Error> {
-    let pointer: Option<Pointer> = FORMAT.read(path)?;
+    let pointer: Option<Pointer> = POINTER_FORMAT.read(path)?;
     Ok(pointer.map(|pointer| pointer.generation))
 }
 
-/// Replaces the pointer, durably.
-fn write_pointer(home: &Path, generation: u64) -> Result<(), Error> {
-    Ok(FORMAT.write(&home.join(POINTER), &Pointer { generation })?)
+/// Atomically and durably replaces the pointer file.
+fn write_pointer(db_dir: &Path, generation: u64) -> Result<(), Error> {
+    Ok(POINTER_FORMAT.write(&db_dir.join(POINTER_FILE), &Pointer { generation })?)
 }
 
-fn make_folder(home: &Path, number: u64) -> Result<(), Error> {
-    let folder = home.join(number.to_string());
-    match fs::create_dir(&folder) {
+fn create_generation_dir(db_dir: &Path, number: u64) -> Result<(), Error> {
+    let dir = db_dir.join(number.to_string());
+    match fs::create_dir(&dir) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-        result => result.map_err(Error::io(format!("create {}", folder.display())))?,
+        result => result.map_err(Error::io(format!("create {}", dir.display())))?,
     }
-    flush_folder(home)
+    sync_dir(db_dir)
 }
 
-fn remove_folder(folder: &Path, removal: FileRemover) -> Result<(), Error> {
-    removal
-        .remove(folder)
-        .map_err(Error::io(format!("remove {}", folder.display())))
+fn remove_dir(dir: &Path, remover: FileRemover) -> Result<(), Error> {
+    remover
+        .remove(dir)
+        .map_err(Error::io(format!("remove {}", dir.display())))
 }
 
-fn flush_files(folder: &Path) -> Result<(), Error> {
-    let flush = || -> io::Result<()> {
-        for entry in fs::read_dir(folder)? {
+fn sync_files(dir: &Path) -> Result<(), Error> {
+    let sync = || -> io::Result<()> {
+        for entry in fs::read_dir(dir)? {
             File::open(entry?.path())?.sync_all()?;
         }
         Ok(())
     };
-    flush().map_err(Error::io(format!("flush the files of {}", folder.display())))?;
-    flush_folder(folder)
+    sync().map_err(Error::io(format!("sync the files in {}", dir.display())))?;
+    sync_dir(dir)
 }
 
-fn flush_folder(folder: &Path) -> Result<(), Error> {
-    File::open(folder)
-        .and_then(|folder| folder.sync_all())
-        .map_err(Error::io(format!("flush {}", folder.display())))
+fn sync_dir(dir: &Path) -> Result<(), Error> {
+    File::open(dir)
+        .and_then(|dir| dir.sync_all())
+        .map_err(Error::io(format!("sync directory {}", dir.display())))
 }
 
-/// Refuses databases without a pointer: which one is current would be a guess.
-fn refuse_orphans(home: &Path, found: &[u64]) -> Result<(), Error> {
+/// Fails if a database exists without a pointer file, because there is no way to know which generation is current.
+fn reject_databases_without_pointer(db_dir: &Path, found: &[u64]) -> Result<(), Error> {
     for number in found {
-        let database = home.join(number.to_string()).join(DATABASE);
+        let database = db_dir.join(number.to_string()).join(DATABASE_FILE);
         if fs::metadata(&database).is_ok_and(|file| file.len() > 0) {
-            return Err(foreign(
+            return Err(unrecognized_file_error(
                 &database,
-                "db/current, which says whether it counts, is missing: move this folder away",
+                "cannot identify the current database because db/current is missing; restore db/current, or move \
+                 this file's directory out of the data directory",
             ));
         }
     }
     Ok(())
 }
 
-fn refuse_missing(current: &Generation) -> Result<(), Error> {
-    if current.folder().is_dir() {
+fn check_dir_exists(current: &Generation) -> Result<(), Error> {
+    if current.dir().is_dir() {
         return Ok(());
     }
-    let reason = "the current database's folder is missing: restore it, or remove db/current to start empty";
-    Err(foreign(current.folder(), reason))
+    let reason =
+        "the current database directory is missing; restore it, or remove db/current to start with an empty database";
+    Err(unrecognized_file_error(current.dir(), reason))
 }
 
-fn refuse_rqlite(data_dir: &Path) -> Result<(), Error> {
+fn reject_rqlite_dir(data_dir: &Path) -> Result<(), Error> {
     let log = data_dir.join("raft.db");
     if log.exists() {
-        let reason = "this is a data directory of rqlite: start with an empty one, and load a backup taken from rqlite";
-        return Err(foreign(&log, reason));
+        let reason = "this is an rqlite data directory; start with an empty directory and load an rqlite backup";
+        return Err(unrecognized_file_error(&log, reason));
     }
     Ok(())
 }
 
-fn foreign(path: &Path, reason: &str) -> Error {
-    Error::Foreign {
+fn unrecognized_file_error(path: &Path, reason: &str) -> Error {
+    Error::UnrecognizedFile {
         path: path.to_owned(),
         reason: reason.to_owned(),
     }

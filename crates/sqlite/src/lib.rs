@@ -1,23 +1,24 @@
-//! Runs SQLite: opens databases so that replicas are equal, applies writes, streams reads, and moves whole databases.
+//! Quorlite's interface to SQLite: deterministic writes, streaming reads, and transfers of whole databases.
 //!
 //! ```text
-//!  write      runs log entries on the one connection that writes
+//!  write      applies log entries on the single write connection
 //!  read       streams rows from a pool of read connections
-//!  fork       private writable views, in which transactions over several requests run
+//!  fork       private copy-on-write views for interactive transactions
 //!  transfer   snapshots, backups, dumps, loads
 //!     │
 //!     ▼
-//!  open, extensions, limits                options, functions and bounds of every connection
-//!  system_tables, check, content_hash      our own tables; whether a database is sound, and equal to another
-//!  generations, wal, disk                  files, and what the disk does with them
+//!  open, extensions, limits                options, functions and limits of every connection
+//!  system_tables, check, content_hash      internal tables, integrity checks, divergence detection
+//!  generations, wal, disk                  database files, fsync, disk failures
 //!  ffi                                     the only module with `unsafe`
 //! ```
 //!
-//! There is no consensus here, no socket and no JSON.
+//! This crate does not depend on consensus, networking or JSON.
 //!
 //! Invariants:
-//! * The result of a write depends on the database and the entry alone, never on this node or this connection (D3).
-//! * Our VFS sees every failed read, write and sync, which stops the node instead of becoming a result (D4, D5).
+//! * The result of a write depends only on the database and the log entry, never on the node or the connection (D3).
+//! * Quorlite's VFS records every failed read, write and fsync. Such a failure stops the node and never becomes a
+//!   statement's result (D4, D5).
 
 pub mod check;
 pub mod clock;
@@ -36,30 +37,34 @@ pub mod transfer;
 pub mod wal;
 pub mod write;
 
-pub use crate::content_hash::{Content, ContentHash, Verdict, Verified, content_hash};
-pub use crate::disk::{FileRemover, TemporaryFile, nameless_file};
+pub use crate::content_hash::{ContentSnapshot, IntegrityStatus, SnapshotHash, VerificationResult, content_hash};
+pub use crate::disk::{FileRemover, TemporaryFile, create_unlinked_file};
 pub use crate::error::Error;
-pub use crate::extensions::{Extension, Extensions};
-pub use crate::ffi::connection::Backfill;
-pub use crate::ffi::statement::{CachedConnection, Execution, Statement, StatementError, Step};
+pub use crate::extensions::{Extensions, LocalExtension};
+pub use crate::ffi::connection::CheckpointProgress;
+pub use crate::ffi::statement::{CachedConnection, CachedStatement, Execution, SqlError, StepStatus};
 pub use crate::ffi::vfs::seed_randomness;
-pub use crate::fork::{Fork, ForkError, ForkHandle, ForkLimits, ForkOptions, ForkPool, RunLimits, ShownResult};
-pub use crate::generations::{Building, Generation, GenerationStore};
-pub use crate::open::{Limits, Options};
-pub use crate::read::authorizer::{Class, Refusal, StatementDescription};
-pub use crate::read::pool::{ReaderLease, Readers, ReadersOptions};
-pub use crate::read::reader::{Cancel, Clock, QueryOptions, Reader};
-pub use crate::system_tables::State;
+pub use crate::fork::{
+    Fork, ForkError, ForkHandle, ForkLimits, ForkOptions, ForkPool, ForkStatementLimits, ForkStatementResult,
+};
+pub use crate::generations::{Generation, GenerationStore, PendingGeneration};
+pub use crate::open::{DatabaseOptions, SqlLimits};
+pub use crate::read::authorizer::{ForbiddenStatement, SqlClass, StatementDescription};
+pub use crate::read::pool::{ReaderLease, ReaderPool, ReaderPoolOptions};
+pub use crate::read::reader::{MonotonicClock, QueryCancelToken, QueryOptions, Reader};
+pub use crate::system_tables::ReplicaState;
 pub use crate::transfer::dump::Dump;
-pub use crate::transfer::stream::{DatabaseStream, Digest, Gathered, Incoming, Journal, Sent, SnapshotLimits};
+pub use crate::transfer::stream::{
+    DatabaseReceiver, DatabaseStream, JournalMode, PendingLoad, SnapshotLimits, StreamDigest, StreamSummary,
+};
 pub use crate::write::changes::EncodedGroup;
-pub use crate::write::execute::{Conclusion, Ran, RetryState, SavepointPolicy};
-pub use crate::write::script::ScriptEnd;
-pub use crate::write::transaction::{CONFLICT_CODE, TransactionEnd};
+pub use crate::write::execute::{AttemptOutcome, ExecutedEntry, RetryState, SavepointPolicy};
+pub use crate::write::script::ScriptOutcome;
+pub use crate::write::transaction::{CONFLICT_CODE, ReplayOutcome};
 pub use crate::write::values::{reply_bytes, result_bytes};
-pub use crate::write::writer::{Interrupt, Writer};
+pub use crate::write::writer::{DatabaseWriter, Interrupt};
 
-/// Returns the version of the SQLite that is compiled in, such as `3.54.0`.
+/// Returns the version of the bundled SQLite, such as `3.54.0`.
 pub fn version() -> &'static str {
     rusqlite::version()
 }

@@ -1,15 +1,16 @@
-//! Limits the statements of clients: their functions and virtual tables, the depth of their texts, and their memory.
+//! Limits on client statements: which functions and virtual tables they can use, how deeply they can nest, and how much
+//! memory they can allocate.
 //!
-//! | limit | on | in |
+//! | Limit | Scope | Implemented by |
 //! | --- | --- | --- |
-//! | functions and virtual tables | readers or the writer | [`function`], [`table`] |
+//! | functions and virtual tables | readers or the writer | [`function_allowed_on`], [`table_allowed_on`] |
 //! | lengths and attached databases | readers or the writer | [`reader_limits`], [`writer_limits`] |
-//! | depth and number of words | each text, and the views of a database | [`check`], [`deepest_view`] |
-//! | size of the schema | each database | [`check_schema_size`] |
-//! | memory | each thread that runs SQLite | [`Accounting`], [`count_long_values`] |
+//! | nesting depth and token count | each statement, and the views of a database | [`check_statement_size`], [`find_too_deep_view`] |
+//! | schema size | each database | [`check_schema_size`] |
+//! | memory | each thread that runs SQLite | [`MemoryScope`], [`begin_large_value_tracking`] |
 //!
-//! Readers run the statements of clients with the permission `query`, the writer those of clients with `execute`. The
-//! authorizers of `read` and `write` decide on PRAGMAs.
+//! Readers run statements for clients with the `query` permission, and the writer for clients with `execute`. PRAGMAs
+//! are restricted separately, by the authorizers in `read` and `write`.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,10 +22,10 @@ use command::sql;
 use rusqlite::limits::Limit;
 use rusqlite::{Connection, Row};
 
-use crate::disk::{self, Failure};
+use crate::disk::{self, LocalFailure};
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::open::{BYTES_MAX, Limits};
+use crate::open::{SQLITE_LENGTH_MAX, SqlLimits};
 use crate::system_tables;
 
 #[cfg(test)]
@@ -33,53 +34,55 @@ mod tests {
     mod nesting;
 }
 
-/// The connections that have a function or a table.
+/// The connections on which a function or table can be used.
 ///
-/// | connections | functions | virtual tables |
+/// | Connections | Functions | Virtual tables |
 /// | --- | --- | --- |
-/// | both | [`LINEAR_FUNCTIONS`], `OTHER_FUNCTIONS`, those of extensions | `fts3`, `fts4`, `fts5`, `rtree` and their like, those of extensions |
-/// | readers, or none | [`RESTRICTED_FUNCTIONS`] | [`RESTRICTED_TABLES`] |
+/// | both | [`LINEAR_FUNCTIONS`], `OTHER_FUNCTIONS`, extension functions | `fts3`, `fts4`, `fts5`, `rtree` and similar, extension tables |
+/// | readers or neither | [`RESTRICTED_FUNCTIONS`] | [`RESTRICTED_TABLES`] |
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AllowedOn {
     /// Readers and the writer.
     Both,
-    /// Only readers: its results differ between nodes, so that no write may store them.
+    /// Readers only. The results differ between nodes, so a write must not store them.
     Readers,
-    /// No connection that runs a client's statement.
-    Nobody,
+    /// No connection that runs client statements.
+    Neither,
 }
 
-/// Functions that not all connections have, each with the reason.
 const RESTRICTED_FUNCTIONS: &[(&str, AllowedOn)] = &[
-    // Returns an address in this process, and makes SQLite call a pointer from its arguments.
-    ("fts3_tokenizer", AllowedOn::Nobody),
-    // Change files of this node and start programs there, where an operator has loaded SQLite's `fileio` or `edit`.
-    ("edit", AllowedOn::Nobody),
-    ("writefile", AllowedOn::Nobody),
-    // Runs a file of this node as code: SQLite itself refuses that on all connections. `-extensions-path` does it on all nodes.
+    // Leaks a memory address, and makes SQLite call a function pointer taken from its arguments.
+    ("fts3_tokenizer", AllowedOn::Neither),
+    // These functions modify local files and start programs. They exist only if an operator has loaded SQLite's
+    // `fileio` or `edit` extension.
+    ("edit", AllowedOn::Neither),
+    ("writefile", AllowedOn::Neither),
+    // Executes a local file as code. No stricter rule is needed here, because SQLite itself rejects this function on
+    // all connections. Operators use `-extensions-path` to load a library on all nodes.
     ("load_extension", AllowedOn::Readers),
-    // Returns the content of a file of this node.
+    // Returns the content of a local file.
     ("readfile", AllowedOn::Readers),
-    // Returns the place of a row in this node's database file.
+    // Returns a row's offset in the local database file.
     ("sqlite_offset", AllowedOn::Readers),
 ];
 
-/// Virtual tables that not all connections have, each with the reason.
 const RESTRICTED_TABLES: &[(&str, AllowedOn)] = &[
-    // Show how this node stores its tables and compiles its statements.
+    // These expose how this node stores tables and compiles statements.
     ("dbstat", AllowedOn::Readers),
     ("bytecode", AllowedOn::Readers),
     ("tables_used", AllowedOn::Readers),
-    // Shows whole pages, also those of our own tables, and rows that were deleted.
-    ("sqlite_dbpage", AllowedOn::Nobody),
-    // Shows the texts of other clients' statements.
-    ("sqlite_stmt", AllowedOn::Nobody),
-    // The applied index and the counters. Our other tables hold replies to other clients ([`table`]).
+    // Exposes raw pages, including system tables and deleted rows.
+    ("sqlite_dbpage", AllowedOn::Neither),
+    // Exposes the SQL of other clients' statements.
+    ("sqlite_stmt", AllowedOn::Neither),
+    // Contains the applied index and counters. The other system tables contain replies to other clients, so
+    // `table_allowed_on` blocks them entirely.
     ("sqlite_quorlite", AllowedOn::Readers),
 ];
 
-/// Functions on both, whose work is linear in their arguments: short queries may use them (`read::inline`).
-/// `like` is not linear, nor is SQLite's own `instr`; `randomblob` has no bound but the limit on lengths.
+/// Unrestricted functions whose cost is linear in the size of their arguments, so queries on the fast path may use them
+/// (`for_read::inline`). `like` and SQLite's built-in `instr` are not linear, and `randomblob` is bounded only by the
+/// length limit.
 const LINEAR_FUNCTIONS: &str = "\
     -> ->> abs avg ceil ceiling changes char coalesce concat concat_ws count date datetime dense_rank first_value floor \
     group_concat hex ifnull iif json json_array json_array_length json_extract json_group_array json_group_object \
@@ -87,7 +90,8 @@ const LINEAR_FUNCTIONS: &str = "\
     octet_length pow quote random rank round row_number sign sqrt strftime substr substring sum time total typeof \
     unixepoch upper";
 
-/// The other functions on both. The functions of a new SQLite fail the tests until they are in one of these lists.
+/// The remaining unrestricted functions. When a SQLite upgrade adds a function, a test fails until it is added to one
+/// of these lists.
 #[cfg(test)]
 const OTHER_FUNCTIONS: &str = "\
     acos acosh asin asinh atan atan2 atanh bm25 cos cosh cume_dist current_date current_time current_timestamp degrees \
@@ -102,46 +106,48 @@ const OTHER_FUNCTIONS: &str = "\
     sqlite_source_id sqlite_version string_agg subtype tan tanh timediff total_changes trim trunc unhex unicode unistr \
     unistr_quote unlikely zeroblob";
 
-/// Bytes of a LIKE or GLOB pattern in a write. To compare it with a value takes `pattern × value` steps at worst, which delays all
-/// writes. A read only delays itself, and has SQLite's default of 50,000.
+/// Maximum length of a LIKE or GLOB pattern in a write, in bytes. In the worst case, matching takes time proportional
+/// to the pattern length times the value length, and all other writes wait during that time. A slow read does not delay
+/// other requests, so readers keep SQLite's default of 50,000.
 const WRITER_PATTERN_BYTES_MAX: i32 = 4096;
 
-/// Returns the connections that have the function `name`.
-pub(crate) fn function(name: &str) -> AllowedOn {
-    find(RESTRICTED_FUNCTIONS, name).unwrap_or(AllowedOn::Both)
+/// Returns the connections on which the function `name` can be used.
+pub(crate) fn function_allowed_on(name: &str) -> AllowedOn {
+    find_rule(RESTRICTED_FUNCTIONS, name).unwrap_or(AllowedOn::Both)
 }
 
-/// Returns the connections that have the table, view or module `name`.
-pub(crate) fn table(name: &str) -> AllowedOn {
-    match find(RESTRICTED_TABLES, name) {
+/// Returns the connections on which the table, view or module `name` can be used.
+pub(crate) fn table_allowed_on(name: &str) -> AllowedOn {
+    match find_rule(RESTRICTED_TABLES, name) {
         Some(allowed) => allowed,
-        None if system_tables::is_own_table(name) => AllowedOn::Nobody,
+        None if system_tables::is_system_table(name) => AllowedOn::Neither,
         None => AllowedOn::Both,
     }
 }
 
-/// Checks whether the work of the function `name` is linear in its arguments.
-pub(crate) fn is_linear(name: &str) -> bool {
+/// Returns whether the cost of the function `name` is linear in the size of its arguments.
+pub(crate) fn is_linear_function(name: &str) -> bool {
     LINEAR_FUNCTIONS
         .split(' ')
         .any(|linear| name.eq_ignore_ascii_case(linear))
 }
 
-/// Returns the limits of a reader. All others are SQLite's defaults. Those on depth are the defaults on every connection, since
-/// the stored schema is parsed under them.
-pub(crate) fn reader_limits(limits: &Limits) -> [(Limit, i32); 4] {
+/// Returns the limits that differ from SQLite's defaults on a reader. Depth limits keep their defaults on every
+/// connection, because they also apply when the stored schema is parsed.
+pub(crate) fn reader_limits(limits: &SqlLimits) -> [(Limit, i32); 4] {
     [
-        // A file that was loaded may hold values as long as SQLite allows: they can be read.
-        (Limit::SQLITE_LIMIT_LENGTH, BYTES_MAX),
+        // A loaded file can contain values up to SQLite's own maximum, and those must stay readable.
+        (Limit::SQLITE_LIMIT_LENGTH, SQLITE_LENGTH_MAX),
         (Limit::SQLITE_LIMIT_SQL_LENGTH, limits.sql_length_max),
         (Limit::SQLITE_LIMIT_ATTACHED, 0),
-        // SQLite's own threads would not be counted.
+        // Memory accounting is per thread and would miss SQLite's worker threads.
         (Limit::SQLITE_LIMIT_WORKER_THREADS, 0),
     ]
 }
 
-/// Returns the limits of the writer, which are the same on every node. VACUUM needs to attach a database.
-pub(crate) fn writer_limits(limits: &Limits) -> [(Limit, i32); 4] {
+/// Returns the writer's limits, which are the same on every node. Attached databases are not limited, because VACUUM
+/// attaches one.
+pub(crate) fn writer_limits(limits: &SqlLimits) -> [(Limit, i32); 4] {
     [
         (Limit::SQLITE_LIMIT_LENGTH, limits.length_max),
         (Limit::SQLITE_LIMIT_SQL_LENGTH, limits.sql_length_max),
@@ -150,593 +156,623 @@ pub(crate) fn writer_limits(limits: &Limits) -> [(Limit, i32); 4] {
     ]
 }
 
-fn find(rules: &[(&str, AllowedOn)], name: &str) -> Option<AllowedOn> {
+fn find_rule(rules: &[(&str, AllowedOn)], name: &str) -> Option<AllowedOn> {
     let rule = rules.iter().find(|(known, _)| name.eq_ignore_ascii_case(known));
     rule.map(|(_, allowed)| *allowed)
 }
 
-/// Bytes of stack of every thread that runs SQLite: twice what the deepest statement takes (`tests`). Only what is used of it is
+/// Stack size of every thread that runs SQLite. This is twice what the most deeply nested statement that passes the
+/// limits needs, as `limits/tests/nesting.rs` verifies. Only the part of the stack that is actually used occupies
 /// memory.
 pub const STACK_BYTES: usize = 16 << 20;
 
-/// Greatest estimated stack of a statement, and again of the views that it reads.
-const NESTED_BYTES_MAX: u64 = 4 << 20;
+/// Maximum estimated stack usage of a statement. The same limit applies separately to the chain of views that the
+/// statement reads.
+const NESTING_STACK_BYTES_MAX: u64 = 4 << 20;
 
-/// Greatest number of words of a text, without rows of plain values: SQLite takes up to 140 bytes for each.
-const WORDS_MAX: u64 = 1_500_000;
+/// Maximum number of tokens in a statement, excluding VALUES rows of plain literals. SQLite needs up to 140 bytes of
+/// memory per token to parse a statement.
+const TOKENS_MAX: u64 = 1_500_000;
 
-/// Greatest number of words of all definitions in a schema. Each connection holds them in memory, parsed.
-const SCHEMA_WORDS_MAX: usize = 1_000_000;
+/// Maximum total number of tokens in the schema. Every connection keeps the parsed schema in memory.
+const SCHEMA_TOKENS_MAX: usize = 1_000_000;
 
-/// Greatest length of all definitions in a schema.
+/// Maximum total length of the schema SQL.
 const SCHEMA_BYTES_MAX: usize = 32 << 20;
 
-const SCHEMA_TOO_LARGE: &str =
-    "the schema is too large: all definitions together may have a million words and signs, and 32 MiB";
+const SCHEMA_TOO_LARGE_MESSAGE: &str =
+    "schema is too large: all definitions together are limited to 1,000,000 tokens and 32 MiB";
 
-/// Shorter texts are not estimated: they have few words, and SQLite's parser limits their parentheses.
-const TEXT_BYTES_MIN: usize = 16 * 1024;
+/// Statements shorter than this skip the size estimate. They have few tokens, and SQLite's parser limits their nesting.
+const ESTIMATE_SQL_BYTES_MIN: usize = 16 * 1024;
 
-/// Greatest depth of parentheses: SQLite's parser goes no deeper.
-const GROUPS_MAX: usize = 2500;
+/// Maximum nesting depth of parentheses, which is the limit of SQLite's parser.
+const PARENTHESIS_DEPTH_MAX: usize = 2500;
 
-/// Stack for a pair of parentheses or a view, for a SELECT, and for a word beside others in an expression.
-const GROUP_BYTES: u64 = 600;
-const SELECT_BYTES: u64 = 800;
-const WORD_BYTES: u64 = 50;
+/// Estimated stack usage per pair of parentheses or view.
+const GROUP_STACK_BYTES: u64 = 600;
+/// Estimated stack usage per SELECT.
+const SELECT_STACK_BYTES: u64 = 800;
+/// Estimated stack usage per token of an expression.
+const TOKEN_STACK_BYTES: u64 = 50;
 
-/// Words of one expression that can nest: SQLite's limit on its depth.
-const EXPRESSION_WORDS_MAX: u64 = 1000;
-/// SELECTs side by side: SQLite's limit on UNION, INTERSECT and EXCEPT.
-const SELECTS_MAX: u64 = 500;
+/// Maximum number of tokens that add to an expression's depth. This is SQLite's expression depth limit.
+const EXPRESSION_TOKENS_MAX: u64 = 1000;
+/// Maximum number of terms in a compound SELECT. This is SQLite's limit for UNION, INTERSECT and EXCEPT.
+const COMPOUND_SELECT_TERMS_MAX: u64 = 500;
 
-const TOO_DEEP: &str = "statement nests too deeply: store a part of it in a table, and read that";
-const TOO_MANY_WORDS: &str = "statement is too long: send it in parts, or its values as parameters";
+const TOO_DEEP_MESSAGE: &str =
+    "statement is nested too deeply; store an intermediate result in a table and query that table";
+const TOO_MANY_TOKENS_MESSAGE: &str = "statement is too long; split it, or pass its values as parameters";
 
-/// The content of a pair of parentheses, or the text around all of them.
+/// Stack estimate for one pair of parentheses, or for the top level of a statement.
 #[derive(Clone, Copy, Default)]
-struct Group {
-    /// Words since the last comma, and the deepest group among them.
-    words: u64,
-    inner: u64,
-    /// The deepest part that ended with a comma.
-    worst: u64,
+struct ParenthesisGroup {
+    /// The token count of the current comma-separated part.
+    tokens: u64,
+    /// The stack usage of the most deeply nested group in the current part.
+    inner_stack_bytes: u64,
+    /// The largest stack usage of any completed part.
+    deepest_part_bytes: u64,
     selects: u64,
-    /// Groups after AS: each common table expression may read the one before it.
-    common: u64,
-    is_common: bool,
-    /// Number of all words, and whether there are others than literals, parameters and signs.
-    total_words: u64,
+    /// Total stack usage of the nested groups that follow AS, i.e. of common table expressions (CTEs). Their usage is
+    /// summed, because each CTE can read the previous CTE.
+    cte_bytes: u64,
+    is_cte: bool,
+    /// The token count of the whole group, including nested groups.
+    total_tokens: u64,
+    /// Whether the group contains anything other than literals, parameters and operators.
     has_names: bool,
 }
 
-/// The estimated size of a statement.
+/// The estimated cost of parsing and compiling a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Estimate {
+struct ParseCost {
     stack_bytes: u64,
-    words: u64,
+    tokens: u64,
 }
 
-impl Group {
+impl ParenthesisGroup {
     fn end_part(&mut self) {
-        let part = self.words.min(EXPRESSION_WORDS_MAX) * WORD_BYTES + self.inner;
-        self.worst = self.worst.max(part);
-        (self.words, self.inner) = (0, 0);
+        let part = self.tokens.min(EXPRESSION_TOKENS_MAX) * TOKEN_STACK_BYTES + self.inner_stack_bytes;
+        self.deepest_part_bytes = self.deepest_part_bytes.max(part);
+        (self.tokens, self.inner_stack_bytes) = (0, 0);
     }
 
     fn stack_bytes(mut self) -> u64 {
         self.end_part();
-        GROUP_BYTES + self.worst + self.common + self.selects.min(SELECTS_MAX) * SELECT_BYTES
+        GROUP_STACK_BYTES
+            + self.deepest_part_bytes
+            + self.cte_bytes
+            + self.selects.min(COMPOUND_SELECT_TERMS_MAX) * SELECT_STACK_BYTES
     }
 }
 
-/// Estimates the first statement of `sql`, and passes each of its words to `see`.
-fn estimate<'q>(sql: &'q str, mut see: impl FnMut(&'q str)) -> Estimate {
-    let mut groups = vec![Group::default()];
-    let mut words = 0;
-    let mut worst = 0;
+/// Estimates the cost of the first statement in `sql`, and calls `on_token` for each of its tokens.
+fn estimate_cost<'q>(sql: &'q str, mut on_token: impl FnMut(&'q str)) -> ParseCost {
+    let mut groups = vec![ParenthesisGroup::default()];
+    let mut tokens = 0;
+    let mut deepest = 0;
     let mut has_values = false;
     let mut last = "";
     let is_trigger = is_trigger(sql);
-    for word in sql::words(sql) {
-        see(word);
-        words += 1;
+    for token in sql::tokenize(sql) {
+        on_token(token);
+        tokens += 1;
         let depth = groups.len();
         let Some(group) = groups.last_mut() else { break };
-        match word {
-            "(" if depth > GROUPS_MAX => break,
-            "(" => groups.push(Group {
-                is_common: last.eq_ignore_ascii_case("AS") || last.eq_ignore_ascii_case("MATERIALIZED"),
-                ..Group::default()
+        match token {
+            "(" if depth > PARENTHESIS_DEPTH_MAX => break,
+            "(" => groups.push(ParenthesisGroup {
+                is_cte: last.eq_ignore_ascii_case("AS") || last.eq_ignore_ascii_case("MATERIALIZED"),
+                ..ParenthesisGroup::default()
             }),
             ")" if depth > 1 => {
-                let ended = *group;
+                let closed = *group;
                 groups.pop();
-                let Some(around) = groups.last_mut() else { break };
-                let stack = ended.stack_bytes();
-                around.inner = around.inner.max(stack);
-                around.common += if ended.is_common { stack } else { 0 };
-                if depth == 2 && has_values && !ended.has_names {
-                    // SQLite writes such a row before it reads the next.
-                    words -= ended.total_words;
+                let Some(parent) = groups.last_mut() else { break };
+                let stack = closed.stack_bytes();
+                parent.inner_stack_bytes = parent.inner_stack_bytes.max(stack);
+                parent.cte_bytes += if closed.is_cte { stack } else { 0 };
+                if depth == 2 && has_values && !closed.has_names {
+                    // SQLite processes a VALUES row of literals before it parses the next, so these tokens do not
+                    // accumulate.
+                    tokens -= closed.total_tokens;
                 } else {
-                    around.total_words += ended.total_words;
-                    around.has_names = true;
+                    parent.total_tokens += closed.total_tokens;
+                    parent.has_names = true;
                 }
             }
             "," => group.end_part(),
+            // A trigger's body contains several statements. Only the most deeply nested statement matters.
             ";" if depth == 1 && is_trigger => {
-                worst = worst.max(group.stack_bytes());
-                *group = Group::default();
+                deepest = deepest.max(group.stack_bytes());
+                *group = ParenthesisGroup::default();
             }
             ";" if depth == 1 => break,
             _ => {
-                let is_select = word.eq_ignore_ascii_case("SELECT") || word.eq_ignore_ascii_case("VALUES");
-                has_values |= depth == 1 && word.eq_ignore_ascii_case("VALUES");
+                let is_select = token.eq_ignore_ascii_case("SELECT") || token.eq_ignore_ascii_case("VALUES");
+                has_values |= depth == 1 && token.eq_ignore_ascii_case("VALUES");
                 group.selects += u64::from(is_select);
-                group.words += 1;
-                group.has_names |= is_name(word);
+                group.tokens += 1;
+                group.has_names |= is_name(token);
             }
         }
         if let Some(group) = groups.last_mut() {
-            group.total_words += 1;
+            group.total_tokens += 1;
         }
-        last = word;
+        last = token;
     }
-    // A text that ends within parentheses is invalid, but SQLite parses it up to there.
-    let open = groups.into_iter().map(Group::stack_bytes).sum::<u64>();
-    Estimate {
-        stack_bytes: worst.max(open),
-        words,
+    // Unclosed parentheses are a syntax error, but SQLite only notices after parsing up to the end.
+    let open = groups.into_iter().map(ParenthesisGroup::stack_bytes).sum::<u64>();
+    ParseCost {
+        stack_bytes: deepest.max(open),
+        tokens,
     }
 }
 
-/// Checks whether `word` is neither a literal nor a parameter nor a sign.
-fn is_name(word: &str) -> bool {
-    let is_literal = word.eq_ignore_ascii_case("NULL") || word.eq_ignore_ascii_case("X");
-    let begins = word.starts_with(|first: char| first.is_alphabetic() || matches!(first, '_' | '"' | '`' | '['));
-    begins && !is_literal
+/// Returns whether `token` is an identifier or keyword, as opposed to a literal, parameter or operator.
+fn is_name(token: &str) -> bool {
+    let is_literal = token.eq_ignore_ascii_case("NULL") || token.eq_ignore_ascii_case("X");
+    let starts_like_name =
+        token.starts_with(|first: char| first.is_alphabetic() || matches!(first, '_' | '"' | '`' | '['));
+    starts_like_name && !is_literal
 }
 
-/// Checks whether the statement is a trigger, which contains others.
+/// Returns whether the statement is a CREATE TRIGGER, which contains other statements.
 fn is_trigger(sql: &str) -> bool {
-    let mut first = sql::words(sql).take(6);
-    first.next().is_some_and(|word| word.eq_ignore_ascii_case("CREATE"))
-        && first.any(|word| word.eq_ignore_ascii_case("TRIGGER"))
+    let mut first = sql::tokenize(sql).take(6);
+    first.next().is_some_and(|token| token.eq_ignore_ascii_case("CREATE"))
+        && first.any(|token| token.eq_ignore_ascii_case("TRIGGER"))
 }
 
-/// Checks that SQLite does not recurse too deeply for the first statement of `sql`, and takes no more memory than there is.
+/// Checks that the first statement in `sql` cannot overflow the stack or use excessive memory while it is parsed.
 ///
-/// SQLite limits the depth of an expression, of its parser and of triggers: at those limits it takes 3 MiB of stack. It has no
-/// limit on their sum. A subquery in FROM begins a new expression, and a view is parsed with its whole text, so that sixty views
-/// took more than a thread had. This function estimates the stack from the texts alone. The estimate is the same on every node,
-/// and higher than what SQLite takes.
+/// SQLite separately limits expression depth, parser depth and trigger depth, and uses 3 MiB of stack at those limits.
+/// However, SQLite does not limit the combined depth. A subquery in FROM starts a new expression, and a view is
+/// expanded in full, so a chain of 60 views was enough to overflow a thread's stack. This function estimates stack
+/// usage from the SQL alone. The estimate is conservative and identical on every node.
 ///
 /// ```text
 ///  half of a thread's stack ─┬─ SQLite's own limits: LIKE, triggers, expressions
-///                            ├─ the text of the statement            ≤ NESTED_BYTES_MAX
-///                            └─ the longest chain of views below it  ≤ NESTED_BYTES_MAX    (deepest_view)
+///                            ├─ the statement                        ≤ NESTING_STACK_BYTES_MAX
+///                            └─ the deepest chain of views it reads  ≤ NESTING_STACK_BYTES_MAX  (find_too_deep_view)
 /// ```
 ///
 /// # Errors
 ///
-/// The message for the client.
-pub(crate) fn check(sql: &str) -> Result<(), &'static str> {
-    if sql.len() < TEXT_BYTES_MIN {
+/// Returns the message for the client.
+pub(crate) fn check_statement_size(sql: &str) -> Result<(), &'static str> {
+    if sql.len() < ESTIMATE_SQL_BYTES_MIN {
         return Ok(());
     }
-    let estimate = estimate(sql, |_| {});
-    if estimate.stack_bytes > NESTED_BYTES_MAX {
-        Err(TOO_DEEP)
-    } else if estimate.words > WORDS_MAX {
-        Err(TOO_MANY_WORDS)
+    let estimate = estimate_cost(sql, |_| {});
+    if estimate.stack_bytes > NESTING_STACK_BYTES_MAX {
+        Err(TOO_DEEP_MESSAGE)
+    } else if estimate.tokens > TOKENS_MAX {
+        Err(TOO_MANY_TOKENS_MESSAGE)
     } else {
         Ok(())
     }
 }
 
-/// Checks the number of words and the length of all definitions; [`admit_schema`] checks their memory.
-/// The inner error is the message for the client.
+/// Checks the schema's total token count and length. [`check_schema_memory`] checks its memory usage.
 ///
 /// # Errors
 ///
-/// The error of SQLite when it cannot read the schema.
+/// The outer error means that the schema could not be read. The inner error is the message for the client.
 pub(crate) fn check_schema_size(connection: &Connection) -> rusqlite::Result<Result<(), &'static str>> {
     let sum = "SELECT ifnull(sum(octet_length(sql)), 0) FROM sqlite_schema";
     let bytes = connection.query_row(sum, [], |row| row.get::<_, i64>(0))? as usize;
-    let mut words = 0;
-    // A word has a byte at least.
-    if (SCHEMA_WORDS_MAX..=SCHEMA_BYTES_MAX).contains(&bytes) {
+    let mut tokens = 0;
+    // A token is at least one byte long, so a shorter schema cannot exceed the token limit.
+    if (SCHEMA_TOKENS_MAX..=SCHEMA_BYTES_MAX).contains(&bytes) {
         let mut statement = connection.prepare("SELECT sql FROM sqlite_schema WHERE sql NOT NULL")?;
-        for text in statement.query_map([], |row| text(row, 0))? {
-            words += sql::words(&text?).count();
+        for text in statement.query_map([], |row| column_text(row, 0))? {
+            tokens += sql::tokenize(&text?).count();
         }
     }
-    Ok(match bytes <= SCHEMA_BYTES_MAX && words <= SCHEMA_WORDS_MAX {
+    Ok(match bytes <= SCHEMA_BYTES_MAX && tokens <= SCHEMA_TOKENS_MAX {
         true => Ok(()),
-        false => Err(SCHEMA_TOO_LARGE),
+        false => Err(SCHEMA_TOO_LARGE_MESSAGE),
     })
 }
 
-/// Returns the name of a view that reads others through too many levels, if the database has one.
-///
-/// # Errors
-///
-/// The error of SQLite when it cannot read the schema.
-pub(crate) fn deepest_view(connection: &Connection) -> rusqlite::Result<Option<String>> {
+/// Returns the name of a view whose chain of nested views is too deep, if there is one.
+pub(crate) fn find_too_deep_view(connection: &Connection) -> rusqlite::Result<Option<String>> {
     let mut statement = connection.prepare("SELECT lower(name), sql FROM sqlite_schema WHERE type='view'")?;
-    let rows = statement.query_map([], |row| Ok((text(row, 0)?, text(row, 1)?)))?;
-    let texts: BTreeMap<String, String> = rows.collect::<rusqlite::Result<_>>()?;
-    let mut views = Views {
-        texts: &texts,
-        known: BTreeMap::new(),
+    let rows = statement.query_map([], |row| Ok((column_text(row, 0)?, column_text(row, 1)?)))?;
+    let definitions: BTreeMap<String, String> = rows.collect::<rusqlite::Result<_>>()?;
+    let mut views = ViewStackEstimator {
+        definitions: &definitions,
+        estimates: BTreeMap::new(),
     };
-    for name in texts.keys() {
-        if views.stack_bytes(name, 0).is_none() {
+    for name in definitions.keys() {
+        if views.estimate_stack_bytes(name, 0).is_none() {
             return Ok(Some(name.clone()));
         }
     }
     Ok(None)
 }
 
-fn text(row: &Row<'_>, column: usize) -> rusqlite::Result<String> {
+fn column_text(row: &Row<'_>, column: usize) -> rusqlite::Result<String> {
     let bytes = row.get_ref(column)?.as_bytes()?;
     Ok(String::from_utf8_lossy(bytes).into_owned())
 }
 
-/// The views of a schema, and those whose stack is known.
-struct Views<'v> {
-    texts: &'v BTreeMap<String, String>,
-    known: BTreeMap<&'v str, u64>,
+/// The SQL of each view, with memoized stack estimates.
+struct ViewStackEstimator<'v> {
+    definitions: &'v BTreeMap<String, String>,
+    estimates: BTreeMap<&'v str, u64>,
 }
 
-impl<'v> Views<'v> {
-    /// Estimates the stack for the view `name` and all views that it reads, if those above it take `above` bytes. `None` when that
-    /// is too much. The search ends there, so that its own depth is bounded too.
-    fn stack_bytes(&mut self, name: &'v str, above: u64) -> Option<u64> {
-        if let Some(known) = self.known.get(name) {
-            return (above + known <= NESTED_BYTES_MAX).then_some(*known);
+impl<'v> ViewStackEstimator<'v> {
+    /// Estimates the stack usage of the view `name` and all views that it reads, given that the enclosing views use
+    /// `enclosing_bytes`. Returns `None` as soon as the total exceeds the limit, which also bounds this function's own
+    /// recursion.
+    fn estimate_stack_bytes(&mut self, name: &'v str, enclosing_bytes: u64) -> Option<u64> {
+        if let Some(known) = self.estimates.get(name) {
+            return (enclosing_bytes + known <= NESTING_STACK_BYTES_MAX).then_some(*known);
         }
-        // SQLite refuses to read a view that reads itself.
-        self.known.insert(name, 0);
-        let (texts, mut read) = (self.texts, BTreeSet::new());
-        let own = estimate(texts.get(name)?, |word| {
-            let word = sql::unquoted(word).to_ascii_lowercase();
-            read.extend(texts.get_key_value(&word).map(|(view, _)| view.as_str()));
+        // Insert a placeholder, which ends the recursion if views refer to each other in a cycle. SQLite rejects
+        // circular views anyway.
+        self.estimates.insert(name, 0);
+        let (definitions, mut referenced_views) = (self.definitions, BTreeSet::new());
+        let own = estimate_cost(definitions.get(name)?, |token| {
+            let token = sql::unquoted(token).to_ascii_lowercase();
+            referenced_views.extend(definitions.get_key_value(&token).map(|(view, _)| view.as_str()));
         });
-        let own = GROUP_BYTES + own.stack_bytes;
-        if above + own > NESTED_BYTES_MAX {
+        let own = GROUP_STACK_BYTES + own.stack_bytes;
+        if enclosing_bytes + own > NESTING_STACK_BYTES_MAX {
             return None;
         }
-        let mut below = 0;
-        for view in read {
-            below = below.max(self.stack_bytes(view, above + own)?);
+        let mut nested_bytes = 0;
+        for view in referenced_views {
+            nested_bytes = nested_bytes.max(self.estimate_stack_bytes(view, enclosing_bytes + own)?);
         }
-        self.known.insert(name, own + below);
-        Some(own + below)
+        self.estimates.insert(name, own + nested_bytes);
+        Some(own + nested_bytes)
     }
 }
 
-/// Bytes that a read may take before it needs a share of the memory for reads, and the size of each share.
-const READ_STEP_BYTES: i64 = 1 << 20;
+/// Memory that each read may use without counting against the shared limit for all reads. A read that needs more memory
+/// reserves it in increments of this size.
+const READ_INCREMENT_BYTES: i64 = 1 << 20;
 
-/// Percentages of this machine's memory for all reads together, and for an entry that is applied.
-const READS_PERCENT: u64 = 20;
-const ENTRY_PERCENT: u64 = 50;
+/// Percentage of the machine's memory that all reads combined may use.
+const READ_MEMORY_PERCENT: u64 = 20;
+/// Percentage of the machine's memory that the entry being applied may use.
+const ENTRY_MEMORY_PERCENT: u64 = 50;
 
-/// Least memory for reads, and for apply, on a small machine.
-const SHARE_BYTES_MIN: u64 = 64 << 20;
+/// Lower bound for each of the two memory shares (reads and apply), which matters on small machines.
+const MEMORY_SHARE_BYTES_MIN: u64 = 64 << 20;
 
-static READS_MAX: AtomicI64 = AtomicI64::new(i64::MAX);
-static READS_TAKEN: AtomicI64 = AtomicI64::new(0);
+/// The *read memory*: the number of bytes that all reads on this node may use together.
+static READ_MEMORY_MAX: AtomicI64 = AtomicI64::new(i64::MAX);
+/// Bytes of the read memory that are currently reserved.
+static READ_MEMORY_USED: AtomicI64 = AtomicI64::new(0);
 
 thread_local! {
-    static ACCOUNT: Account = const {
-        Account {
+    static MEMORY_ACCOUNT: MemoryAccount = const {
+        MemoryAccount {
             used: Cell::new(0),
             peak: Cell::new(0),
-            granted: Cell::new(i64::MAX),
+            granted_bytes: Cell::new(i64::MAX),
             is_read: Cell::new(false),
-            is_exceeded: Cell::new(false),
-            is_refused: Cell::new(false),
-            long_bytes: Cell::new(usize::MAX),
-            held: Cell::new(0),
+            is_value_limit_exceeded: Cell::new(false),
+            is_read_memory_denied: Cell::new(false),
+            threshold_bytes: Cell::new(usize::MAX),
+            large_value_count: Cell::new(0),
         }
     };
-    static LONG_VALUES: RefCell<LongValues> = const { RefCell::new(LongValues { held: Vec::new(), bytes: 0, max: 0 }) };
+    static LARGE_VALUES: RefCell<LargeValues> = const { RefCell::new(LargeValues { allocations: Vec::new(), bytes: 0, bytes_max: 0 }) };
 }
 
-/// Divides the memory of this machine, or of its container, between reads and apply. Without this call reads have no limit. Returns
-/// [`Limits::entry_memory_max`].
-pub fn share_memory(bytes: u64) -> i64 {
+/// Divides `bytes`, the memory of the machine or container, between reads and apply. Sets the limit for all reads
+/// combined, and returns the value for [`SqlLimits::entry_memory_max`]. Reads are unlimited until this is called.
+pub fn configure_memory(bytes: u64) -> i64 {
     let part = |percent: u64| {
-        let part = (bytes / 100 * percent).max(SHARE_BYTES_MIN);
+        let part = (bytes / 100 * percent).max(MEMORY_SHARE_BYTES_MIN);
         i64::try_from(part).unwrap_or(i64::MAX)
     };
-    READS_MAX.store(part(READS_PERCENT), Relaxed);
-    part(ENTRY_PERCENT)
+    READ_MEMORY_MAX.store(part(READ_MEMORY_PERCENT), Relaxed);
+    part(ENTRY_MEMORY_PERCENT)
 }
 
-/// Limits the memory that SQLite takes on this thread, until this is dropped: measured for reads, computed for writes.
+/// Limits the memory that SQLite allocates on this thread until the scope is dropped.
 ///
-/// ```text
-///  read    more than its share of this node's memory for reads              ──► the read fails
-///  write   the long values that a statement holds at once, by their length  ──► the statement fails, on every node (D13)
-///          more than this node's memory for a write, for whatever purpose   ──► apply waits, until the leader skips it (D4)
-/// ```
+/// | Statement | Condition | Consequence |
+/// | --- | --- | --- |
+/// | read | needs more memory than the node has left for reads | the read fails |
+/// | write | its large values exceed [`SqlLimits::large_value_bytes_max`] | the statement fails on every node (D13) |
+/// | write | exceeds [`SqlLimits::entry_memory_max`] for any reason | apply pauses on this node, and the leader may skip the entry (D4) |
 ///
-/// Measured memory never decides the result of a write: caches and batches differ between nodes (D3). Allocations for values do
-/// not differ, if they are longer than all others of a running statement ([`count_long_values`]).
+/// Total memory usage never determines the result of a write, because caches and batches differ between nodes (D3). In
+/// contrast, allocations for strings and BLOBs are the same on every node. The allocator recognizes large strings and
+/// BLOBs by a size threshold that no other allocation of a running statement reaches ([`begin_large_value_tracking`]).
 ///
-/// SQLite runs a statement on one thread, so all counters belong to the thread, but for the sum of all reads.
-pub(crate) struct Accounting(());
+/// SQLite runs a statement on a single thread, so all counters are thread-local except for the total of all reads.
+pub(crate) struct MemoryScope(());
 
-impl Accounting {
-    /// Begins a read, which fails when it takes more memory than is left for reads.
-    pub(crate) fn read() -> Self {
-        Self::begin(true, READ_STEP_BYTES)
+impl MemoryScope {
+    /// Starts tracking a read, which fails if it needs more than the remaining read memory.
+    pub(crate) fn for_read() -> Self {
+        Self::begin(true, READ_INCREMENT_BYTES)
     }
 
-    /// Begins a write, which has to wait when it takes more than `bytes_max` of memory.
-    pub(crate) fn write(bytes_max: i64) -> Self {
+    /// Starts tracking a write. If the write needs more than `bytes_max`, apply pauses on this node.
+    pub(crate) fn for_write(bytes_max: i64) -> Self {
         Self::begin(false, bytes_max)
     }
 
-    fn begin(is_read: bool, granted: i64) -> Self {
-        ACCOUNT.with(|account| {
+    fn begin(is_read: bool, granted_bytes: i64) -> Self {
+        MEMORY_ACCOUNT.with(|account| {
             account.used.set(0);
             account.peak.set(0);
-            account.granted.set(granted);
+            account.granted_bytes.set(granted_bytes);
             account.is_read.set(is_read);
-            account.is_refused.set(false);
+            account.is_read_memory_denied.set(false);
         });
         Self(())
     }
 
-    /// Returns the bytes that were taken since the beginning, less those that were given back.
+    /// Returns the bytes allocated minus the bytes freed in this scope.
     pub(crate) fn used(&self) -> i64 {
-        ACCOUNT.with(|account| account.used.get())
+        MEMORY_ACCOUNT.with(|account| account.used.get())
     }
 }
 
-/// Returns [`Error::Busy`] if the running read was refused memory, and `error` otherwise. For a connection that fails to open.
-pub(crate) fn busy_if_refused(error: Error) -> Error {
-    memory_refusal().map_or(error, |_| Error::Busy)
+/// Returns [`Error::Busy`] if the current read hit the memory limit, and `error` otherwise. Use this when a connection
+/// fails to open.
+pub(crate) fn busy_if_out_of_memory(error: Error) -> Error {
+    take_memory_error().map_or(error, |_| Error::Busy)
 }
 
-/// Checks whether the running write may leave a schema that takes `bytes` of memory. Otherwise notes a shortage, so that the write waits.
+/// Returns whether this node has enough memory for a schema that occupies `bytes` after the current write. If not,
+/// records resource exhaustion, which pauses apply.
 ///
-/// [`check_schema_size`] counts words, but an index of a few words may hold thousands of columns. The schema may take a third of the
-/// memory for a write, since checks, backups and readers need copies of it.
-pub(crate) fn admit_schema(bytes: usize) -> bool {
-    let bytes_max = ACCOUNT.with(|account| (!account.is_read.get()).then(|| account.granted.get() / 3));
+/// The token limit in [`check_schema_size`] is not enough, because a short index definition can cover thousands of
+/// columns. The schema may use only a third of the memory limit for a write, because integrity checks, backups and
+/// readers need their own copies.
+pub(crate) fn check_schema_memory(bytes: usize) -> bool {
+    let bytes_max = MEMORY_ACCOUNT.with(|account| (!account.is_read.get()).then(|| account.granted_bytes.get() / 3));
     let Some(bytes_max) = bytes_max.filter(|bytes_max| bytes as i64 > *bytes_max) else {
         return true;
     };
-    disk::note(Failure {
-        operation: disk::HOLD,
+    disk::record_failure(LocalFailure {
+        operation: disk::MEMORY_LIMIT_OPERATION,
         path: None,
         message: format!(
-            "its schema takes more than {} MB of memory, which is all that this node has for one",
+            "the new schema needs more than {} MB of memory, which is this node's limit for a schema",
             bytes_max >> 20
         ),
-        is_shortage: true,
+        is_resource_exhausted: true,
     });
     false
 }
 
-/// Returns the bytes of memory that all reads together may take.
+/// Returns the memory limit for all reads combined, in bytes.
 pub fn read_memory_max() -> u64 {
-    READS_MAX.load(Relaxed).unsigned_abs()
+    READ_MEMORY_MAX.load(Relaxed).unsigned_abs()
 }
 
-/// Returns whether more than half of the memory for reads is taken.
+/// Returns whether more than half of the memory for reads is in use.
 pub(crate) fn is_read_memory_scarce() -> bool {
-    READS_TAKEN.load(Relaxed) > READS_MAX.load(Relaxed) / 2
+    READ_MEMORY_USED.load(Relaxed) > READ_MEMORY_MAX.load(Relaxed) / 2
 }
 
-impl Drop for Accounting {
+impl Drop for MemoryScope {
     fn drop(&mut self) {
-        ACCOUNT.with(|account| {
-            let granted = account.granted.replace(i64::MAX);
-            if account.is_read.get() && granted > READ_STEP_BYTES {
-                READS_TAKEN.fetch_sub(granted - READ_STEP_BYTES, Relaxed);
+        MEMORY_ACCOUNT.with(|account| {
+            let granted_bytes = account.granted_bytes.replace(i64::MAX);
+            if account.is_read.get() && granted_bytes > READ_INCREMENT_BYTES {
+                READ_MEMORY_USED.fetch_sub(granted_bytes - READ_INCREMENT_BYTES, Relaxed);
             }
-            if account.peak.get() - account.used.get() > i64::from(connection::KEPT_FREE_BYTES) {
+            if account.peak.get() - account.used.get() > i64::from(connection::ARENA_FREE_BYTES_MAX) {
                 connection::release_free_memory();
             }
         });
     }
 }
 
-/// The memory that this thread has taken since the accounting began.
-struct Account {
+/// This thread's memory usage in the current [`MemoryScope`].
+struct MemoryAccount {
     used: Cell<i64>,
-    /// The highest value that `used` has had.
+    /// The maximum of `used` in this scope.
     peak: Cell<i64>,
-    /// Bytes that the thread may take; unlimited while nothing is accounted for.
-    granted: Cell<i64>,
+    /// Bytes that the thread may use. Unlimited outside a scope.
+    granted_bytes: Cell<i64>,
     is_read: Cell<bool>,
-    /// Set once the running statement needed too much memory for long values.
-    is_exceeded: Cell<bool>,
-    /// Set once a read needed more memory than is left for reads.
-    is_refused: Cell<bool>,
-    /// Length from which a value counts as long; `usize::MAX` if none does.
-    long_bytes: Cell<usize>,
-    /// Number of entries in [`LongValues::held`].
-    held: Cell<usize>,
+    /// Whether the current statement exceeded the limit on large values.
+    is_value_limit_exceeded: Cell<bool>,
+    /// Whether the current read needed more than the remaining read memory.
+    is_read_memory_denied: Cell<bool>,
+    /// Size threshold for large values, or `usize::MAX` if tracking is off.
+    threshold_bytes: Cell<usize>,
+    /// Number of entries in [`LargeValues::allocations`].
+    large_value_count: Cell<usize>,
 }
 
-impl Account {
-    /// Requests more than was granted: `used` bytes in all.
+impl MemoryAccount {
+    /// Tries to raise `granted_bytes` so that it covers `used` bytes. Only a read can get more memory. For a write,
+    /// this records resource exhaustion and returns false.
     #[cold]
-    fn request(&self, used: i64) -> bool {
+    fn request_more_memory(&self, used: i64) -> bool {
         if !self.is_read.get() {
-            disk::note(Failure {
-                operation: disk::HOLD,
+            disk::record_failure(LocalFailure {
+                operation: disk::MEMORY_LIMIT_OPERATION,
                 path: None,
                 message: format!(
-                    "it takes more than {} MB of memory, which is all that this node has for a write",
-                    self.granted.get() >> 20
+                    "applying the log entry needs more than {} MB of memory, which is this node's limit for a write",
+                    self.granted_bytes.get() >> 20
                 ),
-                is_shortage: true,
+                is_resource_exhausted: true,
             });
             return false;
         }
-        let more = (used - self.granted.get()).div_euclid(READ_STEP_BYTES) + 1;
-        let more = more * READ_STEP_BYTES;
-        if READS_TAKEN.fetch_add(more, Relaxed) + more > READS_MAX.load(Relaxed) {
-            READS_TAKEN.fetch_sub(more, Relaxed);
-            self.is_refused.set(true);
+        let more = (used - self.granted_bytes.get()).div_euclid(READ_INCREMENT_BYTES) + 1;
+        let more = more * READ_INCREMENT_BYTES;
+        if READ_MEMORY_USED.fetch_add(more, Relaxed) + more > READ_MEMORY_MAX.load(Relaxed) {
+            READ_MEMORY_USED.fetch_sub(more, Relaxed);
+            self.is_read_memory_denied.set(true);
             return false;
         }
-        self.granted.set(self.granted.get() + more);
+        self.granted_bytes.set(self.granted_bytes.get() + more);
         true
     }
 }
 
-/// Returns the message for a read that was refused memory since [`Accounting::read`], once.
-pub(crate) fn memory_refusal() -> Option<String> {
-    let is_exceeded = ACCOUNT.with(|account| account.is_read.get() && account.is_refused.replace(false));
-    is_exceeded.then(refusal_message)
+/// Returns the error message if the current read hit the memory limit, and resets that flag.
+pub(crate) fn take_memory_error() -> Option<String> {
+    let is_exceeded =
+        MEMORY_ACCOUNT.with(|account| account.is_read.get() && account.is_read_memory_denied.replace(false));
+    is_exceeded.then(out_of_memory_message)
 }
 
-fn refusal_message() -> String {
-    let max = READS_MAX.load(Relaxed) >> 20;
+fn out_of_memory_message() -> String {
+    let max = READ_MEMORY_MAX.load(Relaxed) >> 20;
     format!(
-        "query stopped: it takes more memory than this node has left for reads, {max} MB in all: read less at a time"
+        "query canceled: it needs more memory than this node has left for reads ({max} MB in total); read less data \
+         at a time"
     )
 }
 
-/// Counts `bytes` of rows that are collected outside of SQLite. Returns false if they belong to a read that may not have them.
-pub(crate) fn take_result_memory(bytes: u64) -> bool {
-    let is_read = ACCOUNT.with(|account| account.is_read.get());
-    !is_read || without_counting(|| take_memory(bytes as usize))
+/// Accounts for `bytes` of result rows that are buffered outside SQLite. Returns false if the current statement is a
+/// read and has run out of memory.
+pub(crate) fn try_charge_result_memory(bytes: u64) -> bool {
+    let is_read = MEMORY_ACCOUNT.with(|account| account.is_read.get());
+    !is_read || without_value_tracking(|| try_charge_memory(bytes as usize))
 }
 
-/// Memory that a client's results or statements take outside of SQLite. Counts among the memory for reads until it is dropped.
+/// Reserves part of the node's memory limit for reads, on behalf of client results or statements that are buffered
+/// outside SQLite. The reservation is released on drop.
 #[derive(Debug, Default)]
-pub struct HeldMemory {
-    /// Bytes that are part of [`READS_TAKEN`].
-    counted: i64,
+pub struct MemoryReservation {
+    /// Bytes included in [`READ_MEMORY_USED`].
+    reserved_bytes: i64,
 }
 
-impl HeldMemory {
-    /// Bytes that are counted at a time. So many are always allowed: small requests go on while large ones take all memory.
+impl MemoryReservation {
+    /// Reservations are rounded down to a multiple of this size. Smaller amounts are therefore not counted, so small
+    /// requests keep working even when large requests have reserved all memory.
     pub const STEP_BYTES: usize = 128 * 1024;
 
-    /// Returns whether nothing is counted.
+    /// Returns whether no memory is reserved.
     pub(crate) fn is_empty(&self) -> bool {
-        self.counted == 0
+        self.reserved_bytes == 0
     }
 
-    /// Counts `bytes` in all from now on, even beyond the limit: for what is in memory already, and cannot be given up.
+    /// Resizes the reservation to `bytes`, even if that exceeds the limit. Use this for data that is already in memory
+    /// and cannot be discarded.
     pub fn set(&mut self, bytes: usize) {
-        let counted = i64::try_from(bytes - bytes % Self::STEP_BYTES).unwrap_or(i64::MAX / 2);
-        if counted != self.counted {
-            READS_TAKEN.fetch_add(counted - self.counted, Relaxed);
-            self.counted = counted;
+        let reserved_bytes = i64::try_from(bytes - bytes % Self::STEP_BYTES).unwrap_or(i64::MAX / 2);
+        if reserved_bytes != self.reserved_bytes {
+            READ_MEMORY_USED.fetch_add(reserved_bytes - self.reserved_bytes, Relaxed);
+            self.reserved_bytes = reserved_bytes;
         }
     }
 
-    /// Counts `bytes` in all from now on.
+    /// Resizes the reservation to `bytes`.
     ///
     /// # Errors
     ///
-    /// The message for the client, if these are more than before and more than is left. The count stays as it was.
+    /// Returns the message for the client if the reservation would grow beyond the remaining memory. The reservation is
+    /// then unchanged.
     pub fn try_set(&mut self, bytes: usize) -> Result<(), String> {
-        let before = self.counted;
+        let before = self.reserved_bytes;
         self.set(bytes);
-        if self.counted > before && READS_TAKEN.load(Relaxed) > READS_MAX.load(Relaxed) {
+        if self.reserved_bytes > before && READ_MEMORY_USED.load(Relaxed) > READ_MEMORY_MAX.load(Relaxed) {
             self.set(before as usize);
-            return Err(refusal_message());
+            return Err(out_of_memory_message());
         }
         Ok(())
     }
 }
 
-impl Drop for HeldMemory {
+impl Drop for MemoryReservation {
     fn drop(&mut self) {
         self.set(0);
     }
 }
 
-/// Converts `bytes`, and counts them among the memory for reads for as long as they exist.
-pub fn held(bytes: Vec<u8>) -> Bytes {
-    if bytes.len() < HeldMemory::STEP_BYTES {
+/// Converts `bytes` to [`Bytes`] that count against the node's memory limit for reads until they are dropped.
+pub fn into_reserved_bytes(bytes: Vec<u8>) -> Bytes {
+    if bytes.len() < MemoryReservation::STEP_BYTES {
         return bytes.into();
     }
-    let mut memory = HeldMemory::default();
+    let mut memory = MemoryReservation::default();
     memory.set(bytes.len());
-    Bytes::from_owner(HeldBytes { bytes, _memory: memory })
+    Bytes::from_owner(ReservedBytes { bytes, _memory: memory })
 }
 
-/// Bytes of an answer, which count among the memory for reads until the client has taken them.
-struct HeldBytes {
+/// Part of a response, which counts against the read memory until it has been sent to the client.
+struct ReservedBytes {
     bytes: Vec<u8>,
-    _memory: HeldMemory,
+    _memory: MemoryReservation,
 }
 
-impl AsRef<[u8]> for HeldBytes {
+impl AsRef<[u8]> for ReservedBytes {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-/// The long values that the running statement of a write holds. There are few.
-struct LongValues {
-    /// Address and length of each.
-    held: Vec<(usize, usize)>,
+/// The large values that the current write statement has allocated. There are few, so a linear search is fine.
+struct LargeValues {
+    /// The address and length of each value.
+    allocations: Vec<(usize, usize)>,
     bytes: usize,
-    max: usize,
+    bytes_max: usize,
 }
 
-impl LongValues {
-    fn has_room(&self, bytes: usize) -> bool {
-        self.bytes.saturating_add(bytes) <= self.max
+impl LargeValues {
+    fn fits(&self, bytes: usize) -> bool {
+        self.bytes.saturating_add(bytes) <= self.bytes_max
     }
 }
 
-/// Counts values of at least `long_bytes` from now on: the running statement may hold `max` bytes of them at once.
-pub(crate) fn count_long_values(long_bytes: usize, max: u64) {
-    LONG_VALUES.with_borrow_mut(|values| {
-        values.held.clear();
+/// Starts tracking values of at least `threshold_bytes`. The current statement may keep `bytes_max` bytes of such
+/// values in memory at a time.
+pub(crate) fn begin_large_value_tracking(threshold_bytes: usize, bytes_max: u64) {
+    LARGE_VALUES.with_borrow_mut(|values| {
+        values.allocations.clear();
         values.bytes = 0;
-        values.max = usize::try_from(max).unwrap_or(usize::MAX);
+        values.bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
     });
-    ACCOUNT.with(|account| {
-        account.held.set(0);
-        account.is_exceeded.set(false);
-        account.long_bytes.set(long_bytes);
+    MEMORY_ACCOUNT.with(|account| {
+        account.large_value_count.set(0);
+        account.is_value_limit_exceeded.set(false);
+        account.threshold_bytes.set(threshold_bytes);
     });
 }
 
-/// Ends [`count_long_values`]. Returns whether the statement tried to hold more than it may.
-pub(crate) fn end_long_values() -> bool {
-    ACCOUNT.with(|account| {
-        account.long_bytes.set(usize::MAX);
-        account.held.set(0);
-        account.is_exceeded.replace(false)
+/// Ends [`begin_large_value_tracking`], and returns whether the statement exceeded the limit.
+pub(crate) fn end_large_value_tracking() -> bool {
+    MEMORY_ACCOUNT.with(|account| {
+        account.threshold_bytes.set(usize::MAX);
+        account.large_value_count.set(0);
+        account.is_value_limit_exceeded.replace(false)
     })
 }
 
-/// Runs `act`, whose allocations do not count as values, since they may differ between replicas.
-pub(crate) fn without_counting<T>(act: impl FnOnce() -> T) -> T {
-    let before = ACCOUNT.with(|account| account.long_bytes.replace(usize::MAX));
-    let result = act();
-    ACCOUNT.with(|account| account.long_bytes.set(before));
+/// Runs `work` without tracking its allocations as large values. Use this for allocations that may differ between
+/// replicas, and so must not affect a write's result.
+pub(crate) fn without_value_tracking<T>(work: impl FnOnce() -> T) -> T {
+    let before = MEMORY_ACCOUNT.with(|account| account.threshold_bytes.replace(usize::MAX));
+    let result = work();
+    MEMORY_ACCOUNT.with(|account| account.threshold_bytes.set(before));
     result
 }
 
-/// Checks whether this thread may allocate `bytes`, and counts them as taken.
-pub(crate) fn take_memory(bytes: usize) -> bool {
-    ACCOUNT.with(|account| {
-        if bytes >= account.long_bytes.get() && !LONG_VALUES.with_borrow(|values| values.has_room(bytes)) {
-            account.is_exceeded.set(true);
+/// Accounts for an allocation of `bytes`, or returns false if it would exceed this thread's limit.
+pub(crate) fn try_charge_memory(bytes: usize) -> bool {
+    MEMORY_ACCOUNT.with(|account| {
+        if bytes >= account.threshold_bytes.get() && !LARGE_VALUES.with_borrow(|values| values.fits(bytes)) {
+            account.is_value_limit_exceeded.set(true);
             return false;
         }
         let used = account.used.get().wrapping_add(bytes as i64);
-        if used > account.granted.get() && !account.request(used) {
+        if used > account.granted_bytes.get() && !account.request_more_memory(used) {
             return false;
         }
         account.used.set(used);
@@ -745,28 +781,28 @@ pub(crate) fn take_memory(bytes: usize) -> bool {
     })
 }
 
-/// Records the address of the memory that [`take_memory`] allowed.
-pub(crate) fn memory_taken(address: usize, bytes: usize) {
-    ACCOUNT.with(|account| {
-        if bytes >= account.long_bytes.get() {
-            LONG_VALUES.with_borrow_mut(|values| {
-                values.held.push((address, bytes));
+/// Records the address of an allocation that [`try_charge_memory`] allowed.
+pub(crate) fn record_allocation(address: usize, bytes: usize) {
+    MEMORY_ACCOUNT.with(|account| {
+        if bytes >= account.threshold_bytes.get() {
+            LARGE_VALUES.with_borrow_mut(|values| {
+                values.allocations.push((address, bytes));
                 values.bytes += bytes;
-                account.held.set(values.held.len());
+                account.large_value_count.set(values.allocations.len());
             });
         }
     });
 }
 
-/// Counts the memory at `address` as free again.
-pub(crate) fn memory_given_back(address: usize, bytes: usize) {
-    ACCOUNT.with(|account| {
+/// Records that the allocation at `address` was freed.
+pub(crate) fn record_free(address: usize, bytes: usize) {
+    MEMORY_ACCOUNT.with(|account| {
         account.used.set(account.used.get().wrapping_sub(bytes as i64));
-        if account.held.get() > 0 {
-            LONG_VALUES.with_borrow_mut(|values| {
-                if let Some(place) = values.held.iter().position(|(held, _)| *held == address) {
-                    values.bytes -= values.held.swap_remove(place).1;
-                    account.held.set(values.held.len());
+        if account.large_value_count.get() > 0 {
+            LARGE_VALUES.with_borrow_mut(|values| {
+                if let Some(index) = values.allocations.iter().position(|(known, _)| *known == address) {
+                    values.bytes -= values.allocations.swap_remove(index).1;
+                    account.large_value_count.set(values.allocations.len());
                 }
             });
         }

@@ -1,13 +1,14 @@
-//! Opens connections with the options that make replicas equal.
+//! Opens SQLite connections with the settings that keep replicas deterministic.
 //!
-//! | connection | used by | may |
+//! | Function | Used for | Access |
 //! | --- | --- | --- |
-//! | [`open_reader`] | queries, snapshots | read |
-//! | `open_writer` | the one writer that apply drives, checkpoints | write; its clock is that of the log entry |
-//! | `open_fork` | transactions over several requests | write to a private copy |
-//! | `open_private` | loads, backups, checks of a stopped node | rework a file that no other connection has open |
+//! | [`open_reader`] | queries, snapshots | read-only |
+//! | `open_writer` | apply, checkpoints | read-write, with the log entry's clock |
+//! | `open_fork` | interactive transactions | writes go to a private copy |
+//! | `open_private` | loads, backups, offline checks | exclusive access to the file |
 //!
-//! All have the same functions, so that a read computes what a write would. `limits` says which limits differ, and why.
+//! All connections have the same SQL functions, so a read computes the same values as a write. The `limits` module
+//! explains which limits differ and why.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,86 +20,90 @@ use rusqlite::{Connection, OpenFlags};
 
 use crate::error::Error;
 use crate::extensions::Extensions;
-use crate::ffi::vfs::{self, Clock};
+use crate::ffi::vfs::{self, VfsClock};
 use crate::ffi::{fork_vfs, functions};
-use crate::fork::Snapshot;
+use crate::fork::ForkSnapshot;
 use crate::limits;
 
 #[cfg(test)]
 mod tests;
 
-/// Longest wait of a reader for the rare exclusive locks (recovery of the WAL, the last moment of a checkpoint).
-pub(crate) const READER_BUSY: Duration = Duration::from_millis(5000);
+/// Busy timeout for readers. Exclusive locks are rare: they occur during WAL recovery and at the very end of a
+/// checkpoint.
+pub(crate) const READER_BUSY_TIMEOUT: Duration = Duration::from_millis(5000);
 
-/// Longest wait of the writer for recovery by another connection; nothing else may delay the writer.
-const WRITER_BUSY: Duration = Duration::from_millis(5000);
+/// Busy timeout for the writer. Only WAL recovery on another connection can block the writer.
+const WRITER_BUSY_TIMEOUT: Duration = Duration::from_millis(5000);
 
-/// Greatest number of bytes of a value, a row or a text that SQLite itself allows. A loaded file may hold values of this length:
-/// they can be read, hashed, dumped and loaded again.
-pub(crate) const BYTES_MAX: i32 = 1_000_000_000;
+/// SQLite's own maximum size for a value, row or statement. A database file that a user loads can contain values this
+/// large, and Quorlite must still be able to read, hash, dump and reload them.
+pub(crate) const SQLITE_LENGTH_MAX: i32 = 1_000_000_000;
 
-/// Options for opening a database. Those that change results are the same on every node of a cluster.
+/// Options for opening a database. Options that affect results are the same on every node.
 #[derive(Clone, Debug)]
-pub struct Options {
-    /// Enforces foreign keys (`-fk`); cluster state.
+pub struct DatabaseOptions {
+    /// Whether foreign keys are enforced (`-fk`). Cluster-wide.
     pub foreign_keys: bool,
-    /// Extensions that each connection loads; cluster state.
+    /// The extensions that each connection loads. Cluster-wide.
     pub extensions: Extensions,
-    /// Limits that no statement may exceed; cluster state.
-    pub limits: Limits,
-    /// Page cache of one connection, in KiB; local.
+    /// Limits on statements. Cluster-wide.
+    pub limits: SqlLimits,
+    /// Page cache size per connection, in KiB. Local to this node.
     pub cache_kib: u32,
 }
 
-impl Default for Options {
+impl Default for DatabaseOptions {
     fn default() -> Self {
         Self {
             foreign_keys: false,
             extensions: Extensions::default(),
-            limits: Limits::default(),
+            limits: SqlLimits::default(),
             cache_kib: 2048,
         }
     }
 }
 
-/// Limits that no statement of a write may exceed. They are the same everywhere, since exceeding one is a result (D13).
+/// Limits on the statements of a write. A write that exceeds a limit fails, so all nodes must use the same limits
+/// (D13). The exceptions are `entry_time_max` and `entry_memory_max`. They depend on the local machine, so exceeding
+/// them never fails a statement directly. Instead, the leader may decide that all nodes skip the log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
-    /// Bytes of one string, BLOB or row.
+pub struct SqlLimits {
+    /// Maximum size of a string, BLOB or row, in bytes.
     pub length_max: i32,
-    /// Bytes of one SQL text.
+    /// Maximum length of a SQL string, in bytes.
     pub sql_length_max: i32,
-    /// Virtual-machine steps of a write request that sets no limit of its own.
+    /// Maximum number of VM steps for a write request that does not set its own limit.
     pub steps_max: u64,
-    /// Bytes of text and BLOBs that each statement of a write request may add, however few steps it takes. This is far more than
-    /// the page cache of a connection.
+    /// Maximum bytes of text and BLOB data that each statement of a write may add to the database, regardless of its
+    /// step count. The default is far larger than a connection's page cache.
     pub stored_bytes_max: u64,
-    /// Time that an entry may take on the leader, which then has it skipped: steps say little about statements that work on virtual
-    /// tables, or on long values. A `db_timeout` allows three times as long. Changes of the schema are not bounded.
+    /// Maximum time that applying an entry may take on the leader before the leader skips the entry. This complements
+    /// `steps_max`, because step counts do not reflect the cost of virtual tables or large values. A request that sets
+    /// `db_timeout` may run for three times that timeout. Schema changes are exempt.
     pub entry_time_max: Duration,
-    /// Bytes of long values that a statement of a write may hold in memory at once: as many as the smallest node has room for
-    /// (docs/reference/limits.md).
-    pub held_bytes_max: u64,
-    /// Bytes of memory that an entry may take on this node, however it uses them. One that needs more waits, and the leader has it
-    /// skipped if no voter has the memory.
+    /// Maximum total size of the large strings and BLOBs that a write statement keeps in memory at a time. The default
+    /// is chosen to fit on the smallest supported node (docs/reference/limits.md).
+    pub large_value_bytes_max: u64,
+    /// Maximum memory that an entry may use on this node for any purpose, in bytes. Apply pauses at an entry that needs
+    /// more, and the leader skips the entry if no voter has enough memory.
     pub entry_memory_max: i64,
-    /// Bytes of the schema that the changes of one write request may have read anew: SQLite reads all of it after each change. The
-    /// default takes some seconds.
+    /// Maximum bytes of schema that a write request may cause SQLite to reparse. SQLite rereads the whole schema after
+    /// every schema change. Parsing the default amount takes a few seconds.
     pub schema_bytes_max: u64,
-    /// Bytes of the rows that a write request may return; beyond them the request fails.
+    /// Maximum size of the rows that a write request may return, in bytes. A request that exceeds it fails.
     pub reply_bytes_max: u64,
 }
 
-impl Default for Limits {
+impl Default for SqlLimits {
     fn default() -> Self {
         Self {
             length_max: 64 << 20,
             sql_length_max: 64 << 20,
-            // As many as `db_timeout=1s` allows.
+            // Equivalent to `db_timeout=1s`.
             steps_max: 100_000_000,
             stored_bytes_max: 1_000_000_000,
             entry_time_max: Duration::from_secs(30),
-            held_bytes_max: 320 << 20,
+            large_value_bytes_max: 320 << 20,
             entry_memory_max: i64::MAX,
             schema_bytes_max: 200_000_000,
             reply_bytes_max: 32 << 20,
@@ -108,89 +113,80 @@ impl Default for Limits {
 
 /// Opens a read-only connection to the database at `path`.
 ///
-/// Blocks for the recovery of the WAL when this is the first connection after a crash.
-///
-/// # Errors
-///
-/// [`Error::Sqlite`] when the file cannot be opened or an option is refused.
-pub fn open_reader(path: &Path, options: &Options) -> Result<Connection, Error> {
+/// The first connection after a crash blocks during WAL recovery.
+pub fn open_reader(path: &Path, options: &DatabaseOptions) -> Result<Connection, Error> {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    let vfs = vfs::beside(path, Clock::Wall)?;
-    let connection =
-        Connection::open_with_flags_and_vfs(path, flags, vfs.as_c_str()).map_err(Error::sqlite("open a reader"))?;
+    let vfs = vfs::ensure_registered(path, VfsClock::Wall)?;
+    let connection = Connection::open_with_flags_and_vfs(path, flags, vfs.as_c_str())
+        .map_err(Error::sqlite("open a read connection"))?;
     connection
-        .busy_timeout(READER_BUSY)
+        .busy_timeout(READER_BUSY_TIMEOUT)
         .map_err(Error::sqlite("set the busy timeout"))?;
-    configure(&connection, options)?;
+    apply_common_settings(&connection, options)?;
     options.extensions.install(&connection)?;
     set_limits(&connection, limits::reader_limits(&options.limits))?;
-    pragma(&connection, "query_only", "ON")?;
+    set_pragma(&connection, "query_only", "ON")?;
     Ok(connection)
 }
 
-/// Opens the connection that writes, and creates the database if there is none. The caller sets its hooks, and loads the
-/// extensions that the database names.
-///
-/// # Errors
-///
-/// [`Error::Sqlite`] when the file cannot be opened or an option is refused.
-pub(crate) fn open_writer(path: &Path, options: &Options) -> Result<Connection, Error> {
+/// Opens the write connection, creating the database if necessary. The caller installs the hooks and loads the enabled
+/// extensions.
+pub(crate) fn open_writer(path: &Path, options: &DatabaseOptions) -> Result<Connection, Error> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_CREATE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    let vfs = vfs::beside(path, Clock::Entry)?;
-    let connection =
-        Connection::open_with_flags_and_vfs(path, flags, vfs.as_c_str()).map_err(Error::sqlite("open the writer"))?;
-    connection
-        .busy_timeout(WRITER_BUSY)
-        .map_err(Error::sqlite("set the busy timeout"))?;
-    configure(&connection, options)?;
-    set_limits(&connection, limits::writer_limits(&options.limits))?;
-    pragma(&connection, "journal_mode", "WAL")?;
-    pragma(&connection, "synchronous", "NORMAL")?;
-    pragma(&connection, "wal_autocheckpoint", "0")?;
-    Ok(connection)
-}
-
-/// Opens a connection that writes to a private copy of `snapshot`, a state of the database at `path`. It computes what the writer
-/// would. The caller sets its hooks, and loads the extensions.
-///
-/// # Errors
-///
-/// [`Error::Sqlite`] when an option is refused.
-pub(crate) fn open_fork(path: &Path, options: &Options, snapshot: &Arc<Snapshot>) -> Result<Connection, Error> {
-    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    let vfs = fork_vfs::beside(path)?;
-    let connection = Connection::open_with_flags_and_vfs(fork_vfs::NAME, flags, vfs.as_c_str())
-        .map_err(Error::sqlite("open a fork"))?;
-    // Before anything else: the options read the schema.
-    fork_vfs::attach(&connection, Some(Arc::clone(snapshot)), 0);
-    configure(&connection, options)?;
-    set_limits(&connection, limits::writer_limits(&options.limits))?;
-    pragma(&connection, "synchronous", "OFF")?;
-    Ok(connection)
-}
-
-/// Opens a database that no other connection has open, to rework it. A crash may destroy the file.
-///
-/// # Errors
-///
-/// [`Error::Sqlite`] when the file cannot be opened or an option is refused.
-pub(crate) fn open_private(path: &Path, options: &Options) -> Result<Connection, Error> {
-    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    let vfs = vfs::beside(path, Clock::Wall)?;
+    let vfs = vfs::ensure_registered(path, VfsClock::Entry)?;
     let connection = Connection::open_with_flags_and_vfs(path, flags, vfs.as_c_str())
-        .map_err(Error::sqlite("open a database to rework"))?;
-    // Before anything else: alone with the file, SQLite needs no shared memory for a WAL.
-    pragma(&connection, "locking_mode", "EXCLUSIVE")?;
-    configure(&connection, options)?;
-    // The limits of a reader, but for the one on attached databases: VACUUM attaches one.
-    limit_lengths(&connection, (BYTES_MAX, options.limits.sql_length_max))?;
-    options.extensions.install(&connection)?;
-    pragma(&connection, "synchronous", "OFF")?;
+        .map_err(Error::sqlite("open the write connection"))?;
+    connection
+        .busy_timeout(WRITER_BUSY_TIMEOUT)
+        .map_err(Error::sqlite("set the busy timeout"))?;
+    apply_common_settings(&connection, options)?;
+    set_limits(&connection, limits::writer_limits(&options.limits))?;
+    set_pragma(&connection, "journal_mode", "WAL")?;
+    set_pragma(&connection, "synchronous", "NORMAL")?;
+    set_pragma(&connection, "wal_autocheckpoint", "0")?;
     Ok(connection)
 }
 
-/// Sets the options that all connections share.
-fn configure(connection: &Connection, options: &Options) -> Result<(), Error> {
+/// Opens the connection of a fork. It reads from `snapshot`, a snapshot of the database at `path`, and writes to a
+/// private WAL. Statements produce the same results as on the writer. The caller installs the hooks and loads the
+/// extensions.
+pub(crate) fn open_fork(
+    path: &Path,
+    options: &DatabaseOptions,
+    snapshot: &Arc<ForkSnapshot>,
+) -> Result<Connection, Error> {
+    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+    let vfs = fork_vfs::ensure_registered(path)?;
+    let connection = Connection::open_with_flags_and_vfs(fork_vfs::DATABASE_NAME, flags, vfs.as_c_str())
+        .map_err(Error::sqlite("open a connection for an interactive transaction"))?;
+    // Attach the snapshot first, because configuring the connection reads the schema.
+    fork_vfs::attach_snapshot(&connection, Some(Arc::clone(snapshot)), 0);
+    apply_common_settings(&connection, options)?;
+    set_limits(&connection, limits::writer_limits(&options.limits))?;
+    set_pragma(&connection, "synchronous", "OFF")?;
+    Ok(connection)
+}
+
+/// Opens a database for exclusive use. Writes are not fsynced, so a crash can corrupt the file.
+pub(crate) fn open_private(path: &Path, options: &DatabaseOptions) -> Result<Connection, Error> {
+    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+    let vfs = vfs::ensure_registered(path, VfsClock::Wall)?;
+    let connection = Connection::open_with_flags_and_vfs(path, flags, vfs.as_c_str())
+        .map_err(Error::sqlite("open a database in exclusive locking mode"))?;
+    // Set the locking mode before anything reads the database. In exclusive mode, SQLite needs no shared memory for the
+    // WAL.
+    set_pragma(&connection, "locking_mode", "EXCLUSIVE")?;
+    apply_common_settings(&connection, options)?;
+    // Use a reader's length limits, but not the other reader limits. In particular, attaching databases must stay
+    // allowed, because VACUUM attaches a temporary database.
+    set_length_limits(&connection, (SQLITE_LENGTH_MAX, options.limits.sql_length_max))?;
+    options.extensions.install(&connection)?;
+    set_pragma(&connection, "synchronous", "OFF")?;
+    Ok(connection)
+}
+
+/// Applies the settings that all connections share.
+fn apply_common_settings(connection: &Connection, options: &DatabaseOptions) -> Result<(), Error> {
     for (setting, on) in [
         (DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true),
         (DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, options.foreign_keys),
@@ -202,36 +198,42 @@ fn configure(connection: &Connection, options: &Options) -> Result<(), Error> {
             .set_db_config(setting, on)
             .map_err(Error::sqlite("configure a connection"))?;
     }
-    pragma(connection, "cache_size", &format!("-{}", options.cache_kib))?;
-    functions::install_math(connection)
+    set_pragma(connection, "cache_size", &format!("-{}", options.cache_kib))?;
+    functions::install_math_functions(connection)
 }
 
-/// Limits the bytes of a value or row, and of a SQL text.
-pub(crate) fn limit_lengths(connection: &Connection, (value, text): (i32, i32)) -> Result<(), Error> {
+/// Sets the maximum size of a value or row, and the maximum length of a SQL string. Both are in bytes.
+pub(crate) fn set_length_limits(
+    connection: &Connection,
+    (value_bytes_max, sql_bytes_max): (i32, i32),
+) -> Result<(), Error> {
     set_limits(
         connection,
         [
-            (Limit::SQLITE_LIMIT_LENGTH, value),
-            (Limit::SQLITE_LIMIT_SQL_LENGTH, text),
+            (Limit::SQLITE_LIMIT_LENGTH, value_bytes_max),
+            (Limit::SQLITE_LIMIT_SQL_LENGTH, sql_bytes_max),
         ],
     )
 }
 
-/// Returns the limits that [`limit_lengths`] has set.
-pub(crate) fn lengths(connection: &Connection) -> Result<(i32, i32), Error> {
-    let of = |limit| connection.limit(limit).map_err(Error::sqlite("read a limit"));
-    Ok((of(Limit::SQLITE_LIMIT_LENGTH)?, of(Limit::SQLITE_LIMIT_SQL_LENGTH)?))
+/// Returns the limits set by [`set_length_limits`].
+pub(crate) fn length_limits(connection: &Connection) -> Result<(i32, i32), Error> {
+    let read_limit = |limit| connection.limit(limit).map_err(Error::sqlite("read a limit"));
+    Ok((
+        read_limit(Limit::SQLITE_LIMIT_LENGTH)?,
+        read_limit(Limit::SQLITE_LIMIT_SQL_LENGTH)?,
+    ))
 }
 
 fn set_limits<const N: usize>(connection: &Connection, limits: [(Limit, i32); N]) -> Result<(), Error> {
     limits.into_iter().try_for_each(|(limit, value)| {
-        let set = connection.set_limit(limit, value);
-        set.map(drop).map_err(Error::sqlite("set a limit"))
+        let result = connection.set_limit(limit, value);
+        result.map(drop).map_err(Error::sqlite("set a limit"))
     })
 }
 
-/// Sets a pragma, and drops its result.
-pub(crate) fn pragma(connection: &Connection, name: &str, value: &str) -> Result<(), Error> {
+/// Sets a PRAGMA and discards its result.
+pub(crate) fn set_pragma(connection: &Connection, name: &str, value: &str) -> Result<(), Error> {
     connection
         .execute_batch(&format!("PRAGMA {name}={value}"))
         .map_err(Error::sqlite("set a pragma"))

@@ -1,20 +1,23 @@
-//! Reads and writes our own tables inside the replicated database: they make a database file the state at an index (D2).
+//! Quorlite's system tables, which are stored inside the replicated database.
 //!
-//! | table | holds |
+//! The applied index and the idempotency keys are committed in the same SQLite transaction as the user's data. After a
+//! crash, the database file therefore identifies exactly which log entries it contains (D2).
+//!
+//! | Table | Content |
 //! | --- | --- |
-//! | `sqlite_quorlite` | one row, [`State`], written in the transaction of every batch |
-//! | `sqlite_quorlite_keys` | hashes of the clients' idempotency keys |
-//! | `sqlite_quorlite_replies` | the replies to the writes with these keys |
-//! | `sqlite_quorlite_windows` | the keys that forwarding nodes have used |
-//! | `sqlite_quorlite_loads` | the loads under way (`transfer::load`) |
+//! | `sqlite_quorlite` | one [`ReplicaState`] row, updated with every batch |
+//! | `sqlite_quorlite_keys` | hashes of client idempotency keys |
+//! | `sqlite_quorlite_replies` | the stored replies for those keys |
+//! | `sqlite_quorlite_windows` | idempotency keys of writes that other nodes forwarded to the leader |
+//! | `sqlite_quorlite_loads` | loads in progress (`transfer::load`) |
 //!
-//! SQLite reserves the prefix `sqlite_`. It keeps users from dropping, altering, indexing or triggering these tables, and keeps
-//! them out of `.tables` and `.dump`. They are no part of the content that replicas compare.
+//! SQLite reserves the `sqlite_` prefix. Users therefore cannot drop or alter these tables or create indexes or
+//! triggers on them, and `.tables` and `.dump` omit them. They are not part of the content hash.
 
 use bytes::Bytes;
 use command::Position;
 use command::rows::CellRef;
-use command::sql::APPLICATION_TABLES;
+use command::sql::APPLICATION_TABLE_PREFIX;
 use rusqlite::config::DbConfig;
 use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension};
@@ -22,24 +25,26 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use crate::clock;
 use crate::error::Error;
-use crate::ffi::statement::{CachedConnection, StatementError, Step};
-use crate::write::writer::Writer;
+use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
+use crate::write::writer::DatabaseWriter;
 
 #[cfg(test)]
 mod tests;
 
-/// The version of the tables below that this release writes.
-const FORMAT: i64 = 1;
-/// Marks a prepared statement as our own, so that an equal text of a user does not run it.
-pub(crate) const OWN_NOTE: u32 = u32::MAX;
-/// Prefix of the names of our tables.
-const PREFIX: &str = "sqlite_quorlite";
-/// The refusal of a statement that uses tables of `quorlite run`, in a request without the mark. They are ordinary tables, so that
-/// backups hold them.
-pub(crate) const APPLICATION_TABLES_REFUSAL: &str =
-    "tables quorlite_run_… hold the files of applications: only `quorlite run` reads and changes them";
+/// Version of the system table format that this release writes.
+const FORMAT_VERSION: i64 = 1;
+/// Tag that marks a prepared statement as internal, so that a user statement with the same SQL does not reuse it from
+/// the statement cache.
+pub(crate) const INTERNAL_STATEMENT_TAG: u32 = u32::MAX;
+/// Name prefix of the system tables.
+const SYSTEM_TABLE_PREFIX: &str = "sqlite_quorlite";
+/// Error message for a client statement that accesses the tables in which `quorlite run` stores application files. Only
+/// requests that are marked as coming from `quorlite run` may access them. They are ordinary tables rather than system
+/// tables, so that backups include them.
+pub(crate) const APPLICATION_TABLES_ERROR: &str =
+    "tables named quorlite_run_… store application files and can only be accessed by `quorlite run`";
 
-const CREATE: &str = "
+const CREATE_TABLES: &str = "
 CREATE TABLE sqlite_quorlite(
   id INTEGER PRIMARY KEY, format INTEGER NOT NULL, term INTEGER, idx INTEGER, effect INTEGER NOT NULL,
   clock_us INTEGER NOT NULL, last_rowid INTEGER NOT NULL, changes INTEGER NOT NULL, total_changes INTEGER NOT NULL,
@@ -55,25 +60,26 @@ CREATE TABLE sqlite_quorlite_windows(
   bits BLOB NOT NULL, PRIMARY KEY(incarnation, boot)
 ) WITHOUT ROWID;
 ";
-/// Added after the first databases of version 1: [`complete`] creates the table where it is missing.
-const CREATE_LOADS: &str = "
+/// SQL that creates the table of loads in progress. Early databases of format version 1 do not have this table, so
+/// [`create_missing`] adds it.
+const CREATE_LOADS_TABLE: &str = "
 CREATE TABLE IF NOT EXISTS sqlite_quorlite_loads(id INTEGER PRIMARY KEY, bytes INTEGER NOT NULL, used INTEGER NOT NULL);
 ";
-const DEFINITIONS: &str = "SELECT sql FROM sqlite_schema WHERE substr(name, 1, 15)='sqlite_quorlite'";
-const READ: &str = "SELECT format, term, idx, effect, clock_us, last_rowid, changes, total_changes, membership_term, \
+const SELECT_DEFINITIONS: &str = "SELECT sql FROM sqlite_schema WHERE substr(name, 1, 15)='sqlite_quorlite'";
+const SELECT_STATE: &str = "SELECT format, term, idx, effect, clock_us, last_rowid, changes, total_changes, membership_term, \
                     membership_idx, membership, settings, skips FROM sqlite_quorlite WHERE id=1";
-const WRITE: &str = "REPLACE INTO sqlite_quorlite(id, format, term, idx, effect, clock_us, last_rowid, changes, \
+const REPLACE_STATE: &str = "REPLACE INTO sqlite_quorlite(id, format, term, idx, effect, clock_us, last_rowid, changes, \
                      total_changes, membership_term, membership_idx, membership, settings, skips) \
                      VALUES(1,?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13)";
 
-/// The row of `sqlite_quorlite`: the state of a replica besides its content.
+/// The single row of `sqlite_quorlite`: all replicated state other than the user's data.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct State {
-    /// The last entry that was applied; `None` before the first.
+pub struct ReplicaState {
+    /// The last applied entry, or `None` if no entry has been applied.
     pub applied: Option<Position>,
-    /// Rolling hash over the effects of all entries applied.
+    /// Rolling hash of the effects of all applied entries.
     pub effect: u64,
-    /// Microseconds since 1970 UTC of the latest entry.
+    /// Timestamp of the latest entry, in microseconds since the Unix epoch.
     pub clock_us: i64,
     /// `last_insert_rowid()` after the last write.
     pub last_rowid: i64,
@@ -81,151 +87,149 @@ pub struct State {
     pub changes: i64,
     /// `total_changes()` after the last write, counted from the first entry.
     pub total_changes: i64,
-    /// Position of the membership in the log; `None` before the first.
+    /// Log position of the current membership, or `None` if there is none yet.
     pub membership_at: Option<Position>,
-    /// The membership, in the encoding of the consensus.
+    /// The cluster membership, as encoded by the Raft layer.
     pub membership: Bytes,
-    /// The cluster's settings, encoded; empty before they are fixed.
+    /// The encoded cluster settings. Empty until they are first set.
     pub settings: Bytes,
-    /// Log indexes of entries that are to be skipped, and of those that were skipped lately.
+    /// Log indexes of entries that are marked to be skipped or were recently skipped.
     pub skips: Vec<u64>,
 }
 
-impl State {
-    /// Moves on to the time of an entry that was proposed when its proposer's clock said `clock_us`.
+impl ReplicaState {
+    /// Advances the replicated clock for an entry that was proposed at `clock_us` (microseconds since the Unix epoch).
     pub fn advance_clock(&mut self, clock_us: i64) {
-        self.clock_us = clock::following(self.clock_us, clock_us);
+        self.clock_us = clock::next_timestamp(self.clock_us, clock_us);
     }
 
-    /// Returns the identity of the content. It is the same on every replica, and changes with each write and load.
+    /// Returns an identifier for the current content. It is the same on every replica, and changes with every write and
+    /// load.
     pub fn content_id(&self) -> u64 {
         content_id(self.effect, self.clock_us)
     }
 }
 
-/// Returns [`State::content_id`] of a state with these fields. Each write moves the clock; a clock that goes back may show a time
-/// again, but not the effects of all entries before it.
+/// Computes [`ReplicaState::content_id`]. The timestamp is included because every write changes the timestamp, even a
+/// write that leaves the effect hash unchanged. A clock that moves backward can repeat a timestamp, but the effect hash
+/// is then different.
 pub(crate) fn content_id(effect: u64, clock_us: i64) -> u64 {
     xxh3_64(&[effect.to_le_bytes(), clock_us.to_le_bytes()].concat())
 }
 
-/// Checks whether `table` is one of ours.
-pub fn is_own_table(table: &str) -> bool {
-    begins_with(table, PREFIX)
+/// Returns whether `table` is one of Quorlite's system tables.
+pub fn is_system_table(table: &str) -> bool {
+    has_prefix(table, SYSTEM_TABLE_PREFIX)
 }
 
-/// Checks whether `quorlite run` keeps files of applications in `table`.
+/// Returns whether `quorlite run` stores application files in `table`.
 pub(crate) fn is_application_table(table: &str) -> bool {
-    begins_with(table, APPLICATION_TABLES)
+    has_prefix(table, APPLICATION_TABLE_PREFIX)
 }
 
-fn begins_with(table: &str, prefix: &str) -> bool {
+fn has_prefix(table: &str, prefix: &str) -> bool {
     table
         .get(..prefix.len())
         .is_some_and(|head| head.eq_ignore_ascii_case(prefix))
 }
 
-/// Result of looking for our tables.
+/// Whether a database contains Quorlite's system tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Found {
-    /// An empty database.
-    Nothing,
-    /// Tables, but none of ours.
+pub enum SystemTableStatus {
+    /// The database is empty.
+    Empty,
+    /// The database has tables, but no valid system tables.
     Foreign,
-    /// Our tables, with this row.
-    Ours(State),
-    /// Our tables as written by a newer release.
+    /// The system tables exist and contain this state.
+    Present(ReplicaState),
+    /// A newer release wrote the system tables. Contains their format version.
     Newer(i64),
 }
 
-/// Looks for our tables.
+/// Checks whether the database has system tables, and reads the replica state if it does.
 ///
 /// # Errors
 ///
-/// [`Error::Sqlite`] when the file is no database or cannot be read.
-pub fn find(connection: &Connection) -> Result<Found, Error> {
+/// [`Error::Sqlite`] if the file is unreadable or is not a database.
+pub fn read_status(connection: &Connection) -> Result<SystemTableStatus, Error> {
     let count = |sql: &str| connection.query_row(sql, [], |row| row.get::<_, i64>(0));
-    let ours = count("SELECT count(*) FROM sqlite_schema WHERE name='sqlite_quorlite'")
+    let state_tables = count("SELECT count(*) FROM sqlite_schema WHERE name='sqlite_quorlite'")
         .map_err(Error::sqlite("read the schema"))?;
-    if ours == 0 {
+    if state_tables == 0 {
         let others = count("SELECT count(*) FROM sqlite_schema").map_err(Error::sqlite("read the schema"))?;
-        return Ok(if others == 0 { Found::Nothing } else { Found::Foreign });
+        return Ok(if others == 0 {
+            SystemTableStatus::Empty
+        } else {
+            SystemTableStatus::Foreign
+        });
     }
     let format = connection
         .query_row("SELECT format FROM sqlite_quorlite WHERE id=1", [], |row| {
             row.get::<_, i64>(0)
         })
         .optional()
-        .map_err(Error::sqlite("read the format of sqlite_quorlite"))?;
+        .map_err(Error::sqlite("read the format version from the sqlite_quorlite table"))?;
     match format {
-        Some(FORMAT) => read(connection).map(Found::Ours),
-        Some(newer) if newer > FORMAT => Ok(Found::Newer(newer)),
-        Some(_) | None => Ok(Found::Foreign),
+        Some(FORMAT_VERSION) => read_state(connection).map(SystemTableStatus::Present),
+        Some(newer) if newer > FORMAT_VERSION => Ok(SystemTableStatus::Newer(newer)),
+        Some(_) | None => Ok(SystemTableStatus::Foreign),
     }
 }
 
-/// Creates our tables with the row `state`; the caller holds no transaction, and no authorizer is set.
-///
-/// # Errors
-///
-/// [`Error::Sqlite`] when SQLite refuses.
-pub fn create(connection: &Connection, state: &State) -> Result<(), Error> {
-    let row = row(state, &skip_bytes(state)).map(value);
-    under_writable_schema(connection, |connection| {
+/// Creates the system tables with the initial `state`. The connection must have no open transaction and no authorizer.
+pub fn create(connection: &Connection, state: &ReplicaState) -> Result<(), Error> {
+    let row = state_row(state, &encode_skips(state)).map(to_value);
+    with_writable_schema(connection, |connection| {
         connection
-            .execute_batch(&format!("BEGIN IMMEDIATE;{CREATE}{CREATE_LOADS}"))
-            .and_then(|()| connection.execute(WRITE, rusqlite::params_from_iter(row)))
+            .execute_batch(&format!("BEGIN IMMEDIATE;{CREATE_TABLES}{CREATE_LOADS_TABLE}"))
+            .and_then(|()| connection.execute(REPLACE_STATE, rusqlite::params_from_iter(row)))
             .and_then(|_| connection.execute_batch("COMMIT"))
     })
 }
 
-/// Creates the tables that an older database of ours lacks, under the conditions of [`create`].
-///
-/// # Errors
-///
-/// [`Error::Sqlite`] when SQLite refuses.
-pub fn complete(connection: &Connection) -> Result<(), Error> {
-    under_writable_schema(connection, |connection| connection.execute_batch(CREATE_LOADS))
+/// Adds the system tables that an older database is missing. Has the same requirements as [`create`].
+pub fn create_missing(connection: &Connection) -> Result<(), Error> {
+    with_writable_schema(connection, |connection| connection.execute_batch(CREATE_LOADS_TABLE))
 }
 
-/// Checks whether the definition of one of our tables differs from what [`create`] has stored. No statement can change it, so
-/// the page that holds it is damaged then.
-pub(crate) fn has_damaged_definition(connection: &CachedConnection) -> bool {
-    let created = [CREATE, &CREATE_LOADS.replace("IF NOT EXISTS ", "")].concat();
+/// Returns whether a system table's definition differs from what [`create`] stored. No statement can change these
+/// definitions, so a difference means that a schema page is corrupt.
+pub(crate) fn has_corrupt_definition(connection: &CachedConnection) -> bool {
+    let created = [CREATE_TABLES, &CREATE_LOADS_TABLE.replace("IF NOT EXISTS ", "")].concat();
     let mut missing: Vec<&str> = created.trim().split_terminator(';').map(str::trim).collect();
-    let read = visit(connection, DEFINITIONS, &[], |row| {
+    let read = for_each_row(connection, SELECT_DEFINITIONS, &[], |row| {
         missing.retain(|sql| row != [CellRef::Text(sql.as_bytes())]);
     });
     read.is_ok() && !missing.is_empty()
 }
 
-/// Runs `act` while SQLite lets `connection` change tables whose names are reserved.
-fn under_writable_schema(
+/// Runs `work` with `writable_schema` enabled, which allows creating tables with reserved names.
+fn with_writable_schema(
     connection: &Connection,
-    act: impl FnOnce(&Connection) -> rusqlite::Result<()>,
+    work: impl FnOnce(&Connection) -> rusqlite::Result<()>,
 ) -> Result<(), Error> {
-    let what = "create sqlite_quorlite";
-    let set = |on: bool| {
+    let what = "create the system tables";
+    let set_writable = |on: bool| {
         connection
             .set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, !on)
             .and_then(|_| connection.set_db_config(DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, on))
             .map(drop)
             .map_err(Error::sqlite(what))
     };
-    set(true)?;
-    let done = act(connection).map_err(Error::sqlite(what));
-    set(false)?;
-    done
+    set_writable(true)?;
+    let result = work(connection).map_err(Error::sqlite(what));
+    set_writable(false)?;
+    result
 }
 
-/// Reads the row of `sqlite_quorlite`.
+/// Reads the replica state.
 ///
 /// # Errors
 ///
-/// [`Error::Sqlite`] when it is missing or has another shape.
-pub fn read(connection: &Connection) -> Result<State, Error> {
+/// [`Error::Sqlite`] if the row is missing or malformed.
+pub fn read_state(connection: &Connection) -> Result<ReplicaState, Error> {
     connection
-        .query_row(READ, [], |row| {
+        .query_row(SELECT_STATE, [], |row| {
             let position = |term: usize| -> rusqlite::Result<Option<Position>> {
                 let term_index = (row.get::<_, Option<i64>>(term)?, row.get::<_, Option<i64>>(term + 1)?);
                 Ok(match term_index {
@@ -237,7 +241,7 @@ pub fn read(connection: &Connection) -> Result<State, Error> {
                 })
             };
             let skips: Vec<u8> = row.get(12)?;
-            Ok(State {
+            Ok(ReplicaState {
                 applied: position(1)?,
                 effect: row.get::<_, i64>(3)? as u64,
                 clock_us: row.get(4)?,
@@ -258,13 +262,13 @@ pub fn read(connection: &Connection) -> Result<State, Error> {
         .map_err(Error::sqlite("read sqlite_quorlite"))
 }
 
-/// Writes the row of `sqlite_quorlite` within the running transaction.
-pub(crate) fn write(connection: &CachedConnection, state: &State) -> Result<(), StatementError> {
-    run(connection, WRITE, &row(state, &skip_bytes(state)))
+/// Writes the replica state in the current transaction.
+pub(crate) fn write_state(connection: &CachedConnection, state: &ReplicaState) -> Result<(), SqlError> {
+    run_statement(connection, REPLACE_STATE, &state_row(state, &encode_skips(state)))
 }
 
-/// Returns the values of [`WRITE`]; `skips` are the [`skip_bytes`] of `state`.
-fn row<'s>(state: &'s State, skips: &'s [u8]) -> [CellRef<'s>; 13] {
+/// Returns the parameters for [`REPLACE_STATE`]. `skips` must come from [`encode_skips`].
+fn state_row<'s>(state: &'s ReplicaState, skips: &'s [u8]) -> [CellRef<'s>; 13] {
     let position = |position: Option<Position>| match position {
         None => [CellRef::Null; 2],
         Some(Position { term, index }) => [CellRef::Integer(term as i64), CellRef::Integer(index as i64)],
@@ -272,7 +276,7 @@ fn row<'s>(state: &'s State, skips: &'s [u8]) -> [CellRef<'s>; 13] {
     let [term, index] = position(state.applied);
     let [membership_term, membership_index] = position(state.membership_at);
     [
-        CellRef::Integer(FORMAT),
+        CellRef::Integer(FORMAT_VERSION),
         term,
         index,
         CellRef::Integer(state.effect as i64),
@@ -288,12 +292,12 @@ fn row<'s>(state: &'s State, skips: &'s [u8]) -> [CellRef<'s>; 13] {
     ]
 }
 
-fn skip_bytes(state: &State) -> Vec<u8> {
+fn encode_skips(state: &ReplicaState) -> Vec<u8> {
     state.skips.iter().flat_map(|index| index.to_le_bytes()).collect()
 }
 
-/// Copies a cell, for rusqlite to bind it.
-fn value(cell: CellRef<'_>) -> Value {
+/// Copies a cell into a value that rusqlite can bind.
+fn to_value(cell: CellRef<'_>) -> Value {
     match cell {
         CellRef::Null => Value::Null,
         CellRef::Integer(value) => Value::Integer(value),
@@ -303,132 +307,124 @@ fn value(cell: CellRef<'_>) -> Value {
     }
 }
 
-/// Runs a statement of ours that returns no rows.
-pub(crate) fn run(connection: &CachedConnection, sql: &str, values: &[CellRef<'_>]) -> Result<(), StatementError> {
-    visit(connection, sql, values, |_| ())
+/// Runs an internal statement that returns no rows.
+pub(crate) fn run_statement(connection: &CachedConnection, sql: &str, values: &[CellRef<'_>]) -> Result<(), SqlError> {
+    for_each_row(connection, sql, values, |_| ())
 }
 
-/// Runs a statement of ours, and passes each row to `show`.
-pub(crate) fn visit(
+/// Runs an internal statement, and calls `on_row` for each row.
+pub(crate) fn for_each_row(
     connection: &CachedConnection,
     sql: &str,
     values: &[CellRef<'_>],
-    mut show: impl FnMut(&[CellRef<'_>]),
-) -> Result<(), StatementError> {
+    mut on_row: impl FnMut(&[CellRef<'_>]),
+) -> Result<(), SqlError> {
     let (statement, _) = connection.prepare(sql)?;
     let Some(mut statement) = statement else {
         return Ok(());
     };
-    statement.set_note(OWN_NOTE);
+    statement.set_tag(INTERNAL_STATEMENT_TAG);
     let mut execution = statement.begin();
-    for (place, value) in values.iter().enumerate() {
-        execution.bind(place + 1, *value)?;
+    for (index, value) in values.iter().enumerate() {
+        execution.bind(index + 1, *value)?;
     }
-    while execution.step()? == Step::Row {
-        show(execution.row()?);
+    while execution.step()? == StepStatus::Row {
+        on_row(execution.row()?);
     }
     Ok(())
 }
 
-const FIND_KEY: &str = "SELECT idx, body, number, age_us, clock_us FROM sqlite_quorlite_keys WHERE hash=?1";
-const FIRST_KEY: &str = "SELECT idx, body, number, age_us, clock_us FROM sqlite_quorlite_keys ORDER BY idx LIMIT 1";
-const LAST_KEY: &str = "SELECT idx, body, number, age_us, clock_us FROM sqlite_quorlite_keys ORDER BY idx DESC LIMIT 1";
-const KEEP_KEY: &str =
+const SELECT_KEY: &str = "SELECT idx, body, number, age_us, clock_us FROM sqlite_quorlite_keys WHERE hash=?1";
+const SELECT_FIRST_KEY: &str =
+    "SELECT idx, body, number, age_us, clock_us FROM sqlite_quorlite_keys ORDER BY idx LIMIT 1";
+const SELECT_LAST_KEY: &str =
+    "SELECT idx, body, number, age_us, clock_us FROM sqlite_quorlite_keys ORDER BY idx DESC LIMIT 1";
+const INSERT_KEY: &str =
     "INSERT INTO sqlite_quorlite_keys(idx, hash, body, number, age_us, clock_us) VALUES(?1,?2,?3,?4,?5,?6)";
-const FORGET_KEY: &str = "DELETE FROM sqlite_quorlite_keys WHERE idx=?1";
-const FIND_REPLY: &str = "SELECT reply FROM sqlite_quorlite_replies WHERE idx=?1";
-const FIRST_REPLY: &str = "SELECT idx, through FROM sqlite_quorlite_replies ORDER BY idx LIMIT 1";
-const LAST_REPLY: &str = "SELECT idx, through FROM sqlite_quorlite_replies ORDER BY idx DESC LIMIT 1";
-const KEEP_REPLY: &str = "INSERT INTO sqlite_quorlite_replies(idx, through, reply) VALUES(?1,?2,?3)";
-const FORGET_REPLY: &str = "DELETE FROM sqlite_quorlite_replies WHERE idx=?1";
-const WINDOWS: &str = "SELECT incarnation, boot, used, highest, bits FROM sqlite_quorlite_windows";
-const KEEP_WINDOW: &str =
+const DELETE_KEY: &str = "DELETE FROM sqlite_quorlite_keys WHERE idx=?1";
+const SELECT_REPLY: &str = "SELECT reply FROM sqlite_quorlite_replies WHERE idx=?1";
+const SELECT_FIRST_REPLY: &str = "SELECT idx, through FROM sqlite_quorlite_replies ORDER BY idx LIMIT 1";
+const SELECT_LAST_REPLY: &str = "SELECT idx, through FROM sqlite_quorlite_replies ORDER BY idx DESC LIMIT 1";
+const INSERT_REPLY: &str = "INSERT INTO sqlite_quorlite_replies(idx, through, reply) VALUES(?1,?2,?3)";
+const DELETE_REPLY: &str = "DELETE FROM sqlite_quorlite_replies WHERE idx=?1";
+const SELECT_WINDOWS: &str = "SELECT incarnation, boot, used, highest, bits FROM sqlite_quorlite_windows";
+const UPSERT_WINDOW: &str =
     "REPLACE INTO sqlite_quorlite_windows(incarnation, boot, used, highest, bits) VALUES(?1,?2,?3,?4,?5)";
-const FORGET_WINDOW: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation=?1 AND boot=?2";
+const DELETE_WINDOW: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation=?1 AND boot=?2";
 
-/// Data that is kept for a client's key, besides its hash. Numbers and ages count on from key to key, so that the first and the
-/// last key tell how many there are, and how long they reach back.
+/// The metadata stored with the hash of a client's idempotency key.
+///
+/// `number` and `age_us` are cumulative, so the first and last rows are enough to compute how many keys are stored and
+/// what time span they cover.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StoredKey {
     /// The log index at which the write was applied.
     pub index: u64,
-    /// Hash of the request's body.
+    /// Hash of the request body.
     pub body_hash: u64,
-    /// Number of the key, counted from 1.
+    /// Sequence number of the key, starting at 1.
     pub number: u64,
-    /// Microseconds since the key with number 1, as far as they count.
+    /// Microseconds that elapsed between storing key number 1 and storing this key. Each gap between two consecutive
+    /// keys is capped, so that a clock jump does not expire keys early.
     pub age_us: i64,
-    /// Microseconds since 1970 UTC: the entry's time.
+    /// Timestamp of the entry, in microseconds since the Unix epoch.
     pub clock_us: i64,
 }
 
-/// Place of a reply among all that were kept.
+/// The location of a stored reply in `sqlite_quorlite_replies`. A stored reply is the saved outcome of a write that has
+/// an idempotency key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StoredReply {
     /// The log index of the write.
     pub index: u64,
-    /// Bytes of all replies through this one, including those that are forgotten.
-    pub through: u64,
+    /// Cumulative size of all replies up to and including this reply, counting deleted replies.
+    pub cumulative_bytes: u64,
 }
 
-/// The sequences that are used of one series of a forwarding node's keys.
+/// A sliding window that records which of a node's forwarded writes have been applied.
+///
+/// A node that forwards a write to the leader attaches an idempotency key, which consists of a series ID and a sequence
+/// number. There is one window per series.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredWindow {
-    /// The node's incarnation.
+    /// The forwarding node's incarnation, which identifies the node.
     pub incarnation: u64,
-    /// Random number of the series.
+    /// Randomly generated ID of the key series.
     pub boot: u64,
-    /// The log index of the last write with a key of this series.
-    pub used: u64,
-    /// The highest sequence seen.
+    /// The log index of the last write with a key from this series.
+    pub last_used_index: u64,
+    /// The highest sequence number seen.
     pub highest: u64,
-    /// Bitmap with one bit for each sequence at and below the highest.
+    /// Bitmap of the sequence numbers that have been applied, covering the window that ends at `highest`.
     pub bits: Vec<u8>,
 }
 
-/// Idempotency keys and their replies. The store decides how long they are kept.
+/// Storage for idempotency keys and their replies. The `store` crate decides when they expire.
 ///
-/// All changes belong to the writer's transaction, so that a key and the effect of its write are stored together or not at all
-/// (D2).
-impl Writer {
-    /// Returns the data that is kept for a client's key.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
+/// All changes are part of the writer's transaction, so a key is committed atomically with its write (D2).
+impl DatabaseWriter {
+    /// Looks up a client's idempotency key.
     pub fn find_key(&self, key: &str) -> Result<Option<StoredKey>, Error> {
-        self.key_by(FIND_KEY, &[CellRef::Blob(&hash(key))])
+        self.query_key(SELECT_KEY, &[CellRef::Blob(&hash_key(key))])
     }
 
-    /// Returns the client key that has been kept longest.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
+    /// Returns the oldest stored client key.
     pub fn first_key(&self) -> Result<Option<StoredKey>, Error> {
-        self.key_by(FIRST_KEY, &[])
+        self.query_key(SELECT_FIRST_KEY, &[])
     }
 
-    /// Returns the client key that was kept last.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
+    /// Returns the newest stored client key.
     pub fn last_key(&self) -> Result<Option<StoredKey>, Error> {
-        self.key_by(LAST_KEY, &[])
+        self.query_key(SELECT_LAST_KEY, &[])
     }
 
-    /// Keeps the hash of a client's key, which is not kept yet.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
-    pub fn keep_key(&self, key: &str, stored_key: &StoredKey) -> Result<(), Error> {
-        self.run_own(
-            KEEP_KEY,
+    /// Stores the hash of a client's key, which must not be stored already.
+    pub fn store_key(&self, key: &str, stored_key: &StoredKey) -> Result<(), Error> {
+        self.run_internal(
+            INSERT_KEY,
             &[
                 CellRef::Integer(stored_key.index as i64),
-                CellRef::Blob(&hash(key)),
+                CellRef::Blob(&hash_key(key)),
                 CellRef::Integer(stored_key.body_hash as i64),
                 CellRef::Integer(stored_key.number as i64),
                 CellRef::Integer(stored_key.age_us),
@@ -437,24 +433,16 @@ impl Writer {
         )
     }
 
-    /// Forgets the client key that was kept at `index`, and its reply.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
-    pub fn forget_key(&self, index: u64) -> Result<(), Error> {
-        self.forget_reply(index)?;
-        self.run_own(FORGET_KEY, &[CellRef::Integer(index as i64)])
+    /// Deletes the client key that was stored at `index`, and its reply.
+    pub fn delete_key(&self, index: u64) -> Result<(), Error> {
+        self.delete_reply(index)?;
+        self.run_internal(DELETE_KEY, &[CellRef::Integer(index as i64)])
     }
 
-    /// Returns the encoded reply to the write that was applied at `index`; `None` when it is not kept.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
+    /// Returns the encoded reply for the write applied at `index`, if it is stored.
     pub fn find_reply(&self, index: u64) -> Result<Option<Vec<u8>>, Error> {
         let mut found = None;
-        self.visit_own(FIND_REPLY, &[CellRef::Integer(index as i64)], |row| {
+        self.query_internal(SELECT_REPLY, &[CellRef::Integer(index as i64)], |row| {
             if let [CellRef::Blob(bytes)] = *row {
                 found = Some(bytes.to_vec());
             }
@@ -462,52 +450,36 @@ impl Writer {
         Ok(found)
     }
 
-    /// Returns the reply that has been kept longest.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
+    /// Returns the position of the oldest stored reply.
     pub fn first_reply(&self) -> Result<Option<StoredReply>, Error> {
-        self.reply_by(FIRST_REPLY)
+        self.query_reply(SELECT_FIRST_REPLY)
     }
 
-    /// Returns the reply that was kept last.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
+    /// Returns the position of the newest stored reply.
     pub fn last_reply(&self) -> Result<Option<StoredReply>, Error> {
-        self.reply_by(LAST_REPLY)
+        self.query_reply(SELECT_LAST_REPLY)
     }
 
-    /// Keeps an encoded reply.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
-    pub fn keep_reply(&self, stored_reply: StoredReply, reply: &[u8]) -> Result<(), Error> {
-        let (index, through) = (stored_reply.index as i64, stored_reply.through as i64);
-        let values = [CellRef::Integer(index), CellRef::Integer(through), CellRef::Blob(reply)];
-        self.run_own(KEEP_REPLY, &values)
+    /// Stores an encoded reply.
+    pub fn store_reply(&self, stored_reply: StoredReply, reply: &[u8]) -> Result<(), Error> {
+        let (index, cumulative_bytes) = (stored_reply.index as i64, stored_reply.cumulative_bytes as i64);
+        let values = [
+            CellRef::Integer(index),
+            CellRef::Integer(cumulative_bytes),
+            CellRef::Blob(reply),
+        ];
+        self.run_internal(INSERT_REPLY, &values)
     }
 
-    /// Forgets the reply to the write that was applied at `index`, if it is kept.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
-    pub fn forget_reply(&self, index: u64) -> Result<(), Error> {
-        self.run_own(FORGET_REPLY, &[CellRef::Integer(index as i64)])
+    /// Deletes the reply for the write applied at `index`, if it is stored.
+    pub fn delete_reply(&self, index: u64) -> Result<(), Error> {
+        self.run_internal(DELETE_REPLY, &[CellRef::Integer(index as i64)])
     }
 
-    /// Returns all windows, ordered by incarnation and boot.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
+    /// Returns the idempotency windows of all forwarding nodes, sorted by incarnation and series ID.
     pub fn windows(&self) -> Result<Vec<StoredWindow>, Error> {
         let mut windows = Vec::new();
-        self.visit_own(WINDOWS, &[], |row| {
+        self.query_internal(SELECT_WINDOWS, &[], |row| {
             let [
                 CellRef::Integer(incarnation),
                 CellRef::Integer(boot),
@@ -521,7 +493,7 @@ impl Writer {
             windows.push(StoredWindow {
                 incarnation: incarnation as u64,
                 boot: boot as u64,
-                used: used as u64,
+                last_used_index: used as u64,
                 highest: highest as u64,
                 bits: bits.to_vec(),
             });
@@ -529,39 +501,31 @@ impl Writer {
         Ok(windows)
     }
 
-    /// Keeps a window, in place of the one that was kept for its series.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
-    pub fn keep_window(&self, window: &StoredWindow) -> Result<(), Error> {
-        self.run_own(
-            KEEP_WINDOW,
+    /// Stores a forwarding node's idempotency window, replacing the previous window of the same key series.
+    pub fn store_window(&self, window: &StoredWindow) -> Result<(), Error> {
+        self.run_internal(
+            UPSERT_WINDOW,
             &[
                 CellRef::Integer(window.incarnation as i64),
                 CellRef::Integer(window.boot as i64),
-                CellRef::Integer(window.used as i64),
+                CellRef::Integer(window.last_used_index as i64),
                 CellRef::Integer(window.highest as i64),
                 CellRef::Blob(&window.bits),
             ],
         )
     }
 
-    /// Forgets the window of a series.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
-    pub fn forget_window(&self, incarnation: u64, boot: u64) -> Result<(), Error> {
-        self.run_own(
-            FORGET_WINDOW,
+    /// Deletes the idempotency window of the key series that `incarnation` and `boot` identify.
+    pub fn delete_window(&self, incarnation: u64, boot: u64) -> Result<(), Error> {
+        self.run_internal(
+            DELETE_WINDOW,
             &[CellRef::Integer(incarnation as i64), CellRef::Integer(boot as i64)],
         )
     }
 
-    fn key_by(&self, sql: &'static str, values: &[CellRef<'_>]) -> Result<Option<StoredKey>, Error> {
+    fn query_key(&self, sql: &'static str, values: &[CellRef<'_>]) -> Result<Option<StoredKey>, Error> {
         let mut found = None;
-        self.visit_own(sql, values, |row| {
+        self.query_internal(sql, values, |row| {
             let [
                 CellRef::Integer(index),
                 CellRef::Integer(body),
@@ -583,19 +547,22 @@ impl Writer {
         Ok(found)
     }
 
-    fn reply_by(&self, sql: &'static str) -> Result<Option<StoredReply>, Error> {
+    fn query_reply(&self, sql: &'static str) -> Result<Option<StoredReply>, Error> {
         let mut found = None;
-        self.visit_own(sql, &[], |row| {
-            if let [CellRef::Integer(index), CellRef::Integer(through)] = *row {
-                let (index, through) = (index as u64, through as u64);
-                found = Some(StoredReply { index, through });
+        self.query_internal(sql, &[], |row| {
+            if let [CellRef::Integer(index), CellRef::Integer(cumulative_bytes)] = *row {
+                let (index, cumulative_bytes) = (index as u64, cumulative_bytes as u64);
+                found = Some(StoredReply {
+                    index,
+                    cumulative_bytes,
+                });
             }
         })?;
         Ok(found)
     }
 }
 
-/// Returns the hash that is stored in place of a client's key.
-fn hash(key: &str) -> [u8; 16] {
+/// Returns the hash that is stored instead of a client's key.
+fn hash_key(key: &str) -> [u8; 16] {
     xxh3_128(key.as_bytes()).to_be_bytes()
 }

@@ -1,9 +1,9 @@
-//! Flushes the write-ahead log (WAL) of a database, copies it into the database, and checks that nothing of it is missing.
+//! Fsync, checkpointing and validation of SQLite's write-ahead log (WAL).
 //!
-//! * [`Checkpointer`] copies the WAL into the database file, beside the writer.
-//! * `Wal` flushes the `-wal` file, which makes an applied index durable.
-//! * `WalHighWater` says which frames the database cannot do without. They are checked at each start (D7).
-//! * `Frames` finds out how many frames of a WAL SQLite would accept.
+//! * [`Checkpointer`] copies the WAL into the database file, concurrently with the writer.
+//! * `WalFile` fsyncs the `-wal` file, which makes the applied index durable.
+//! * `WalFloor` records which WAL frames the database file depends on. Those frames are verified at every startup (D7).
+//! * `WalFrameReader` determines how many frames of a WAL SQLite would accept.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, ErrorKind, Read};
@@ -17,423 +17,437 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::disk::{self, FileFaults};
 use crate::error::Error;
 use crate::ffi;
-use crate::ffi::connection::{self, Backfill};
-use crate::open::{self, Options};
+use crate::ffi::connection::{self, CheckpointProgress};
+use crate::open::{self, DatabaseOptions};
 
 #[cfg(test)]
 mod tests {
-    mod wal;
+    mod wal_floor;
     mod wal_frames;
-    mod wal_high_water;
+    mod writeback;
 }
 
-/// Copies the WAL into the database file, beside the writer.
+/// Copies the WAL into the database file, concurrently with the writer.
 ///
 /// ```text
-///  checkpointer:  ── backfill ───────────────┐        (a connection of its own, any thread)
-///  writer:        commit commit commit commit │ finish │ commit…   the next commit starts the WAL over
+///  checkpointer:  ── backfill ────────────────┐        (its own connection, on any thread)
+///  writer:        commit commit commit commit │ finish │ commit…   the next commit restarts the WAL
 /// ```
 ///
-/// Backfilling alone never lets the WAL start over under steady writes, and a truncating checkpoint would block the writer all
-/// the time. So the checkpointer copies most frames, and the writer the few that came meanwhile, between two batches.
+/// Under a steady write load, a background checkpoint never catches up, so the WAL would never restart. A truncating
+/// checkpoint would block the writer for its whole duration. The checkpointer therefore copies most frames, and the
+/// writer copies the few remaining frames between two batches.
 ///
-/// A checkpoint does not wait for readers: while one needs the WAL, the WAL goes on growing, and is flushed as it grows.
-/// Otherwise the checkpoint after the reader would flush all of it at once, and every flush of the log would wait for that.
+/// A checkpoint does not wait for readers. While a reader needs the WAL, the WAL keeps growing and is fsynced along the
+/// way. Otherwise the first checkpoint after the reader finishes would need one large fsync, which would stall the Raft
+/// log's fsyncs.
 pub struct Checkpointer {
     connection: Connection,
-    wal: Wal,
+    wal: WalFile,
 }
 
 impl Checkpointer {
-    /// Opens a connection to the database at `path`, which exists.
+    /// Opens a connection to the existing database at `path`.
     ///
     /// # Errors
     ///
-    /// [`Error::Sqlite`] when it cannot be opened; [`Error::Shortage`] when there are too few descriptors or too little room.
-    pub fn open(path: &Path, options: &Options) -> Result<Self, Error> {
-        disk::forget();
+    /// [`Error::ResourceExhausted`] if file descriptors or disk space run out, and [`Error::Sqlite`] otherwise.
+    pub fn open(path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
+        disk::clear_failure();
         let opened = open::open_writer(path, options);
         Ok(Self {
-            connection: opened.map_err(|error| disk::explain("open a connection for a checkpoint", error))?,
-            wal: Wal::beside(path),
+            connection: opened
+                .map_err(|error| disk::take_exhaustion_error_or("open a checkpoint connection", error))?,
+            wal: WalFile::for_database(path),
         })
     }
 
-    /// Copies the WAL to the database as far as readers allow, and flushes both; blocks on the disk. If a reader stopped it, the
-    /// rest of the WAL is flushed too. Returns `None` when another checkpoint runs.
+    /// Copies as many WAL frames into the database as open read transactions allow, and fsyncs both files. If a reader
+    /// prevented some frames from being copied, those frames are fsynced too. Blocks on disk I/O. Returns `None` if
+    /// another checkpoint is running.
     ///
     /// # Errors
     ///
-    /// [`Error::Node`]: the disk failed; nothing is retried (D5). [`Error::Shortage`] when the database has no room to grow: the
-    /// WAL still holds everything.
-    pub fn backfill(&mut self) -> Result<Option<Backfill>, Error> {
-        let done = passive(&self.connection)?;
-        if done.is_some_and(|done| done.is_held()) {
+    /// [`Error::NodeFailure`] if the disk failed, in which case the checkpoint must not be retried (D5).
+    /// [`Error::ResourceExhausted`] if the database file cannot grow. No data is lost in that case, because the data is
+    /// still in the WAL.
+    pub fn backfill(&mut self) -> Result<Option<CheckpointProgress>, Error> {
+        let progress = checkpoint_passive(&self.connection)?;
+        if progress.is_some_and(|progress| progress.is_blocked_by_reader()) {
             self.wal.sync()?;
         }
-        Ok(done)
+        Ok(progress)
     }
 }
 
-/// Runs a passive checkpoint on `connection`. Returns `None` when another one runs.
-pub(crate) fn passive(connection: &Connection) -> Result<Option<Backfill>, Error> {
-    disk::forget();
+/// Runs a passive checkpoint on `connection`. Returns `None` if another checkpoint is running.
+pub(crate) fn checkpoint_passive(connection: &Connection) -> Result<Option<CheckpointProgress>, Error> {
+    disk::clear_failure();
     disk::end_transaction();
-    let done = connection::checkpoint_passive(connection);
-    disk::check("checkpoint")?;
-    done.map_err(|code| Error::Node {
+    let result = connection::checkpoint_passive(connection);
+    disk::check_failure("checkpoint")?;
+    result.map_err(|code| Error::NodeFailure {
         what: "checkpoint".to_owned(),
         message: rusqlite::ffi::code_to_str(code).to_owned(),
     })
 }
 
-/// Bytes that wait in the page cache before the disk is asked to begin with them. Otherwise the next flush would write them all
-/// at once, megabytes before a checkpoint, and each flush of the log would wait for that.
-const WRITE_ON_BYTES: u64 = 256 * 1024;
+/// Number of newly written WAL bytes that triggers asynchronous writeback. Without early writeback, the fsync before a
+/// checkpoint would write megabytes and stall the Raft log's fsyncs.
+const WRITEBACK_THRESHOLD_BYTES: u64 = 256 * 1024;
 
-/// The `-wal` file of a database, with a descriptor of our own to flush it.
+/// A database's `-wal` file, with a separate file descriptor for fsync.
 ///
-/// SQLite flushes the WAL only when it checkpoints. The descriptor is opened once and kept, so that an error of the kernel's
-/// write-back between two flushes is reported to us. SQLite's POSIX locks are on the database and the shared-memory file, so
-/// opening and closing this one releases none.
-pub(crate) struct Wal {
+/// SQLite fsyncs the WAL only during a checkpoint, so Quorlite fsyncs the file itself when the applied index must be
+/// durable. The descriptor stays open, so that the kernel reports writeback errors that occur between two fsyncs.
+/// Closing the descriptor cannot release SQLite's POSIX locks, because SQLite locks only the database and shared-memory
+/// files.
+pub(crate) struct WalFile {
     path: PathBuf,
     file: Option<File>,
-    /// Offset up to which the disk has been asked to write, since the WAL last started over.
-    begun: u64,
+    /// Offset up to which writeback has been started since the WAL last restarted.
+    writeback_offset: u64,
 }
 
-impl Wal {
-    /// Returns the WAL of the database at `database`. Its file need not exist yet.
-    pub(crate) fn beside(database: &Path) -> Self {
+impl WalFile {
+    /// Returns the WAL of `database`. The file does not have to exist yet.
+    pub(crate) fn for_database(database: &Path) -> Self {
         Self {
-            path: disk::beside(database, "-wal"),
+            path: disk::sidecar_path(database, "-wal"),
             file: None,
-            begun: 0,
+            writeback_offset: 0,
         }
     }
 
-    /// Asks the disk to begin writing the new part of the WAL, which now holds `bytes`, once that part is long enough. Does not
-    /// wait, and makes nothing durable.
+    /// Starts asynchronous writeback once enough new data has accumulated. `bytes` is the WAL's current length. Does
+    /// not wait, and makes nothing durable.
     ///
     /// # Errors
     ///
-    /// As [`Self::sync`].
-    pub(crate) fn write_on(&mut self, bytes: u64) -> Result<(), Error> {
-        if bytes < self.begun {
-            self.begun = 0;
+    /// See [`Self::sync`].
+    pub(crate) fn start_writeback(&mut self, bytes: u64) -> Result<(), Error> {
+        // If the WAL has become shorter, SQLite has restarted it from the beginning.
+        if bytes < self.writeback_offset {
+            self.writeback_offset = 0;
         }
-        let length = bytes - self.begun;
-        // The first flush opens the file. A simulated disk must see each write, so none is begun there.
-        let Some(file) = self.file.as_ref().filter(|_| length >= WRITE_ON_BYTES) else {
+        let length = bytes - self.writeback_offset;
+        // There is no file descriptor until the first fsync opens the file. Writeback is also skipped if a fault
+        // injector is installed, because the injector must control when data reaches the disk.
+        let Some(file) = self.file.as_ref().filter(|_| length >= WRITEBACK_THRESHOLD_BYTES) else {
             return Ok(());
         };
-        if disk::watcher(&self.path).is_none() {
-            ffi::begin(file, self.begun, length).map_err(|error| self.failed(&error))?;
+        if disk::injector_for(&self.path).is_none() {
+            ffi::start_writeback(file, self.writeback_offset, length).map_err(|error| self.poison(&error))?;
         }
-        self.begun = bytes;
+        self.writeback_offset = bytes;
         Ok(())
     }
 
-    /// Flushes everything written to the WAL. Without a file everything is in the database, which was flushed when it was closed.
+    /// Fsyncs the WAL. If there is no WAL file, all data is in the database file, which was fsynced when it was closed.
     ///
     /// # Errors
     ///
-    /// [`Error::Poisoned`] after an earlier failure, [`Error::Node`] on this one; none is ever retried (D5).
+    /// [`Error::NodeFailure`] if the fsync fails, and [`Error::Poisoned`] on every later call (D5).
     pub(crate) fn sync(&mut self) -> Result<(), Error> {
         if disk::is_poisoned(&self.path) {
             return Err(Error::Poisoned {
                 path: self.path.clone(),
             });
         }
-        let watcher = disk::watcher(&self.path);
-        self.flush(watcher.as_deref()).map_err(|error| self.failed(&error))?;
-        if let Some(watcher) = watcher {
-            watcher.synced(&self.path);
+        let injector = disk::injector_for(&self.path);
+        self.sync_data(injector.as_deref())
+            .map_err(|error| self.poison(&error))?;
+        if let Some(injector) = injector {
+            injector.after_sync(&self.path);
         }
         Ok(())
     }
 
-    fn failed(&self, error: &io::Error) -> Error {
+    /// Marks the WAL as poisoned, so that it is never fsynced again (D5), and converts `error` into a node failure.
+    fn poison(&self, error: &io::Error) -> Error {
         disk::poison(&self.path);
-        Error::Node {
+        Error::NodeFailure {
             what: format!("sync {}", self.path.display()),
             message: error.to_string(),
         }
     }
 
-    fn flush(&mut self, watcher: Option<&dyn FileFaults>) -> io::Result<()> {
+    fn sync_data(&mut self, injector: Option<&dyn FileFaults>) -> io::Result<()> {
         if self.file.is_none() {
             match File::open(&self.path) {
                 Ok(file) => {
-                    // SQLite creates the file; its name must survive as well.
-                    disk::sync_folder_of(&self.path, watcher)?;
+                    // SQLite created the file, so its directory entry must be made durable too.
+                    disk::sync_parent_dir(&self.path, injector)?;
                     self.file = Some(file);
                 }
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
             }
         }
-        let flush = || self.file.as_ref().map_or(Ok(()), File::sync_data);
-        disk::act(watcher, |it| it.on_sync(&self.path), flush)
+        let sync = || self.file.as_ref().map_or(Ok(()), File::sync_data);
+        disk::with_faults(injector, |faults| faults.on_sync(&self.path), sync)
     }
 }
 
-/// End of the name of the file that holds a [`WalHighWater`].
-pub(crate) const HIGH_WATER_SUFFIX: &str = "-floor";
+/// Suffix of the file that stores the [`WalFloor`].
+pub(crate) const FLOOR_SUFFIX: &str = "-floor";
 
-const HIGH_WATER_MAGIC: [u8; 8] = *b"QRLFLOOR";
-const HIGH_WATER_VERSION: u64 = 1;
-const HIGH_WATER_BYTES: usize = 40;
+const FLOOR_MAGIC: [u8; 8] = *b"QRLFLOOR";
+const FLOOR_VERSION: u64 = 1;
+const FLOOR_FILE_BYTES: usize = 40;
 
-/// The high-water mark of a database: the frames of its WAL that it cannot do without (D7).
+/// The WAL floor: the number of WAL frames that must be intact for the database to be consistent (D7).
 ///
-/// SQLite reads a WAL as far as its checksums hold. If the WAL was copied to the database, in whole or in part, one flipped bit
-/// therefore makes SQLite show old pages over newer ones. So before a checkpoint copies anything, the number of frames up to
-/// which it may go is made durable in a file beside the database. [`check`] requires these frames at each start.
+/// SQLite silently ignores a WAL from the first frame with a bad checksum onward. Suppose that a checkpoint has copied
+/// frames 1 to 100 into the database, and a bit then flips in frame 50. SQLite would serve the old pages in frames 1 to
+/// 49 on top of the newer database file. To detect this, a checkpoint first durably records the last frame that it may
+/// copy, in a separate file. [`verify_floor`] requires those frames at every startup.
 ///
 /// ```text
-///  checkpoint:  flush the WAL ──► mark: these salts, so many frames; flushed ──► copy pages, flush the database
-///  start:       mark ──► the WAL has these salts: its first so many frames must be good
-///                    └─► it has others: it was started over, which SQLite does once all of it is copied and flushed
-///                    └─► it and its index are gone: another program has closed the database, which copies all of it first
-///                    └─► else it has no good header, or is missing: damaged; it had one when the mark was written
+///  checkpoint:  fsync WAL ──► write and fsync floor (salts, frames) ──► copy pages, fsync database
+///  startup:     floor ──► same salts: the first `frames` frames must be valid
+///                     └─► other salts: fine; SQLite restarts a WAL only after copying and syncing all of it
+///                     └─► WAL and index both gone: fine; another program checkpointed and closed the database
+///                     └─► WAL missing or header invalid: corrupt; it was valid when the floor was written
 ///
-///  db.sqlite-floor, 40 bytes:  "QRLFLOOR" | version | salts | frames | XXH3-64 of the 32 bytes before     (u64, little-endian)
+///  db.sqlite-floor, 40 bytes:  "QRLFLOOR" | version | salts | frames | XXH3-64 of the first 32 bytes   (u64, little-endian)
 /// ```
 ///
 /// Invariants:
-/// * No page is copied from a frame above the mark, and no frame below it is written again before the WAL starts over.
-/// * The mark covers only frames that were flushed, so a loss of power is never taken for damage.
-/// * It lies within one sector, is written in place, and never goes down while the salts stay.
+/// * No frame above the floor is copied, and no frame below it is overwritten until the WAL restarts.
+/// * The floor covers only fsynced frames, so a power loss is never mistaken for corruption.
+/// * The file fits in one sector and is overwritten in place. The floor never decreases while the salts stay the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct WalHighWater {
-    /// The salts in the header of the WAL, which change each time that it starts over.
+pub(crate) struct WalFloor {
+    /// The salts from the WAL header, which change whenever the WAL restarts.
     pub(crate) salts: [u8; 8],
     /// Number of frames from the start of the WAL.
     pub(crate) frames: u32,
 }
 
-/// The program that closed a database last, inferred from what is left of the WAL.
+/// The program that last closed a database, as inferred from the WAL files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LastClosed {
-    /// This program, which keeps the WAL; or none yet.
-    Here,
-    /// Another program, such as the `sqlite3` shell. It has copied the WAL to the database and removed it, and may have written
-    /// to the database.
-    Elsewhere,
+pub(crate) enum LastClosedBy {
+    /// Quorlite, which leaves the WAL in place. Also used for a database that has never been closed.
+    Quorlite,
+    /// Another program, such as the `sqlite3` shell. It has checkpointed and removed the WAL, and may have modified the
+    /// database.
+    OtherProgram,
 }
 
-/// Makes `high_water` durable for the database at `database`; a higher mark of the same salts stays. Blocks on the disk.
+/// Durably records `floor` for `database`, unless a higher floor with the same salts exists. Blocks on disk I/O.
 ///
-/// The caller has flushed the frames that it covers.
+/// The caller must have fsynced the frames that the floor covers.
 ///
 /// # Errors
 ///
-/// [`Error::Poisoned`] after an earlier failure, [`Error::Node`] on this one; none is ever retried (D5). [`Error::Io`] when there
-/// is no room for the file. [`Error::Damaged`] and [`Error::Foreign`] for a file that holds no mark.
-pub(crate) fn raise(database: &Path, high_water: WalHighWater) -> Result<(), Error> {
-    let path = disk::beside(database, HIGH_WATER_SUFFIX);
+/// [`Error::NodeFailure`] if the disk fails, and [`Error::Poisoned`] on every later call (D5). [`Error::Io`] if the
+/// disk is full. [`Error::CorruptFile`] or [`Error::UnrecognizedFile`] if the existing floor file is invalid.
+pub(crate) fn raise_floor(database: &Path, floor: WalFloor) -> Result<(), Error> {
+    let path = disk::sidecar_path(database, FLOOR_SUFFIX);
     if disk::is_poisoned(&path) {
         return Err(Error::Poisoned { path });
     }
-    let known = read_high_water(&path)?;
-    let stays = known.filter(|known| known.salts == high_water.salts && known.frames > high_water.frames);
-    let bytes = encode(stays.unwrap_or(high_water));
-    write_high_water(&path, &bytes, known.is_none()).map_err(|error| {
-        if disk::is_shortage(&error) {
+    let existing = read_floor(&path)?;
+    let higher_floor = existing.filter(|existing| existing.salts == floor.salts && existing.frames > floor.frames);
+    let bytes = encode_floor(higher_floor.unwrap_or(floor));
+    write_floor(&path, &bytes, existing.is_none()).map_err(|error| {
+        if disk::is_resource_exhausted(&error) {
             return Error::io(format!("write {}", path.display()))(error);
         }
         disk::poison(&path);
-        Error::Node {
+        Error::NodeFailure {
             what: format!("write {}", path.display()),
             message: error.to_string(),
         }
     })
 }
 
-/// Raises the mark of the database at `database` to the end of its WAL, which the caller has flushed.
+/// Raises the floor of `database` to the end of its WAL, which the caller must have fsynced.
 ///
 /// # Errors
 ///
-/// As [`raise`], and [`Error::Io`]; [`Error::Damaged`] for a WAL without frames.
-pub(crate) fn raise_to_end(database: &Path) -> Result<(), Error> {
-    let wal = disk::beside(database, "-wal");
-    let reading = || Error::io(format!("read {}", wal.display()));
-    let Some(mut frames) = Frames::open(&wal).map_err(reading())? else {
-        return Err(headless(&wal));
+/// The errors of [`raise_floor`], and [`Error::CorruptFile`] if the WAL is missing or has no valid header.
+pub(crate) fn raise_floor_to_end(database: &Path) -> Result<(), Error> {
+    let wal = disk::sidecar_path(database, "-wal");
+    let read_error = || Error::io(format!("read {}", wal.display()));
+    let Some(mut frames) = WalFrameReader::open(&wal).map_err(read_error())? else {
+        return Err(invalid_header_error(&wal));
     };
-    let high_water = WalHighWater {
+    let floor = WalFloor {
         salts: frames.salts(),
-        frames: frames.count(u32::MAX).map_err(reading())?,
+        frames: frames.read_valid_frames(u32::MAX).map_err(read_error())?,
     };
-    raise(database, high_water)
+    raise_floor(database, floor)
 }
 
-/// Checks that the WAL of the database at `database` holds all frames up to the high-water mark, and returns the program that
-/// has closed the database last. No connection may be open on it.
+/// Verifies that all WAL frames up to the floor are intact, and returns which program last closed `database`. The
+/// database must not be open.
 ///
 /// # Errors
 ///
-/// [`Error::Damaged`] when frames are missing; [`Error::Foreign`] for a mark of a newer release; [`Error::Io`].
-pub(crate) fn check(database: &Path) -> Result<LastClosed, Error> {
-    fault!(NoWalFloor, return Ok(LastClosed::Here));
-    let wal = disk::beside(database, "-wal");
-    // SQLite removes the index with the WAL. If only the WAL is gone, SQLite did not remove it.
-    let is_gone = database.exists() && !wal.exists() && !disk::beside(database, "-shm").exists();
-    let high_water = read_high_water(&disk::beside(database, HIGH_WATER_SUFFIX))?;
-    if is_gone {
-        return Ok(LastClosed::Elsewhere);
+/// [`Error::CorruptFile`] if frames are missing, and [`Error::UnrecognizedFile`] if a newer version wrote the floor
+/// file.
+pub(crate) fn verify_floor(database: &Path) -> Result<LastClosedBy, Error> {
+    fault!(NoWalFloor, return Ok(LastClosedBy::Quorlite));
+    let wal = disk::sidecar_path(database, "-wal");
+    // On a clean close, SQLite removes both the WAL and the WAL index (`-shm`). If only the WAL is missing, something
+    // other than SQLite deleted it.
+    let is_wal_removed = database.exists() && !wal.exists() && !disk::sidecar_path(database, "-shm").exists();
+    let floor = read_floor(&disk::sidecar_path(database, FLOOR_SUFFIX))?;
+    if is_wal_removed {
+        return Ok(LastClosedBy::OtherProgram);
     }
-    let Some(high_water) = high_water else {
-        return Ok(LastClosed::Here);
+    let Some(floor) = floor else {
+        return Ok(LastClosedBy::Quorlite);
     };
-    let reading = || Error::io(format!("read {}", wal.display()));
-    let Some(mut frames) = Frames::open(&wal).map_err(reading())? else {
-        return Err(headless(&wal));
+    let read_error = || Error::io(format!("read {}", wal.display()));
+    let Some(mut frames) = WalFrameReader::open(&wal).map_err(read_error())? else {
+        return Err(invalid_header_error(&wal));
     };
-    if frames.salts() != high_water.salts || frames.count(high_water.frames).map_err(reading())? == high_water.frames {
-        return Ok(LastClosed::Here);
+    if frames.salts() != floor.salts || frames.read_valid_frames(floor.frames).map_err(read_error())? == floor.frames {
+        return Ok(LastClosedBy::Quorlite);
     }
-    let found = format!(
-        "its frames end after {}, and through {} they were to be copied to the database",
-        frames.count(high_water.frames).map_err(reading())?,
-        high_water.frames
+    let detail = format!(
+        "only {} WAL frames are valid, but a checkpoint may already have copied {} frames into the database",
+        frames.read_valid_frames(floor.frames).map_err(read_error())?,
+        floor.frames
     );
-    Err(damaged(&wal, frames.offset(), found))
+    Err(corrupt_file_error(&wal, frames.offset(), detail))
 }
 
-/// Removes the high-water mark of the database at `database`, whose WAL is gone and not needed: the next WAL may end before its
-/// first frame. Durable on return.
-///
-/// # Errors
-///
-/// [`Error::Io`].
-pub(crate) fn forget(database: &Path) -> Result<(), Error> {
-    let path = disk::beside(database, HIGH_WATER_SUFFIX);
-    disk::remove_if_there(&path)?;
-    let watcher = disk::watcher(&path);
-    disk::sync_folder_of(&path, watcher.as_deref()).map_err(Error::io(format!("remove {}", path.display())))
+/// Durably removes the floor file of a database whose WAL is gone and no longer needed. Otherwise the next startup
+/// would report a new, empty WAL as corrupt.
+pub(crate) fn remove_floor(database: &Path) -> Result<(), Error> {
+    let path = disk::sidecar_path(database, FLOOR_SUFFIX);
+    disk::remove_if_exists(&path)?;
+    let injector = disk::injector_for(&path);
+    disk::sync_parent_dir(&path, injector.as_deref()).map_err(Error::io(format!("remove {}", path.display())))
 }
 
-/// Reads the mark from the file at `path`; `None` when none was ever written there.
-pub(crate) fn read_high_water(path: &Path) -> Result<Option<WalHighWater>, Error> {
+/// Reads the floor file at `path`. Returns `None` if no floor was ever written.
+pub(crate) fn read_floor(path: &Path) -> Result<Option<WalFloor>, Error> {
     let bytes = match fs::read(path) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(Error::io(format!("read {}", path.display()))(error)),
     };
-    // A loss of power before the first flush leaves an empty file, or zeros. No page was copied then.
+    // A power loss before the first fsync leaves an empty or zeroed file. No checkpoint has copied any page at that
+    // point, so no floor is needed.
     if bytes.iter().all(|byte| *byte == 0) {
         return Ok(None);
     }
-    let Ok(bytes) = <[u8; HIGH_WATER_BYTES]>::try_from(bytes) else {
-        return Err(damaged(path, 0, "it has the wrong length".to_owned()));
+    let Ok(bytes) = <[u8; FLOOR_FILE_BYTES]>::try_from(bytes) else {
+        return Err(corrupt_file_error(path, 0, "invalid file length".to_owned()));
     };
-    if little_endian(&bytes, 32) != xxh3_64(&bytes[..32]) {
-        return Err(damaged(path, 0, "its checksum does not match".to_owned()));
+    if read_u64_le(&bytes, 32) != xxh3_64(&bytes[..32]) {
+        return Err(corrupt_file_error(path, 0, "checksum mismatch".to_owned()));
     }
-    let (version, frames) = (little_endian(&bytes, 8), u32::try_from(little_endian(&bytes, 24)));
-    let (true, HIGH_WATER_VERSION, Ok(frames)) = (bytes[..8] == HIGH_WATER_MAGIC, version, frames) else {
-        return Err(Error::Foreign {
+    let (version, frames) = (read_u64_le(&bytes, 8), u32::try_from(read_u64_le(&bytes, 24)));
+    let (true, FLOOR_VERSION, Ok(frames)) = (bytes[..8] == FLOOR_MAGIC, version, frames) else {
+        return Err(Error::UnrecognizedFile {
             path: path.to_owned(),
-            reason: format!("has version {version}, this release reads {HIGH_WATER_VERSION}: upgrade this node"),
+            reason: format!(
+                "has version {version}, but this release supports only version {FLOOR_VERSION}; upgrade this node"
+            ),
         });
     };
-    Ok(Some(WalHighWater {
-        salts: little_endian(&bytes, 16).to_le_bytes(),
+    Ok(Some(WalFloor {
+        salts: read_u64_le(&bytes, 16).to_le_bytes(),
         frames,
     }))
 }
 
-fn encode(high_water: WalHighWater) -> [u8; HIGH_WATER_BYTES] {
-    let mut bytes = [0; HIGH_WATER_BYTES];
-    bytes[..8].copy_from_slice(&HIGH_WATER_MAGIC);
-    bytes[8..16].copy_from_slice(&HIGH_WATER_VERSION.to_le_bytes());
-    bytes[16..24].copy_from_slice(&high_water.salts);
-    bytes[24..32].copy_from_slice(&u64::from(high_water.frames).to_le_bytes());
-    let sum = xxh3_64(&bytes[..32]);
-    bytes[32..].copy_from_slice(&sum.to_le_bytes());
+fn encode_floor(floor: WalFloor) -> [u8; FLOOR_FILE_BYTES] {
+    let mut bytes = [0; FLOOR_FILE_BYTES];
+    bytes[..8].copy_from_slice(&FLOOR_MAGIC);
+    bytes[8..16].copy_from_slice(&FLOOR_VERSION.to_le_bytes());
+    bytes[16..24].copy_from_slice(&floor.salts);
+    bytes[24..32].copy_from_slice(&u64::from(floor.frames).to_le_bytes());
+    let checksum = xxh3_64(&bytes[..32]);
+    bytes[32..].copy_from_slice(&checksum.to_le_bytes());
     bytes
 }
 
-/// Returns the number at `offset`, which is little-endian in the file of the mark.
-fn little_endian(bytes: &[u8; HIGH_WATER_BYTES], offset: usize) -> u64 {
+/// Reads the little-endian number at `offset` in the floor file.
+fn read_u64_le(bytes: &[u8; FLOOR_FILE_BYTES], offset: usize) -> u64 {
     bytes[offset..offset + 8]
         .iter()
         .rev()
         .fold(0, |number, byte| number << 8 | u64::from(*byte))
 }
 
-/// Writes and flushes the file. The name of a new file is flushed first, so that its content is never durable without it. A
-/// failed flush is no shortage, whatever the reason.
-fn write_high_water(path: &Path, bytes: &[u8; HIGH_WATER_BYTES], is_new: bool) -> io::Result<()> {
-    let watcher = disk::watcher(path);
-    let watcher = watcher.as_deref();
-    disk::act(watcher, |it| it.on_open(path), || Ok(()))?;
+/// Writes and fsyncs the floor file. For a new file, the directory is fsynced first, so that the content is never
+/// durable without the directory entry. A failed fsync is never reported as resource exhaustion, even for ENOSPC,
+/// because the caller retries after resource exhaustion, and an fsync must not be retried (D5).
+fn write_floor(path: &Path, bytes: &[u8; FLOOR_FILE_BYTES], is_new: bool) -> io::Result<()> {
+    let injector = disk::injector_for(path);
+    let injector = injector.as_deref();
+    disk::with_faults(injector, |faults| faults.on_open(path), || Ok(()))?;
     let file = OpenOptions::new().create(true).truncate(false).write(true).open(path)?;
     if is_new {
-        disk::sync_folder_of(path, watcher).map_err(|error| io::Error::other(error.to_string()))?;
+        disk::sync_parent_dir(path, injector).map_err(|error| io::Error::other(error.to_string()))?;
     }
-    disk::act(
-        watcher,
-        |it| it.on_write(path, 0, bytes),
+    disk::with_faults(
+        injector,
+        |faults| faults.on_write(path, 0, bytes),
         || file.write_all_at(bytes, 0),
     )?;
-    let flushed = disk::act(watcher, |it| it.on_sync(path), || file.sync_data());
-    flushed.map_err(|error| io::Error::other(format!("flush: {error}")))?;
-    if let Some(watcher) = watcher {
-        watcher.synced(path);
+    let synced = disk::with_faults(injector, |faults| faults.on_sync(path), || file.sync_data());
+    synced.map_err(|error| io::Error::other(format!("fsync failed: {error}")))?;
+    if let Some(injector) = injector {
+        injector.after_sync(path);
     }
     Ok(())
 }
 
-/// Returns the error for a WAL that has no good header, but had one when the mark was written.
-fn headless(wal: &Path) -> Error {
-    let found = "it is missing or its header is not good, and frames of it were to be copied to the database";
-    damaged(wal, 0, found.to_owned())
+/// Returns the error for a WAL that is missing or has an invalid header.
+fn invalid_header_error(wal: &Path) -> Error {
+    let detail = "the WAL is missing or has an invalid header, but the database is inconsistent without it";
+    corrupt_file_error(wal, 0, detail.to_owned())
 }
 
-fn damaged(path: &Path, offset: u64, found: String) -> Error {
-    Error::Damaged {
+fn corrupt_file_error(path: &Path, offset: u64, detail: String) -> Error {
+    Error::CorruptFile {
         path: path.to_owned(),
         offset,
-        found,
+        detail,
     }
 }
 
-/// Bytes of a WAL's header.
-pub(crate) const HEADER_BYTES: u64 = 32;
-/// Bytes of a frame before its page.
+/// Size of the WAL header.
+pub(crate) const WAL_HEADER_BYTES: u64 = 32;
+/// Size of a frame header, which precedes the page.
 pub(crate) const FRAME_HEADER_BYTES: u64 = 24;
 
-/// The first four bytes of a WAL. The lowest bit is the byte order of the words that its checksums sum.
-const MAGIC: u32 = 0x377f_0682;
-const VERSION: u32 = 3_007_000;
-/// Bytes read at once.
-const READ_BYTES: usize = 256 * 1024;
+/// The WAL's magic number. Its lowest bit selects the byte order for checksums.
+const WAL_MAGIC: u32 = 0x377f_0682;
+const WAL_VERSION: u32 = 3_007_000;
+/// Size of the read buffer.
+const READ_BUFFER_BYTES: usize = 256 * 1024;
 
-/// Reads the frames of a `-wal` file from its start, up to the first whose checksum does not hold: those that SQLite accepts.
+/// Reads the frames of a `-wal` file that SQLite would accept, i.e. all frames before the first invalid checksum.
 ///
-/// No connection writes to the file, and this never changes it.
+/// The file is never modified, and no connection may be writing to it.
 ///
 /// ```text
-///  header 32 bytes │ frame: header 24 bytes, page │ frame │ frame │ … what an earlier life of the file has left
-///                    └ page number, size after a commit, the file's salts, checksum of everything up to here
+///  header 32 bytes │ frame: header 24 bytes, page │ frame │ frame │ … stale frames from before the last restart
+///                    └ page number, database size after a commit, salts, cumulative checksum
 /// ```
 ///
 /// Source: <https://sqlite.org/fileformat2.html#the_write_ahead_log>
-pub(crate) struct Frames {
+pub(crate) struct WalFrameReader {
     file: BufReader<File>,
     salts: [u8; 8],
-    sum: WalChecksum,
-    /// The frame read last.
+    checksum: WalChecksum,
+    /// The most recently read frame.
     frame: Vec<u8>,
-    /// Number of good frames so far.
-    count: u32,
-    /// Number of good frames up to the last end of a transaction.
-    committed: u32,
-    has_ended: bool,
+    /// Number of valid frames so far.
+    valid_frames: u32,
+    /// Number of valid frames up to the last commit.
+    committed_frames: u32,
+    /// Whether the end of the file has been reached.
+    is_at_eof: bool,
 }
 
 /// The running checksum of a WAL.
@@ -443,30 +457,30 @@ struct WalChecksum {
     halves: (u32, u32),
 }
 
-impl Frames {
-    /// Reads the header of the WAL at `path`; `None` when SQLite would ignore the file.
-    ///
-    /// # Errors
-    ///
-    /// The errors of the operating system.
+impl WalFrameReader {
+    /// Opens the WAL at `path` and reads its header. Returns `None` if SQLite would ignore the file.
     pub(crate) fn open(path: &Path) -> io::Result<Option<Self>> {
         let mut file = match File::open(path) {
-            Ok(file) => BufReader::with_capacity(READ_BYTES, file),
+            Ok(file) => BufReader::with_capacity(READ_BUFFER_BYTES, file),
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(error),
         };
-        let mut header = [0; HEADER_BYTES as usize];
-        if !fill(&mut file, &mut header)? {
+        let mut header = [0; WAL_HEADER_BYTES as usize];
+        if !try_read_exact(&mut file, &mut header)? {
             return Ok(None);
         }
-        let (magic, page_bytes) = (big_endian(&header, 0), big_endian(&header, 8));
-        let mut sum = WalChecksum {
+        let (magic, page_bytes) = (read_u32_be(&header, 0), read_u32_be(&header, 8));
+        let mut checksum = WalChecksum {
             is_big_endian: magic & 1 == 1,
             halves: (0, 0),
         };
-        sum.add(&header[..24]);
-        let is_page = page_bytes.is_power_of_two() && (512..=65536).contains(&page_bytes);
-        if magic & !1 != MAGIC || big_endian(&header, 4) != VERSION || !is_page || !sum.is_at(&header, 24) {
+        checksum.add(&header[..24]);
+        let is_valid_page_size = page_bytes.is_power_of_two() && (512..=65536).contains(&page_bytes);
+        if magic & !1 != WAL_MAGIC
+            || read_u32_be(&header, 4) != WAL_VERSION
+            || !is_valid_page_size
+            || !checksum.matches_stored(&header, 24)
+        {
             return Ok(None);
         }
         let mut salts = [0; 8];
@@ -474,82 +488,76 @@ impl Frames {
         Ok(Some(Self {
             file,
             salts,
-            sum,
+            checksum,
             frame: vec![0; FRAME_HEADER_BYTES as usize + page_bytes as usize],
-            count: 0,
-            committed: 0,
-            has_ended: false,
+            valid_frames: 0,
+            committed_frames: 0,
+            is_at_eof: false,
         }))
     }
 
-    /// Returns the WAL's salts, which change each time that it starts over.
+    /// Returns the WAL's salts, which change whenever it restarts.
     pub(crate) fn salts(&self) -> [u8; 8] {
         self.salts
     }
 
-    /// Reads on to the end, or until `count_max` frames were good, and returns their number.
-    ///
-    /// # Errors
-    ///
-    /// The errors of the operating system.
-    pub(crate) fn count(&mut self, count_max: u32) -> io::Result<u32> {
-        while self.count < count_max && self.read_next()? {
-            self.count += 1;
-            // The size of the database, in the last frame of a transaction.
-            if big_endian(&self.frame, 4) != 0 {
-                self.committed = self.count;
+    /// Reads until the last valid frame, or until `count_max` frames in total have been read. Returns the number of
+    /// valid frames.
+    pub(crate) fn read_valid_frames(&mut self, count_max: u32) -> io::Result<u32> {
+        while self.valid_frames < count_max && self.read_next_frame()? {
+            self.valid_frames += 1;
+            // The database size field is nonzero only in commit frames.
+            if read_u32_be(&self.frame, 4) != 0 {
+                self.committed_frames = self.valid_frames;
             }
         }
-        Ok(self.count)
+        Ok(self.valid_frames)
     }
 
-    /// Returns the number of good frames up to the last end of a transaction. SQLite uses no others.
-    pub(crate) fn committed(&self) -> u32 {
-        self.committed
+    /// Returns the number of valid frames up to the last commit, among the frames read so far. SQLite ignores the rest.
+    pub(crate) fn committed_frames(&self) -> u32 {
+        self.committed_frames
     }
 
-    /// Reads on to the end after the first frame that was not good. Returns the number of frames from there on that have the
-    /// salts of this life of the file.
-    ///
-    /// # Errors
-    ///
-    /// The errors of the operating system.
-    pub(crate) fn leftovers(&mut self) -> io::Result<u32> {
-        let mut leftovers = 0;
-        while !self.has_ended {
-            leftovers += u32::from(self.frame[8..16] == self.salts);
-            self.has_ended = !fill(&mut self.file, &mut self.frame)?;
+    /// Reads from the first invalid frame to the end of the file, and returns how many of those frames have the current
+    /// salts.
+    pub(crate) fn count_trailing_frames(&mut self) -> io::Result<u32> {
+        let mut trailing = 0;
+        while !self.is_at_eof {
+            trailing += u32::from(self.frame[8..16] == self.salts);
+            self.is_at_eof = !try_read_exact(&mut self.file, &mut self.frame)?;
         }
-        Ok(leftovers)
+        Ok(trailing)
     }
 
-    /// Returns the offset of the first frame that was not good, or is not read yet.
+    /// Returns the offset of the first invalid or unread frame.
     pub(crate) fn offset(&self) -> u64 {
-        HEADER_BYTES + u64::from(self.count) * self.frame.len() as u64
+        WAL_HEADER_BYTES + u64::from(self.valid_frames) * self.frame.len() as u64
     }
 
-    /// Reads the next frame, and checks whether it is good.
-    fn read_next(&mut self) -> io::Result<bool> {
-        if !fill(&mut self.file, &mut self.frame)? {
-            self.has_ended = true;
+    /// Reads the next frame, and returns whether it is valid.
+    fn read_next_frame(&mut self) -> io::Result<bool> {
+        if !try_read_exact(&mut self.file, &mut self.frame)? {
+            self.is_at_eof = true;
             return Ok(false);
         }
         let (header, page) = self.frame.split_at(FRAME_HEADER_BYTES as usize);
-        if header[8..16] != self.salts || big_endian(header, 0) == 0 {
+        if header[8..16] != self.salts || read_u32_be(header, 0) == 0 {
             return Ok(false);
         }
-        self.sum.add(&header[..8]);
-        self.sum.add(page);
-        Ok(self.sum.is_at(header, 16))
+        self.checksum.add(&header[..8]);
+        self.checksum.add(page);
+        Ok(self.checksum.matches_stored(header, 16))
     }
 }
 
 impl WalChecksum {
-    /// Adds `bytes`, which are pairs of words.
+    /// Adds `bytes` to the checksum. The length must be a multiple of 8, because the algorithm processes pairs of
+    /// 32-bit words.
     fn add(&mut self, bytes: &[u8]) {
         let (mut first, mut second) = self.halves;
         for pair in bytes.chunks_exact(8) {
-            let (left, right) = (big_endian(pair, 0), big_endian(pair, 4));
+            let (left, right) = (read_u32_be(pair, 0), read_u32_be(pair, 4));
             let (left, right) = match self.is_big_endian {
                 true => (left, right),
                 false => (left.swap_bytes(), right.swap_bytes()),
@@ -560,14 +568,14 @@ impl WalChecksum {
         self.halves = (first, second);
     }
 
-    /// Checks whether the checksum equals the one stored at `offset` of `bytes`.
-    fn is_at(self, bytes: &[u8], offset: usize) -> bool {
-        self.halves == (big_endian(bytes, offset), big_endian(bytes, offset + 4))
+    /// Returns whether this checksum equals the checksum stored at `offset` in `bytes`.
+    fn matches_stored(self, bytes: &[u8], offset: usize) -> bool {
+        self.halves == (read_u32_be(bytes, offset), read_u32_be(bytes, offset + 4))
     }
 }
 
-/// Fills `bytes`. Returns `false` when the file ends before.
-fn fill(file: &mut impl Read, bytes: &mut [u8]) -> io::Result<bool> {
+/// Fills `bytes` from `file`. Returns `false` if the file ends first.
+fn try_read_exact(file: &mut impl Read, bytes: &mut [u8]) -> io::Result<bool> {
     match file.read_exact(bytes) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == ErrorKind::UnexpectedEof => Ok(false),
@@ -575,8 +583,8 @@ fn fill(file: &mut impl Read, bytes: &mut [u8]) -> io::Result<bool> {
     }
 }
 
-/// Returns the number at `offset`, which is big-endian like all numbers of a WAL's own.
-pub(crate) fn big_endian(bytes: &[u8], offset: usize) -> u32 {
+/// Reads the big-endian number at `offset`. All WAL header fields are big-endian.
+pub(crate) fn read_u32_be(bytes: &[u8], offset: usize) -> u32 {
     bytes[offset..offset + 4]
         .iter()
         .fold(0, |number, byte| number << 8 | u32::from(*byte))

@@ -1,24 +1,25 @@
-//! Tests the bounds on measured memory, in a process of their own: its statements share them.
+//! Tests the memory limits. The limits are shared by all statements in a process, so these tests have their own binary.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use command::request::{Kind, OutcomeKind, Statement, WriteRequest};
-use command::rows::{CellRef, Columns, End, RowSink};
+use command::request::{OutcomeKind, RequestKind, Statement, WriteRequest};
+use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use sqlite::open::open_reader;
 use sqlite::{
-    Cancel, Conclusion, Extensions, Limits, Options, QueryOptions, Reader, RetryState, SavepointPolicy, Writer, limits,
+    AttemptOutcome, DatabaseOptions, DatabaseWriter, Extensions, QueryCancelToken, QueryOptions, Reader, RetryState,
+    SavepointPolicy, SqlLimits, limits,
 };
 
-/// The number of rows, and how the last element ended.
+/// Records the row count and the error of the last result.
 #[derive(Default)]
-struct Ended {
+struct ResultSummary {
     rows: usize,
     failure: Option<String>,
 }
 
-impl RowSink for Ended {
+impl RowSink for ResultSummary {
     fn columns(&mut self, _: &Columns) -> ControlFlow<()> {
         ControlFlow::Continue(())
     }
@@ -28,104 +29,116 @@ impl RowSink for Ended {
         ControlFlow::Continue(())
     }
 
-    fn end(&mut self, end: End, _: Duration) -> ControlFlow<()> {
+    fn end(&mut self, end: ResultEnd, _: Duration) -> ControlFlow<()> {
         self.failure = match end {
-            End::Complete => None,
-            End::Failed(text) => Some(text),
+            ResultEnd::Complete => None,
+            ResultEnd::Failed(text) => Some(text),
         };
         ControlFlow::Continue(())
     }
 }
 
-fn write(sql: &str) -> WriteRequest {
+fn make_write_request(sql: &str) -> WriteRequest {
     WriteRequest {
         statements: vec![Statement::new(sql)],
-        kind: Kind::Execute as i32,
+        kind: RequestKind::Execute as i32,
         ..WriteRequest::default()
     }
 }
 
 #[test]
-fn a_read_fails_and_a_write_waits_where_memory_is_short() {
-    // The least that each may have: 64 MiB.
-    let entry_memory_max = limits::share_memory(0);
+fn out_of_memory_fails_a_read_and_is_retryable_for_a_write() {
+    // Passing 0 selects the minimum limits for reads and for writes, 64 MiB each.
+    let entry_memory_max = limits::configure_memory(0);
     let dir = tempfile::tempdir().unwrap();
-    // As a node does first of all.
+    // Initialize SQLite through `Extensions::open`, as a node does at startup.
     Extensions::open(Vec::new(), dir.path()).unwrap();
     let path = dir.path().join("db.sqlite");
-    let options = Options {
-        limits: Limits {
-            // Nothing but what is measured counts.
-            held_bytes_max: u64::MAX,
+    let options = DatabaseOptions {
+        limits: SqlLimits {
+            // Disable the large-value limit, so that only measured memory counts.
+            large_value_bytes_max: u64::MAX,
             entry_memory_max,
-            ..Limits::default()
+            ..SqlLimits::default()
         },
-        ..Options::default()
+        ..DatabaseOptions::default()
     };
-    let mut writer = Writer::open(&path, &options).unwrap();
+    let mut writer = DatabaseWriter::open(&path, &options).unwrap();
     let connection = open_reader(&path, &options).unwrap();
     let mut reader = Reader::new(connection, Arc::new(Instant::now), Duration::from_secs(60)).unwrap();
-    let mut ask = |sql: &str| {
-        let mut ended = Ended::default();
+    let mut query = |sql: &str| {
+        let mut summary = ResultSummary::default();
         let statements = [Statement::new(sql)];
         reader
-            .query(&statements, &QueryOptions::default(), &mut ended, &Cancel::new())
+            .query(
+                &statements,
+                &QueryOptions::default(),
+                &mut summary,
+                &QueryCancelToken::new(),
+            )
             .unwrap();
-        ended
+        summary
     };
     for _ in 0..3 {
-        let refused = ask("SELECT hex(zeroblob(40000000))").failure.unwrap();
+        let failure = query("SELECT hex(zeroblob(40000000))").failure.unwrap();
         assert!(
-            refused.contains("more memory than this node has left for reads, 64 MB"),
-            "{refused}"
+            failure.contains("more memory than this node has left for reads (64 MB"),
+            "{failure}"
         );
-        let ended = ask("SELECT hex(zeroblob(10000000))");
-        assert_eq!((ended.rows, ended.failure), (1, None));
+        let summary = query("SELECT hex(zeroblob(10000000))");
+        assert_eq!((summary.rows, summary.failure), (1, None));
     }
 
-    let long = write("CREATE TABLE t AS SELECT hex(zeroblob(30000000)) a, hex(zeroblob(30000001)) b");
-    let short = write("CREATE TABLE t AS SELECT hex(zeroblob(3000000)) a");
+    let oversized_write =
+        make_write_request("CREATE TABLE t AS SELECT hex(zeroblob(30000000)) a, hex(zeroblob(30000001)) b");
+    let small_write = make_write_request("CREATE TABLE t AS SELECT hex(zeroblob(3000000)) a");
     let mut run = |write: &WriteRequest| {
         writer.begin().unwrap();
-        let ran = writer.run(write, SavepointPolicy::Careful, RetryState::default());
-        let ran = ran.map(|ended| matches!(ended, Conclusion::Done(ran) if ran.reply.error.is_none()));
+        let result = writer.run(write, SavepointPolicy::Always, RetryState::default());
+        let result =
+            result.map(|summary| matches!(summary, AttemptOutcome::Done(result) if result.reply.error.is_none()));
         writer.rollback().unwrap();
-        ran
+        result
     };
     for _ in 0..3 {
-        let error = run(&long).unwrap_err();
-        assert!(error.may_succeed_later(), "{error}");
+        let error = run(&oversized_write).unwrap_err();
+        assert!(error.is_retryable(), "{error}");
         assert!(error.to_string().contains("memory"), "{error}");
-        assert!(run(&short).unwrap());
+        assert!(run(&small_write).unwrap());
     }
 }
 
 #[test]
-fn a_statement_holds_no_more_long_values_than_it_may() {
+fn large_value_memory_limit_is_enforced() {
     let dir = tempfile::tempdir().unwrap();
-    let options = Options {
-        limits: Limits {
-            held_bytes_max: 20_000_000,
-            ..Limits::default()
+    let options = DatabaseOptions {
+        limits: SqlLimits {
+            large_value_bytes_max: 20_000_000,
+            ..SqlLimits::default()
         },
-        ..Options::default()
+        ..DatabaseOptions::default()
     };
-    let mut writer = Writer::open(&dir.path().join("db.sqlite"), &options).unwrap();
-    let mut execute = |sql: &str, care| {
+    let mut writer = DatabaseWriter::open(&dir.path().join("db.sqlite"), &options).unwrap();
+    let mut execute = |sql: &str, policy| {
         writer.begin().unwrap();
-        let ended = writer.run(&write(sql), care, RetryState::default()).unwrap();
-        let reply = match ended {
-            Conclusion::Done(ran) => ran.reply,
-            // SQLite has undone the transaction: the entry has its reply already.
-            Conclusion::RolledBack(left) => {
+        let outcome = writer
+            .run(&make_write_request(sql), policy, RetryState::default())
+            .unwrap();
+        let reply = match outcome {
+            AttemptOutcome::Done(result) => result.reply,
+            // SQLite rolled back the transaction. The retry state already contains the entry's reply.
+            AttemptOutcome::RolledBack(retry_state) => {
                 writer.rollback().unwrap();
                 writer.begin().unwrap();
-                match writer.run(&write(sql), SavepointPolicy::Careful, left).unwrap() {
-                    Conclusion::Done(ran) => ran.reply,
-                    _ => panic!("an entry runs again and again"),
+                match writer
+                    .run(&make_write_request(sql), SavepointPolicy::Always, retry_state)
+                    .unwrap()
+                {
+                    AttemptOutcome::Done(result) => result.reply,
+                    _ => panic!("the retry did not finish"),
                 }
             }
-            Conclusion::NeedsCare => panic!("{sql} needs care"),
+            AttemptOutcome::NeedsSavepoints => panic!("{sql} unexpectedly needs savepoints"),
         };
         writer.commit().unwrap().unwrap();
         match reply.outcomes[0].kind.clone().unwrap() {
@@ -134,23 +147,27 @@ fn a_statement_holds_no_more_long_values_than_it_may() {
             OutcomeKind::Error(text) => Err(text),
         }
     };
-    let sum = |count: usize| {
+    let sum_of_large_values_sql = |count: usize| {
         let lengths: Vec<String> = (0..count)
             .map(|number| format!("length(group_concat(x,'{number}'))"))
             .collect();
         format!("INSERT INTO t SELECT {} FROM long", lengths.join("+"))
     };
     for sql in ["CREATE TABLE t(a)", "CREATE TABLE long(x)"] {
-        execute(sql, SavepointPolicy::Quick).unwrap();
+        execute(sql, SavepointPolicy::AsNeeded).unwrap();
     }
     execute(
         "INSERT INTO long VALUES(hex(zeroblob(1000000)))",
-        SavepointPolicy::Quick,
+        SavepointPolicy::AsNeeded,
     )
     .unwrap();
-    for care in [SavepointPolicy::Quick, SavepointPolicy::Careful, SavepointPolicy::Quick] {
-        let refused = execute(&sum(40), care).unwrap_err();
-        assert!(refused.contains("long values"), "{refused}");
-        assert_eq!(execute(&sum(2), care), Ok(1));
+    for policy in [
+        SavepointPolicy::AsNeeded,
+        SavepointPolicy::Always,
+        SavepointPolicy::AsNeeded,
+    ] {
+        let error = execute(&sum_of_large_values_sql(40), policy).unwrap_err();
+        assert!(error.contains("long values"), "{error}");
+        assert_eq!(execute(&sum_of_large_values_sql(2), policy), Ok(1));
     }
 }

@@ -1,13 +1,16 @@
-//! Keeps one small record in a file of its own, replaced whole or not at all. Drawn in docs/internals/formats.md, "State files".
+//! Atomically replaces small files that contain a single checksummed record. The format is specified in
+//! `docs/internals/formats.md`.
 //!
 //! ```text
-//!  magic (8) | version (8) | record, a protobuf message | XXH3-64 of all before it (8)        little-endian
+//!  magic (8) | version (8) | record, a protobuf message | XXH3-64 of the preceding bytes (8)        little-endian
 //! ```
 //!
 //! Invariants:
-//! * A record is written beside the old one, flushed and renamed, and its folder is flushed: a crash leaves the old record or
-//!   the new one. [`Format::write_unflushed`] is for what may get lost.
-//! * A damaged file is told apart from one that a newer release wrote: its reader decides what the damage means.
+//! * A record is written to a temporary file, which is fsynced and renamed over the old file. The directory is then
+//!   fsynced. A crash therefore leaves either the old record or the new one. [`StateFileFormat::write_unsynced`] skips
+//!   the fsyncs for records that may be lost.
+//! * A corrupt file and a file from a newer release produce different errors, so that the caller can decide how to
+//!   handle corruption.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
@@ -17,119 +20,118 @@ use std::path::{Path, PathBuf};
 use prost::Message;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The beginning of a file: the kind of its record and the version.
+/// Identifies a type of state file by the magic number and version in its header.
 #[derive(Clone, Copy, Debug)]
-pub struct Format {
-    /// The record's own, in all versions.
+pub struct StateFileFormat {
+    /// The magic number. It is unique to the record type, and the same in all versions.
     pub magic: [u8; 8],
-    /// The version that this release writes, the only one that it reads.
+    /// The only version that this release reads and writes.
     pub version: u64,
 }
 
 /// An error while reading, writing or removing a record.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The file holds no record any more.
+    /// The file does not contain a valid record.
     #[error("{} {what}", path.display())]
-    Damaged {
-        /// The file.
+    Corrupt {
+        /// The path of the file.
         path: PathBuf,
-        /// Description of the damage.
+        /// Description of the corruption, phrased to follow the path.
         what: String,
     },
-    /// A newer release wrote the file.
+    /// The file has an unsupported version, which means that a newer release wrote it.
     #[error("{} {what}", path.display())]
-    Newer {
-        /// The file.
+    NewerVersion {
+        /// The path of the file.
         path: PathBuf,
-        /// Version of the file, and the remedy.
+        /// The file's version and a hint for the operator, phrased to follow the path.
         what: String,
     },
-    /// The disk failed.
-    #[error("{what}")]
+    /// An I/O operation failed.
+    #[error("could not {what}")]
     Io {
-        /// Operation and object.
+        /// The operation and the path, e.g. `write /data/identity`.
         what: String,
-        /// The cause.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
 }
 
-impl Format {
-    /// Replaces the record at `path`. Durable on return; blocks for two flushes.
+impl StateFileFormat {
+    /// Atomically and durably replaces the record at `path`. Blocks for two fsyncs.
     ///
     /// # Errors
     ///
-    /// [`Error::Io`]: the old record may still be there, or the new one.
+    /// After an [`Error::Io`], the file may contain either the old record or the new one.
     pub fn write(self, path: &Path, record: &impl Message) -> Result<(), Error> {
         let write = || {
-            self.replace(path, record, File::sync_all)?;
-            flush_folder(path)
+            self.write_and_rename(path, record, File::sync_all)?;
+            sync_parent_dir(path)
         };
         write().map_err(Error::io("write", path))
     }
 
-    /// Replaces the record at `path`, one that its reader can do without: flushes nothing. After a power failure the old record
-    /// may be there, the new one, or a damaged one.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
-    pub fn write_unflushed(self, path: &Path, record: &impl Message) -> Result<(), Error> {
-        self.replace(path, record, |_| Ok(())).map_err(Error::io("write", path))
+    /// Replaces the record at `path` without any fsync. Use this only for records that may be lost: after a power
+    /// failure, the file may contain the old record, the new record, or corrupt data.
+    pub fn write_unsynced(self, path: &Path, record: &impl Message) -> Result<(), Error> {
+        self.write_and_rename(path, record, |_| Ok(()))
+            .map_err(Error::io("write", path))
     }
 
-    fn replace(self, path: &Path, record: &impl Message, flush: fn(&File) -> io::Result<()>) -> io::Result<()> {
-        let beside = path.with_extension("new");
-        // Some hold a secret, and none is for anybody but the node.
+    /// Writes `record` to a temporary file, calls `sync` on that file, and renames the file to `path`.
+    fn write_and_rename(self, path: &Path, record: &impl Message, sync: fn(&File) -> io::Result<()>) -> io::Result<()> {
+        let temp_path = path.with_extension("new");
+        // Only the node needs to read these files, and some of them contain secrets.
         let mut file = OpenOptions::new()
             .write(true)
             .create(true)
             .truncate(true)
             .mode(0o600)
-            .open(&beside)?;
+            .open(&temp_path)?;
         file.write_all(&self.encode(record))?;
-        flush(&file)?;
-        fs::rename(&beside, path)
+        sync(&file)?;
+        fs::rename(&temp_path, path)
     }
 
-    /// Reads the record at `path`; `None` if there is no file.
+    /// Reads the record at `path`, or returns `None` if the file does not exist.
     ///
     /// # Errors
     ///
-    /// [`Error::Damaged`], [`Error::Newer`], [`Error::Io`].
+    /// Returns [`Error::Corrupt`] if the file is invalid, and [`Error::NewerVersion`] if its version is unsupported.
     pub fn read<M: Message + Default>(self, path: &Path) -> Result<Option<M>, Error> {
         let bytes = match fs::read(path) {
             Ok(bytes) => bytes,
-            // A path through a file has no record either; whoever creates the folder reports that.
+            // `NotADirectory` means that a parent of `path` is a regular file, so the record does not exist either. The
+            // caller reports that problem later, when it tries to create the directory.
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
                 return Ok(None);
             }
             Err(error) => return Err(Error::io("read", path)(error)),
         };
-        let damaged = |what: &str| Error::Damaged {
+        let corrupt = |what: &str| Error::Corrupt {
             path: path.to_owned(),
             what: what.to_owned(),
         };
         if !bytes.starts_with(&self.magic) {
-            return Err(damaged("begins with an unknown magic"));
+            return Err(corrupt("has an unknown magic number"));
         }
-        let body = checked(&bytes).ok_or_else(|| damaged("is damaged: its checksum does not match"))?;
+        let body = verify_checksum(&bytes).ok_or_else(|| corrupt("is corrupt: checksum mismatch"))?;
         let (version, record) = body[self.magic.len()..]
             .split_first_chunk()
-            .ok_or_else(|| damaged("is damaged: it ends before its version"))?;
+            .ok_or_else(|| corrupt("is corrupt: the header is truncated"))?;
         let version = u64::from_le_bytes(*version);
         if version != self.version {
-            return Err(Error::Newer {
+            return Err(Error::NewerVersion {
                 path: path.to_owned(),
                 what: format!(
-                    "has version {version}, this release reads {}: upgrade this node",
+                    "has version {version}, but this release supports only version {}; upgrade this node",
                     self.version
                 ),
             });
         }
-        let record = M::decode(record).map_err(|error| damaged(&format!("does not decode: {error}")))?;
+        let record = M::decode(record).map_err(|error| corrupt(&format!("could not be decoded: {error}")))?;
         Ok(Some(record))
     }
 
@@ -142,29 +144,25 @@ impl Format {
     }
 }
 
-/// Removes the record at `path`, if there is one; durable on return.
-///
-/// # Errors
-///
-/// [`Error::Io`].
+/// Durably removes the record at `path`, if it exists.
 pub fn remove(path: &Path) -> Result<(), Error> {
     match fs::remove_file(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed
-            .and_then(|()| flush_folder(path))
+            .and_then(|()| sync_parent_dir(path))
             .map_err(Error::io("remove", path)),
     }
 }
 
-/// Returns the bytes before the checksum if the checksum matches.
-fn checked(bytes: &[u8]) -> Option<&[u8]> {
+/// Returns the bytes before the trailing checksum, or `None` if the checksum does not match.
+fn verify_checksum(bytes: &[u8]) -> Option<&[u8]> {
     let (body, sum) = bytes.split_last_chunk()?;
     (xxh3_64(body) == u64::from_le_bytes(*sum)).then_some(body)
 }
 
-fn flush_folder(path: &Path) -> io::Result<()> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-    File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
+fn sync_parent_dir(path: &Path) -> io::Result<()> {
+    let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
+    File::open(dir.unwrap_or(Path::new(".")))?.sync_all()
 }
 
 impl Error {

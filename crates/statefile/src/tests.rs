@@ -1,4 +1,4 @@
-//! A record is there whole or not at all, and damage is told from a newer release.
+//! Tests that records are replaced atomically, and that corruption is distinguished from a newer version.
 
 use std::fs;
 use std::path::PathBuf;
@@ -6,85 +6,85 @@ use std::path::PathBuf;
 use prost::Message;
 use tempfile::TempDir;
 
-use super::{Error, Format, remove};
+use super::{Error, StateFileFormat, remove};
 
-const FORMAT: Format = Format {
+const FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLTST",
     version: 1,
 };
 
 #[derive(Clone, PartialEq, Eq, Message)]
-struct Note {
+struct TestRecord {
     #[prost(uint64, tag = "1")]
     number: u64,
 }
 
-fn place() -> (TempDir, PathBuf) {
+fn make_temp_path() -> (TempDir, PathBuf) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("note");
     (dir, path)
 }
 
 #[test]
-fn what_is_written_is_read_and_removed() {
-    let (_dir, path) = place();
-    assert_eq!(FORMAT.read::<Note>(&path).unwrap(), None);
+fn record_can_be_written_read_and_removed() {
+    let (_dir, path) = make_temp_path();
+    assert_eq!(FORMAT.read::<TestRecord>(&path).unwrap(), None);
     for number in [7, 8, 0] {
-        FORMAT.write(&path, &Note { number }).unwrap();
-        assert_eq!(FORMAT.read(&path).unwrap(), Some(Note { number }));
+        FORMAT.write(&path, &TestRecord { number }).unwrap();
+        assert_eq!(FORMAT.read(&path).unwrap(), Some(TestRecord { number }));
     }
     remove(&path).unwrap();
     remove(&path).unwrap();
-    assert_eq!(FORMAT.read::<Note>(&path).unwrap(), None);
+    assert_eq!(FORMAT.read::<TestRecord>(&path).unwrap(), None);
 }
 
 #[test]
 fn a_crash_while_writing_leaves_the_old_record() {
-    let (_dir, path) = place();
-    FORMAT.write(&path, &Note { number: 7 }).unwrap();
-    let next = FORMAT.encode(&Note { number: 8 });
-    for cut in 0..next.len() {
-        fs::write(path.with_extension("new"), &next[..cut]).unwrap();
-        assert_eq!(FORMAT.read(&path).unwrap(), Some(Note { number: 7 }));
+    let (_dir, path) = make_temp_path();
+    FORMAT.write(&path, &TestRecord { number: 7 }).unwrap();
+    let next = FORMAT.encode(&TestRecord { number: 8 });
+    for length in 0..next.len() {
+        fs::write(path.with_extension("new"), &next[..length]).unwrap();
+        assert_eq!(FORMAT.read(&path).unwrap(), Some(TestRecord { number: 7 }));
     }
-    FORMAT.write(&path, &Note { number: 9 }).unwrap();
-    assert_eq!(FORMAT.read(&path).unwrap(), Some(Note { number: 9 }));
+    FORMAT.write(&path, &TestRecord { number: 9 }).unwrap();
+    assert_eq!(FORMAT.read(&path).unwrap(), Some(TestRecord { number: 9 }));
 }
 
 #[test]
-fn any_flipped_bit_and_any_cut_is_damage() {
-    let (_dir, path) = place();
-    let whole = FORMAT.encode(&Note { number: 7 });
-    let flipped = (0..whole.len() * 8).map(|bit| {
-        let mut bytes = whole.clone();
+fn any_bit_flip_or_truncation_is_reported_as_corruption() {
+    let (_dir, path) = make_temp_path();
+    let intact = FORMAT.encode(&TestRecord { number: 7 });
+    let flipped = (0..intact.len() * 8).map(|bit| {
+        let mut bytes = intact.clone();
         bytes[bit / 8] ^= 1 << (bit % 8);
         bytes
     });
-    let cut = (0..whole.len()).map(|length| whole[..length].to_vec());
-    for bytes in flipped.chain(cut) {
+    let truncated = (0..intact.len()).map(|length| intact[..length].to_vec());
+    for bytes in flipped.chain(truncated) {
         fs::write(&path, &bytes).unwrap();
-        let read = FORMAT.read::<Note>(&path);
-        assert!(matches!(read, Err(Error::Damaged { .. })), "{bytes:?}: {read:?}");
+        let read = FORMAT.read::<TestRecord>(&path);
+        assert!(matches!(read, Err(Error::Corrupt { .. })), "{bytes:?}: {read:?}");
     }
 }
 
 #[test]
-fn a_newer_version_is_refused_by_its_number() {
-    let (_dir, path) = place();
-    let next = Format { version: 2, ..FORMAT };
-    next.write(&path, &Note { number: 7 }).unwrap();
-    let error = FORMAT.read::<Note>(&path).unwrap_err();
-    assert!(matches!(error, Error::Newer { .. }));
+fn newer_format_version_is_rejected_and_named_in_the_error() {
+    let (_dir, path) = make_temp_path();
+    let next = StateFileFormat { version: 2, ..FORMAT };
+    next.write(&path, &TestRecord { number: 7 }).unwrap();
+    let error = FORMAT.read::<TestRecord>(&path).unwrap_err();
+    assert!(matches!(error, Error::NewerVersion { .. }));
     assert!(
         error
             .to_string()
-            .ends_with("has version 2, this release reads 1: upgrade this node")
+            .ends_with("has version 2, but this release supports only version 1; upgrade this node")
     );
 }
 
 #[test]
-fn the_first_version_stays_readable() {
-    let (_dir, path) = place();
+fn file_in_format_version_1_stays_readable() {
+    let (_dir, path) = make_temp_path();
     let bytes = [
         b"QUORLTST".as_slice(),
         &[1, 0, 0, 0, 0, 0, 0, 0],
@@ -93,5 +93,5 @@ fn the_first_version_stays_readable() {
     ]
     .concat();
     fs::write(&path, bytes).unwrap();
-    assert_eq!(FORMAT.read(&path).unwrap(), Some(Note { number: 7 }));
+    assert_eq!(FORMAT.read(&path).unwrap(), Some(TestRecord { number: 7 }));
 }

@@ -1,95 +1,98 @@
-//! Defines the configuration of a node, and compares its flags with the settings of its cluster.
+//! Node configuration, and the comparison of a node's flags with the cluster settings.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
-use command::entry::Settings;
+use command::entry::ClusterSettings;
 use sqlite::Extensions;
 use tracing::warn;
 
-use crate::member::NamedMember;
+use crate::member::RecoveryMember;
 
-/// The folder below the data directory that holds the shared libraries.
-pub const EXTENSIONS_FOLDER: &str = "extensions";
+/// The subdirectory of the data directory that contains the shared libraries of SQLite extensions.
+pub const EXTENSIONS_DIR: &str = "extensions";
 
-/// The configuration of a node. [`Config::new`] sets all defaults.
+/// The configuration of a node. [`Config::new`] provides the defaults.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The data directory; created if absent.
+    /// The data directory. It is created if it does not exist.
     pub dir: PathBuf,
-    /// The user's node id.
+    /// The user-assigned node ID (`-node-id`).
     pub name: String,
     /// The advertised inter-node address.
     pub address: String,
-    /// True for a node that votes once it has caught up; false for a read replica.
+    /// True if this node becomes a voter once it has caught up; false for a read replica.
     pub voter: bool,
     /// Interval at which the leader sends heartbeats.
     pub heartbeat_interval: Duration,
-    /// Silence of the leader after which a follower prepares for an election. The election starts after 1.5 to 2 times
-    /// this, drawn at random.
+    /// How long a follower trusts the current leader after each request from that leader (the leader's lease). Without
+    /// further contact, the follower starts an election after a random 1.5 to 2 times this duration.
     pub election_timeout: Duration,
-    /// Enforces foreign keys (`-fk`).
+    /// Whether to enforce foreign keys (`-fk`).
     pub foreign_keys: bool,
-    /// SQLite extensions that this node offers.
-    pub extensions: Vec<sqlite::Extension>,
-    /// Limits that no statement may exceed; the same on every node.
-    pub limits: sqlite::Limits,
-    /// Maximum `db_timeout` of a write that this node proposes; a longer one is cut to this.
+    /// The SQLite extensions that are available on this node.
+    pub extensions: Vec<sqlite::LocalExtension>,
+    /// Resource limits for statements. They must be the same on every node.
+    pub limits: sqlite::SqlLimits,
+    /// Maximum `db_timeout` of a write that this node proposes. Longer timeouts are clamped.
     pub write_timeout_max: Duration,
-    /// Time for which idempotency keys are remembered after a write that this node proposed; 0 = a day.
+    /// Retention time for idempotency keys, applied to writes that this node proposes. Zero means one day.
     pub key_age_max: Duration,
-    /// Bytes that idempotency keys and their replies may take in the database; 0 = 256 MiB.
+    /// Maximum total size of the idempotency keys and their replies in the database. Zero means 256 MiB.
     pub key_bytes_max: u64,
-    /// Maximum number of concurrent read-only connections; 0 = unlimited.
+    /// Maximum number of concurrent read-only connections. Zero means unlimited.
     pub readers_max: usize,
-    /// Limits on transactions over several requests.
+    /// Limits on interactive transactions.
     pub transactions: TransactionLimits,
-    /// Number of entries after a snapshot that trigger the next one.
+    /// Number of log entries between snapshots.
     pub snapshot_entries: u64,
-    /// Approximate number of log bytes that stay on the disk after a snapshot, for an archive that is behind; 0 = only
-    /// as many as spare slow followers a transfer of the whole database.
-    pub log_bytes_kept: u64,
-    /// WAL bytes that trigger a checkpoint; 0 = twice the default.
+    /// Approximate number of log bytes to retain after a snapshot, in case the log archive falls behind. If this is
+    /// zero, only a few trailing entries are retained, so that slow followers can catch up without a snapshot transfer.
+    pub retained_log_bytes: u64,
+    /// WAL size that triggers a checkpoint. Zero means twice the default.
     pub snapshot_wal_bytes: u64,
-    /// Maximum time that a proposal may wait until it is appended to the log.
+    /// Maximum time that a proposal may wait to be appended to the log.
     pub apply_timeout: Duration,
-    /// Number of free bytes on the disk below which writes are refused.
+    /// Minimum free disk space for accepting writes, in bytes.
     pub disk_watermark: u64,
-    /// Maximum age of a read transaction; an older one is cut (D10).
+    /// Maximum age of a read transaction. Older reads are canceled (D10).
     pub read_age_max: Duration,
-    /// Number of entries between two effect hashes that are kept for comparison.
-    pub mark_entries: u64,
-    /// Interval at which nodes ask each other for their state hashes.
+    /// Number of log entries between two recorded effect hashes. An effect hash is a running hash of the changes made
+    /// by all writes so far. Nodes compare these hashes to detect divergence.
+    pub effect_hash_entries: u64,
+    /// Interval at which nodes fetch each other's state hashes to detect divergence.
     pub compare_interval: Duration,
-    /// Interval at which the leader has all nodes verify their content; zero = only on request.
+    /// Interval at which the leader makes every node hash its whole database and run SQLite's integrity check. Zero
+    /// means only on request.
     pub verify_interval: Duration,
-    /// Interval at which the leader has all nodes run VACUUM; zero = never.
+    /// Interval at which the leader makes all nodes run VACUUM. Zero means never.
     pub vacuum_interval: Duration,
-    /// Interval at which the leader has all nodes run ANALYZE; zero = never.
+    /// Interval at which the leader makes all nodes run ANALYZE. Zero means never.
     pub analyze_interval: Duration,
-    /// Captures row changes, in a cluster that this node forms.
+    /// Whether change capture is enabled in a cluster that this node bootstraps.
     pub captures_changes: bool,
-    /// Time for which captured changes are kept.
+    /// Retention time for captured changes.
     pub changes_age_max: Duration,
-    /// Bytes that captured changes may take on the disk; 0 = unlimited.
+    /// Maximum disk space for captured changes. Zero means unlimited.
     pub changes_bytes_max: u64,
-    /// Compresses the databases that this node sends to others.
+    /// Whether to compress the databases that this node sends to other nodes.
     pub compresses_databases: bool,
-    /// Stops consensus on this node if it is removed while it leads.
+    /// Whether to shut down Raft on this node if it is removed from the cluster while it is the leader.
     pub stops_when_removed: bool,
-    /// Limits after which members that do not answer are removed.
-    pub reaping: SilenceLimits,
-    /// The members with which a cluster goes on that has lost its majority for good.
-    pub recovery: Option<Vec<NamedMember>>,
-    /// The options of the log.
-    pub log: log::Options,
+    /// Timeouts for automatically removing unreachable members.
+    pub reap_timeouts: ReapTimeouts,
+    /// The new membership with which to recover a cluster that has permanently lost its quorum.
+    pub recovery: Option<Vec<RecoveryMember>>,
+    /// Options for the Raft log.
+    pub log: log::LogOptions,
 }
 
 impl Config {
-    /// Returns the defaults, for a voter.
+    /// Returns the default configuration for a voter.
     ///
-    /// Timings: a heartbeat every 100 ms; an election after a silence of 400 ms and a random wait of 200 to 400 ms, so
-    /// that a dead leader is replaced within a second. Chosen by measurement, see docs/operations/troubleshooting.md.
+    /// The leader sends a heartbeat every 100 ms. A follower starts an election after 400 ms without contact plus a
+    /// random 200 to 400 ms, so a failed leader is replaced within a second. These values were chosen by measurement;
+    /// see docs/operations/troubleshooting.md.
     pub fn new(dir: PathBuf, name: String, address: String) -> Self {
         Self {
             dir,
@@ -100,19 +103,19 @@ impl Config {
             election_timeout: Duration::from_millis(400),
             foreign_keys: false,
             extensions: Vec::new(),
-            limits: sqlite::Limits::default(),
+            limits: sqlite::SqlLimits::default(),
             write_timeout_max: Duration::from_secs(60),
             key_age_max: Duration::ZERO,
             key_bytes_max: 0,
             readers_max: 256,
             transactions: TransactionLimits::default(),
             snapshot_entries: 8192,
-            log_bytes_kept: 0,
+            retained_log_bytes: 0,
             snapshot_wal_bytes: 4 * 1024 * 1024,
             apply_timeout: Duration::from_secs(10),
             disk_watermark: 64 * 1024 * 1024,
             read_age_max: Duration::from_secs(60),
-            mark_entries: 256,
+            effect_hash_entries: 256,
             compare_interval: Duration::from_secs(2),
             verify_interval: Duration::from_secs(24 * 3600),
             vacuum_interval: Duration::ZERO,
@@ -122,25 +125,26 @@ impl Config {
             changes_bytes_max: 0,
             compresses_databases: false,
             stops_when_removed: false,
-            reaping: SilenceLimits::default(),
+            reap_timeouts: ReapTimeouts::default(),
             recovery: None,
-            log: log::Options::default(),
+            log: log::LogOptions::default(),
         }
     }
 }
 
-/// Limits on transactions over several requests.
+/// Limits on interactive transactions, which span several requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TransactionLimits {
-    /// Maximum number of transactions with a snapshot of this node's database.
+    /// Maximum number of concurrent transactions on this node. Each one keeps a snapshot of the database open.
     pub open_max: usize,
-    /// Whether transactions take turns to write. Without turns they end in a conflict more often, and nothing else changes.
-    pub has_turns: bool,
-    /// Time after which a turn ends in which no request came, if another transaction waits.
-    pub turn_idle_max: Duration,
-    /// Time after which any turn ends, if another transaction waits.
-    pub turn_max: Duration,
-    /// Maximum time that other writes wait for the end of a turn.
+    /// Whether transactions use the write lock. Disabling the lock makes conflicts more frequent, but has no other
+    /// effect.
+    pub uses_write_lock: bool,
+    /// How long the holder of the write lock may be idle while another transaction is waiting for the lock.
+    pub write_lock_idle_max: Duration,
+    /// How long a transaction may hold the write lock while another transaction is waiting for it.
+    pub write_lock_hold_max: Duration,
+    /// Maximum time that a write outside an interactive transaction waits for the write lock to be released.
     pub write_wait_max: Duration,
 }
 
@@ -148,38 +152,39 @@ impl Default for TransactionLimits {
     fn default() -> Self {
         Self {
             open_max: 256,
-            has_turns: true,
-            turn_idle_max: Duration::from_secs(5),
-            turn_max: Duration::from_secs(30),
+            uses_write_lock: true,
+            write_lock_idle_max: Duration::from_secs(5),
+            write_lock_hold_max: Duration::from_secs(30),
             write_wait_max: Duration::from_secs(1),
         }
     }
 }
 
-/// Durations of silence after which members are removed; zero = never.
+/// How long a member may be unreachable before the leader removes (reaps) it. Zero means never.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct SilenceLimits {
-    /// Limit for a member that votes, or is to vote.
+pub struct ReapTimeouts {
+    /// Timeout for a voter, or a learner that is waiting to be promoted.
     pub voter: Duration,
-    /// Limit for a read replica.
+    /// Timeout for a read replica.
     pub replica: Duration,
 }
 
-/// The settings that follow from this node's flags.
+/// The cluster settings that this node's flags request.
 ///
-/// The first command of a cluster fixes its settings, from the flags of the node that leads then. From then on they are
-/// state of the cluster: a node with other flags follows them, and logs which of its flags have no effect.
+/// A cluster's first command initializes its settings from the flags of the leader at that time. From then on the
+/// settings are replicated state. A node with different flags uses the cluster settings, and logs which of its flags
+/// are ignored.
 #[derive(Clone, Debug)]
-pub(crate) struct Flags {
-    own: Settings,
+pub(crate) struct FlagSettings {
+    settings: ClusterSettings,
 }
 
-impl Flags {
+impl FlagSettings {
     pub(crate) fn new(config: &Config) -> Self {
         Self {
-            own: Settings {
+            settings: ClusterSettings {
                 foreign_keys: config.foreign_keys,
-                extensions: Extensions::new(config.extensions.clone()).offered(),
+                extensions: Extensions::new(config.extensions.clone()).available(),
                 sqlite: sqlite::version().to_owned(),
                 auto_backups_off: false,
                 captures_changes: config.captures_changes,
@@ -187,21 +192,24 @@ impl Flags {
         }
     }
 
-    /// Returns the settings that this node proposes if its cluster has none yet.
-    pub(crate) fn own(&self) -> &Settings {
-        &self.own
+    /// Returns the settings that this node proposes if its cluster has no settings yet.
+    pub(crate) fn settings(&self) -> &ClusterSettings {
+        &self.settings
     }
 
-    /// Logs which flags have no effect, since the cluster has `fixed` other settings. [`crate::node::extensions`] does
-    /// the same for extensions.
-    pub(crate) fn compare(&self, fixed: &Settings) {
-        if fixed.foreign_keys != self.own.foreign_keys {
-            let (cluster, word) = (fixed.foreign_keys, if self.own.foreign_keys { "on" } else { "off" });
+    /// Warns if this node's `-fk` flag is ignored because it differs from the cluster setting.
+    /// [`crate::node::extensions`] does the same for the extension flags.
+    pub(crate) fn warn_if_ignored(&self, cluster_settings: &ClusterSettings) {
+        if cluster_settings.foreign_keys != self.settings.foreign_keys {
+            let (cluster, value) = (
+                cluster_settings.foreign_keys,
+                if self.settings.foreign_keys { "on" } else { "off" },
+            );
             warn!(
                 cluster,
-                flag = self.own.foreign_keys,
-                "-fk has no effect on a cluster that exists: this node follows the cluster's setting; to change that, run \
-                 quorlite settings set foreign_keys={word}"
+                flag = self.settings.foreign_keys,
+                "-fk has no effect on an existing cluster, so the cluster setting is used; to change the setting, \
+                 run `quorlite settings set foreign_keys={value}`"
             );
         }
     }

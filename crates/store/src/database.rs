@@ -1,69 +1,71 @@
-//! Opens the node's database, replaces it, and provides readers of the current one.
+//! Opens and replaces the node's database, and provides readers for it.
 //!
-//! [`GenerationStore`] decides which folder holds the current database. After a switch the readers open the new file,
-//! the apply core reopens its writer, and the old folder is removed with its last user.
+//! Each version of the database is a *generation* in its own directory, and [`GenerationStore`] records which
+//! generation is current. For example, a snapshot from the leader is written to a new directory and then made current.
+//! After that switch, the readers open the new file and apply reopens its writer. The old directory is deleted when its
+//! last user is dropped.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use sqlite::read::scheduler::{Work, step_back};
+use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
 use sqlite::{
-    Building, Clock, Extensions, FileRemover, ForkLimits, ForkPool, Generation, GenerationStore, Options, Readers,
-    ReadersOptions,
+    DatabaseOptions, Extensions, FileRemover, ForkLimits, ForkPool, Generation, GenerationStore, MonotonicClock,
+    PendingGeneration, ReaderPool, ReaderPoolOptions,
 };
 
-use crate::apply::Switched;
+use crate::apply::GenerationSwitch;
 use crate::config::Config;
-use crate::config::EXTENSIONS_FOLDER;
+use crate::config::EXTENSIONS_DIR;
 use crate::environment::Runner;
 use crate::error::Error;
 
-/// Maximum number of idle read connections. Each holds its page cache.
+/// Maximum number of idle read connections. Each one retains its page cache.
 const READERS_IDLE_MAX: usize = 4;
 
-/// Maximum time that a read waits for a connection while all of them are in use.
+/// Maximum time that a read waits for a connection when all connections are in use.
 const READER_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// Interval at which a closing node checks whether a database is still being built.
-const BUILDING_CHECK_INTERVAL: Duration = Duration::from_millis(5);
+/// How often a node that is shutting down checks whether a new generation is still being written.
+const PENDING_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The databases of one node: the current one, and those that are being built or still read.
+/// A node's current database, and the generations that are still being written or read.
 pub struct Databases {
     generations: Mutex<GenerationStore>,
-    readers: Arc<Readers>,
+    readers: Arc<ReaderPool>,
     forks: Arc<ForkPool>,
-    options: Options,
-    compresses: bool,
+    options: DatabaseOptions,
+    compresses_transfers: bool,
 }
 
 impl Databases {
-    /// Opens the current generation, or creates the first.
+    /// Opens the current generation, or creates the first one.
     ///
     /// # Errors
     ///
-    /// [`Error::Sqlite`] for files that are not ours, or cannot be opened.
+    /// Returns [`Error::Sqlite`] if the files cannot be opened or were not written by Quorlite.
     pub(crate) fn open(config: &Config, runner: Runner) -> Result<Self, Error> {
         let removal = match runner {
-            Runner::Threads => FileRemover::InPieces,
-            Runner::Inline => FileRemover::AtOnce,
+            Runner::Threads => FileRemover::Incremental,
+            Runner::Inline => FileRemover::Immediate,
         };
         let generations = GenerationStore::open_with(&config.dir, removal)?;
-        let options = Options {
+        let options = DatabaseOptions {
             foreign_keys: config.foreign_keys,
-            extensions: Extensions::open(config.extensions.clone(), &config.dir.join(EXTENSIONS_FOLDER))?,
+            extensions: Extensions::open(config.extensions.clone(), &config.dir.join(EXTENSIONS_DIR))?,
             limits: config.limits,
-            ..Options::default()
+            ..DatabaseOptions::default()
         };
-        let readers_options = ReadersOptions {
+        let readers_options = ReaderPoolOptions {
             connections_max: config.readers_max,
             idle_max: READERS_IDLE_MAX,
             wait_max: READER_WAIT_MAX,
             read_age_max: config.read_age_max,
-            ..ReadersOptions::default()
+            ..ReaderPoolOptions::default()
         };
-        let readers = Readers::new(
+        let readers = ReaderPool::new(
             generations.current().clone(),
             options.clone(),
             readers_options,
@@ -79,31 +81,31 @@ impl Databases {
             forks: Arc::new(ForkPool::new(readers.clone(), options.clone(), fork_limits)),
             readers,
             options,
-            compresses: config.compresses_databases,
+            compresses_transfers: config.compresses_databases,
         })
     }
 
     /// Returns the options with which every connection is opened.
-    pub fn options(&self) -> &Options {
+    pub fn options(&self) -> &DatabaseOptions {
         &self.options
     }
 
-    /// Returns whether databases are compressed on their way to other nodes.
-    pub(crate) fn compresses(&self) -> bool {
-        self.compresses
+    /// Returns whether databases are compressed when they are sent to other nodes.
+    pub(crate) fn compresses_transfers(&self) -> bool {
+        self.compresses_transfers
     }
 
-    /// Returns the extensions that this node offers, and those in force.
+    /// Returns the available and enabled extensions.
     pub(crate) fn extensions(&self) -> &Extensions {
         &self.options.extensions
     }
 
     /// Returns the clock that readers use.
-    pub(crate) fn clock(&self) -> Clock {
+    pub(crate) fn clock(&self) -> MonotonicClock {
         Arc::new(Instant::now)
     }
 
-    /// Returns the current generation. Its folder stays as long as the result is held.
+    /// Returns the current generation. Its directory is not deleted while the returned handle exists.
     pub fn current(&self) -> Generation {
         self.generations.lock().current().clone()
     }
@@ -113,68 +115,65 @@ impl Databases {
         self.generations.lock().current().database()
     }
 
-    /// Returns the folder of all generations.
-    pub(crate) fn home_folder(&self) -> PathBuf {
-        self.generations.lock().current().home().to_owned()
+    /// Returns the directory that contains all generations.
+    pub(crate) fn generations_dir(&self) -> PathBuf {
+        self.generations.lock().current().db_dir().to_owned()
     }
 
-    /// Returns the readers of the current generation.
-    pub(crate) fn readers(&self) -> Arc<Readers> {
+    /// Returns the pool of read-only connections to the current generation.
+    pub(crate) fn readers(&self) -> Arc<ReaderPool> {
         self.readers.clone()
     }
 
-    /// Returns the forks of the current generation.
+    /// Returns the pool of forks of the current generation. A fork is a private copy-on-write view of the database, in
+    /// which an interactive transaction runs.
     pub(crate) fn forks(&self) -> Arc<ForkPool> {
         self.forks.clone()
     }
 
-    /// Creates an empty folder for the next database.
-    ///
-    /// # Errors
-    ///
-    /// [`sqlite::Error::Io`].
-    pub(crate) fn begin(&self) -> Result<Building, sqlite::Error> {
-        self.generations.lock().begin()
+    /// Creates an empty directory for the next generation.
+    pub(crate) fn begin_generation(&self) -> Result<PendingGeneration, sqlite::Error> {
+        self.generations.lock().begin_generation()
     }
 
-    /// Waits until no database is being built. One whose transfer was given up goes on until its current step ends.
-    pub(crate) async fn until_built(&self) {
+    /// Waits until no new generation is being written. A canceled transfer keeps writing to its generation until its
+    /// current step ends.
+    pub(crate) async fn wait_for_pending_generations(&self) {
         while self.generations.lock().is_building() {
-            tokio::time::sleep(BUILDING_CHECK_INTERVAL).await;
+            tokio::time::sleep(PENDING_POLL_INTERVAL).await;
         }
     }
 
-    /// Makes `building` the current generation, durably. The caller must have the writer reopened.
+    /// Durably makes `pending` the current generation. The caller must reopen the writer.
     ///
     /// # Errors
     ///
-    /// A failed flush, after which the process must stop (D5).
-    pub fn switch(&self, building: Building) -> Result<Switched, sqlite::Error> {
+    /// Fails if an fsync fails. The process must then exit (D5).
+    pub fn switch(&self, pending: PendingGeneration) -> Result<GenerationSwitch, sqlite::Error> {
         let previous = self.current();
-        let current = self.generations.lock().switch(building)?;
+        let current = self.generations.lock().switch(pending)?;
         self.readers.switch(current.clone());
-        Ok(Switched { current, previous })
+        Ok(GenerationSwitch { current, previous })
     }
 
-    /// Makes `building` the current generation, like [`Self::switch`], but keeps the previous database, which cannot be
-    /// opened. Returns the new generation and the folder that holds the previous database.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::switch`].
-    pub(crate) fn set_aside(&self, building: Building) -> Result<(Generation, PathBuf), sqlite::Error> {
-        let (generation, aside) = self.generations.lock().set_aside(building)?;
+    /// Like [`Self::switch`], but keeps the files of the previous database instead of deleting them. Used when that
+    /// database is unusable. Returns the new generation and the directory that now contains the previous database.
+    pub(crate) fn switch_keeping_previous(
+        &self,
+        pending: PendingGeneration,
+    ) -> Result<(Generation, PathBuf), sqlite::Error> {
+        let (generation, previous_dir) = self.generations.lock().replace_corrupt(pending)?;
         self.readers.switch(generation.clone());
-        Ok((generation, aside))
+        Ok((generation, previous_dir))
     }
 }
 
-/// Runs blocking work: off the runtime in production, in place in the simulator.
+/// Runs blocking work on Tokio's blocking pool, or inline in the simulator.
 ///
 /// # Errors
 ///
-/// [`Error::Stopped`] when the runtime is shutting down.
-pub(crate) async fn blocking<R: Send + 'static>(
+/// Returns [`Error::Stopped`] if `work` panics or the runtime is shutting down.
+pub(crate) async fn run_blocking<R: Send + 'static>(
     runner: Runner,
     work: impl FnOnce() -> R + Send + 'static,
 ) -> Result<R, Error> {
@@ -186,20 +185,17 @@ pub(crate) async fn blocking<R: Send + 'static>(
     }
 }
 
-/// Runs work that takes long, like [`blocking`], but with a lower priority than apply and requests.
-///
-/// # Errors
-///
-/// As [`blocking`].
-pub(crate) async fn behind<R: Send + 'static>(
+/// Like [`run_blocking`], but runs `work` at a lower thread priority than apply and client requests. Use this for
+/// long-running work.
+pub(crate) async fn run_low_priority<R: Send + 'static>(
     runner: Runner,
     work: impl FnOnce() -> R + Send + 'static,
 ) -> Result<R, Error> {
     let work = move || {
         if runner == Runner::Threads {
-            step_back(Work::Query);
+            lower_thread_priority(BackgroundWork::Query);
         }
         work()
     };
-    blocking(runner, work).await
+    run_blocking(runner, work).await
 }

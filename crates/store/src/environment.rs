@@ -1,4 +1,9 @@
-//! Defines what a node takes from outside: disk, network, time, randomness and threads. Compares the nodes' clocks.
+//! The dependencies that are injected into a node: disk, network, time, randomness and threads.
+//!
+//! The server provides real implementations. The simulator provides deterministic ones and runs all work inline, so
+//! both execute the same node code.
+//!
+//! This module also contains the runtime for database transfers, and clock skew detection.
 
 pub mod crash_guard;
 
@@ -11,15 +16,15 @@ use std::{future, io, thread};
 use net::Dial;
 use parking_lot::Mutex;
 use sqlite::limits::STACK_BYTES;
-use sqlite::read::scheduler::{Work, step_back};
+use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
 use tokio::runtime::{Builder, Handle};
 use tracing::{info, warn};
 
 use crate::environment::crash_guard::CrashGuard;
 use crate::error::Error;
-use crate::member::{Member, NodeId, Peer};
+use crate::member::{ClusterMember, NodeId, Peer};
 
-pub use net::{BoxFuture, Channel, Duplex, FRAME_BYTES_MAX, FRAMES_MAX};
+pub use net::{BoxFuture, Channel, Duplex, FRAME_BYTES_MAX, QUEUED_FRAMES_MAX};
 
 #[cfg(test)]
 pub(crate) mod tests;
@@ -30,261 +35,270 @@ pub struct Environment {
     /// Connections to peers.
     pub transport: Arc<dyn Transport>,
     /// The disk that stores the log.
-    pub disk: Arc<dyn log::Disk>,
+    pub disk: Arc<dyn log::LogDisk>,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
     /// The source of random numbers.
     pub random: Arc<dyn Random>,
-    /// The way in which apply and the flushes of the log run.
+    /// Whether the node applies entries and fsyncs its log on dedicated threads, or inline on the async runtime.
     pub runner: Runner,
     /// The machine on which the node runs.
-    pub machine: Machine,
-    /// Finds entries that end the process. Code that ends it for another reason must call [`CrashGuard::expect_end`]
-    /// first.
-    pub guard: Arc<CrashGuard>,
+    pub machine: HostMachine,
+    /// Detects entries that crash the process. Code that exits the process for any other reason must call
+    /// [`CrashGuard::expect_exit`] first.
+    pub crash_guard: Arc<CrashGuard>,
 }
 
-/// Opens connections to peers: ordered streams of frames, by channel.
+/// Opens connections to peers. Each connection is an ordered stream of frames on one channel.
 ///
-/// The server's are TCP, and the simulator has its own. Neither looks into a frame.
+/// The server uses TCP and the simulator uses a simulated network. Neither inspects the frames.
 pub trait Transport: Send + Sync + 'static {
-    /// Connects to `peer`. The other side receives the channel and a [`Duplex`] of its own.
+    /// Opens a connection to `peer` on `channel`, and returns the local end.
     ///
-    /// # Errors
-    ///
-    /// Any failure to connect. The caller decides whether and when to try again.
+    /// Does not retry. The caller decides whether and when to try again.
     fn connect(&self, peer: &Peer, channel: Channel) -> BoxFuture<'static, io::Result<Duplex>>;
 
-    /// Sets the cluster that this node belongs to from now on. Connections name it to peers.
-    fn belong_to(&self, _cluster: u64) {}
+    /// Sets this node's cluster ID, which new connections present to peers.
+    fn set_cluster_id(&self, _cluster: u64) {}
 }
 
-/// Every [`Dial`] reaches peers at their addresses.
+/// Any [`Dial`] implementation is a transport that connects to a peer's address.
 impl<T: Dial> Transport for T {
     fn connect(&self, peer: &Peer, channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
         self.dial(&peer.address, channel)
     }
 
-    fn belong_to(&self, cluster: u64) {
-        Dial::belong_to(self, cluster);
+    fn set_cluster_id(&self, cluster: u64) {
+        Dial::set_cluster_id(self, cluster);
     }
 }
 
 /// The wall clock.
 pub trait Clock: Send + Sync + 'static {
-    /// Returns the microseconds since 1970 UTC.
+    /// Returns the current time in microseconds since the Unix epoch.
     fn now_us(&self) -> i64;
 
-    /// Returns the duration of a flush of the log where time is simulated ([`Runner::Inline`]). `draw` may be any
-    /// number.
-    fn flush_time(&self, draw: u64) -> Duration {
-        Duration::from_micros(100 + draw % 2_000)
+    /// Returns the simulated duration of a log fsync, derived from the arbitrary number `random`. Only used with
+    /// [`Runner::Inline`].
+    fn simulated_flush_delay(&self, random: u64) -> Duration {
+        Duration::from_micros(100 + random % 2_000)
     }
 
-    /// Returns the time between the last reply of apply and the moment at which consensus receives it, where time is
-    /// simulated.
-    fn apply_time(&self) -> Duration {
+    /// Returns the simulated delay between sending the last client reply for a batch of entries and notifying Raft that
+    /// the batch is applied. Always zero outside the simulator and tests.
+    fn simulated_apply_delay(&self) -> Duration {
         Duration::ZERO
     }
 }
 
-/// A source of random numbers, for stamps, incarnations and boots.
+/// A source of random numbers, e.g. for node identities and for the seed of SQL's `random()` in each write.
 pub trait Random: Send + Sync + 'static {
-    /// Returns the next number, uniform over all of `u64`.
+    /// Returns a uniformly distributed random number.
     fn next(&self) -> u64;
 }
 
-/// The way in which apply and the flushes of the log run.
+/// Where a node runs its blocking work, such as applying entries and fsyncing the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Runner {
-    /// Threads of their own: production.
+    /// On dedicated threads. Used in production.
     Threads,
-    /// Tasks on the current runtime, one step at a time: the simulator.
+    /// As tasks on the current runtime, one step at a time. Used by the simulator.
     Inline,
 }
 
-/// The machine on which a process runs.
+/// Properties of the machine that the process runs on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Machine {
-    /// Text that differs after each boot of the machine.
-    pub boot: String,
-    /// Bytes of memory that the process may use.
-    pub memory: u64,
+pub struct HostMachine {
+    /// An identifier that changes with every reboot.
+    pub boot_id: String,
+    /// Memory available to the process, in bytes.
+    pub memory_bytes: u64,
 }
 
-/// Opens the folder of the log in the data directory `dir` on a real file system, and creates it if it is missing.
-///
-/// # Errors
-///
-/// [`Error::Io`] when it cannot be created.
-pub fn log_disk(dir: &Path) -> Result<Arc<dyn log::Disk>, Error> {
+/// Opens the log directory inside the data directory `dir` on the real file system, creating it if necessary.
+pub fn open_log_disk(dir: &Path) -> Result<Arc<dyn log::LogDisk>, Error> {
     match log::FsDisk::new(dir.join("log")) {
         Ok(disk) => Ok(Arc::new(disk)),
         Err(source) => Err(Error::Io {
-            what: format!("create data directory {}", dir.display()),
+            what: format!("could not create data directory {}", dir.display()),
             source,
         }),
     }
 }
 
-/// The runtime for transfers of whole databases, on threads of low priority; started when it is first needed.
+/// The low-priority runtime for database transfers, started on first use.
 ///
-/// Copies and checksums of a gigabyte take seconds of processor time at both ends. On the threads that serve requests,
-/// they would delay those. The whole process shares one such runtime, as it shares the processors.
+/// Copying and checksumming a gigabyte takes seconds of CPU time at both ends, which would delay client requests if it
+/// ran on their threads. All nodes in a process share this runtime, since they also share the CPUs.
 static TRANSFER_RUNTIME: LazyLock<Option<Handle>> = LazyLock::new(|| {
     start_transfer_runtime()
-        .inspect_err(|error| warn!(%error, "databases on their way share their threads with requests"))
+        .inspect_err(|error| warn!(%error, "could not start background thread for database transfers; transfers will share threads with client \
+             requests"))
         .ok()
 });
 
-/// Starts the runtime on a thread that we create ourselves: tokio panics if the operating system refuses one.
+/// Starts the transfer runtime. The runtime's thread is spawned here rather than by Tokio, so that a failure to spawn
+/// it is an error instead of a panic.
 fn start_transfer_runtime() -> io::Result<Handle> {
     let runtime = Builder::new_current_thread()
         .thread_name("transfer")
         .thread_stack_size(STACK_BYTES)
-        .on_thread_start(|| step_back(Work::Transfer))
+        .on_thread_start(|| lower_thread_priority(BackgroundWork::Transfer))
         .enable_all()
         .build()?;
     let handle = runtime.handle().clone();
     let thread = thread::Builder::new().name("transfer".to_owned());
     thread.stack_size(STACK_BYTES).spawn(move || {
-        step_back(Work::Transfer);
+        lower_thread_priority(BackgroundWork::Transfer);
         runtime.block_on(future::pending::<()>());
     })?;
     Ok(handle)
 }
 
-/// Returns the runtime for transfers of whole databases.
-pub fn runtime() -> Handle {
+/// Returns the low-priority runtime for database transfers, or the current runtime if it could not be started.
+pub fn transfer_runtime() -> Handle {
     TRANSFER_RUNTIME.clone().unwrap_or_else(Handle::current)
 }
 
-/// Runs blocking work of a transfer: on [`runtime`] in production, in place in the simulator.
+/// Runs a blocking transfer step on [`transfer_runtime`], or inline in the simulator.
 ///
 /// # Errors
 ///
-/// [`Error::Stopped`] when the work panicked.
-pub(crate) async fn blocking<R: Send + 'static>(
+/// Returns [`Error::Stopped`] if `work` panics.
+pub(crate) async fn run_transfer_step<R: Send + 'static>(
     runner: Runner,
     work: impl FnOnce() -> R + Send + 'static,
 ) -> Result<R, Error> {
     match runner {
         Runner::Inline => Ok(work()),
-        Runner::Threads => runtime()
+        Runner::Threads => transfer_runtime()
             .spawn_blocking(work)
             .await
             .map_err(|error| Error::Stopped(error.to_string())),
     }
 }
 
-/// Difference to the clock in the middle above which a clock counts as wrong.
-const APART_US: i64 = 1_000_000;
+/// A clock counts as skewed if it differs from the median clock by more than this.
+const SKEW_MAX_US: i64 = 1_000_000;
 
-/// Maximum time in which a peer must answer for its clock to be compared. After a slower answer the difference is too
-/// uncertain.
-const ANSWER_MAX_US: i64 = 500_000;
+/// Maximum round-trip time for measuring a peer's clock offset. Slower responses make the estimate too imprecise.
+const ROUND_TRIP_MAX_US: i64 = 500_000;
 
-/// This node's clock, and the differences to the clocks of the other nodes.
+/// This node's clock, and its offsets from the other nodes' clocks.
 ///
-/// A write gets the time of the node that leads, so a wrong clock shows in the data. Nodes send each other the time
-/// when they compare their databases. The clock in the middle counts as right.
-pub(crate) struct Clocks {
-    own: Arc<dyn Clock>,
-    /// Microseconds by which each node's clock was ahead of this node's clock when the node last answered.
-    ahead_us: Mutex<BTreeMap<NodeId, i64>>,
-    /// Nodes whose clocks are wrong, by name, and the microseconds by which each is ahead of the clock in the middle.
-    apart_us: Mutex<BTreeMap<String, i64>>,
+/// Writes are stamped with the leader's time, so a skewed clock ends up in the data. Nodes exchange their current time
+/// along with their state hashes, and treat the median clock as correct.
+pub(crate) struct ClockMonitor {
+    local: Arc<dyn Clock>,
+    /// How far each node's clock was ahead of this node's clock when that node last responded, in microseconds.
+    offsets_us: Mutex<BTreeMap<NodeId, i64>>,
+    /// The nodes with skewed clocks, by name, and how far each is ahead of the median clock.
+    skews_us: Mutex<BTreeMap<String, i64>>,
 }
 
-impl Clocks {
-    pub(crate) fn new(own: Arc<dyn Clock>) -> Self {
+impl ClockMonitor {
+    pub(crate) fn new(local: Arc<dyn Clock>) -> Self {
         Self {
-            own,
-            ahead_us: Mutex::default(),
-            apart_us: Mutex::default(),
+            local,
+            offsets_us: Mutex::default(),
+            skews_us: Mutex::default(),
         }
     }
 
-    /// Returns the microseconds since 1970 UTC by this node's clock.
+    /// Returns this node's current time in microseconds since the Unix epoch.
     pub(crate) fn now_us(&self) -> i64 {
-        self.own.now_us()
+        self.local.now_us()
     }
 
-    /// Returns [`Clock::apply_time`] of this node's clock.
-    pub(crate) fn apply_time(&self) -> Duration {
-        self.own.apply_time()
+    /// Returns [`Clock::simulated_apply_delay`] of this node's clock.
+    pub(crate) fn simulated_apply_delay(&self) -> Duration {
+        self.local.simulated_apply_delay()
     }
 
-    /// Returns the microseconds by which another clock is ahead of this node's. That clock was asked for its time at
-    /// `asked_us`, and its answer `told_us` has just arrived. Returns `None` if the answer took too long or holds no
-    /// time.
-    pub(crate) fn ahead_us(&self, asked_us: i64, told_us: i64) -> Option<i64> {
-        let took = self.now_us().saturating_sub(asked_us);
-        let is_known = told_us != 0 && (0..=ANSWER_MAX_US).contains(&took);
-        is_known.then(|| told_us.saturating_sub(asked_us + took / 2))
+    /// Estimates how far a peer's clock is ahead of this node's clock, assuming that the peer read its clock halfway
+    /// through the round trip.
+    ///
+    /// The request was sent at `sent_us`, and the response containing `peer_us` has just arrived. Returns `None` if the
+    /// response was too slow or contains no time.
+    pub(crate) fn estimate_peer_offset_us(&self, sent_us: i64, peer_us: i64) -> Option<i64> {
+        let round_trip_us = self.now_us().saturating_sub(sent_us);
+        let is_measurable = peer_us != 0 && (0..=ROUND_TRIP_MAX_US).contains(&round_trip_us);
+        is_measurable.then(|| peer_us.saturating_sub(sent_us + round_trip_us / 2))
     }
 
-    /// Returns the nodes whose clocks are wrong, and by how many microseconds each is ahead.
-    pub(crate) fn apart_us(&self) -> Vec<(String, i64)> {
-        let apart = self.apart_us.lock();
-        apart.iter().map(|(name, ahead)| (name.clone(), *ahead)).collect()
-    }
-
-    /// Stores the microseconds by which clocks are ahead of the clock of `me`, and logs which clocks are wrong. A node
-    /// that did not answer keeps its last value.
-    pub(crate) fn compare(&self, me: NodeId, members: &[Member], heard: impl Iterator<Item = (NodeId, i64)>) {
-        let apart = {
-            let mut ahead = self.ahead_us.lock();
-            ahead.extend(heard);
-            ahead.insert(me, 0);
-            ahead.retain(|id, _| members.iter().any(|member| member.peer.id == *id));
-            wrong_clocks(&ahead, members)
-        };
-        let mut known = self.apart_us.lock();
-        for (node, ahead_us) in apart.iter().filter(|(node, _)| !known.contains_key(*node)) {
-            warn!(%node, by = offset_text(*ahead_us), "a node's clock is wrong: writes get its time while it leads");
-        }
-        for node in known.keys().filter(|node| !apart.contains_key(*node)) {
-            info!(%node, "a node's clock is right again");
-        }
-        *known = apart;
-    }
-
-    /// Logs that the time of writes has gone back at `index`, and which clock was probably wrong.
-    pub(crate) fn note_step_back(&self, index: u64, before_us: i64, now_us: i64) {
-        let apart = self.apart_us();
-        let names: Vec<String> = apart
+    /// Returns the nodes with skewed clocks, and how many microseconds each is ahead of the median.
+    pub(crate) fn skews_us(&self) -> Vec<(String, i64)> {
+        let skews = self.skews_us.lock();
+        skews
             .iter()
-            .map(|(node, ahead_us)| format!("{node} ({})", offset_text(*ahead_us)))
-            .collect();
-        let wrong = if !names.is_empty() {
-            names.join(", ")
-        } else if self.ahead_us.lock().len() > 1 {
-            "that of the leader before, or of this one".to_owned()
-        } else {
-            "this node's, at the write before".to_owned()
+            .map(|(name, offset_us)| (name.clone(), *offset_us))
+            .collect()
+    }
+
+    /// Stores the newly `measured` offsets of other clocks from the clock of this node (`me`). Logs when a clock
+    /// becomes skewed or recovers. A member that is missing from `measured` keeps its previous offset.
+    pub(crate) fn update_offsets(
+        &self,
+        me: NodeId,
+        members: &[ClusterMember],
+        measured: impl Iterator<Item = (NodeId, i64)>,
+    ) {
+        let skews = {
+            let mut offsets = self.offsets_us.lock();
+            offsets.extend(measured);
+            offsets.insert(me, 0);
+            offsets.retain(|id, _| members.iter().any(|member| member.peer.id == *id));
+            find_skewed_clocks(&offsets, members)
         };
-        let by = offset_text(before_us.saturating_sub(now_us));
-        warn!(index, by, wrong, "the time of writes goes back: a clock was wrong");
+        let mut known = self.skews_us.lock();
+        for (node, offset_us) in skews.iter().filter(|(node, _)| !known.contains_key(*node)) {
+            warn!(%node, by = format_offset(*offset_us), "clock skew detected; if the skewed node is the leader, write timestamps will come from its clock");
+        }
+        for node in known.keys().filter(|node| !skews.contains_key(*node)) {
+            info!(%node, "clock skew resolved");
+        }
+        *known = skews;
+    }
+
+    /// Logs that write timestamps went backward at `index`, from `before_us` to `now_us`. The message names the node
+    /// whose clock is the likely cause.
+    pub(crate) fn warn_time_went_backward(&self, index: u64, before_us: i64, now_us: i64) {
+        let skews = self.skews_us();
+        let names: Vec<String> = skews
+            .iter()
+            .map(|(node, offset_us)| format!("{node} ({})", format_offset(*offset_us)))
+            .collect();
+        let suspect = if !names.is_empty() {
+            names.join(", ")
+        } else if self.offsets_us.lock().len() > 1 {
+            "the previous or current leader".to_owned()
+        } else {
+            "this node's clock at the time of the previous write".to_owned()
+        };
+        let by = format_offset(before_us.saturating_sub(now_us));
+        warn!(
+            index,
+            by, suspect, "write timestamps went backward because of clock skew"
+        );
     }
 }
 
-/// Returns the nodes whose clocks are wrong, if the one in the middle is right.
-fn wrong_clocks(ahead: &BTreeMap<NodeId, i64>, members: &[Member]) -> BTreeMap<String, i64> {
-    let mut sorted: Vec<i64> = ahead.values().copied().collect();
+/// Returns the nodes whose clocks differ too much from the median clock.
+fn find_skewed_clocks(ahead_us: &BTreeMap<NodeId, i64>, members: &[ClusterMember]) -> BTreeMap<String, i64> {
+    let mut sorted: Vec<i64> = ahead_us.values().copied().collect();
     sorted.sort_unstable();
-    let middle = sorted.get(sorted.len().saturating_sub(1) / 2).copied().unwrap_or(0);
-    let name = |id: &NodeId| members.iter().find(|member| member.peer.id == *id);
-    ahead
+    let median = sorted.get(sorted.len().saturating_sub(1) / 2).copied().unwrap_or(0);
+    let find_member = |id: &NodeId| members.iter().find(|member| member.peer.id == *id);
+    ahead_us
         .iter()
-        .map(|(id, ahead)| (id, ahead.saturating_sub(middle)))
-        .filter(|(_, ahead)| ahead.saturating_abs() > APART_US)
-        .filter_map(|(id, ahead)| Some((name(id)?.peer.name.clone(), ahead)))
+        .map(|(id, ahead_us)| (id, ahead_us.saturating_sub(median)))
+        .filter(|(_, ahead_us)| ahead_us.saturating_abs() > SKEW_MAX_US)
+        .filter_map(|(id, ahead_us)| Some((find_member(id)?.peer.name.clone(), ahead_us)))
         .collect()
 }
 
-/// Formats a difference between clocks, such as `+30s` or `-1.5s`.
-fn offset_text(us: i64) -> String {
+/// Formats a clock offset, e.g. `+30s` or `-1.5s`.
+fn format_offset(us: i64) -> String {
     let sign = if us < 0 { '-' } else { '+' };
     let milliseconds = us.unsigned_abs() / 1000;
     format!("{sign}{:?}", Duration::from_millis(milliseconds))

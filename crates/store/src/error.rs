@@ -1,186 +1,191 @@
-//! Lists the errors of the store: one variant for each case that a caller handles differently.
+//! The store's error type, and what each error implies about the outcome of a write (D9).
 
 use std::io;
 use std::path::PathBuf;
 
 use crate::member::Peer;
 
-/// An error of the store.
+/// An error returned by the store. If a write fails with one of these errors, [`Error::outcome`] reports whether the
+/// write may have taken effect.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// This node does not lead. The request was certainly not appended.
+    /// This node is not the leader. The request was definitely not appended.
     #[error("not leader")]
     NotLeader {
-        /// The leader, if it is known.
+        /// The current leader, if known.
         leader: Option<Peer>,
     },
-    /// Leadership was lost after the append: the outcome is unknown.
+    /// This node lost leadership after appending the request. The outcome is unknown.
     #[error("leadership lost while committing log")]
     LeadershipLost,
-    /// The request was appended, but not applied in time: the outcome is unknown.
+    /// The request was appended but not applied before the timeout. The outcome is unknown.
     #[error("timed out waiting for the entry to be applied")]
-    Unconfirmed,
-    /// The request was certainly not appended in time.
+    ApplyTimeout,
+    /// The request timed out before it could be queued. It was definitely not appended.
     #[error("timed out enqueuing operation")]
-    Enqueue,
-    /// Leadership is being handed over. The request was certainly not appended.
+    EnqueueTimeout,
+    /// A leadership transfer is in progress. The request was definitely not appended.
     #[error("leadership transfer in progress")]
-    Transferring,
-    /// The node has more work than it may queue. The request was certainly not appended.
+    TransferInProgress,
+    /// One of the node's queues is full. The request was definitely not appended.
     #[error("overloaded: {0}")]
     Overloaded(&'static str),
-    /// The disk is nearly full. The request was certainly not appended.
-    #[error("disk nearly full: {free} bytes free, writes are refused below {watermark}; free some space")]
+    /// The disk is nearly full. The request was definitely not appended.
+    #[error("disk nearly full: {free} bytes free, but writes require at least {watermark}; free some disk space")]
     DiskFull {
-        /// Number of free bytes.
+        /// Free disk space, in bytes.
         free: u64,
-        /// Number of free bytes below which writes are refused.
+        /// Minimum free disk space for accepting writes, in bytes.
         watermark: u64,
     },
-    /// Apply waits for free space. The request was certainly not appended.
+    /// Apply is paused, e.g. until disk space is available. The request was definitely not appended.
     #[error("{0}")]
-    Waiting(String),
-    /// This node's database differs from a majority's, or is damaged. The node serves nothing until the database is
-    /// replaced.
-    #[error("this node is in quarantine and serves nothing until it is re-seeded: {0}")]
+    ApplyPaused(String),
+    /// This node's database is corrupt or has diverged from the majority. The node serves no requests until it has
+    /// resynced.
+    #[error("this node is in quarantine and serves no requests until it has resynced: {0}")]
     Quarantined(String),
-    /// This node went into quarantine before it could answer; the outcome of the write is unknown.
+    /// This node entered quarantine after appending the write but before responding. The outcome is unknown.
     #[error(
-        "this node went into quarantine before it could answer; the write may or may not take effect, on the others: {0}"
+        "this node entered quarantine before it could respond; the write may or may not take effect on the other \
+         nodes: {0}"
     )]
-    Overtaken(String),
+    QuarantinedDuringWrite(String),
     /// The node is not open yet.
     #[error("store not open")]
     NotOpen,
     /// The node has not yet applied all entries that were committed when it started.
     #[error("store not ready")]
     NotReady,
-    /// The data is older than the read allows.
+    /// The local data is older than the read's freshness bound allows.
     #[error("stale read")]
-    Stale,
-    /// The index that a read waited for was not applied in time.
+    StaleRead,
+    /// A read timed out waiting for an entry to be applied. The message is rqlite's, which clients may depend on. "fsm"
+    /// is rqlite's term for the state machine.
     #[error("index {index}: timeout waiting for fsm")]
     ReadTimeout {
-        /// The index.
+        /// The log index that the read waited for.
         index: u64,
     },
-    /// A read could not confirm leadership with a majority.
+    /// A read could not confirm leadership with a quorum.
     #[error("failed to verify leader: {0}")]
-    Unverified(String),
-    /// A membership change was refused.
+    LeaderUnverified(String),
+    /// A membership change was rejected.
     #[error("{0}")]
     Membership(String),
-    /// No node has this name.
+    /// No member has the given name.
     #[error("node not found in cluster")]
     UnknownNode,
-    /// The target of a transfer already leads.
+    /// The target of a leadership transfer is already the leader.
     #[error("cannot step down to the current Leader")]
     AlreadyLeader,
-    /// There is no other node to hand leadership to.
+    /// There is no other node to transfer leadership to.
     #[error("cannot find peer")]
     NoPeer,
     /// The request is too large for one log entry.
-    #[error("request of {bytes} bytes is too large: the limit is {limit}; split it into several")]
+    #[error("request of {bytes} bytes is too large: the limit is {limit}; split it into smaller requests")]
     TooLarge {
-        /// Size of the request: its encoding, and some bytes for each statement and parameter.
+        /// Size of the request: its encoded length plus an overhead per statement and parameter.
         bytes: usize,
-        /// The limit.
+        /// Maximum request size, in bytes.
         limit: usize,
     },
     /// The entry cannot be skipped.
-    #[error("entry {index} {what}: only one that is committed and still waits, or runs, can be skipped")]
+    #[error("entry {index} {what}: only a committed entry that is still waiting or running can be skipped")]
     Unskippable {
         /// Index of the entry.
         index: u64,
-        /// The reason why the entry cannot be skipped.
+        /// Why the entry cannot be skipped.
         what: &'static str,
     },
-    /// The entry that is to be skipped may have taken effect.
+    /// Skipping the entry is unsafe because it may already have taken effect.
     #[error(
-        "entry {index} may have taken effect, and whoever sent it may have been told so: {}. Let it run, or skip it all the \
-         same, with force: /quorlite/skip?index={index}&force",
+        "entry {index} may already have taken effect and been acknowledged to its client: {}; let it finish, or \
+         force the skip with /quorlite/skip?index={index}&force",
         voters.join(", ")
     )]
-    Doubtful {
+    UnsafeSkip {
         /// Index of the entry.
         index: u64,
-        /// Voters that have applied the entry or do not answer, each with the reason.
+        /// The voters that have applied the entry or are unreachable, each described by its name and the reason, e.g.
+        /// `c has applied it`.
         voters: Vec<String>,
     },
-    /// The entry that is to be tried again is not held.
-    #[error("entry {index} is not held by this node: /status tells what waits as store.raft.apply_waits_for")]
-    NotHeld {
+    /// A retry was requested for an entry that is not blocked.
+    #[error("entry {index} is not blocked on this node; see store.raft.apply_wait_reason in /status")]
+    EntryNotBlocked {
         /// Index of the entry.
         index: u64,
     },
-    /// A transaction's first write came after another client had changed what the transaction has read. Nothing of it took
-    /// effect, and it is over.
+    /// The transaction read data that another client changed before the transaction's first write. The transaction is
+    /// rolled back.
     #[error(
-        "database is locked: other clients have changed what this transaction has read; run it again from its BEGIN"
+        "database is locked: another client changed data that this transaction has read; retry the transaction from \
+         BEGIN"
     )]
     TransactionConflict,
-    /// The transaction is over, for this reason.
+    /// The transaction was aborted for the given reason.
     #[error("transaction aborted: {0}")]
     TransactionAborted(String),
-    /// A transaction's turn to write did not come in time. Nothing of it took effect, and it is over.
-    #[error("database is locked: another transaction has its turn to write; try again")]
+    /// The transaction timed out waiting for the write lock, and is rolled back.
+    #[error("database is locked: another transaction holds the write lock; try again")]
     TransactionBusy,
-    /// The data directory is used by another process.
-    #[error("data directory {0} is used by another process: stop it, or choose another directory")]
-    Locked(PathBuf),
-    /// The data directory contains something that this release cannot or must not touch.
+    /// Another process has locked the data directory.
+    #[error("data directory {0} is used by another process; stop that process or choose another directory")]
+    DataDirLocked(PathBuf),
+    /// The data directory contains files that this version cannot use or must not modify.
     #[error("data directory {path}: {what}")]
-    Foreign {
-        /// The path.
+    InvalidDataDir {
+        /// The offending file or directory.
         path: PathBuf,
-        /// The problem that was found, and how to resolve it.
+        /// The problem, and how to resolve it.
         what: String,
     },
-    /// The node has stopped, or stopped itself to protect data; the outcome of a write is unknown.
+    /// The node was shut down, or stopped itself to protect data. The outcome of a write is unknown.
     #[error("node stopped: {0}")]
     Stopped(String),
-    /// The archive does not lead to the requested state.
+    /// The requested state cannot be restored from the log archive.
     #[error("{0}")]
     Archive(String),
     /// A file operation failed.
     #[error("{what}")]
     Io {
-        /// Operation and object.
+        /// The operation that failed, and its object.
         what: String,
-        /// The cause.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
-    /// The log failed.
+    /// The Raft log failed.
     #[error("log")]
     Log(#[from] log::Error),
-    /// SQLite failed as part of the node; the failure is not the result of a statement (D4).
+    /// SQLite failed for a reason that is local to this node. Such a failure is never the result of a statement (D4).
     #[error("database")]
     Sqlite(#[from] sqlite::Error),
 }
 
 impl Error {
-    /// Returns what is known about the effect of a write that failed with this error.
+    /// Returns what is known about the outcome of a write that failed with this error.
     pub fn outcome(&self) -> WriteOutcome {
         match self {
             Self::NotLeader { .. }
-            | Self::Enqueue
-            | Self::Transferring
+            | Self::EnqueueTimeout
+            | Self::TransferInProgress
             | Self::Overloaded(_)
             | Self::DiskFull { .. }
-            | Self::Waiting(_)
+            | Self::ApplyPaused(_)
             | Self::NotOpen
             | Self::Quarantined(_)
-            | Self::Unverified(_)
+            | Self::LeaderUnverified(_)
             | Self::NotReady => WriteOutcome::NotAppended,
             Self::LeadershipLost
-            | Self::Unconfirmed
-            | Self::Overtaken(_)
+            | Self::ApplyTimeout
+            | Self::QuarantinedDuringWrite(_)
             | Self::Stopped(_)
             | Self::Io { .. }
             | Self::Log(_)
             | Self::Sqlite(_) => WriteOutcome::Unknown,
-            Self::Stale
+            Self::StaleRead
             | Self::ReadTimeout { .. }
             | Self::Membership(_)
             | Self::UnknownNode
@@ -188,42 +193,46 @@ impl Error {
             | Self::NoPeer
             | Self::TooLarge { .. }
             | Self::Unskippable { .. }
-            | Self::Doubtful { .. }
-            | Self::NotHeld { .. }
+            | Self::UnsafeSkip { .. }
+            | Self::EntryNotBlocked { .. }
             | Self::TransactionConflict
             | Self::TransactionAborted(_)
             | Self::TransactionBusy
-            | Self::Locked(_)
+            | Self::DataDirLocked(_)
             | Self::Archive(_)
-            | Self::Foreign { .. } => WriteOutcome::Refused,
+            | Self::InvalidDataDir { .. } => WriteOutcome::Rejected,
         }
     }
 }
 
-/// The effect of a write that failed, as far as it is known (D9).
+/// What is known about the outcome of a failed write (D9).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteOutcome {
-    /// The write was not appended, and may be tried again.
+    /// The write was not appended, so it is safe to retry.
     NotAppended,
     /// The write may or may not have taken effect.
     Unknown,
-    /// The write was not appended, and would fail again unless it is changed.
-    Refused,
+    /// The request was rejected and had no effect. Unlike with `NotAppended`, the client must react to the error, e.g.
+    /// by changing the request or restarting its transaction.
+    Rejected,
 }
 
 impl From<statefile::Error> for Error {
     fn from(error: statefile::Error) -> Self {
         match error {
-            statefile::Error::Damaged { path, what } | statefile::Error::Newer { path, what } => {
-                Self::Foreign { path, what }
+            statefile::Error::Corrupt { path, what } | statefile::Error::NewerVersion { path, what } => {
+                Self::InvalidDataDir { path, what }
             }
-            statefile::Error::Io { what, source } => Self::Io { what, source },
+            statefile::Error::Io { what, source } => Self::Io {
+                what: format!("could not {what}"),
+                source,
+            },
         }
     }
 }
 
-/// Returns an error and its sources on one line.
-pub fn chain(error: &dyn std::error::Error) -> String {
+/// Formats an error and all of its sources on one line, separated by colons.
+pub fn error_chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(cause) = source {

@@ -1,21 +1,24 @@
-//! Finds replicas that differ: nodes compare hashes, a majority decides which database is wrong, and its node gets
-//! another.
+//! Divergence detection state: health reports, quarantine and database verification.
+//!
+//! Replicas that have applied the same entries should be identical (D3), but a bug or a bad disk can make them diverge.
+//! Nodes therefore compare hashes of their databases. For example, if two of three voters report the same content hash
+//! at index 1000 and the third reports a different one, the third node enters quarantine and resyncs from the leader.
 //!
 //! ```text
-//!  apply ──► effect hash at each 256th index ──┐
-//!  Verify entry ──► content hash, memory hash, ├─► state hashes ──► compared by all nodes ──► alarm, on every node
-//!                   SQLite's own check ────────┘                              │ the minority
+//!  apply ──► effect hash every 256 entries ──────┐
+//!  Verify entry ──► content hash, metadata hash, ├─► state hashes ──► compared by all nodes ──► alarm on every node
+//!                   SQLite's integrity check ────┘                            │ node in the minority
 //!                                                                             ▼
-//!    goes on ◄── another database in its place ◄── the leader's ◄── quarantine: nothing served, led or applied
+//!                            resume ◄── switch databases ◄── resync ◄── quarantine
 //! ```
 //!
 //! Invariants:
-//! * Only hashes of one kind and one index are compared. A majority of all voters decides; without one there is only an
-//!   alarm.
-//! * A node in quarantine votes and acknowledges entries, since its log is not affected. It serves no reads, sends its
-//!   database to no other node and applies nothing. If it leads, it hands leadership over.
-//! * A quarantine ends with the durable switch to another database, whenever a crash happens.
-//! * A database that another node sent has one vote together with its original, until a verification confirms it.
+//! * Only hashes of the same kind at the same index are compared. A majority of all voters decides which hash is
+//!   correct. Without a majority, the nodes only raise an alarm.
+//! * A quarantined node still votes and acknowledges entries, because its log is unaffected. It does not serve reads,
+//!   send its database to other nodes or apply entries. If it is the leader, it transfers leadership.
+//! * A quarantine ends atomically with the durable switch to another database, even if the node crashes.
+//! * A database that was received from another node shares one vote with its source until a verification confirms it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
@@ -24,21 +27,21 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use command::entry::Extension;
+use command::entry::ExtensionId;
 use parking_lot::Mutex;
 use prost::Message;
 use sqlite::limits::STACK_BYTES;
-use sqlite::read::scheduler::{Work, step_back};
-use sqlite::{Cancel, Content, Generation, SnapshotLimits, Verdict, Verified};
-use statefile::Format;
+use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
+use sqlite::{ContentSnapshot, Generation, IntegrityStatus, QueryCancelToken, SnapshotLimits, VerificationResult};
+use statefile::StateFileFormat;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::{debug, error, info, warn};
 
-use crate::apply::state_hash::{Kind, SOUND, StateHash, StateHashes, UNSOUND};
-use crate::database::{Databases, blocking};
+use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash, StateHashes};
+use crate::database::{Databases, run_blocking};
 use crate::environment::Runner;
-use crate::error::{Error, chain};
+use crate::error::{Error, error_chain};
 use crate::member::NodeId;
 
 #[cfg(test)]
@@ -48,54 +51,56 @@ mod tests {
     mod verify;
 }
 
-/// The result of comparing a node's database with those of other nodes, as far as it is known.
+/// The results of the consistency checks of a node's database so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DatabaseHealth {
-    /// The reason why this node is in quarantine; `None` if it is not.
+    /// Why this node is in quarantine, or `None` if it is not.
     pub quarantine: Option<String>,
-    /// Number of times that this process found the node in quarantine or put it there.
+    /// Number of times that this process has entered quarantine or started in it.
     pub quarantines: u64,
-    /// The reason for the last of these quarantines; empty if there was none.
+    /// The reason for the most recent quarantine, or empty if there was none.
     pub last_quarantine: String,
-    /// Number of alarms that this process has raised since replicas differ.
+    /// Number of divergence alarms that this process has raised.
     pub alarms: u64,
-    /// The text of the last alarm.
+    /// The message of the most recent alarm.
     pub last_alarm: Option<String>,
-    /// Earlier alarms, oldest first; as many as `ALARMS_KEPT` in `health` allows.
+    /// The messages of earlier alarms, oldest first. Only a limited number are kept.
     pub earlier_alarms: Vec<String>,
-    /// Number of databases that replaced this node's while it was in quarantine.
-    pub reseeds: u64,
-    /// The latest effect hash that is compared.
+    /// Number of resyncs that replaced this node's quarantined database.
+    pub resyncs: u64,
+    /// The latest effect hash, which covers the effects of all writes so far.
     pub effect: Option<StateHash>,
-    /// The latest content hash that is compared.
+    /// The latest content hash, which covers all user data in the database.
     pub content: Option<StateHash>,
-    /// The latest hash of the stored keys and loads, taken at the same time.
-    pub memory: Option<StateHash>,
-    /// The result of SQLite's own check, taken at the same time.
-    pub check: Option<StateHash>,
+    /// The metadata hash from the latest verification. It covers Quorlite's internal state: idempotency keys and
+    /// unfinished `/db/load` imports.
+    pub internal_state: Option<StateHash>,
+    /// The result of SQLite's integrity check from the latest verification.
+    pub integrity_check: Option<StateHash>,
 }
 
-/// Number of alarms whose text is kept: more than a cluster raises before somebody looks. Older ones are only in the
-/// log of the node.
-const ALARMS_KEPT: usize = 16;
+/// Number of alarm messages to keep, which should be enough to last until an operator investigates. Older alarms appear
+/// only in the node's log output.
+const ALARM_HISTORY_MAX: usize = 16;
 
-/// The health of this node's database, and the last reports of the other nodes. Shared by all tasks that compare or
-/// report them.
+/// The health of this node's database, and the latest reports from its peers. Shared by the tasks that compare replicas
+/// and report status.
 #[derive(Debug, Default)]
 pub(crate) struct ReplicaHealth {
-    /// The quarantine of this node.
     pub quarantine: Quarantine,
-    /// The state hashes of this node's database.
     pub state_hashes: Arc<StateHashes>,
-    /// Number of alarms raised by this process.
+    /// Number of divergence alarms that this process has raised.
     pub alarms: AtomicU64,
-    /// Number of databases that replaced this node's database in quarantine.
-    pub reseeds: AtomicU64,
+    /// Number of resyncs that replaced this node's quarantined database.
+    pub resyncs: AtomicU64,
+    /// Peer reports, alarm history and other state that changes rarely.
     state: Mutex<State>,
+    /// True while this node suspects its own database and therefore requests a cluster-wide verification. See
+    /// [`HealthReport::is_suspect`].
     is_suspect: AtomicBool,
     is_verifying: AtomicBool,
-    /// Set after spare processor time was not enough for a verification.
-    is_busy: AtomicBool,
+    /// Set once a verification at idle priority has timed out. Later verifications then run at a higher priority.
+    idle_verification_timed_out: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -103,56 +108,55 @@ struct State {
     peers: BTreeMap<NodeId, HealthReport>,
     /// The latest alarms, oldest first.
     alarms: VecDeque<String>,
-    /// The time at which this node last began to verify.
-    verified: Option<Instant>,
+    /// When this node last started a verification.
+    last_verification: Option<Instant>,
     origin: Option<DatabaseOrigin>,
 }
 
-/// The state of a node's database, as the node last reported it.
+/// A node's report on the state of its database.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HealthReport {
-    /// The state hashes of the node's database.
     pub state_hashes: Vec<StateHash>,
-    /// The reason why the node is in quarantine; `None` if it is not.
+    /// Why the node is in quarantine, or `None` if it is not.
     pub quarantine: Option<String>,
-    /// Number of times that the node's process has been in quarantine, and the reason for the last time. A quarantine
-    /// may be over before another node asks.
+    /// How many times the node's process has been in quarantine, and the most recent reason. The count lets peers
+    /// notice a quarantine that began and ended between two polls.
     pub quarantines: (u64, String),
-    /// True if the node requests a verification of all databases, because it has read damaged pages or has a database
-    /// that another node sent.
+    /// True if the node requests a cluster-wide verification, because it has read corrupt pages or received its
+    /// database from a peer.
     pub is_suspect: bool,
-    /// The node that sent this node its database, until a verification has confirmed that.
+    /// The peer from which the node received its database. `None` if the database was built locally or a verification
+    /// has confirmed it.
     pub source: Option<NodeId>,
-    /// Microseconds by which the node's clock is ahead of the clock of the node that asked; `None` if the answer does
-    /// not tell.
-    pub ahead_us: Option<i64>,
-    /// The SQLite extensions that the node was started with; `None` if the answer does not tell.
-    pub extensions: Option<Vec<Extension>>,
+    /// How far the node's clock is ahead of the requesting node's clock, or `None` if unknown.
+    pub clock_offset_us: Option<i64>,
+    /// The SQLite extensions that are available on the node, or `None` if it did not report them.
+    pub extensions: Option<Vec<ExtensionId>>,
     /// Index of the last entry that the node has applied.
     pub applied: u64,
-    /// Index of the entry that the node holds because it has ended the node's process.
-    pub held: Option<u64>,
-    /// Index of the last entry whose row changes were delivered, as far as the node knows.
+    /// Index of the entry that is blocked on the node, e.g. because it crashed the process.
+    pub blocked_index: Option<u64>,
+    /// Index of the last entry whose row changes have been delivered by change data capture (CDC), as far as the node
+    /// knows.
     pub delivered: u64,
-    /// True if the node asks for row changes to be captured.
+    /// True if the node needs row changes to be captured, and therefore wants the cluster to enable change capture.
     pub wants_changes: bool,
-    /// The last term in which the node may have led before its process started; `u64::MAX` while clients wait there for writes.
-    /// The node may have acknowledged entries through this term that it lacks now, or may be about to.
-    pub led_term: u64,
+    /// The last term in which the node may have been the leader before its current process started, or `u64::MAX` while
+    /// clients are waiting for writes that the node proposed.
+    ///
+    /// The node may have acknowledged a write of this term or an earlier one to a client, even if its applied index
+    /// does not show that. The leader checks this before it skips an entry.
+    pub last_leader_term: u64,
 }
 
 impl ReplicaHealth {
-    /// Reads from the data directory whether the `current` generation is in quarantine, and which node sent it.
-    ///
-    /// # Errors
-    ///
-    /// See [`Quarantine::open`] and [`DatabaseOrigin::read`].
+    /// Loads the quarantine state and the origin of the `current` generation from the data directory.
     pub(crate) fn open(dir: &Path, current: &Generation) -> Result<Self, Error> {
         let quarantine = Quarantine::open(dir, current.number())?;
-        let origin = match DatabaseOrigin::read(current.folder())? {
-            KnownOrigin::Own => None,
-            KnownOrigin::Sent(origin) => Some(origin),
-            KnownOrigin::Useless(reason) => {
+        let origin = match DatabaseOrigin::read(current.dir())? {
+            OriginStatus::Local => None,
+            OriginStatus::Received(origin) => Some(origin),
+            OriginStatus::Unusable(reason) => {
                 quarantine.enter(current.number(), &reason);
                 None
             }
@@ -168,26 +172,27 @@ impl ReplicaHealth {
         })
     }
 
-    /// Returns this node's report on its own database.
+    /// Returns this node's report on its own database. Only the hashes and the quarantine and verification state are
+    /// set. The caller fills in the other fields.
     pub(crate) fn report(&self) -> HealthReport {
         HealthReport {
             state_hashes: self.state_hashes.all(),
             quarantine: self.quarantine.reason(),
-            quarantines: self.quarantine.entered(),
+            quarantines: self.quarantine.history(),
             is_suspect: self.is_suspect.load(Ordering::Relaxed),
             source: self.state.lock().origin.as_ref().map(|origin| origin.source),
-            ahead_us: None,
+            clock_offset_us: None,
             extensions: None,
             applied: 0,
-            held: None,
+            blocked_index: None,
             delivered: 0,
             wants_changes: false,
-            led_term: 0,
+            last_leader_term: 0,
         }
     }
 
-    /// Stores the reports of the peers. Earlier reports of peers that did not answer are dropped.
-    pub(crate) fn hear(&self, reports: BTreeMap<NodeId, HealthReport>) {
+    /// Replaces the stored peer reports. This discards the previous reports of peers that did not respond.
+    pub(crate) fn set_peer_reports(&self, reports: BTreeMap<NodeId, HealthReport>) {
         self.state.lock().peers = reports;
     }
 
@@ -197,40 +202,46 @@ impl ReplicaHealth {
         state.peers.get(&peer).is_some_and(|report| report.quarantine.is_some())
     }
 
-    /// Returns whether `peer` reported that it holds an entry that it cannot apply.
-    pub(crate) fn holds_entry(&self, peer: NodeId) -> bool {
+    /// Returns whether `peer` reported a blocked entry.
+    pub(crate) fn has_blocked_entry(&self, peer: NodeId) -> bool {
         let state = self.state.lock();
-        state.peers.get(&peer).is_some_and(|report| report.held.is_some())
+        state
+            .peers
+            .get(&peer)
+            .is_some_and(|report| report.blocked_index.is_some())
     }
 
-    /// Returns whether one of `members` applies entries, according to its last report.
-    pub(crate) fn any_applies(&self, members: impl IntoIterator<Item = NodeId>) -> bool {
+    /// Returns whether any of `members` is able to apply entries, i.e. last reported neither a blocked entry nor a
+    /// quarantine.
+    pub(crate) fn can_any_apply_entries(&self, members: impl IntoIterator<Item = NodeId>) -> bool {
         let state = self.state.lock();
-        let applies = |report: &HealthReport| report.held.is_none() && report.quarantine.is_none();
-        members.into_iter().any(|id| state.peers.get(&id).is_some_and(applies))
+        let is_applying = |report: &HealthReport| report.blocked_index.is_none() && report.quarantine.is_none();
+        members
+            .into_iter()
+            .any(|id| state.peers.get(&id).is_some_and(is_applying))
     }
 
-    /// Returns whether `peer` has applied the entry at `index`, according to its last report.
+    /// Returns whether `peer` has applied the entry at `index` and is not in quarantine, according to its last report.
     pub(crate) fn has_applied(&self, peer: NodeId, index: u64) -> bool {
         let state = self.state.lock();
-        let has = |report: &HealthReport| report.applied >= index && report.quarantine.is_none();
-        state.peers.get(&peer).is_some_and(has)
+        let has_entry = |report: &HealthReport| report.applied >= index && report.quarantine.is_none();
+        state.peers.get(&peer).is_some_and(has_entry)
     }
 
-    /// Raises an alarm: logs, counts and stores `text`.
-    pub(crate) fn alarm(&self, text: String) {
-        error!("replicas differ: {text}");
+    /// Logs, counts and stores a divergence alarm.
+    pub(crate) fn raise_alarm(&self, text: String) {
+        error!("replicas have diverged: {text}");
         self.alarms.fetch_add(1, Ordering::Relaxed);
         let alarms = &mut self.state.lock().alarms;
-        if alarms.len() == ALARMS_KEPT {
+        if alarms.len() == ALARM_HISTORY_MAX {
             alarms.pop_front();
         }
         alarms.push_back(text);
     }
 
-    /// Returns the health of this node's database, for the status.
-    pub(crate) fn soundness(&self) -> DatabaseHealth {
-        let (quarantines, last_quarantine) = self.quarantine.entered();
+    /// Summarizes the health of this node's database for status reporting.
+    pub(crate) fn summary(&self) -> DatabaseHealth {
+        let (quarantines, last_quarantine) = self.quarantine.history();
         let mut alarms = self.state.lock().alarms.clone();
         let last_alarm = alarms.pop_back();
         DatabaseHealth {
@@ -240,226 +251,231 @@ impl ReplicaHealth {
             alarms: self.alarms.load(Ordering::Relaxed),
             last_alarm,
             earlier_alarms: alarms.into(),
-            reseeds: self.reseeds.load(Ordering::Relaxed),
-            effect: self.state_hashes.last(Kind::Effect),
-            content: self.state_hashes.last(Kind::Content),
-            memory: self.state_hashes.last(Kind::Memory),
-            check: self.state_hashes.last(Kind::Check),
+            resyncs: self.resyncs.load(Ordering::Relaxed),
+            effect: self.state_hashes.last(HashKind::Effect),
+            content: self.state_hashes.last(HashKind::Content),
+            internal_state: self.state_hashes.last(HashKind::InternalState),
+            integrity_check: self.state_hashes.last(HashKind::IntegrityCheck),
         }
     }
 
-    /// Requests a verification of all databases: SQLite read damaged pages here, or a peer found a fault in the
-    /// database that this node sent.
-    pub(crate) fn suspect(&self) {
+    /// Requests a cluster-wide verification. Called when SQLite reads corrupt pages on this node, or when a peer finds
+    /// a problem in a database that this node sent.
+    pub(crate) fn request_verification(&self) {
         if !self.is_suspect.swap(true, Ordering::Relaxed) {
-            warn!("pages of this node's database may be damaged: a verification is asked for");
+            warn!("database may be corrupt; requesting verification on all nodes");
         }
     }
 
-    /// Returns the priority at which a verification runs on this node.
-    fn verifies_as(&self) -> Work {
-        match self.is_busy.load(Ordering::Relaxed) {
-            true => Work::Transfer,
-            false => Work::Spare,
+    fn verification_priority(&self) -> BackgroundWork {
+        match self.idle_verification_timed_out.load(Ordering::Relaxed) {
+            true => BackgroundWork::Transfer,
+            false => BackgroundWork::Idle,
         }
     }
 
-    /// Gives verifications a share of the processors from now on, and requests one.
-    fn verify_in_earnest(&self) {
-        self.is_busy.store(true, Ordering::Relaxed);
+    /// Runs future verifications at transfer priority instead of idle priority, and requests another verification.
+    fn raise_verification_priority(&self) {
+        self.idle_verification_timed_out.store(true, Ordering::Relaxed);
         self.is_suspect.store(true, Ordering::Relaxed);
     }
 
-    /// Stores the time at which a verification began.
-    fn note_verification(&self) {
-        self.state.lock().verified = Some(Instant::now());
+    fn record_verification_start(&self) {
+        self.state.lock().last_verification = Some(Instant::now());
     }
 
-    /// Returns the time at which the last verification began here.
+    /// Returns when this node last started a verification.
     pub(crate) fn last_verification(&self) -> Option<Instant> {
-        self.state.lock().verified
+        self.state.lock().last_verification
     }
 
-    /// Resets the state after the database `current` has durably replaced this node's.
-    ///
-    /// # Errors
-    ///
-    /// See [`DatabaseOrigin::read`].
-    pub(crate) fn replaced(&self, current: &Generation) -> Result<(), Error> {
+    /// Resets the health state after `current` has durably replaced this node's database.
+    pub(crate) fn reset_after_switch(&self, current: &Generation) -> Result<(), Error> {
         {
             let mut state = self.state.lock();
             self.state_hashes.clear();
-            state.origin = match DatabaseOrigin::read(current.folder())? {
-                KnownOrigin::Sent(origin) => Some(origin),
-                // Written a moment ago. The next start reads it again.
-                KnownOrigin::Own | KnownOrigin::Useless(_) => None,
+            state.origin = match DatabaseOrigin::read(current.dir())? {
+                OriginStatus::Received(origin) => Some(origin),
+                // The origin file was written just before the switch, so these cases are unexpected. If the file is
+                // corrupt, the next startup detects that and enters quarantine.
+                OriginStatus::Local | OriginStatus::Unusable(_) => None,
             };
-            // A verification is to confirm it soon: until then the cluster has one independent copy less.
+            // A received database is not independent evidence in a consistency check: it shares one vote with the node
+            // that sent it until it is verified. Request a verification now.
             self.is_suspect.store(state.origin.is_some(), Ordering::Relaxed);
         }
-        if let Err(error) = self.quarantine.lift() {
-            // The file names the previous generation, and so has no effect.
-            warn!(%error, "a file of a quarantine that is over stays");
+        if let Err(error) = self.quarantine.leave() {
+            // This is harmless, because the file refers to the previous generation.
+            warn!(%error, "could not remove obsolete quarantine file");
         }
         Ok(())
     }
 
-    /// Gives this node's database its own vote, after other nodes have confirmed its hashes of `epoch`.
-    pub(crate) fn confirm(&self, epoch: u64) {
+    /// Records that peers have confirmed this node's hashes, so that a received database counts as an independent vote
+    /// in consistency checks from now on. `epoch` identifies the database from which the hashes were computed. Does
+    /// nothing if that database has since been replaced.
+    pub(crate) fn mark_confirmed(&self, epoch: u64) {
         let mut state = self.state.lock();
         if self.state_hashes.epoch() == epoch
             && let Some(origin) = state.origin.take()
         {
-            origin.forget();
+            origin.remove();
         }
     }
 }
 
-/// Returns the name of a kind of hash for messages.
-pub(crate) fn kind_name(kind: Kind) -> &'static str {
+/// Describes a kind of hash for use in messages.
+pub(crate) fn describe_hash_kind(kind: HashKind) -> &'static str {
     match kind {
-        Kind::Effect => "the effect of the log",
-        Kind::Content => "the content",
-        Kind::Memory => "what is remembered of keys and loads",
-        Kind::Check => "SQLite's check of the pages",
+        HashKind::Effect => "the effect hash",
+        HashKind::Content => "the content hash",
+        HashKind::InternalState => "the metadata hash (idempotency keys and loads)",
+        HashKind::IntegrityCheck => "SQLite's integrity check",
     }
 }
 
 const QUARANTINE_FILE: &str = "quarantine";
-const QUARANTINE_FORMAT: Format = Format {
+const QUARANTINE_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLQTN",
     version: 1,
 };
 
-/// The contents of the file `quarantine`.
+/// The contents of the `quarantine` file.
 #[derive(Clone, PartialEq, Eq, Message)]
 struct QuarantineRecord {
-    /// The generation of the database that is wrong.
+    /// The generation that is corrupt or has diverged.
     #[prost(uint64, tag = "1")]
     generation: u64,
-    /// The reason for the quarantine, as text for a person.
+    /// A human-readable reason for the quarantine.
     #[prost(string, tag = "2")]
     reason: String,
 }
 
-/// Keeps a node whose database is wrong from serving anything until another database has replaced it.
+/// Prevents a node with a corrupt or diverged database from serving requests until the database is replaced.
 ///
-/// Stored in the file `quarantine` of the data directory, which names the wrong generation. The switch to another
-/// generation ends the quarantine, so a crash leaves either state. The format is described in docs/internals/formats.md.
+/// The state is persisted in the `quarantine` file in the data directory, which names the bad generation. Switching to
+/// another generation therefore ends the quarantine atomically, even if the node crashes before it removes the file.
+/// See docs/internals/formats.md for the file format.
 ///
 /// ```text
-///  found wrong ──► file written, flushed ──► no reads, no lead, nothing applied ──► another generation ──► file removed
-///                                                     a crash anywhere in between: found again at the start
+///  problem detected ──► file written and fsynced ──► no reads, leadership or apply ──► new generation ──► file removed
+///                                                    (a restart here resumes the quarantine)
 /// ```
 #[derive(Debug, Default)]
 pub(crate) struct Quarantine {
-    /// `None` where nothing is stored: in tests.
+    /// `None` in tests, which do not persist the state.
     path: Option<PathBuf>,
-    /// True while `reason` is set. Read with every request.
-    is_on: AtomicBool,
+    /// Mirrors `reason.is_some()` without a lock, because every request checks it.
+    is_active: AtomicBool,
     reason: Mutex<Option<String>>,
-    /// Number of times that this process found the node in quarantine or put it there, and the reason for the last
-    /// time.
-    entered: Mutex<(u64, String)>,
-    /// The generation that the file names; `None` if there is no file, or an unreadable one.
-    written: Mutex<Option<u64>>,
+    /// How many times this process has entered quarantine or started in it, and the most recent reason.
+    history: Mutex<(u64, String)>,
+    /// The generation named in the file, or `None` if the file is missing or unreadable.
+    persisted_generation: Mutex<Option<u64>>,
 }
 
 impl Quarantine {
-    /// Reads from the data directory whether the current `generation` is in quarantine. Removes a file about another
-    /// one.
+    /// Loads the quarantine state of `generation` from the data directory. Removes the file if it refers to a different
+    /// generation.
     ///
-    /// A damaged file was written by a node in quarantine, and keeps the node there.
+    /// A corrupt file keeps the node in quarantine, because only a quarantined node writes that file.
     ///
     /// # Errors
     ///
-    /// [`Error::Foreign`] for the file of a newer release; [`Error::Io`].
+    /// Returns [`Error::InvalidDataDir`] if a newer version wrote the file.
     pub(crate) fn open(dir: &Path, generation: u64) -> Result<Self, Error> {
         let path = dir.join(QUARANTINE_FILE);
-        let (reason, written) = match QUARANTINE_FORMAT.read::<QuarantineRecord>(&path) {
+        let (reason, persisted_generation) = match QUARANTINE_FORMAT.read::<QuarantineRecord>(&path) {
             Ok(Some(record)) if record.generation == generation => (Some(record.reason), Some(generation)),
             Ok(Some(_)) => {
                 statefile::remove(&path)?;
                 (None, None)
             }
             Ok(None) => (None, None),
-            Err(damage @ statefile::Error::Damaged { .. }) => (Some(unknown_reason(&damage)), None),
+            Err(corruption @ statefile::Error::Corrupt { .. }) => (Some(reason_for_corrupt_file(&corruption)), None),
             Err(error) => return Err(error.into()),
         };
         if let Some(reason) = &reason {
-            error!(%reason, "this node is in quarantine: it serves nothing until it is re-seeded");
+            error!(%reason, "node is in quarantine and serves no requests until it has resynced");
         }
-        let entered = reason.clone().map_or((0, String::new()), |reason| (1, reason));
+        let history = reason.clone().map_or((0, String::new()), |reason| (1, reason));
         Ok(Self {
             path: Some(path),
-            is_on: AtomicBool::new(reason.is_some()),
+            is_active: AtomicBool::new(reason.is_some()),
             reason: Mutex::new(reason),
-            entered: Mutex::new(entered),
-            written: Mutex::new(written),
+            history: Mutex::new(history),
+            persisted_generation: Mutex::new(persisted_generation),
         })
     }
 
-    /// Returns the wrong generation and the reason from the file of a stopped node. Changes nothing.
+    /// Reads the quarantined generation and the reason from a stopped node's data directory, without modifying it.
     ///
     /// # Errors
     ///
-    /// See [`Self::open`]; [`Error::Foreign`] for a damaged file as well.
-    pub(crate) fn look(dir: &Path) -> Result<Option<(u64, String)>, Error> {
+    /// Returns [`Error::InvalidDataDir`] if the file is corrupt or a newer version wrote it.
+    pub(crate) fn read_offline(dir: &Path) -> Result<Option<(u64, String)>, Error> {
         let path = dir.join(QUARANTINE_FILE);
         match QUARANTINE_FORMAT.read::<QuarantineRecord>(&path) {
-            Err(statefile::Error::Damaged { path, what }) => Err(Error::Foreign {
-                what: format!("{what}: the node starts in quarantine"),
+            Err(statefile::Error::Corrupt { path, what }) => Err(Error::InvalidDataDir {
+                what: format!("{what}: the node will start in quarantine"),
                 path,
             }),
             read => Ok(read?.map(|record| (record.generation, record.reason))),
         }
     }
 
-    /// Returns whether the node is in quarantine: it serves nothing, does not lead and applies nothing.
-    pub(crate) fn is_on(&self) -> bool {
-        self.is_on.load(Ordering::Acquire)
+    /// Returns whether the node is in quarantine.
+    pub(crate) fn is_active(&self) -> bool {
+        self.is_active.load(Ordering::Acquire)
     }
 
-    /// Returns the reason for the quarantine; `None` if the node is not in quarantine.
+    /// Returns the reason for the quarantine, or `None` if the node is not in quarantine.
     pub(crate) fn reason(&self) -> Option<String> {
         self.reason.lock().clone()
     }
 
-    /// Returns the number of times that this process found the node in quarantine or put it there, and the reason for
-    /// the last time.
-    fn entered(&self) -> (u64, String) {
-        self.entered.lock().clone()
+    /// Returns how many times this process has been in quarantine, and the most recent reason.
+    fn history(&self) -> (u64, String) {
+        self.history.lock().clone()
     }
 
-    /// Puts this node into quarantine because of the database of `generation`. Durable on return, unless the disk
-    /// refuses the file, which is logged. Blocks for two flushes.
+    /// Quarantines `generation`. Blocks for two fsyncs. The state is durable on return unless the file could not be
+    /// written, which is logged.
     pub(crate) fn enter(&self, generation: u64, reason: &str) {
-        if self.is_on() {
+        if self.is_active() {
             return;
         }
-        // In memory first: nothing is served from now on.
+        // Update the in-memory state first, so that the node stops serving before the slow file write.
         *self.reason.lock() = Some(reason.to_owned());
-        self.is_on.store(true, Ordering::Release);
+        self.is_active.store(true, Ordering::Release);
         {
-            let mut entered = self.entered.lock();
-            *entered = (entered.0 + 1, reason.to_owned());
+            let mut history = self.history.lock();
+            *history = (history.0 + 1, reason.to_owned());
         }
-        error!(%reason, "this node goes into quarantine, and serves nothing until it is re-seeded");
-        self.keep(generation);
+        error!(%reason, "entering quarantine; no requests are served until this node has resynced");
+        self.persist(generation);
     }
 
-    /// Makes the file name `generation`, the current one. The disk may have refused the file before, and a load that
-    /// was being applied may have replaced the database that was found wrong. Blocks if there is something to write.
-    pub(crate) fn keep(&self, generation: u64) {
-        let mut written = self.written.lock();
+    /// Ensures that the quarantine file names the current `generation`. Blocks if the file has to be written, and does
+    /// nothing if the node is not in quarantine.
+    ///
+    /// The file can be out of date for two reasons: an earlier write of the file failed, or a `/db/load` that was
+    /// already being applied has since replaced the quarantined database.
+    pub(crate) fn persist(&self, generation: u64) {
+        let mut persisted_generation = self.persisted_generation.lock();
         let Some(reason) = self.reason() else { return };
-        let Some(path) = self.path.as_deref().filter(|_| *written != Some(generation)) else {
+        let Some(path) = self
+            .path
+            .as_deref()
+            .filter(|_| *persisted_generation != Some(generation))
+        else {
             return;
         };
         match QUARANTINE_FORMAT.write(path, &QuarantineRecord { generation, reason }) {
-            Ok(()) => *written = Some(generation),
+            Ok(()) => *persisted_generation = Some(generation),
             Err(error) => {
-                error!(%error, path = %path.display(), "quarantine not written, trying again: a restart would forget it");
+                error!(%error, path = %path.display(), "could not write quarantine file; will retry, but a restart before the file is written would \
+                     end the quarantine");
             }
         }
     }
@@ -468,39 +484,39 @@ impl Quarantine {
     ///
     /// # Errors
     ///
-    /// [`Error::Io`]: harmless, since the file names the previous generation.
-    fn lift(&self) -> Result<(), Error> {
-        // Locked to the end, so that the file is not written again meanwhile.
-        let mut written = self.written.lock();
-        if !self.is_on() {
+    /// Fails if the file cannot be removed. That is harmless, because the file refers to the previous generation.
+    fn leave(&self) -> Result<(), Error> {
+        // Keep the lock until the file is removed, so that `persist` cannot recreate the file concurrently.
+        let mut persisted_generation = self.persisted_generation.lock();
+        if !self.is_active() {
             return Ok(());
         }
         *self.reason.lock() = None;
-        self.is_on.store(false, Ordering::Release);
-        *written = None;
-        info!("quarantine is over");
+        self.is_active.store(false, Ordering::Release);
+        *persisted_generation = None;
+        info!("leaving quarantine");
         Ok(self.path.as_deref().map_or(Ok(()), statefile::remove)?)
     }
 }
 
-/// Returns the reason to report for a quarantine whose file is damaged.
-fn unknown_reason(damage: &statefile::Error) -> String {
+/// Returns the reason to report when the quarantine file is corrupt.
+fn reason_for_corrupt_file(corruption: &statefile::Error) -> String {
     format!(
-        "{damage}, so that nobody knows any more why this node was in quarantine; where no other node could re-seed it, \
-         remove that file"
+        "{corruption}, so the original reason for the quarantine is unknown; if this node cannot resync from \
+         another node, remove that file"
     )
 }
 
 const ORIGIN_FILE: &str = "origin";
-const ORIGIN_FORMAT: Format = Format {
+const ORIGIN_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLORG",
     version: 1,
 };
 
-/// The contents of the file `origin`.
+/// The contents of the `origin` file.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 struct OriginRecord {
-    /// The node that sent the database; 0 for an empty database that stands in for a lost one.
+    /// The node that sent the database, or 0 for an empty placeholder that replaces a lost database.
     #[prost(fixed64, tag = "1")]
     source: u64,
     /// Index of the last entry in the database.
@@ -508,22 +524,23 @@ struct OriginRecord {
     index: u64,
 }
 
-/// The origin of the current database, as far as it is known.
+/// Where the current database came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum KnownOrigin {
+enum OriginStatus {
     /// This node applied all entries itself, or a verification has confirmed the database.
-    Own,
-    /// Another node sent it.
-    Sent(DatabaseOrigin),
-    /// The database must not be served, for this reason.
-    Useless(String),
+    Local,
+    /// Another node sent the database.
+    Received(DatabaseOrigin),
+    /// The database must not be served, for the given reason.
+    Unusable(String),
 }
 
-/// The origin of a database that came from another node, and that no verification has confirmed yet. Until then the two
-/// databases count as one vote.
+/// The source of a database that was received from another node and has not been verified yet. Until the copy is
+/// verified, the copy and its source count as one vote in consistency checks. Otherwise a diverged node and its copy
+/// could outvote a correct node.
 ///
-/// Stored in the file `origin` beside the database, in the folder of its generation, so that the switch to the
-/// generation puts both into force at once. The format is described in docs/internals/formats.md.
+/// The origin is stored in the `origin` file in the generation's directory, so it takes effect atomically with the
+/// switch to that generation. See docs/internals/formats.md for the file format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DatabaseOrigin {
     /// The node that sent the database.
@@ -532,203 +549,211 @@ pub(crate) struct DatabaseOrigin {
 }
 
 impl DatabaseOrigin {
-    /// Records in `folder`, whose database is about to become the current one, that `source` sent it, with all entries
-    /// through `index`.
-    ///
-    /// # Errors
-    ///
-    /// Errors of the disk.
-    pub(crate) fn note(folder: &Path, source: NodeId, index: u64) -> Result<(), Error> {
+    /// Records that the database in `dir` came from `source` and includes all entries through `index`. Must be called
+    /// before the database becomes current.
+    pub(crate) fn record(dir: &Path, source: NodeId, index: u64) -> Result<(), Error> {
         let source = source.0;
-        Ok(ORIGIN_FORMAT.write(&folder.join(ORIGIN_FILE), &OriginRecord { source, index })?)
+        Ok(ORIGIN_FORMAT.write(&dir.join(ORIGIN_FILE), &OriginRecord { source, index })?)
     }
 
-    /// Records in `folder`, whose empty database is about to become the current one, that it only stands in for a lost
-    /// one.
+    /// Records that the database in `dir` is an empty placeholder for a lost database. Must be called before the
+    /// database becomes current.
+    pub(crate) fn record_placeholder(dir: &Path) -> Result<(), Error> {
+        Self::record(dir, NodeId(0), 0)
+    }
+
+    /// Reads the origin of the database in `dir`.
     ///
     /// # Errors
     ///
-    /// Errors of the disk.
-    pub(crate) fn stand_in(folder: &Path) -> Result<(), Error> {
-        Self::note(folder, NodeId(0), 0)
-    }
-
-    /// Reads the origin of the current database from its `folder`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Foreign`] for the file of a newer release; [`Error::Io`].
-    fn read(folder: &Path) -> Result<KnownOrigin, Error> {
-        let path = folder.join(ORIGIN_FILE);
+    /// Returns [`Error::InvalidDataDir`] if a newer version wrote the file.
+    fn read(dir: &Path) -> Result<OriginStatus, Error> {
+        let path = dir.join(ORIGIN_FILE);
         Ok(match ORIGIN_FORMAT.read::<OriginRecord>(&path) {
-            Ok(None) => KnownOrigin::Own,
-            Ok(Some(OriginRecord { source: 0, .. })) => {
-                KnownOrigin::Useless("its database could not be read, and an empty one stands in for it".to_owned())
-            }
-            Ok(Some(record)) => KnownOrigin::Sent(Self {
+            Ok(None) => OriginStatus::Local,
+            Ok(Some(OriginRecord { source: 0, .. })) => OriginStatus::Unusable(
+                "this node's database could not be read and was replaced by an empty placeholder".to_owned(),
+            ),
+            Ok(Some(record)) => OriginStatus::Received(Self {
                 source: NodeId(record.source),
                 path,
             }),
-            Err(damage @ statefile::Error::Damaged { .. }) => KnownOrigin::Useless(format!(
-                "{damage}, so that nobody knows whether this database is more than an empty one that stands in for \
-                 another; where no other node could re-seed it, look into it, and remove that file if it is"
+            Err(corruption @ statefile::Error::Corrupt { .. }) => OriginStatus::Unusable(format!(
+                "{corruption}, so this database may be an empty placeholder; if this node cannot resync from \
+                 another node, inspect the database and remove that file if the data is complete"
             )),
             Err(error) => return Err(error.into()),
         })
     }
 
-    /// Removes the record, after a verification has confirmed the database.
-    fn forget(self) {
-        info!("the database that another node sent is confirmed");
+    /// Deletes the origin file after a verification has confirmed the database.
+    fn remove(self) {
+        info!("the database received from another node passed verification");
         if let Err(error) = statefile::remove(&self.path) {
-            // After a restart the database is confirmed once more.
-            warn!(%error, "the note on where the database came from stays");
+            // This is harmless. The database is verified again after a restart.
+            warn!(%error, "could not remove the file that records where the database came from");
         }
     }
 }
 
-/// Maximum time that a snapshot may be pinned. The WAL grows during that time.
-const PINNED_MAX: Duration = Duration::from_secs(600);
+/// Maximum time that a verification may keep its read transaction open. The WAL cannot be reset during that time, so
+/// the WAL file keeps growing.
+const VERIFICATION_TIME_MAX: Duration = Duration::from_secs(600);
 
-/// Maximum time that a snapshot may be pinned by a verification that runs only in spare processor time. On a busy node
-/// such a verification may not get far.
-const PINNED_IN_SPARE_TIME_MAX: Duration = Duration::from_secs(60);
+/// Replaces [`VERIFICATION_TIME_MAX`] for a verification at idle priority. The limit is shorter because such a
+/// verification may get almost no CPU time on a busy node.
+const IDLE_VERIFICATION_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// Verifies this node's database after the entry at `index`, which must be the last one applied. Takes a snapshot, then
-/// hashes and checks it while writes go on.
+/// Starts verifying this node's database at `index`, which must be the last applied entry. Pins a snapshot (opens a
+/// read transaction), then hashes and checks the snapshot in the background while writes continue.
 ///
 /// ```text
-///  …, entry, Verify ──► batch ends, commit ──► snapshot pinned ──► next batch, …
-///                                                   └──► hashed and checked on a thread of its own ──► hashes stored
+///  …, entry, Verify ──► batch commits ──► snapshot pinned ──► next batch, …
+///                                               └──► hashed and checked on a separate thread ──► hashes stored
 /// ```
 ///
 /// Invariants:
-/// * The hash is that of the state after the entry, whatever the batch boundaries.
-/// * One verification runs at a time, for at most [`PINNED_MAX`], since the WAL cannot start over while a snapshot is
-///   pinned (D10).
-/// * The first verification uses spare processor time only. If that is not enough, all later ones get a share of the
-///   processors.
-/// * The thread only reads, and holds nothing that others wait for: it may be suspended at any moment.
-pub(crate) async fn begin(databases: &Arc<Databases>, health: &Arc<ReplicaHealth>, runner: Runner, index: u64) {
-    health.note_verification();
+/// * The hashes describe the state immediately after the entry, regardless of batch boundaries.
+/// * Only one verification runs at a time, for at most [`VERIFICATION_TIME_MAX`], because the WAL cannot be reset while
+///   a snapshot is pinned (D10).
+/// * Verifications run at idle priority until one times out. All later verifications run at the higher priority that
+///   database transfers use.
+/// * The verification thread only reads, and takes no locks that other threads wait for, because a low-priority thread
+///   may be descheduled at any time.
+pub(crate) async fn start_verification(
+    databases: &Arc<Databases>,
+    health: &Arc<ReplicaHealth>,
+    runner: Runner,
+    index: u64,
+) {
+    health.record_verification_start();
     if health.is_verifying.swap(true, Ordering::AcqRel) {
-        // The damage may be newer than the snapshot of the other verification, so the node stays suspect.
-        info!(index, "not verified here: another verification still runs");
+        // Leave `is_suspect` set, because the corruption may be newer than the running verification's snapshot.
+        info!(index, "skipping verification because the previous one is still running");
         return;
     }
     health.is_suspect.store(false, Ordering::Relaxed);
     let epoch = health.state_hashes.epoch();
     let readers = databases.readers();
-    let work = health.verifies_as();
-    let bounds = SnapshotLimits {
-        age_max: match work {
-            Work::Spare => PINNED_IN_SPARE_TIME_MAX,
-            Work::Query | Work::Transfer => PINNED_MAX,
+    let priority = health.verification_priority();
+    let limits = SnapshotLimits {
+        age_max: match priority {
+            BackgroundWork::Idle => IDLE_VERIFICATION_TIME_MAX,
+            BackgroundWork::Query | BackgroundWork::Transfer => VERIFICATION_TIME_MAX,
         },
-        cancel: Cancel::new(),
+        cancel: QueryCancelToken::new(),
     };
-    let pinned = blocking(runner, move || readers.pin_content(bounds)).await;
+    let pinned = run_blocking(runner, move || readers.pin_content(limits)).await;
     let verification = Verification {
         health: health.clone(),
         epoch,
         index,
-        work,
+        priority,
     };
     match pinned {
-        Ok(Ok(content)) => verify(content, verification, runner),
+        Ok(Ok(content)) => verify_in_background(content, verification, runner),
         Ok(Err(error)) => verification.finish(Err(error)),
-        Err(error) => debug!(%error, "not verified"),
+        Err(error) => debug!(%error, "could not start verification"),
     }
 }
 
-fn verify(content: Content, verification: Verification, runner: Runner) {
+/// Hashes and checks `content` on a low-priority thread, or inline in the simulator, and records the result.
+fn verify_in_background(content: ContentSnapshot, verification: Verification, runner: Runner) {
     if runner == Runner::Inline {
         let verified = content.verify();
         drop(content);
         return verification.finish(verified);
     }
-    let work = verification.work;
+    let priority = verification.priority;
     let (done, verified) = oneshot::channel();
     let thread = thread::Builder::new().name("verify".to_owned());
     let thread = thread.stack_size(STACK_BYTES);
     let started = thread.spawn(move || {
-        step_back(work);
+        lower_thread_priority(priority);
         let verified = content.verify();
-        // The receiver is gone once the node stops.
+        // The receiver is dropped when the node stops.
         let _ = done.send((content, verified));
     });
     if let Err(error) = started {
-        warn!(%error, "not verified: no thread could be started");
+        warn!(%error, "could not spawn verification thread");
     }
     tokio::spawn(async move {
         let Ok((content, verified)) = verified.await else {
             return;
         };
-        let noted = blocking(runner, move || {
+        let recorded = run_blocking(runner, move || {
             drop(content);
             verification.finish(verified);
         });
-        if let Err(error) = noted.await {
-            debug!(%error, "a verification not noted");
+        if let Err(error) = recorded.await {
+            debug!(%error, "could not record verification result");
         }
     });
 }
 
-/// A verification under way. The next one may begin once this is dropped.
+/// A verification in progress. Dropping it allows the next verification to start.
 struct Verification {
     health: Arc<ReplicaHealth>,
+    /// Identifies the database that is being verified. The epoch changes when the database is replaced, and the results
+    /// of this verification are then discarded.
     epoch: u64,
     index: u64,
-    work: Work,
+    priority: BackgroundWork,
 }
 
 impl Verification {
-    fn finish(self, verified: Result<Verified, sqlite::Error>) {
+    fn finish(self, verified: Result<VerificationResult, sqlite::Error>) {
         let index = self.index;
         match verified {
             Ok(verified) => {
-                // Before the content: hashes of damaged pages say nothing about other nodes.
-                match &verified.verdict {
-                    Verdict::Sound => self.record(Kind::Check, SOUND),
-                    Verdict::Unsound(fault) => {
-                        self.record(Kind::Check, UNSOUND);
-                        warn!(index, fault, "SQLite finds fault with the database");
+                // Record the integrity check first. Otherwise the content hash of a corrupt database could count as
+                // evidence against other nodes.
+                match &verified.integrity {
+                    IntegrityStatus::Intact => self.record_hash(HashKind::IntegrityCheck, INTACT),
+                    IntegrityStatus::Corrupt(problem) => {
+                        self.record_hash(HashKind::IntegrityCheck, CORRUPT);
+                        warn!(index, problem, "database failed SQLite's integrity check");
                     }
-                    Verdict::Unknown(reason) => warn!(
+                    IntegrityStatus::Unknown(reason) => warn!(
                         index,
-                        reason, "SQLite cannot check the database: its content alone is compared"
+                        reason, "could not run SQLite's integrity check; only the content hashes will be compared"
                     ),
                 }
-                self.record(Kind::Content, verified.content);
-                self.record(Kind::Memory, verified.memory);
+                self.record_hash(HashKind::Content, verified.content_hash);
+                self.record_hash(HashKind::InternalState, verified.system_tables_hash);
                 info!(
                     index,
-                    content = format!("{:016x}", verified.content),
-                    sound = verified.verdict == Verdict::Sound,
+                    content = format!("{:016x}", verified.content_hash),
+                    intact = verified.integrity == IntegrityStatus::Intact,
                     "database verified"
                 );
             }
-            Err(error) if error.is_damage() => {
-                self.record(Kind::Check, UNSOUND);
-                warn!(index, error = chain(&error), "database verified: its pages are damaged");
+            Err(error) if error.is_corruption() => {
+                self.record_hash(HashKind::IntegrityCheck, CORRUPT);
+                warn!(
+                    index,
+                    error = error_chain(&error),
+                    "verification found corrupt database pages"
+                );
             }
-            Err(sqlite::Error::Expired { .. }) if self.work == Work::Spare => {
+            Err(sqlite::Error::SnapshotExpired { .. }) if self.priority == BackgroundWork::Idle => {
                 info!(
                     index,
-                    "the time that others left was not enough to verify the database: it is tried again, beside them"
+                    "verification timed out at idle CPU priority; retrying at higher priority"
                 );
-                self.health.verify_in_earnest();
+                self.health.raise_verification_priority();
             }
-            // A snapshot that was cut, or a disk that failed: the next verification will tell.
-            Err(error) => warn!(index, error = chain(&error), "database not verified this time"),
+            // The read transaction was canceled or expired, or the disk failed. Record no result, and rely on the next
+            // verification.
+            Err(error) => warn!(index, error = error_chain(&error), "could not verify database"),
         }
     }
 
-    fn record(&self, kind: Kind, hash: u64) {
+    fn record_hash(&self, kind: HashKind, hash: u64) {
         let index = self.index;
         self.health
             .state_hashes
-            .note_since(self.epoch, StateHash { kind, index, hash });
+            .record_in_epoch(self.epoch, StateHash { kind, index, hash });
     }
 }
 

@@ -1,15 +1,18 @@
-//! Replicates a SQLite database: consensus, apply, read levels, membership, snapshots.
+//! Replicates a SQLite database with Raft: consensus, apply, read consistency levels, membership and snapshots.
 //!
-//! Gives the replicated log its meaning and keeps everything in order. Opens no socket and speaks no HTTP: peers are
-//! reached through [`environment::Transport`], time and randomness come in through [`environment::Environment`].
+//! [`Node`] is the entry point. A write is appended to the Raft log, committed once a quorum of voters has fsynced it,
+//! and then applied by every node to its local database:
 //!
 //! ```text
-//!  write ──► node ──► raft ──► log (one flush per batch)
-//!                      │ └───► peers, while the flush runs
+//!  write ──► node ──► raft ──► log (one fsync per batch)
+//!                      │ └───► peers, concurrently with the fsync
 //!                  committed
 //!                      ▼
 //!                    apply (one SQLite transaction per batch) ──► reply
 //! ```
+//!
+//! This crate opens no sockets and does not depend on HTTP. It reaches peers through [`environment::Transport`] and
+//! gets time and randomness from [`environment::Environment`], so the simulator can run it unmodified.
 
 pub mod apply;
 pub mod config;
@@ -27,8 +30,8 @@ pub mod supervisor;
 
 pub use crate::error::Error;
 pub use crate::node::Node;
-pub use crate::raft::messages::{MessageKind, reread};
-pub use sqlite::Extension;
-pub use sqlite::disk::{keep_free_space, take_free_space};
+pub use crate::raft::messages::{MessageKind, reencode};
+pub use sqlite::LocalExtension;
+pub use sqlite::disk::{reserve_free_space, try_claim_space};
 pub use sqlite::extensions::{BuiltIn, Library};
-pub use sqlite::limits::{STACK_BYTES, share_memory};
+pub use sqlite::limits::{STACK_BYTES, configure_memory};

@@ -1,11 +1,11 @@
-//! Defines the members of a cluster: nodes, their names and addresses.
+//! Cluster members: their identities, names, addresses and roles.
 
 use std::fmt;
 
-/// The identity of a node in consensus: random, flushed to the data directory before its first use, never reused.
+/// A node's identity in Raft. It is random, fsynced to the data directory before its first use, and never reused.
 ///
-/// The user's node id is the `name` of a [`Peer`]. A node whose data directory was wiped comes back under a new
-/// identity.
+/// This is not the user-assigned node ID (`-node-id`), which is the `name` of a [`Peer`]. A node whose data directory
+/// was wiped keeps its name but rejoins with a new identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub u64);
 
@@ -15,20 +15,20 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// A node and its address, as the other nodes know them.
+/// The identity, name and address by which other nodes know a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
-    /// The node's identity in consensus.
+    /// The node's identity in Raft.
     pub id: NodeId,
-    /// The user's node id (`-node-id`).
+    /// The user-assigned node ID (`-node-id`).
     pub name: String,
-    /// The advertised inter-node address, `host:port`, resolved when dialled.
+    /// The advertised inter-node address, as `host:port`. It is resolved on each connection attempt.
     pub address: String,
 }
 
 impl fmt::Display for Peer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // A node without a name of its own is named after its address.
+        // The name defaults to the address, so avoid printing it twice.
         match self.name == self.address {
             true => f.write_str(&self.address),
             false => write!(f, "{} at {}", self.name, self.address),
@@ -36,69 +36,71 @@ impl fmt::Display for Peer {
     }
 }
 
-/// A peer and its part in the membership.
+/// A peer and its role in the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Member {
-    /// The node.
+pub struct ClusterMember {
+    /// The member's identity, name and address.
     pub peer: Peer,
-    /// True for a node that the user made a voter, also while it still catches up as a learner; false for a read
+    /// True if the node is configured as a voter, even while it is still catching up as a learner; false for a read
     /// replica.
     pub voter: bool,
     /// True for a learner that becomes a voter once it has caught up.
     pub catching_up: bool,
 }
 
-/// A member as an operator names it to recover a cluster that has lost its majority.
+/// A member of the new cluster that an operator specifies to recover from quorum loss.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NamedMember {
-    /// The member's node id.
+pub struct RecoveryMember {
+    /// The user-assigned node ID.
     pub name: String,
-    /// The inter-node address under which it starts.
+    /// The inter-node address that the member will start with.
     pub address: String,
     /// True for a voter; false for a read replica.
     pub voter: bool,
 }
 
-/// Policy for a removal that may cost the voters their majority.
+/// Whether a member may be removed even if the cluster would then lose its quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Majority {
-    /// Refuses the removal unless a majority of the remaining voters answers.
-    Keep,
-    /// Removes the node in any case. Writes may then be impossible until other nodes are back.
-    Risk,
-}
-
-/// Policy for skipping an entry that may already have taken effect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SkipCheck {
-    /// Refuses the skip if a voter has applied the entry or does not answer.
-    AskVoters,
-    /// Also refuses the skip if a former leader may have acknowledged the entry, or may still.
-    Unacknowledged,
-    /// Skips the entry in any case. Its sender may have been told that it succeeded.
+pub enum RemovalPolicy {
+    /// Rejects the removal unless a quorum of the remaining voters is reachable.
+    PreserveQuorum,
+    /// Removes the member regardless. Writes may then fail until other nodes come back.
     Force,
 }
 
-/// The result of a join.
+/// Which safety checks to run before skipping a log entry, given that the entry may already have taken effect on some
+/// node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Joined {
-    /// Added as a learner; a voter is promoted once it has caught up.
+pub enum SkipCheck {
+    /// Rejects the skip if any voter has applied the entry or is unreachable.
+    CheckVoters,
+    /// Like `CheckVoters`, but also rejects the skip if a former leader may have acknowledged the write to its client,
+    /// or may still do so.
+    Unacknowledged,
+    /// Skips the entry without any check, even though the write may have been acknowledged to its client.
+    Force,
+}
+
+/// The result of a join request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AddMemberOutcome {
+    /// The node was added as a learner. If it is configured as a voter, it is promoted once it has caught up.
     Added,
-    /// Already a member with this identity and address.
+    /// The node was already a member with this identity and address.
     Unchanged,
-    /// An older entry under this name or address was removed first.
+    /// The node was added after removing a previous member with the same name or address.
     Replaced,
 }
 
-/// A node's part in its cluster.
+/// A node's current Raft role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// The leader.
+    /// The node is the leader.
     Leader,
     /// A voter or learner that follows the leader.
     Follower,
-    /// A voter that stands for election.
+    /// A voter that is running for election.
     Candidate,
-    /// Consensus has stopped on this node.
+    /// Raft has stopped on this node.
     Shutdown,
 }

@@ -1,10 +1,12 @@
-//! Measures the store: the stages of a write, reads by level, changes of leadership.
+//! Store metrics: write latency by stage, reads by consistency level, and leadership changes.
 //!
-//! Uses atomics only: measuring never blocks, and no decision depends on a measurement.
+//! A write passes through five stages, each with its own histogram:
 //!
 //! ```text
-//!  proposed ─queue─► in the log ─flush─► flushed here ─replicate─► committed ─apply─► committed in SQLite ─reply─► told
+//!  proposed ─queue─► appended ─flush─► fsynced locally ─replicate─► committed ─apply─► applied ─reply─► responded
 //! ```
+//!
+//! All metrics are atomics, so recording never blocks. No decision depends on a metric.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -16,17 +18,18 @@ use command::request::ReadLevel;
 #[cfg(test)]
 mod tests;
 
-/// Upper bounds of the buckets, in microseconds. One more bucket, without a bound, follows the last.
-pub const BOUNDS_US: [u64; 16] = [
+/// Inclusive upper bounds of the histogram buckets, in microseconds. An unbounded bucket follows the last one.
+pub const BUCKET_BOUNDS_US: [u64; 16] = [
     50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 50_000, 100_000, 200_000, 500_000, 1_000_000, 5_000_000,
     30_000_000,
 ];
 
-/// Number of entries whose flush time is kept until they are committed: more than are in flight at a time.
-const FLUSHES: usize = 4096;
+/// Size of the ring buffer that stores each entry's fsync time until the entry is committed. This exceeds the number of
+/// entries in flight.
+const FLUSH_TIME_SLOTS: usize = 4096;
 
-/// All read levels, in the order in which they are counted.
-pub const LEVELS: [ReadLevel; 5] = [
+/// All read consistency levels, in the order of the per-level metric arrays.
+pub const READ_LEVELS: [ReadLevel; 5] = [
     ReadLevel::None,
     ReadLevel::Weak,
     ReadLevel::Linearizable,
@@ -36,93 +39,97 @@ pub const LEVELS: [ReadLevel; 5] = [
 
 /// The metrics of one node's store.
 #[derive(Debug)]
-pub struct Metrics {
-    /// Time from the proposal to the append to the log, on the leader.
-    pub queue: Histogram,
-    /// Time from the append to the flush of the log.
-    pub flush: Histogram,
-    /// Time from this node's flush to the commit; not counted for entries that were committed before this node's flush.
-    pub replicate: Histogram,
-    /// Time from the commit in the log to SQLite's commit, for each entry.
-    pub apply: Histogram,
-    /// Time from SQLite's commit to the reply to the client.
-    pub reply: Histogram,
+pub struct StoreMetrics {
+    /// Time from proposing an entry to appending it to the log, on the leader.
+    pub queue: LatencyHistogram,
+    /// Time from appending an entry to fsyncing it.
+    pub flush: LatencyHistogram,
+    /// Time from the local fsync to the commit. Entries that are committed before the local fsync are not counted.
+    pub replicate: LatencyHistogram,
+    /// Time from the Raft commit to the SQLite commit, per entry.
+    pub apply: LatencyHistogram,
+    /// Time from the SQLite commit to the reply to the client.
+    pub reply: LatencyHistogram,
     /// Number of applied entries.
     pub applied_entries: AtomicU64,
-    /// Number of SQLite transactions in which they were applied.
+    /// Number of SQLite transactions used to apply those entries.
     pub applied_batches: AtomicU64,
-    /// Number of reads that were confirmed or refused, in the order of [`LEVELS`].
-    pub reads: [AtomicU64; LEVELS.len()],
-    /// Time until a read was confirmed, in the order of [`LEVELS`].
-    pub confirm: [Histogram; LEVELS.len()],
-    /// Number of databases that this process found at its start and continued with: 0 for a new node, else 1.
-    pub databases_kept: AtomicU64,
-    /// Number of times that this process gave other members to its cluster, which had lost its majority.
+    /// Number of reads at each consistency level, indexed like [`READ_LEVELS`]. Includes reads whose level could not be
+    /// satisfied.
+    pub reads: [AtomicU64; READ_LEVELS.len()],
+    /// Time that reads waited for their consistency level to be satisfied, indexed like [`READ_LEVELS`].
+    pub consistency_wait: [LatencyHistogram; READ_LEVELS.len()],
+    /// A gauge that is 1 if this process started with an existing database, or 0 for a new node.
+    pub started_with_existing_database: AtomicU64,
+    /// Number of times that this process replaced the membership to recover from quorum loss.
     pub recoveries: AtomicU64,
-    /// Number of times that a new leader was observed.
+    /// Number of leader changes that this node has observed.
     pub leader_changes: AtomicU64,
     /// Number of times that this node became the leader.
     pub elections_won: AtomicU64,
-    /// Number of members that this node removed because they did not answer.
+    /// Number of unreachable members that this node has removed.
     pub nodes_reaped: AtomicU64,
-    /// Number of failed attempts to remove such a member.
+    /// Number of failed attempts to remove (reap) an unreachable member.
     pub reaps_failed: AtomicU64,
-    began: Instant,
-    flushes: Box<[Flush]>,
+    started: Instant,
+    flushes: Box<[FlushTime]>,
 }
 
-/// The time at which an entry was flushed.
+/// When an entry was fsynced.
 #[derive(Debug, Default)]
-struct Flush {
+struct FlushTime {
     index: AtomicU64,
+    /// Time of the fsync, in microseconds since `StoreMetrics::started`.
     at_us: AtomicU64,
 }
 
-impl Default for Metrics {
+impl Default for StoreMetrics {
     fn default() -> Self {
         Self {
-            queue: Histogram::default(),
-            flush: Histogram::default(),
-            replicate: Histogram::default(),
-            apply: Histogram::default(),
-            reply: Histogram::default(),
+            queue: LatencyHistogram::default(),
+            flush: LatencyHistogram::default(),
+            replicate: LatencyHistogram::default(),
+            apply: LatencyHistogram::default(),
+            reply: LatencyHistogram::default(),
             applied_entries: AtomicU64::new(0),
             applied_batches: AtomicU64::new(0),
             reads: Default::default(),
-            confirm: Default::default(),
-            databases_kept: AtomicU64::new(0),
+            consistency_wait: Default::default(),
+            started_with_existing_database: AtomicU64::new(0),
             recoveries: AtomicU64::new(0),
             leader_changes: AtomicU64::new(0),
             elections_won: AtomicU64::new(0),
             nodes_reaped: AtomicU64::new(0),
             reaps_failed: AtomicU64::new(0),
-            began: Instant::now(),
-            flushes: (0..FLUSHES).map(|_| Flush::default()).collect(),
+            started: Instant::now(),
+            flushes: (0..FLUSH_TIME_SLOTS).map(|_| FlushTime::default()).collect(),
         }
     }
 }
 
-impl Metrics {
-    /// Counts a read at `level` that was confirmed or refused.
-    pub(crate) fn confirmed(&self, level: ReadLevel, began: Instant) {
-        let at = LEVELS.iter().position(|known| *known == level).unwrap_or(0);
-        self.reads[at].fetch_add(1, Ordering::Relaxed);
-        self.confirm[at].observe(began.elapsed());
+impl StoreMetrics {
+    /// Records a read at `level` that has waited since `started` for that consistency level, whether or not the level
+    /// was satisfied.
+    pub(crate) fn record_read(&self, level: ReadLevel, started: Instant) {
+        let slot = READ_LEVELS.iter().position(|known| *known == level).unwrap_or(0);
+        self.reads[slot].fetch_add(1, Ordering::Relaxed);
+        self.consistency_wait[slot].observe(started.elapsed());
     }
 
-    /// Counts the flush of the entries in `first..=last`, which were appended at `appended`.
-    pub(crate) fn flushed(&self, first: u64, last: u64, appended: Instant) {
+    /// Records the fsync of the entries in `first..=last`. `appended` is the time at which they were appended to the
+    /// log.
+    pub(crate) fn record_flush(&self, first: u64, last: u64, appended: Instant) {
         self.flush.observe(appended.elapsed());
         let now = self.now_us();
-        for index in first.max(last.saturating_sub(FLUSHES as u64 - 1))..=last {
+        for index in first.max(last.saturating_sub(FLUSH_TIME_SLOTS as u64 - 1))..=last {
             let slot = self.flush_slot(index);
             slot.at_us.store(now, Ordering::Relaxed);
             slot.index.store(index, Ordering::Release);
         }
     }
 
-    /// Counts the commit of the entry at `index` in the log.
-    pub(crate) fn committed(&self, index: u64) {
+    /// Records the Raft commit of the entry at `index`.
+    pub(crate) fn record_commit(&self, index: u64) {
         let slot = self.flush_slot(index);
         if slot.index.load(Ordering::Acquire) == index {
             let since = self.now_us().saturating_sub(slot.at_us.load(Ordering::Relaxed));
@@ -130,24 +137,25 @@ impl Metrics {
         }
     }
 
-    /// Counts one SQLite transaction with `entries` entries, which were committed in the log at `committed`.
-    pub(crate) fn applied(&self, entries: usize, committed: Instant) {
+    /// Records one SQLite transaction that applied `entries` entries. `committed` is the time at which Raft delivered
+    /// them as committed.
+    pub(crate) fn record_apply(&self, entries: usize, committed: Instant) {
         let entries = entries as u64;
         self.apply.observe_many(committed.elapsed(), entries);
         self.applied_entries.fetch_add(entries, Ordering::Relaxed);
         self.applied_batches.fetch_add(1, Ordering::Relaxed);
     }
 
-    fn flush_slot(&self, index: u64) -> &Flush {
-        &self.flushes[(index % FLUSHES as u64) as usize]
+    fn flush_slot(&self, index: u64) -> &FlushTime {
+        &self.flushes[(index % FLUSH_TIME_SLOTS as u64) as usize]
     }
 
     fn now_us(&self) -> u64 {
-        u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX)
+        u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 }
 
-/// Returns the name of a level, as users write it.
+/// Returns the user-facing name of a read consistency level.
 pub fn level_name(level: ReadLevel) -> &'static str {
     match level {
         ReadLevel::None => "none",
@@ -160,43 +168,43 @@ pub fn level_name(level: ReadLevel) -> &'static str {
 
 /// A histogram of durations.
 #[derive(Debug, Default)]
-pub struct Histogram {
-    buckets: [AtomicU64; BOUNDS_US.len() + 1],
+pub struct LatencyHistogram {
+    buckets: [AtomicU64; BUCKET_BOUNDS_US.len() + 1],
     sum_us: AtomicU64,
 }
 
-/// A histogram as it was at one moment.
+/// A point-in-time copy of a [`LatencyHistogram`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Observed {
-    /// Number of durations in each bucket; not cumulative.
-    pub counts: [u64; BOUNDS_US.len() + 1],
-    /// Sum of all durations, in microseconds.
+pub struct HistogramSnapshot {
+    /// Number of samples in each bucket. The counts are not cumulative.
+    pub counts: [u64; BUCKET_BOUNDS_US.len() + 1],
+    /// Sum of all samples, in microseconds.
     pub sum_us: u64,
 }
 
-impl Histogram {
-    /// Counts one duration.
+impl LatencyHistogram {
+    /// Records one sample.
     pub fn observe(&self, time: Duration) {
         self.observe_many(time, 1);
     }
 
-    /// Counts `many` durations of `time` each.
-    pub fn observe_many(&self, time: Duration, many: u64) {
+    /// Records `samples` samples with the same duration.
+    pub fn observe_many(&self, time: Duration, samples: u64) {
         let us = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
-        let bucket = BOUNDS_US.partition_point(|bound| *bound < us);
+        let bucket = BUCKET_BOUNDS_US.partition_point(|bound| *bound < us);
         if let Some(bucket) = self.buckets.get(bucket) {
-            bucket.fetch_add(many, Ordering::Relaxed);
+            bucket.fetch_add(samples, Ordering::Relaxed);
         }
-        self.sum_us.fetch_add(us.saturating_mul(many), Ordering::Relaxed);
+        self.sum_us.fetch_add(us.saturating_mul(samples), Ordering::Relaxed);
     }
 
-    /// Returns the durations observed so far.
-    pub fn read(&self) -> Observed {
-        let mut counts = [0; BOUNDS_US.len() + 1];
+    /// Returns the samples recorded so far.
+    pub fn snapshot(&self) -> HistogramSnapshot {
+        let mut counts = [0; BUCKET_BOUNDS_US.len() + 1];
         for (count, bucket) in counts.iter_mut().zip(&self.buckets) {
             *count = bucket.load(Ordering::Relaxed);
         }
-        Observed {
+        HistogramSnapshot {
             counts,
             sum_us: self.sum_us.load(Ordering::Relaxed),
         }

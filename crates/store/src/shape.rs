@@ -1,83 +1,91 @@
-//! Recognizes writes that differ only in their literals, so that the time that one has taken predicts that of the next.
+//! Query fingerprints, which identify writes that differ only in their literals.
 //!
-//! The prediction decides where a write is applied, and which of the waiting writes go first. It never decides a result.
+//! For example, `INSERT INTO t VALUES(1, 'a')` and `INSERT INTO t VALUES(2, 'b')` have the same fingerprint, so the
+//! execution time of the first predicts the execution time of the second.
+//!
+//! The prediction decides which thread applies a write, and the order in which waiting writes are admitted. It never
+//! affects a result.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
-use command::entry::Action;
+use command::entry::CommandAction;
 use command::request::Statement;
 
-/// Maximum length of all texts of a write that has a shape.
-const TEXTS_BYTES_MAX: usize = 4096;
+/// Maximum total SQL length of a write that is fingerprinted.
+const FINGERPRINT_SQL_BYTES_MAX: usize = 4096;
 
-/// Number of shapes in a set. Each has one slot, where a newer one displaces it.
-const SHAPES_MAX: usize = 1024;
+/// Number of slots in a [`FingerprintSet`].
+const SLOT_COUNT: usize = 1024;
 
-/// A hash of the texts of a write without their literals, so that `VALUES(1)` and `VALUES(2)` have the same; never 0.
+/// A hash of a write's SQL that ignores digits and string literals. Never 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Shape(u64);
+pub(crate) struct WriteFingerprint(u64);
 
-impl Shape {
-    /// Returns the shape of a write or of a transaction; `None` for other actions, and for long texts.
-    pub(crate) fn of(action: &Action) -> Option<Self> {
+impl WriteFingerprint {
+    /// Returns the fingerprint of a write or transaction, or `None` for other actions and for long SQL.
+    pub(crate) fn from_action(action: &CommandAction) -> Option<Self> {
         match action {
-            Action::Write(write) => Self::of_texts(write.statements.iter()),
-            Action::Transaction(transaction) => {
-                Self::of_texts(transaction.statements.iter().filter_map(|ran| ran.statement.as_ref()))
-            }
+            CommandAction::Write(write) => Self::from_statements(write.statements.iter()),
+            CommandAction::Transaction(transaction) => Self::from_statements(
+                transaction
+                    .statements
+                    .iter()
+                    .filter_map(|executed| executed.statement.as_ref()),
+            ),
             _ => None,
         }
     }
 
-    /// Source: FNV-1a, by Fowler, Noll and Vo.
-    fn of_texts<'t>(texts: impl Iterator<Item = &'t Statement> + Clone) -> Option<Self> {
-        if texts.clone().map(|text| text.sql.len()).sum::<usize>() > TEXTS_BYTES_MAX {
+    /// Hashes the SQL with FNV-1a (Fowler, Noll and Vo).
+    fn from_statements<'t>(statements: impl Iterator<Item = &'t Statement> + Clone) -> Option<Self> {
+        if statements.clone().map(|statement| statement.sql.len()).sum::<usize>() > FINGERPRINT_SQL_BYTES_MAX {
             return None;
         }
         let mut hash = 0xcbf2_9ce4_8422_2325_u64;
-        let mut take = |byte: u8| hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-        for text in texts {
+        let mut hash_byte = |byte: u8| hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+        for statement in statements {
             let mut is_quoted = false;
-            for byte in text.sql.bytes() {
+            for byte in statement.sql.bytes() {
                 match byte {
                     b'\'' => is_quoted = !is_quoted,
                     b'0'..=b'9' => {}
                     _ if is_quoted => {}
-                    _ => take(byte),
+                    _ => hash_byte(byte),
                 }
             }
-            take(0);
+            hash_byte(0);
         }
         Some(Self(hash.max(1)))
     }
 }
 
-/// A set of recent shapes, each in its slot; 0 in an empty slot.
-pub(crate) struct Shapes(Box<[AtomicU64; SHAPES_MAX]>);
+/// A direct-mapped set of recent fingerprints. Each fingerprint maps to one slot and evicts the slot's previous value.
+/// An empty slot contains 0.
+pub(crate) struct FingerprintSet(Box<[AtomicU64; SLOT_COUNT]>);
 
-impl Default for Shapes {
+impl Default for FingerprintSet {
     fn default() -> Self {
-        Self(Box::new([const { AtomicU64::new(0) }; SHAPES_MAX]))
+        Self(Box::new([const { AtomicU64::new(0) }; SLOT_COUNT]))
     }
 }
 
-impl Shapes {
-    pub(crate) fn contains(&self, shape: Shape) -> bool {
-        self.slot(shape).load(Relaxed) == shape.0
+impl FingerprintSet {
+    pub(crate) fn contains(&self, fingerprint: WriteFingerprint) -> bool {
+        self.slot(fingerprint).load(Relaxed) == fingerprint.0
     }
 
-    pub(crate) fn insert(&self, shape: Shape) {
-        self.slot(shape).store(shape.0, Relaxed);
+    pub(crate) fn insert(&self, fingerprint: WriteFingerprint) {
+        self.slot(fingerprint).store(fingerprint.0, Relaxed);
     }
 
-    pub(crate) fn remove(&self, shape: Shape) {
-        if self.contains(shape) {
-            self.slot(shape).store(0, Relaxed);
+    pub(crate) fn remove(&self, fingerprint: WriteFingerprint) {
+        if self.contains(fingerprint) {
+            self.slot(fingerprint).store(0, Relaxed);
         }
     }
 
-    fn slot(&self, shape: Shape) -> &AtomicU64 {
-        &self.0[(shape.0 % SHAPES_MAX as u64) as usize]
+    fn slot(&self, fingerprint: WriteFingerprint) -> &AtomicU64 {
+        &self.0[(fingerprint.0 % SLOT_COUNT as u64) as usize]
     }
 }

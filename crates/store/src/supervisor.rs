@@ -1,11 +1,11 @@
-//! Runs the tasks that last as long as the server, and handles their panics.
+//! Supervises long-running tasks and handles their panics.
 //!
-//! | task | after a panic |
-//! | --- | --- |
-//! | can be restarted: [`restart_on_panic`] | starts again after a pause |
-//! | the server needs it: [`stop_on_panic`] | the process ends: [`fatal_panic`] |
+//! | Task | Wrapper | After a panic |
+//! | --- | --- | --- |
+//! | restartable | [`restart_on_panic`] | the task restarts after a delay |
+//! | critical | [`stop_on_panic`] | [`wait_for_fatal_panic`] returns and the process exits |
 //!
-//! [`count_panics`] also counts the panics of requests and of short work.
+//! [`install_panic_counter`] counts all panics, including those in request handlers and other short-lived tasks.
 
 use std::collections::BTreeMap;
 use std::panic::{self, AssertUnwindSafe};
@@ -21,76 +21,76 @@ use tracing::error;
 #[cfg(test)]
 mod tests;
 
-/// Pause before a task starts again.
-const RESTART_PAUSE: Duration = Duration::from_secs(1);
+const RESTART_DELAY: Duration = Duration::from_secs(1);
 
-/// Number of all panics of the process.
-static PANICS: AtomicU64 = AtomicU64::new(0);
+/// Total number of panics in this process.
+static PANIC_COUNT: AtomicU64 = AtomicU64::new(0);
 
-/// Number of panics of each supervised task, by the task's name.
-static TASKS: Mutex<BTreeMap<&'static str, u64>> = Mutex::new(BTreeMap::new());
+/// Number of panics in each supervised task, by task name.
+static PANIC_COUNT_BY_TASK: Mutex<BTreeMap<&'static str, u64>> = Mutex::new(BTreeMap::new());
 
-/// The name of a needed task that has panicked.
-static FATAL: LazyLock<watch::Sender<Option<&'static str>>> = LazyLock::new(watch::Sender::default);
+/// The name of the critical task that panicked, if any.
+static PANICKED_CRITICAL_TASK: LazyLock<watch::Sender<Option<&'static str>>> = LazyLock::new(watch::Sender::default);
 
-/// The panics of this process so far.
+/// Panic counts since the process started.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Panics {
-    /// Number of all panics.
+pub struct PanicCounts {
+    /// Total number of panics.
     pub count: u64,
-    /// Number of panics of each supervised task, by the task's name.
+    /// Number of panics in each supervised task, by task name.
     pub tasks: BTreeMap<&'static str, u64>,
 }
 
-/// Runs the future that `start` returns, and starts it again after each panic, until it ends without one.
+/// Runs the future that `start` returns. After each panic, calls `start` again and runs the new future, until one
+/// completes normally.
 pub async fn restart_on_panic<F: Future<Output = ()>>(task: &'static str, mut start: impl FnMut() -> F) {
     while AssertUnwindSafe(async { start().await }).catch_unwind().await.is_err() {
-        count_panic_of(task);
-        error!(task, pause = ?RESTART_PAUSE, "a background task panicked: it starts again");
-        tokio::time::sleep(RESTART_PAUSE).await;
+        count_task_panic(task);
+        error!(task, pause = ?RESTART_DELAY, "background task panicked, restarting it");
+        tokio::time::sleep(RESTART_DELAY).await;
     }
 }
 
-/// Runs `work`. A panic of it ends the process.
+/// Runs a critical task. If the task panics, the server shuts down.
 pub async fn stop_on_panic(task: &'static str, work: impl Future<Output = ()>) {
     if AssertUnwindSafe(work).catch_unwind().await.is_err() {
-        count_panic_of(task);
-        error!(task, "a task panicked that this server needs: it stops");
-        FATAL.send_replace(Some(task));
+        count_task_panic(task);
+        error!(task, "critical task panicked, stopping the server");
+        PANICKED_CRITICAL_TASK.send_replace(Some(task));
     }
 }
 
-/// Waits until a task has panicked in [`stop_on_panic`], and returns its name.
-pub async fn fatal_panic() -> &'static str {
-    let mut fatal = FATAL.subscribe();
+/// Waits until a task wrapped in [`stop_on_panic`] panics, and returns the task's name.
+pub async fn wait_for_fatal_panic() -> &'static str {
+    let mut fatal = PANICKED_CRITICAL_TASK.subscribe();
     loop {
         if let Some(task) = *fatal.borrow_and_update() {
             return task;
         }
-        // The sender is never dropped.
+        // `changed` cannot fail in practice, because the sender is a static that is never dropped.
         if fatal.changed().await.is_err() {
             std::future::pending::<()>().await;
         }
     }
 }
 
-/// Counts every panic of the process from now on.
-pub fn count_panics() {
-    let print = panic::take_hook();
+/// Installs a panic hook that counts every panic in the process.
+pub fn install_panic_counter() {
+    let previous_hook = panic::take_hook();
     panic::set_hook(Box::new(move |panic| {
-        PANICS.fetch_add(1, Ordering::Relaxed);
-        print(panic);
+        PANIC_COUNT.fetch_add(1, Ordering::Relaxed);
+        previous_hook(panic);
     }));
 }
 
-/// Returns the panics of this process so far.
-pub fn panics() -> Panics {
-    Panics {
-        count: PANICS.load(Ordering::Relaxed),
-        tasks: TASKS.lock().clone(),
+/// Returns the current panic counts.
+pub fn panic_counts() -> PanicCounts {
+    PanicCounts {
+        count: PANIC_COUNT.load(Ordering::Relaxed),
+        tasks: PANIC_COUNT_BY_TASK.lock().clone(),
     }
 }
 
-fn count_panic_of(task: &'static str) {
-    *TASKS.lock().entry(task).or_default() += 1;
+fn count_task_panic(task: &'static str) {
+    *PANIC_COUNT_BY_TASK.lock().entry(task).or_default() += 1;
 }

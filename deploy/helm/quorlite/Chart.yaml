@@ -1,9 +1,9 @@
 apiVersion: v2
 name: quorlite
-description: SQLite, replicated by Raft, behind an HTTP and JSON API
+description: A distributed SQL database that replicates SQLite with Raft and serves an HTTP API
 type: application
 version: 0.1.0
-# The tag of the image.
+# The default image tag.
 appVersion: 0.1.0
 keywords: [database, sql, sqlite, raft, rqlite]
 kubeVersion: ">=1.25.0-0"

@@ -1,60 +1,63 @@
-# Nodes that vote: 1, 3 or 5. More may be added later; before you take some away, see docs/operations/kubernetes.md.
+# Number of voters: 1, 3 or 5. You can scale up at any time. Before you scale down, see docs/operations/kubernetes.md.
 replicaCount: 3
-# Read replicas: each holds the whole database, answers reads of level none and auto, and does not vote.
+# Number of read replicas. A read replica stores the whole database and serves reads at levels none and auto, but does not vote.
 readReplicaCount: 0
 
 image:
   repository: quorlite
-  # The chart's version of Quorlite, unless another is named.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Each node's volume.
+# The persistent volume of each node.
 storage:
   size: 10Gi
-  # Empty: the cluster's default.
+  # If empty, the default storage class is used.
   className: ""
 
-# Who may do what, as in the file of -auth (docs/operations/access-control.md). Empty: everybody may do everything.
+# Users and permissions, in the format of the -auth file (docs/operations/access-control.md).
+# If empty, authentication is disabled.
 #   - {username: ada, password: s3cret, perms: [all]}
 users: []
-# The password with which nodes join, once there are users. Empty: one is made up at the first installation. Give one if
-# your tool renders the chart without asking Kubernetes (`helm template`, Argo CD), since it would make up another each time.
+# The password that nodes use to join the cluster when `users` is set. If empty, one is generated on the first install. Set it if
+# you render the chart without cluster access (`helm template`, Argo CD), because each render would generate a new password.
 nodePassword: ""
 
-# Encryption (docs/operations/tls.md). Each names a Secret with tls.crt and tls.key, as cert-manager makes them.
+# TLS (docs/operations/tls.md). Each secretName refers to a Secret with tls.crt and tls.key, e.g. from cert-manager.
 tls:
   http:
     secretName: ""
-  # Between nodes; the Secret also holds ca.crt. All nodes use it or none: to change that, delete the pods all at once.
+  # TLS between nodes. The Secret must also contain ca.crt. All nodes must use the same setting, so delete all pods at the same
+  # time when you enable or disable it.
   node:
     secretName: ""
-    # Nodes that connect must have a certificate too.
+    # Require client certificates from other nodes (mutual TLS).
     verifyClient: true
-    # The name in the certificate that all nodes share. Empty: the address of each node must be in it.
+    # The server name in the certificate that all nodes share. If empty, the certificate must include each node's address.
     verifyServerName: ""
 
-# Automatic backups, as in the file of -auto-backup (docs/operations/backup-and-restore.md). Take keys from the environment: "$KEY", and `envFrom`.
+# Automatic backups, in the format of the -auto-backup file (docs/operations/backup-and-restore.md).
+# Reference credentials as environment variables ("$KEY"), and provide them with `envFrom`.
 #   {type: s3, interval: 10m, sub: {bucket: nightly, path: db/main.sqlite.gz, region: eu-north-1,
 #    access_key_id: $KEY, secret_access_key: $SECRET}}
 backup: {}
-# What a new cluster begins with, as in the file of -auto-restore. It may stay: nodes that have data ignore it.
+# Initial data for a new cluster, in the format of the -auto-restore file. You can leave it set: nodes that have data ignore it.
 restore: {}
 
-# Enforce foreign keys. Counts when the cluster is formed; later: quorlite settings set foreign_keys=on
+# Enforce foreign keys. Applies only when the cluster is created. To change it later: quorlite settings set foreign_keys=on
 foreignKeys: false
-# Further flags of quorlited, such as ["-slow-query-threshold=100ms"].
+# Additional quorlited flags, e.g. ["-slow-query-threshold=100ms"].
 extraArgs: []
 env: []
 envFrom: []
 
-# For clients. The read replicas have a service of their own, NAME-replica.
+# The service for clients. Read replicas get a separate service, NAME-replica.
 service:
   type: ClusterIP
   port: 4001
   annotations: {}
-# Lets nobody but the nodes themselves reach the port between nodes, where the network plugin enforces it.
+# Allow only Quorlite pods to reach the Raft port. Requires a network plugin that enforces network policies.
 networkPolicy: true
 
 resources: {}

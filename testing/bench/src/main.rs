@@ -1,9 +1,14 @@
-//! Measures the machine without Quorlite, and Quorlite beside it.
+//! Benchmarks Quorlite against baselines measured on the same machine.
 //!
-//! Without a sub-command it runs the whole table of docs/concepts/performance.md. `serve` is how it starts its own bare servers,
-//! each in a process of its own, as the product's server is. `transactions` puts clients with transactions on a node.
+//! Absolute numbers depend mostly on the hardware, so each scenario is compared with a baseline: the raw disk, raw
+//! SQLite, or a minimal ("bare") server that does only the unavoidable work. For example, durable writes are compared
+//! with a server that only appends, fsyncs and inserts.
+//!
+//! * Without a subcommand, the program produces the tables in docs/concepts/performance.md.
+//! * `serve` runs a baseline server. The runner starts each one as a separate process, like `quorlited`.
+//! * `transactions` benchmarks interactive transactions against a running node.
 
-mod floors;
+mod baselines;
 mod options;
 mod runner;
 mod servers;
@@ -14,27 +19,28 @@ use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::options::Options;
+use crate::options::RunnerOptions;
 
 fn main() -> anyhow::Result<()> {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    match words.as_slice() {
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let args: Vec<&str> = args.iter().map(String::as_str).collect();
+    match args.as_slice() {
         ["serve", "noop"] => servers::noop::run(),
         ["serve", "read", dir] => servers::read::run(Path::new(dir)),
         ["serve", "write", dir] => servers::write::run(Path::new(dir)),
-        ["serve", "apart", dir] => servers::apart::run(Path::new(dir)),
-        ["serve", "follower", dir] => servers::replicated::follow(Path::new(dir)),
+        ["serve", "apart", dir] => servers::disk_thread::run(Path::new(dir)),
+        ["serve", "follower", dir] => servers::replicated::run_follower(Path::new(dir)),
         ["serve", "replicated", dir, first, second] => servers::replicated::run(Path::new(dir), [first, second]),
         ["serve", ..] => anyhow::bail!(
-            "serve noop, serve read DIR, serve write DIR, serve apart DIR, serve follower DIR or serve replicated DIR FOLLOWER FOLLOWER"
+            "usage: quorlite-bench serve noop | read DIR | write DIR | apart DIR | follower DIR | replicated DIR \
+             FOLLOWER_ADDRESS FOLLOWER_ADDRESS"
         ),
         ["transactions", address, mode, clients, seconds] => {
-            let time = Duration::try_from_secs_f64(seconds.parse()?)?;
-            transactions::run(address, mode, clients.parse()?, time)
+            let duration = Duration::try_from_secs_f64(seconds.parse()?)?;
+            transactions::run(address, mode, clients.parse()?, duration)
         }
-        ["transactions", ..] => anyhow::bail!("transactions ADDRESS MODE CLIENTS SECONDS"),
+        ["transactions", ..] => anyhow::bail!("usage: quorlite-bench transactions ADDRESS MODE CLIENTS SECONDS"),
         ["-h" | "--help", ..] => Ok(std::io::stdout().write_all(options::USAGE.as_bytes())?),
-        flags => runner::run(&Options::parse(flags)?),
+        flags => runner::run(&RunnerOptions::parse(flags)?),
     }
 }

@@ -1,4 +1,4 @@
-//! Parses the flags of the benchmark.
+//! Parses the benchmark's command line.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,85 +12,90 @@ mod tests;
 pub const USAGE: &str = "\
 usage: quorlite-bench [flags]
 
-  --quorlite PATH    the load generator (quorlite, next to this program)
-  --quorlited PATH   the server to measure; without it only the floors are
-  --server-flag FLAG passed on to the server; may be repeated
-  --rounds N         rounds, each on fresh directories; the table shows medians (3)
-  --seconds N        how long each row is measured in a round (2)
-  --only TEXT        rows whose name contains TEXT
-  --dir DIR          where the databases lie (the system's directory for temporary files)
-  --json FILE        also write everything as JSON
-  --help             this text
+  --quorlite PATH    path to the load generator (default: quorlite in the same directory as this program)
+  --quorlited PATH   path to the server under test; if omitted, only baselines are measured
+  --server-flag FLAG extra flag to pass to quorlited; may be repeated
+  --rounds N         number of rounds, each in new directories; medians are reported (default: 3)
+  --seconds N        duration of each scenario per round, in seconds (default: 2)
+  --only TEXT        run only scenarios whose name contains TEXT
+  --dir DIR          directory for the databases (default: the system's temporary directory)
+  --json FILE        also write all results to FILE as JSON
+  --help             show this help
 
-The table goes to standard output as Markdown, progress to standard error.
+Results are written to stdout as Markdown. Progress messages are written to stderr.
 ";
 
-/// Options of the command line.
+/// Command-line options of the benchmark runner.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Options {
-    /// The load generator.
+pub struct RunnerOptions {
+    /// Path to the load generator.
     pub quorlite: PathBuf,
-    /// The server to measure.
+    /// Path to the server under test, or `None` to measure only the baselines.
     pub quorlited: Option<PathBuf>,
-    /// Passed on to the server.
+    /// Extra flags for the server.
     pub server_flags: Vec<String>,
-    /// Rounds.
+    /// Number of rounds.
     pub rounds: u32,
-    /// Measured time of a row in a round.
-    pub time: Duration,
-    /// Part of the names of the rows that are wanted.
-    pub only: Option<String>,
-    /// Folder for the databases.
+    /// How long each scenario is measured per round.
+    pub duration: Duration,
+    /// If set, only scenarios whose name contains this string are run.
+    pub name_filter: Option<String>,
+    /// Directory for the databases.
     pub dir: PathBuf,
-    /// File for the figures as JSON.
-    pub json: Option<PathBuf>,
+    /// File to which the results are also written as JSON.
+    pub json_path: Option<PathBuf>,
 }
 
-impl Options {
-    /// Reads the flags.
-    ///
-    /// # Errors
-    ///
-    /// If one is unknown, lacks its value or has an impossible one.
-    pub fn parse(words: &[&str]) -> anyhow::Result<Options> {
-        let mut options = Options {
+impl RunnerOptions {
+    /// Parses the flags. Fails if a flag is unknown, or its value is missing or invalid.
+    pub fn parse(args: &[&str]) -> anyhow::Result<RunnerOptions> {
+        let mut options = RunnerOptions {
             quorlite: std::env::current_exe()?.with_file_name("quorlite"),
             quorlited: None,
             server_flags: Vec::new(),
             rounds: 3,
-            time: Duration::from_secs(2),
-            only: None,
+            duration: Duration::from_secs(2),
+            name_filter: None,
             dir: std::env::temp_dir(),
-            json: None,
+            json_path: None,
         };
-        let mut words = words.iter().copied();
-        while let Some(flag) = words.next() {
-            let value = words
+        let mut args = args.iter().copied();
+        while let Some(flag) = args.next() {
+            let value = args
                 .next()
-                .with_context(|| format!("{flag} needs a value; see --help"))?;
+                .with_context(|| format!("{flag} requires a value; see --help"))?;
             match flag {
                 "--quorlite" => options.quorlite = value.into(),
                 "--quorlited" => options.quorlited = Some(value.into()),
                 "--server-flag" => options.server_flags.push(value.to_owned()),
-                "--rounds" => options.rounds = value.parse().with_context(|| format!("--rounds {value}"))?,
-                "--seconds" => {
-                    let seconds = value.parse().with_context(|| format!("--seconds {value}"))?;
-                    options.time =
-                        Duration::try_from_secs_f64(seconds).with_context(|| format!("--seconds {value}"))?;
+                "--rounds" => {
+                    options.rounds = value
+                        .parse()
+                        .with_context(|| format!("invalid value in --rounds {value}"))?
                 }
-                "--only" => options.only = Some(value.to_owned()),
+                "--seconds" => {
+                    let seconds = value
+                        .parse()
+                        .with_context(|| format!("invalid value in --seconds {value}"))?;
+                    options.duration = Duration::try_from_secs_f64(seconds)
+                        .with_context(|| format!("invalid value in --seconds {value}"))?;
+                }
+                "--only" => options.name_filter = Some(value.to_owned()),
                 "--dir" => options.dir = value.into(),
-                "--json" => options.json = Some(value.into()),
+                "--json" => options.json_path = Some(value.into()),
                 _ => bail!("unknown flag {flag}; see --help"),
             }
         }
-        ensure!(options.rounds > 0, "--rounds: at least one");
-        ensure!(options.time >= Duration::from_millis(100), "--seconds: at least 0.1");
+        ensure!(options.rounds > 0, "--rounds must be at least 1");
+        ensure!(
+            options.duration >= Duration::from_millis(100),
+            "--seconds must be at least 0.1"
+        );
         Ok(options)
     }
 
-    /// Whether a row is wanted.
-    pub fn wants(&self, name: &str) -> bool {
-        self.only.as_deref().is_none_or(|part| name.contains(part))
+    /// Returns whether `--only` selects the scenario with this name.
+    pub fn is_selected(&self, name: &str) -> bool {
+        self.name_filter.as_deref().is_none_or(|part| name.contains(part))
     }
 }

@@ -1,55 +1,60 @@
-//! Runs rounds of the whole table, each floor and its row in turns, and takes the medians.
+//! Runs all scenarios for several rounds and reports the medians.
 //!
-//! ```text
-//!  round:  raw disk, raw SQLite ─► bare servers up ─► one node:    floor row, its row, floor row, its row, …
-//!                                                  └► three nodes: the same
-//!  after all rounds: medians; the ratio is the median of the ratios within a turn, since a disk's mood lasts minutes
-//! ```
+//! Each round first measures the raw disk and raw SQLite, and starts the baseline servers. It then runs the scenarios
+//! against a single node, and finally against a three-node cluster.
 //!
-//! Invariant: nothing here stops at what the server cannot do. A row that failed says why and the next one runs.
+//! Disk performance drifts over minutes, so a scenario runs immediately after its baseline server is measured. The
+//! reported ratio of Quorlite to the baseline is the median of the per-round ratios, not the ratio of the medians.
+//!
+//! A failure of the server under test never aborts the benchmark. The report shows the error for the affected scenario,
+//! and the next scenario runs.
 
-mod children;
 mod load;
 mod probe;
+mod processes;
 mod report;
 mod round;
-mod rows;
 mod samples;
+mod scenarios;
 
 use std::io::Write;
 
 use anyhow::{Context, ensure};
 
 use self::samples::Samples;
-use crate::options::Options;
+use crate::options::RunnerOptions;
 
-/// Runs all rounds and prints the table.
+/// Runs all rounds and prints the tables.
 ///
 /// # Errors
 ///
-/// If a program is missing or a floor cannot be measured.
-pub fn run(options: &Options) -> anyhow::Result<()> {
+/// Fails if an executable is missing or a baseline cannot be measured.
+pub fn run(options: &RunnerOptions) -> anyhow::Result<()> {
     for program in [Some(&options.quorlite), options.quorlited.as_ref()]
         .into_iter()
         .flatten()
     {
-        ensure!(program.is_file(), "{} is not there", program.display());
+        ensure!(
+            program.is_file(),
+            "could not find {}; build it, or set its path with --quorlite or --quorlited",
+            program.display()
+        );
     }
     let mut samples = Samples::default();
     for round in 1..=options.rounds {
-        say(&format!("round {round} of {}", options.rounds));
+        print_progress(&format!("round {round} of {}", options.rounds));
         round::run(options, &mut samples)?;
     }
-    if let Some(path) = &options.json {
-        let json = report::json(options, &samples).to_string();
-        std::fs::write(path, json).with_context(|| format!("write {}", path.display()))?;
+    if let Some(path) = &options.json_path {
+        let json = report::format_json(options, &samples).to_string();
+        std::fs::write(path, json).with_context(|| format!("could not write {}", path.display()))?;
     }
-    std::io::stdout().write_all(report::markdown(options, &samples).as_bytes())?;
+    std::io::stdout().write_all(report::format_markdown(options, &samples).as_bytes())?;
     Ok(())
 }
 
-/// Progress, for whoever waits.
-fn say(text: &str) {
-    // Nobody may be listening; the table is what counts.
+/// Prints a progress message to stderr.
+fn print_progress(text: &str) {
+    // Progress output is optional, so ignore a closed stderr.
     let _ = writeln!(std::io::stderr(), "{text}");
 }

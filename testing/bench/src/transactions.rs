@@ -1,7 +1,8 @@
-//! Measures transactions over several requests: each client reads a balance, computes, writes two balances and commits.
+//! Benchmarks interactive transactions. Each client reads an account balance, updates two balances and commits.
 //!
-//! Each statement is a request of its own, as with pgbench, which `scripts/transactions` runs in turns with this. Accounts are
-//! drawn at random among so many that two transactions seldom meet.
+//! Each statement is a separate request, as in pgbench. `scripts/transactions` runs this benchmark and pgbench
+//! alternately to compare Quorlite with PostgreSQL. Accounts are chosen at random from a table large enough that
+//! transactions rarely conflict.
 
 use std::io::Write as _;
 use std::time::{Duration, Instant};
@@ -11,119 +12,135 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::values::mix;
+use crate::values::splitmix64;
 
-/// Accounts in the table, from 1.
-const ACCOUNTS: u64 = 100_000;
-const WARMUP: Duration = Duration::from_millis(500);
+/// Number of accounts. IDs start at 1.
+const ACCOUNT_COUNT: u64 = 100_000;
+const WARMUP_DURATION: Duration = Duration::from_millis(500);
 
-/// Transactions of one client, or of all.
+/// Transaction statistics for one client, or merged across clients.
 #[derive(Debug, Default)]
-struct Counts {
-    /// Times of the committed ones in milliseconds, from the first BEGIN to the answer of the COMMIT.
-    times_ms: Vec<f64>,
-    /// Times of their requests in milliseconds: BEGIN, the read, both writes, COMMIT.
-    steps_ms: [Vec<f64>; 5],
-    /// Attempts that ended in a conflict.
+struct TransactionStats {
+    /// Latency of each committed transaction, from its first BEGIN to the COMMIT response, including retries.
+    latencies_ms: Vec<f64>,
+    /// Latencies of the individual requests: BEGIN, the read, both writes and COMMIT.
+    request_latencies_ms: [Vec<f64>; 5],
+    /// Number of attempts that had to be retried because of HTTP status 409 (conflict) or 503 (unavailable).
     conflicts: u64,
 }
 
-/// The measured interval.
+/// The part of the run that follows the warmup. Only transactions that commit within this interval are measured.
 #[derive(Debug, Clone, Copy)]
-struct Window {
+struct MeasurementInterval {
     start: Instant,
     end: Instant,
 }
 
-/// Runs `clients` at once against the node at `address`, in transactions of this mode, and prints the figures as JSON.
+/// Runs `clients` concurrent clients against the node at `address` for `duration`, and prints the results as JSON.
+/// `mode` is the transaction mode that each client sends when it begins a transaction.
 ///
 /// # Errors
 ///
-/// The first answer that is neither a success nor a conflict.
-pub fn run(address: &str, mode: &str, clients: u64, time: Duration) -> anyhow::Result<()> {
+/// Fails if a statement returns an error, if a response has an HTTP status other than 200, 409 or 503, or if no
+/// transaction commits.
+pub fn run(address: &str, mode: &str, clients: u64, duration: Duration) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let mut counts = tokio::task::LocalSet::new().block_on(&runtime, async {
-        let start = Instant::now() + WARMUP;
-        let window = Window {
+    let mut stats = tokio::task::LocalSet::new().block_on(&runtime, async {
+        let start = Instant::now() + WARMUP_DURATION;
+        let interval = MeasurementInterval {
             start,
-            end: start + time,
+            end: start + duration,
         };
-        let client = |number| tokio::task::spawn_local(work(address.to_owned(), mode.to_owned(), number, window));
+        let client =
+            |number| tokio::task::spawn_local(run_client(address.to_owned(), mode.to_owned(), number, interval));
         let running: Vec<_> = (0..clients).map(client).collect();
-        let mut all = Counts::default();
+        let mut all = TransactionStats::default();
         for client in running {
-            let counts = client.await??;
-            all.times_ms.extend(counts.times_ms);
-            for (all, steps) in all.steps_ms.iter_mut().zip(counts.steps_ms) {
-                all.extend(steps);
+            let stats = client.await??;
+            all.latencies_ms.extend(stats.latencies_ms);
+            for (all, latencies) in all.request_latencies_ms.iter_mut().zip(stats.request_latencies_ms) {
+                all.extend(latencies);
             }
-            all.conflicts += counts.conflicts;
+            all.conflicts += stats.conflicts;
         }
         anyhow::Ok(all)
     })?;
-    ensure!(!counts.times_ms.is_empty(), "no transaction was committed");
-    let at = |times: &mut Vec<f64>, share: f64| {
+    ensure!(
+        !stats.latencies_ms.is_empty(),
+        "no transaction committed during the measurement interval"
+    );
+    let percentile = |times: &mut Vec<f64>, quantile: f64| {
         times.sort_by(f64::total_cmp);
-        times[((times.len() - 1) as f64 * share) as usize]
+        times[((times.len() - 1) as f64 * quantile) as usize]
     };
-    let figures = json!({
-        "per_s": counts.times_ms.len() as f64 / time.as_secs_f64(),
-        "p50_ms": at(&mut counts.times_ms, 0.5),
-        "p99_ms": at(&mut counts.times_ms, 0.99),
-        "steps_p50_ms": counts.steps_ms.each_mut().map(|times| at(times, 0.5)),
-        "conflicts": counts.conflicts,
+    let results = json!({
+        "per_s": stats.latencies_ms.len() as f64 / duration.as_secs_f64(),
+        "p50_ms": percentile(&mut stats.latencies_ms, 0.5),
+        "p99_ms": percentile(&mut stats.latencies_ms, 0.99),
+        "steps_p50_ms": stats.request_latencies_ms.each_mut().map(|times| percentile(times, 0.5)),
+        "conflicts": stats.conflicts,
     });
-    Ok(writeln!(std::io::stdout(), "{figures}")?)
+    Ok(writeln!(std::io::stdout(), "{results}")?)
 }
 
-/// Runs the transactions of one client, one after the other.
-async fn work(address: String, mode: String, number: u64, window: Window) -> anyhow::Result<Counts> {
+/// Runs one client, which retries each transaction until it commits.
+async fn run_client(
+    address: String,
+    mode: String,
+    number: u64,
+    interval: MeasurementInterval,
+) -> anyhow::Result<TransactionStats> {
     let mut connection = Connection::open(address).await?;
-    let mut counts = Counts::default();
-    for draw in (number << 32).. {
-        let began = Instant::now();
-        if began >= window.end {
+    let mut stats = TransactionStats::default();
+    for seed in (number << 32).. {
+        let started_at = Instant::now();
+        if started_at >= interval.end {
             break;
         }
-        let giver = mix(draw) % ACCOUNTS + 1;
-        let taker = mix(!draw) % ACCOUNTS + 1;
-        while !transfer(&mut connection, &mode, giver, taker).await? {
-            counts.conflicts += 1;
+        let from_account = splitmix64(seed) % ACCOUNT_COUNT + 1;
+        let to_account = splitmix64(!seed) % ACCOUNT_COUNT + 1;
+        while !try_transfer(&mut connection, &mode, from_account, to_account).await? {
+            stats.conflicts += 1;
         }
-        let ended = Instant::now();
-        if ended >= window.start && ended < window.end {
+        let committed_at = Instant::now();
+        if committed_at >= interval.start && committed_at < interval.end {
             let ms = |from: Instant, to: Instant| (to - from).as_secs_f64() * 1e3;
-            counts.times_ms.push(ms(began, ended));
-            let sent = connection.answered_at.windows(2);
-            for (times, step) in counts.steps_ms.iter_mut().zip(sent) {
+            stats.latencies_ms.push(ms(started_at, committed_at));
+            let sent = connection.request_times.windows(2);
+            for (times, step) in stats.request_latencies_ms.iter_mut().zip(sent) {
                 times.push(ms(step[0], step[1]));
             }
         }
     }
-    Ok(counts)
+    Ok(stats)
 }
 
-/// Moves one unit between two accounts. Returns false if the transaction has ended in a conflict.
-async fn transfer(connection: &mut Connection, mode: &str, giver: u64, taker: u64) -> anyhow::Result<bool> {
+/// Transfers one unit between two accounts in a transaction. Returns false if the transaction must be retried.
+async fn try_transfer(
+    connection: &mut Connection,
+    mode: &str,
+    from_account: u64,
+    to_account: u64,
+) -> anyhow::Result<bool> {
     connection.token.clear();
-    connection.answered_at = vec![Instant::now()];
+    connection.request_times = vec![Instant::now()];
     let begin = json!({ "mode": mode }).to_string();
-    let Some(begun) = connection.post("/db/transaction", &begin).await? else {
+    let Some(begin_response) = connection.post("/db/transaction", &begin).await? else {
         return Ok(false);
     };
-    begun["transaction"]
+    begin_response["transaction"]
         .as_str()
-        .context("the answer has no token")?
+        .context("could not begin a transaction: the response has no transaction token")?
         .clone_into(&mut connection.token);
-    let read = json!([["SELECT balance FROM account WHERE id = ?", giver]]).to_string();
+    let read = json!([["SELECT balance FROM account WHERE id = ?", from_account]]).to_string();
     let Some(read) = connection.post("/db/request", &read).await? else {
         return Ok(false);
     };
     let balance = read["results"][0]["values"][0][0].as_i64();
-    let balance = balance.with_context(|| format!("no balance: {read}"))?;
+    let balance = balance.with_context(|| format!("could not read the account balance from the response: {read}"))?;
     for write in [
-        json!([["UPDATE account SET balance = ? WHERE id = ?", balance - 1, giver]]),
-        json!([["UPDATE account SET balance = balance + 1 WHERE id = ?", taker]]),
+        json!([["UPDATE account SET balance = ? WHERE id = ?", balance - 1, from_account]]),
+        json!([["UPDATE account SET balance = balance + 1 WHERE id = ?", to_account]]),
     ] {
         if connection.post("/db/request", &write.to_string()).await?.is_none() {
             return Ok(false);
@@ -132,13 +149,13 @@ async fn transfer(connection: &mut Connection, mode: &str, giver: u64, taker: u6
     Ok(connection.post("/db/transaction/commit", "").await?.is_some())
 }
 
-/// A connection that stays open, and the token of its transaction.
+/// A keep-alive connection and the token of its current transaction.
 struct Connection {
     stream: TcpStream,
     address: String,
     token: String,
-    /// Times of the BEGIN and of the answers since.
-    answered_at: Vec<Instant>,
+    /// The send time of BEGIN, followed by the arrival time of each response in the current transaction.
+    request_times: Vec<Instant>,
     received: Vec<u8>,
 }
 
@@ -150,12 +167,12 @@ impl Connection {
             stream,
             address,
             token: String::new(),
-            answered_at: Vec::new(),
+            request_times: Vec::new(),
             received: Vec::new(),
         })
     }
 
-    /// Sends a request in the transaction, and returns the answer; `None` if the transaction has to begin again.
+    /// Sends a request within the transaction. Returns the response, or `None` if the transaction must be retried.
     async fn post(&mut self, path: &str, body: &str) -> anyhow::Result<Option<Value>> {
         let (address, token, length) = (&self.address, &self.token, body.len());
         let transaction = match token.is_empty() {
@@ -169,32 +186,35 @@ impl Connection {
         let (head_end, body_end) = loop {
             ensure!(
                 self.stream.read_buf(&mut self.received).await? > 0,
-                "the server has closed the connection"
+                "the server closed the connection"
             );
-            if let Some((head_end, length)) = head(&self.received)
+            if let Some((head_end, length)) = parse_response_head(&self.received)
                 && self.received.len() >= head_end + length
             {
                 break (head_end, head_end + length);
             }
         };
-        self.answered_at.push(Instant::now());
+        self.request_times.push(Instant::now());
         let body = &self.received[head_end..body_end];
         match self.received.get(9..12) {
             Some(b"200") => {
-                let answer: Value = serde_json::from_slice(body)?;
-                let failed = answer.get("error").or_else(|| answer["results"][0].get("error"));
-                ensure!(failed.is_none(), "{path}: {answer}");
-                Ok(Some(answer))
+                let response: Value = serde_json::from_slice(body)?;
+                let failed = response.get("error").or_else(|| response["results"][0].get("error"));
+                ensure!(failed.is_none(), "request to {path} failed: {response}");
+                Ok(Some(response))
             }
             Some(b"409" | b"503") => Ok(None),
-            _ => bail!("{path}: {}", String::from_utf8_lossy(&self.received)),
+            _ => bail!(
+                "unexpected response from {path}: {}",
+                String::from_utf8_lossy(&self.received)
+            ),
         }
     }
 }
 
-/// Returns the end of an answer's head, and the length of its body; `None` while the head is incomplete.
-fn head(received: &[u8]) -> Option<(usize, usize)> {
-    let end = received.windows(4).position(|four| four == b"\r\n\r\n")? + 4;
+/// Returns the body offset and content length of a response, or `None` if its headers are incomplete.
+fn parse_response_head(received: &[u8]) -> Option<(usize, usize)> {
+    let end = received.windows(4).position(|bytes| bytes == b"\r\n\r\n")? + 4;
     let head = std::str::from_utf8(&received[..end]).ok()?;
     let length = head.lines().find_map(|line| {
         let (name, value) = line.split_once(':')?;

@@ -1,28 +1,29 @@
-//! Computes the value that belongs to each key, as the load generator does, which checks what the read server answers.
+//! Derives each row's value from its key. The load generator (`quorlite bench`) computes the same values to validate
+//! the read server's responses, so the two implementations must match.
 
 #[cfg(test)]
 mod tests;
 
-/// Characters of a value.
+/// Length of a row's value in bytes.
 pub const VALUE_BYTES: usize = 40;
 
-/// The value of `key`, as hexadecimal digits.
-pub fn value(key: u64) -> Text {
+/// Returns the value for `key` as hex digits.
+pub fn value_for_key(key: u64) -> HexValue {
     let mut text = [0; VALUE_BYTES];
     for (block, digits) in text.chunks_mut(16).enumerate() {
-        let mut bits = mix(key.wrapping_add((block as u64) << 56));
+        let mut bits = splitmix64(key.wrapping_add((block as u64) << 56));
         for digit in digits {
             *digit = b"0123456789abcdef"[(bits & 15) as usize];
             bits >>= 4;
         }
     }
-    Text(text)
+    HexValue(text)
 }
 
-/// A value, which SQLite stores as text.
-pub struct Text([u8; VALUE_BYTES]);
+/// A row's value as hex digits, which SQLite stores as text.
+pub struct HexValue([u8; VALUE_BYTES]);
 
-impl std::ops::Deref for Text {
+impl std::ops::Deref for HexValue {
     type Target = str;
 
     fn deref(&self) -> &str {
@@ -30,14 +31,15 @@ impl std::ops::Deref for Text {
     }
 }
 
-impl rusqlite::ToSql for Text {
+impl rusqlite::ToSql for HexValue {
     fn to_sql(&self) -> rusqlite::Result<rusqlite::types::ToSqlOutput<'_>> {
         (**self).to_sql().map(|_| rusqlite::types::ToSqlOutput::from(&**self))
     }
 }
 
-/// Scrambles a number: splitmix64's finisher. Source: Steele, Lea, Flood, "Fast splittable pseudorandom number generators".
-pub fn mix(key: u64) -> u64 {
+/// Hashes `key` with the SplitMix64 finalizer. Source: Steele, Lea, Flood, "Fast splittable pseudorandom number
+/// generators".
+pub fn splitmix64(key: u64) -> u64 {
     let mut bits = key.wrapping_add(0x9e37_79b9_7f4a_7c15);
     bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -5,102 +5,105 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail};
 
 /// Usage text.
-pub const USAGE: &str = "usage: quorlite-chaos [--nodes 3] [--rounds 100] [--seconds 10] [--seed N] [--bin PATH]
-                      [--secure] [--lie GLOB | --weaken reads|batches|keys]
-  --bin      the server; target/release/quorlited otherwise
-  --seed     of the first round; the next has the next
-  --secure   TLS on both ports, certificates of both sides, users
-  --lie      flushes of the files that match (below a node's disk) are answered and not done
-  --weaken   clients ask for less than what is judged: level none, requests that are not atomic, no keys
-With --lie and --weaken the suite passes when its checkers find a violation.
-Run it at the top of the checkout: it builds scripts/powerloss.";
+pub const USAGE: &str = "usage: quorlite-chaos [--nodes N] [--rounds N] [--seconds N] [--seed N] [--bin PATH]
+                      [--secure] [--ignore-fsync GLOB | --weaken reads|batches|keys]
+  --nodes         number of nodes, from 3 to 7 (default: 3)
+  --rounds        number of rounds (default: 100)
+  --seconds       seconds of fault injection per round (default: 10)
+  --bin           path to the server binary (default: target/release/quorlited)
+  --seed          seed of the first round; each later round adds 1 (default: the current Unix time)
+  --secure        enable authentication, and mutual TLS on the HTTP and Raft ports
+  --ignore-fsync  skip fsyncs of the node files that match GLOB, but report success
+  --weaken        make clients give up linearizable reads (reads), atomic requests (batches)
+                  or idempotency keys (keys)
+With --ignore-fsync or --weaken, the suite passes only if its checkers find a violation.
+Run the suite from the repository root, because it compiles the library in scripts/powerloss.";
 
-/// A guarantee that clients do without.
+/// A guarantee that clients deliberately give up, to confirm that the checkers detect the violation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Weakness {
-    /// Linearizable reads are sent at level none.
+pub enum WeakenedGuarantee {
+    /// Linearizable reads are sent at level `none`.
     Reads,
-    /// Transactions are sent a statement at a time.
+    /// Transactions are sent one statement at a time.
     Batches,
-    /// A write is sent again without its key.
+    /// Writes are retried without an idempotency key.
     Keys,
 }
 
-/// Options of the command line.
+/// Command-line options.
 #[derive(Debug, Clone)]
-pub struct Arguments {
-    /// Nodes of the cluster.
+pub struct ChaosArguments {
+    /// Number of nodes in the cluster.
     pub nodes: usize,
-    /// Rounds.
+    /// Number of rounds.
     pub rounds: u64,
-    /// Seconds of faults in a round.
+    /// Duration of fault injection in each round, in seconds.
     pub seconds: u64,
     /// The first round's seed.
     pub seed: Option<u64>,
-    /// The server.
+    /// Path of the server binary.
     pub bin: PathBuf,
-    /// TLS on both ports, certificates of both sides, and users.
+    /// Whether to enable authentication, and mutual TLS on the HTTP and Raft ports.
     pub is_secure: bool,
-    /// Files whose flushes lie.
-    pub lie: Option<String>,
-    /// A guarantee that clients do without.
-    pub weakness: Option<Weakness>,
+    /// Glob pattern for files whose fsyncs are skipped but reported as successful.
+    pub ignore_fsync: Option<String>,
+    /// The guarantee that clients deliberately give up.
+    pub weakness: Option<WeakenedGuarantee>,
 }
 
-impl Arguments {
-    /// Reads the words after the program's name.
-    ///
-    /// # Errors
-    ///
-    /// When they make no sense; the text holds the usage.
-    pub fn parse(words: impl Iterator<Item = String>) -> Result<Arguments> {
-        let mut arguments = Arguments {
+impl ChaosArguments {
+    /// Parses the arguments after the program name.
+    pub fn parse(args: impl Iterator<Item = String>) -> Result<ChaosArguments> {
+        let mut arguments = ChaosArguments {
             nodes: 3,
             rounds: 100,
             seconds: 10,
             seed: None,
             bin: PathBuf::from("target/release/quorlited"),
             is_secure: false,
-            lie: None,
+            ignore_fsync: None,
             weakness: None,
         };
-        let mut words = words;
-        while let Some(word) = words.next() {
-            let mut value = || words.next().with_context(|| format!("{word} needs a value\n{USAGE}"));
+        let mut args = args;
+        while let Some(arg) = args.next() {
+            let mut value = || {
+                args.next()
+                    .with_context(|| format!("option {arg} requires a value\n{USAGE}"))
+            };
             let number = |text: String| {
                 text.parse()
-                    .with_context(|| format!("{word} takes a number, not {text}"))
+                    .with_context(|| format!("invalid value for {arg}: expected a number, got {text}"))
             };
-            match word.as_str() {
+            match arg.as_str() {
                 "--nodes" => arguments.nodes = usize::try_from(number(value()?)?)?,
                 "--rounds" => arguments.rounds = number(value()?)?,
                 "--seconds" => arguments.seconds = number(value()?)?,
                 "--seed" => arguments.seed = Some(number(value()?)?),
                 "--bin" => arguments.bin = value()?.into(),
                 "--secure" => arguments.is_secure = true,
-                "--lie" => arguments.lie = Some(value()?),
-                "--weaken" => arguments.weakness = Some(weakness(&value()?)?),
-                _ => bail!("{word}?\n{USAGE}"),
+                "--ignore-fsync" => arguments.ignore_fsync = Some(value()?),
+                "--weaken" => arguments.weakness = Some(parse_weakened_guarantee(&value()?)?),
+                _ => bail!("unknown option {arg}\n{USAGE}"),
             }
         }
         if !(3..=7).contains(&arguments.nodes) || arguments.rounds == 0 || arguments.seconds == 0 {
-            bail!("3 to 7 nodes, and at least a round of a second\n{USAGE}");
+            bail!("--nodes must be between 3 and 7, and --rounds and --seconds must be at least 1\n{USAGE}");
         }
         Ok(arguments)
     }
 
-    /// A violation is what this run is for.
-    pub fn is_sabotage(&self) -> bool {
-        self.lie.is_some() || self.weakness.is_some()
+    /// Returns whether this run is a self-test that must find a violation.
+    pub fn expects_violation(&self) -> bool {
+        self.ignore_fsync.is_some() || self.weakness.is_some()
     }
 }
 
-fn weakness(text: &str) -> Result<Weakness> {
+fn parse_weakened_guarantee(text: &str) -> Result<WeakenedGuarantee> {
     Ok(match text {
-        "reads" => Weakness::Reads,
-        "batches" => Weakness::Batches,
-        "keys" => Weakness::Keys,
-        _ => bail!("--weaken {text}?\n{USAGE}"),
+        "reads" => WeakenedGuarantee::Reads,
+        "batches" => WeakenedGuarantee::Batches,
+        "keys" => WeakenedGuarantee::Keys,
+        _ => bail!("invalid value for --weaken: expected reads, batches or keys, got {text}\n{USAGE}"),
     })
 }
 

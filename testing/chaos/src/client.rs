@@ -1,98 +1,101 @@
-//! Runs clients: each sends one request after the other, to any node, and records the answers.
+//! The workload clients. Each client sends one request at a time to a random node, and records the outcomes in the
+//! history.
 //!
-//! A write that was refused for certain is sent again, so that a refusal that lied shows as a row that is there twice.
+//! A write that was definitely rejected is retried. If the server applied the write despite reporting a rejection, the
+//! retry creates a duplicate row, which the checkers detect.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use checkers::chance::Chance;
-use checkers::history::{Effect, Outcome, Read, Write, WriteId};
-use checkers::json::{self, Envelope, integer, pairs, unsigned};
-use checkers::{exotic, workload};
+use checkers::history::{Effect, Outcome, RecordedRead, RecordedWrite, WriteId};
+use checkers::json::{self, Envelope, integer_column, unsigned_column, values_by_id};
+use checkers::rng::SeededRng;
+use checkers::{edge_cases, workload};
 use command::request::Statement;
 
-use crate::arguments::Weakness;
-use crate::http::{Connection, Failure, Request};
+use crate::arguments::WeakenedGuarantee;
+use crate::http::{ClientRequest, HttpConnection, SendError};
 use crate::round::Round;
-use crate::topology::NodeId;
+use crate::topology::NodeIndex;
 
 mod lists;
 mod registers;
 mod transactions;
 
-/// Time limit that a node is given for a request.
-const TIMEOUT: &str = "timeout=1s";
+/// The query parameter that sets the server-side timeout of each request.
+const TIMEOUT_PARAMETER: &str = "timeout=1s";
 
-/// Time that a client waits for an answer: a little more than the node has.
-const PATIENCE: Duration = Duration::from_millis(1300);
+/// The client-side timeout, which is slightly longer than the server-side timeout.
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1300);
 
-/// Attempts of one write before its client gives up.
-const ATTEMPTS_MAX: u64 = 12;
+/// Maximum number of attempts per write.
+const WRITE_ATTEMPTS_MAX: u64 = 12;
 
-/// Error of a node that has just started; nothing was done.
-const NOT_OPEN: &str = "store not open";
+/// The error message of a node that is still starting. A request that receives this error was not executed.
+const STORE_NOT_OPEN_ERROR: &str = "store not open";
 
-/// A client.
-pub struct Client {
+/// A client that runs the workload over HTTP.
+pub struct WorkloadClient {
     round: Arc<Round>,
-    chance: Chance,
+    rng: SeededRng,
     id: u64,
     sequence: u64,
-    connections: Vec<Connection>,
-    /// The node that answered last.
-    favourite: NodeId,
-    /// The highest index that it was told.
-    seen: u64,
-    /// Acknowledged writes that were sent with a key.
-    kept: Vec<Write>,
+    connections: Vec<HttpConnection>,
+    /// The node that most recently completed a request from this client. Most writes go there first.
+    preferred_node: NodeIndex,
+    /// The highest log index that the client has received.
+    highest_index: u64,
+    /// Acknowledged writes that were sent with an idempotency key.
+    keyed_writes: Vec<RecordedWrite>,
     /// The last value that the client saw in each register.
-    known: BTreeMap<u64, i64>,
-    /// Transactions on lists so far.
+    register_values: BTreeMap<u64, i64>,
+    /// Number of list transactions so far.
     transactions: u64,
 }
 
 /// The outcome of one attempt.
-enum Attempt {
-    /// The node answered with the results of the statements.
-    Done(Done),
-    /// Nothing has happened.
-    Refused,
-    /// The client does not know.
+enum AttemptResult {
+    /// The node returned the results of the statements.
+    Completed(WriteResponse),
+    /// The request definitely had no effect.
+    Rejected,
+    /// The request may or may not have taken effect.
     Unknown,
 }
 
-/// An answer to a write.
-struct Done {
+/// The response to a completed write.
+struct WriteResponse {
     index: u64,
     envelope: Envelope,
-    /// No attempt before this one had an unknown outcome.
+    /// Whether this response determines the outcome of the write. `false` if an earlier attempt had an unknown outcome,
+    /// because that attempt may also have been applied.
     is_certain: bool,
 }
 
-impl Client {
-    /// The client numbered `id`; all that it needs is there at `index`.
-    pub fn new(round: Arc<Round>, id: u64, index: u64) -> Client {
-        let mut chance = Chance::new(round.seed, &format!("client {id}"));
+impl WorkloadClient {
+    /// Creates a client. `index` is the log index at which the round's initial rows exist.
+    pub fn new(round: Arc<Round>, id: u64, index: u64) -> WorkloadClient {
+        let mut rng = SeededRng::new(round.seed, &format!("client {id}"));
         let nodes = round.suite.nodes.len();
-        let connection = |node| round.suite.connection(node);
-        Client {
+        let connection = |node| round.suite.create_connection(node);
+        WorkloadClient {
             connections: (0..nodes).map(connection).collect(),
-            favourite: chance.index(nodes),
+            preferred_node: rng.index(nodes),
             round,
-            chance,
+            rng,
             id,
             sequence: 0,
-            seen: index,
-            kept: Vec::new(),
-            known: BTreeMap::new(),
+            highest_index: index,
+            keyed_writes: Vec::new(),
+            register_values: BTreeMap::new(),
             transactions: 0,
         }
     }
 
-    /// Works until the round is no longer chaotic.
+    /// Sends random operations until the fault phase ends.
     pub fn run(mut self) {
-        while self.round.is_chaotic() {
+        while self.round.is_injecting_faults() {
             let kinds = [
                 (50, 0),
                 (20, 1),
@@ -105,23 +108,23 @@ impl Client {
                 (30, 8),
                 (25, 9),
             ];
-            match self.chance.weighted(&kinds) {
-                0 => self.write(),
-                1 => self.read(true),
-                2 => self.read(false),
-                3 => self.bulk(),
-                4 => self.uncounted(&[Statement::new("VACUUM")]),
-                5 => self.exotic(),
-                6 => self.write_again(),
-                7 => self.register(),
-                8 => self.transact(),
-                _ => self.interact(),
+            match self.rng.weighted(&kinds) {
+                0 => self.run_write(),
+                1 => self.run_read(true),
+                2 => self.run_read(false),
+                3 => self.send_bulk_write(),
+                4 => self.send_untracked_write(&[Statement::new("VACUUM")]),
+                5 => self.send_edge_case(),
+                6 => self.replay_keyed_write(),
+                7 => self.run_register_operation(),
+                8 => self.run_list_transaction(),
+                _ => self.run_interactive_transaction(),
             }
-            std::thread::sleep(self.chance.millis(1, self.round.plan.think_ms));
+            std::thread::sleep(self.rng.millis(1, self.round.plan.think_time_ms_max));
         }
     }
 
-    fn next_id(&mut self) -> WriteId {
+    fn next_write_id(&mut self) -> WriteId {
         self.sequence += 1;
         WriteId {
             client: self.id,
@@ -129,29 +132,29 @@ impl Client {
         }
     }
 
-    fn write(&mut self) {
-        let id = self.next_id();
-        let effect = self.round.base().effect(&mut self.chance);
-        let key = self.chance.one_in(3).then(|| key(id));
-        let begin = self.round.suite.tick();
-        let attempt = self.settle("/db/execute", &workload::statements(id, effect), key.as_deref());
-        let end = self.round.suite.tick();
+    fn run_write(&mut self) {
+        let id = self.next_write_id();
+        let effect = self.round.id_base().random_effect(&mut self.rng);
+        let key = self.rng.one_in(3).then(|| idempotency_key(id));
+        let begin = self.round.suite.next_timestamp();
+        let attempt = self.send_with_retry("/db/execute", &workload::write_statements(id, effect), key.as_deref());
+        let end = self.round.suite.next_timestamp();
         let outcome = match attempt {
-            Attempt::Done(done) => outcome(&done, effect),
-            Attempt::Refused => Outcome::Refused,
-            Attempt::Unknown => Outcome::Unknown,
+            AttemptResult::Completed(done) => write_outcome(&done, effect),
+            AttemptResult::Rejected => Outcome::Rejected,
+            AttemptResult::Unknown => Outcome::Unknown,
         };
         if let Outcome::Acknowledged { index, .. } = outcome {
-            self.seen = self.seen.max(index);
+            self.highest_index = self.highest_index.max(index);
         }
-        self.count(outcome);
-        self.tell(&format!(
+        self.count_outcome(outcome);
+        self.log_event(&format!(
             "write {}-{} {effect:?} key {}: {outcome:?}",
             id.client,
             id.sequence,
             key.is_some()
         ));
-        let write = Write {
+        let write = RecordedWrite {
             id,
             effect,
             begin,
@@ -159,86 +162,99 @@ impl Client {
             outcome,
         };
         if key.is_some() && matches!(outcome, Outcome::Acknowledged { .. }) {
-            self.kept.push(write.clone());
+            self.keyed_writes.push(write.clone());
         }
-        self.round.history.write(write);
+        self.round.history.record_write(write);
     }
 
-    fn count(&self, outcome: Outcome) {
+    fn count_outcome(&self, outcome: Outcome) {
         self.round.suite.counts.add(match outcome {
             Outcome::Acknowledged { .. } => "acknowledged",
-            Outcome::Refused => "refused",
+            Outcome::Rejected => "rejected",
             Outcome::Unknown => "unknown",
         });
     }
 
-    fn tell(&self, what: &str) {
-        self.round.suite.tell(&format!("c{}", self.id), what);
+    fn log_event(&self, message: &str) {
+        self.round.suite.log_event(&format!("c{}", self.id), message);
     }
 
-    /// Sends once more what was acknowledged long ago under a key: it is answered as it was then, and not done.
-    fn write_again(&mut self) {
-        if self.kept.is_empty() {
+    /// Resends an acknowledged write with its idempotency key. The cluster must return the original result without
+    /// applying the write again.
+    fn replay_keyed_write(&mut self) {
+        if self.keyed_writes.is_empty() {
             return;
         }
-        let Write {
+        let RecordedWrite {
             id, effect, outcome, ..
-        } = self.chance.pick(&self.kept).clone();
-        let node = self.anywhere();
-        let again = self.attempt(node, "/db/execute", &workload::statements(id, effect), Some(&key(id)));
-        let Attempt::Done(done) = again else { return };
-        self.round.suite.counts.add("keys used again");
+        } = self.rng.pick(&self.keyed_writes).clone();
+        let node = self.pick_node();
+        let again = self.send_once(
+            node,
+            "/db/execute",
+            &workload::write_statements(id, effect),
+            Some(&idempotency_key(id)),
+        );
+        let AttemptResult::Completed(done) = again else { return };
+        self.round.suite.counts.add("idempotency keys replayed");
         let value = |outcome| match outcome {
             Outcome::Acknowledged { value, .. } => Some(value),
-            Outcome::Refused | Outcome::Unknown => None,
+            Outcome::Rejected | Outcome::Unknown => None,
         };
-        let answered = self::outcome(&done, effect);
-        if value(answered) != value(outcome) {
+        let replayed = self::write_outcome(&done, effect);
+        if value(replayed) != value(outcome) {
             self.round.suite.fail(format!(
-                "write {}-{} was answered {outcome:?}, and under the same key {answered:?}",
+                "write {}-{} returned {outcome:?}, but {replayed:?} when replayed with the same key",
                 id.client, id.sequence
             ));
         }
     }
 
-    /// Sends a write until its outcome is certain, or nobody can know it.
-    fn settle(&mut self, path: &str, statements: &[Statement], key: Option<&str>) -> Attempt {
-        let sent_key = key.filter(|_| self.round.suite.weakness != Some(Weakness::Keys));
+    /// Retries a write until its outcome is known or the attempts are exhausted. Without an idempotency key, stops
+    /// after an attempt with an unknown outcome, because a retry could apply the write twice.
+    fn send_with_retry(&mut self, path: &str, statements: &[Statement], key: Option<&str>) -> AttemptResult {
+        let sent_key = key.filter(|_| self.round.suite.weakness != Some(WeakenedGuarantee::Keys));
         let mut is_certain = true;
-        for attempt in 0..ATTEMPTS_MAX {
-            let node = if attempt == 0 && !self.chance.one_in(10) {
-                self.favourite
+        for attempt in 0..WRITE_ATTEMPTS_MAX {
+            let node = if attempt == 0 && !self.rng.one_in(10) {
+                self.preferred_node
             } else {
-                self.anywhere()
+                self.pick_node()
             };
-            match self.attempt(node, path, statements, sent_key) {
-                Attempt::Done(done) => return Attempt::Done(Done { is_certain, ..done }),
-                Attempt::Refused => std::thread::sleep(self.chance.millis(5, 150)),
-                Attempt::Unknown if key.is_none() => return Attempt::Unknown,
-                // The key makes another attempt harmless, whatever became of this one.
-                Attempt::Unknown => is_certain = false,
+            match self.send_once(node, path, statements, sent_key) {
+                AttemptResult::Completed(done) => {
+                    return AttemptResult::Completed(WriteResponse { is_certain, ..done });
+                }
+                AttemptResult::Rejected => std::thread::sleep(self.rng.millis(5, 150)),
+                AttemptResult::Unknown if key.is_none() => return AttemptResult::Unknown,
+                // The idempotency key makes a retry safe, whatever happened to this attempt.
+                AttemptResult::Unknown => is_certain = false,
             }
         }
-        if is_certain { Attempt::Refused } else { Attempt::Unknown }
+        if is_certain {
+            AttemptResult::Rejected
+        } else {
+            AttemptResult::Unknown
+        }
     }
 
-    fn attempt(&mut self, node: NodeId, path: &str, statements: &[Statement], key: Option<&str>) -> Attempt {
+    fn send_once(&mut self, node: NodeIndex, path: &str, statements: &[Statement], key: Option<&str>) -> AttemptResult {
         let separator = if path.contains('?') { '&' } else { '?' };
-        let path = format!("{path}{separator}{TIMEOUT}");
-        let request = Request {
+        let path = format!("{path}{separator}{TIMEOUT_PARAMETER}");
+        let request = ClientRequest {
             method: "POST",
             path: &path,
-            body: &json::body(statements),
+            body: &json::encode_request_body(statements),
             header: key.map(|key| ("Idempotency-Key", key)),
         };
-        let answer = match self.connections[node].send(request, PATIENCE) {
-            Ok(answer) => answer,
-            Err(Failure::Unsent) => return Attempt::Refused,
-            Err(Failure::Unanswered) => return Attempt::Unknown,
+        let response = match self.connections[node].send(request, RESPONSE_TIMEOUT) {
+            Ok(response) => response,
+            Err(SendError::NotSent) => return AttemptResult::Rejected,
+            Err(SendError::NoResponse) => return AttemptResult::Unknown,
         };
-        let envelope = Envelope::parse(&answer.body);
-        match (answer.status, envelope, answer.index) {
-            (503, ..) => Attempt::Refused,
+        let envelope = Envelope::parse(&response.body);
+        match (response.status, envelope, response.index) {
+            (503, ..) => AttemptResult::Rejected,
             (
                 200,
                 Some(Envelope {
@@ -248,67 +264,69 @@ impl Client {
                 }),
                 _,
             ) => match code.as_deref() {
-                Some("not_appended") => Attempt::Refused,
-                Some("outcome_unknown") => Attempt::Unknown,
-                None if error == NOT_OPEN => Attempt::Refused,
+                Some("not_appended") => AttemptResult::Rejected,
+                Some("outcome_unknown") => AttemptResult::Unknown,
+                None if error == STORE_NOT_OPEN_ERROR => AttemptResult::Rejected,
                 Some(_) | None => {
-                    self.tell(&format!("strange failure: {error} {code:?}"));
-                    self.round.suite.counts.add("strange failures");
-                    Attempt::Unknown
+                    self.log_event(&format!("unexpected error: {error} {code:?}"));
+                    self.round.suite.counts.add("unexpected errors");
+                    AttemptResult::Unknown
                 }
             },
             (200, Some(envelope), index) => {
-                self.favourite = node;
-                Attempt::Done(Done {
-                    // What only reads has none.
+                self.preferred_node = node;
+                AttemptResult::Completed(WriteResponse {
+                    // A read-only request has no index.
                     index: index.unwrap_or(0),
                     envelope,
                     is_certain: true,
                 })
             }
             (status, ..) => {
-                let body = String::from_utf8_lossy(&answer.body);
+                let body = String::from_utf8_lossy(&response.body);
                 self.round
                     .suite
-                    .fail(format!("n{} answered {path} with {status} {body}", node + 1));
-                Attempt::Unknown
+                    .fail(format!("n{} responded to {path} with {status} {body}", node + 1));
+                AttemptResult::Unknown
             }
         }
     }
 
-    fn anywhere(&mut self) -> NodeId {
-        if self.chance.one_in(2) {
-            self.favourite
+    fn pick_node(&mut self) -> NodeIndex {
+        if self.rng.one_in(2) {
+            self.preferred_node
         } else {
-            self.chance.index(self.connections.len())
+            self.rng.index(self.connections.len())
         }
     }
 
-    /// Reads some client's rows; a session read is of its own rows, at any node.
-    fn read(&mut self, is_linearizable: bool) {
+    /// Reads the `log` rows of one client, the counters and the sum of all account balances. A linearizable read
+    /// fetches the rows of a random client. Otherwise, the read is a session read (read-your-writes) and fetches this
+    /// client's own rows.
+    fn run_read(&mut self, is_linearizable: bool) {
         let client = if is_linearizable {
-            self.round.client(self.chance.between(1, self.round.plan.clients + 1))
+            self.round.client_id(self.rng.between(1, self.round.plan.clients + 1))
         } else {
             self.id
         };
-        let base = self.round.base();
+        let base = self.round.id_base();
         let (counters, accounts) = (base.counters(), base.accounts());
         let statements = [
-            workload::statement("SELECT sequence FROM log WHERE client = ? ORDER BY rowid", &[client]),
-            workload::statement(
+            workload::make_statement("SELECT sequence FROM log WHERE client = ? ORDER BY rowid", &[client]),
+            workload::make_statement(
                 "SELECT id, n FROM counter WHERE id >= ? AND id < ?",
                 &[counters.start, counters.end],
             ),
-            workload::statement(
+            workload::make_statement(
                 "SELECT sum(balance) FROM account WHERE id >= ? AND id < ?",
                 &[accounts.start, accounts.end],
             ),
         ];
-        let begin = self.round.suite.tick();
-        let Some((node, results)) = self.look(is_linearizable, &statements) else {
+        let begin = self.round.suite.next_timestamp();
+        let Some((node, results)) = self.query(is_linearizable, &statements) else {
             return;
         };
-        let end = self.round.suite.tick();
+        let end = self.round.suite.next_timestamp();
         let [rows, counters, sum] = results.as_slice() else {
             return;
         };
@@ -317,89 +335,94 @@ impl Client {
         } else {
             "session reads"
         });
-        self.round.history.read(Read {
+        self.round.history.record_read(RecordedRead {
             node: self.round.suite.nodes[node].name.clone(),
             is_linearizable,
             client,
             begin,
             end,
-            rows: rows.iter().map(|row| unsigned(row, 0)).collect(),
-            counters: pairs(counters),
-            sum: sum.first().map_or(0, |row| integer(row, 0)),
+            rows: rows.iter().map(|row| unsigned_column(row, 0)).collect(),
+            counters: values_by_id(counters),
+            balance_sum: sum.first().map_or(0, |row| integer_column(row, 0)),
         });
     }
 
-    /// Reads on some node, in one snapshot: at a level that promises the latest state, or what this client has seen.
-    fn look(&mut self, is_linearizable: bool, statements: &[Statement]) -> Option<(NodeId, Vec<json::Rows>)> {
-        let node = self.chance.index(self.connections.len());
-        let is_strong = self.chance.one_in(5);
+    /// Runs queries in one snapshot on a random node. If `is_linearizable` is `false`, the node only has to have
+    /// applied the highest log index that this client has seen. Returns the node and the results, or `None` if the
+    /// request failed.
+    fn query(&mut self, is_linearizable: bool, statements: &[Statement]) -> Option<(NodeIndex, Vec<json::ResultRows>)> {
+        let node = self.rng.index(self.connections.len());
+        let is_strong = self.rng.one_in(5);
         let level = match (is_linearizable, self.round.suite.weakness) {
-            (false, _) => format!("none&min_index={}", self.seen),
-            (true, Some(Weakness::Reads)) => "none".to_owned(),
+            (false, _) => format!("none&min_index={}", self.highest_index),
+            (true, Some(WeakenedGuarantee::Reads)) => "none".to_owned(),
             (true, _) if is_strong => "strong".to_owned(),
             (true, _) => "linearizable".to_owned(),
         };
-        let path = format!("/db/query?level={level}&transaction&linearizable_timeout=1s&{TIMEOUT}");
-        let request = Request {
+        let path = format!("/db/query?level={level}&transaction&linearizable_timeout=1s&{TIMEOUT_PARAMETER}");
+        let request = ClientRequest {
             method: "POST",
             path: &path,
-            body: &json::body(statements),
+            body: &json::encode_request_body(statements),
             header: None,
         };
-        let answer = self.connections[node].send(request, PATIENCE).ok()?;
-        let envelope = Envelope::parse(&answer.body).filter(|_| answer.status == 200)?;
+        let response = self.connections[node].send(request, RESPONSE_TIMEOUT).ok()?;
+        let envelope = Envelope::parse(&response.body).filter(|_| response.status == 200)?;
         if envelope.error.is_some() {
             return None;
         }
-        if let Some(problem) = envelope.problem() {
-            // A read that is cut off when its node dies ends with an error in its last result.
-            self.tell(&format!("a read on n{} failed: {problem}", node + 1));
+        if let Some(error) = envelope.statement_error() {
+            // If the node crashes during a read, the last result contains an error.
+            self.log_event(&format!("a read on n{} failed: {error}", node + 1));
             self.round.suite.counts.add("failed reads");
             return None;
         }
         (envelope.results.len() == statements.len()).then(|| (node, envelope.rows()))
     }
 
-    /// Makes the database larger, so that a stream of all of it takes a while.
-    fn bulk(&mut self) {
-        let statements = workload::bulk(self.chance.between(1_000, 200_000), self.chance.one_in(2));
-        self.uncounted(&statements);
+    /// Inserts a large blob to grow the database, so that snapshot transfers last long enough to be hit by faults.
+    fn send_bulk_write(&mut self) {
+        let statements = workload::bulk_statements(self.rng.between(1_000, 200_000), self.rng.one_in(2));
+        self.send_untracked_write(&statements);
     }
 
-    /// Something that must come out the same everywhere, whatever that is; a failure is as good as a success.
-    fn exotic(&mut self) {
-        let (statements, is_atomic) = exotic::request(&mut self.chance);
+    /// Sends a request from `checkers::edge_cases`. The request may succeed or fail, as long as it has the same effect
+    /// on every node.
+    fn send_edge_case(&mut self) {
+        let (statements, is_atomic) = edge_cases::random_request(&mut self.rng);
         let path = if is_atomic {
             "/db/execute"
         } else {
             "/db/execute?atomic=false"
         };
-        if let Attempt::Done(_) = self.attempt(self.favourite, path, &statements, None) {
-            self.round.suite.counts.add("exotic requests");
+        if let AttemptResult::Completed(_) = self.send_once(self.preferred_node, path, &statements, None) {
+            self.round.suite.counts.add("edge case requests");
         }
     }
 
-    fn uncounted(&mut self, statements: &[Statement]) {
-        if let Attempt::Done(done) = self.attempt(self.favourite, "/db/execute", statements, None)
-            && let Some(problem) = done.envelope.problem()
+    /// Sends a write that is not recorded in the history. A statement error is reported as a violation.
+    fn send_untracked_write(&mut self, statements: &[Statement]) {
+        if let AttemptResult::Completed(done) = self.send_once(self.preferred_node, "/db/execute", statements, None)
+            && let Some(error) = done.envelope.statement_error()
         {
             self.round
                 .suite
-                .fail(format!("{:?} failed: {problem}", statements[0].sql));
+                .fail(format!("{:?} failed: {error}", statements[0].sql));
         }
     }
 }
 
-fn key(id: WriteId) -> String {
+fn idempotency_key(id: WriteId) -> String {
     format!("{}-{}", id.client, id.sequence)
 }
 
-/// Derives the outcome of a write from an answer.
-fn outcome(done: &Done, effect: Effect) -> Outcome {
-    if done.envelope.problem().is_some() {
-        // A failure is an answer about this attempt and, by its key, about those before it.
+/// Derives the outcome of a write from its response.
+fn write_outcome(done: &WriteResponse, effect: Effect) -> Outcome {
+    if done.envelope.statement_error().is_some() {
+        // A statement error describes only this attempt. The write as a whole is known to have failed only if no
+        // earlier attempt had an unknown outcome, or if the write is designed to always fail.
         return if done.is_certain || effect == Effect::Failing {
-            Outcome::Refused
+            Outcome::Rejected
         } else {
             Outcome::Unknown
         };

@@ -1,27 +1,28 @@
-//! Keeps a copy of the database by `/db/changes`, under the same faults as the clients.
+//! A change feed consumer that maintains a copy of the database from `/db/changes`, under the same faults as the
+//! clients.
 //!
 //! ```text
-//!  what some node holds ──► copy ◄── the changes after its entry, from any node ──► in the end: is it what the nodes hold?
-//!                            └─ killed: it goes on from what it had saved
+//!  snapshot of any node ──► copy ◄── later changes, from any node ──► finally compared with the nodes
+//!                            └─ simulated crash: resume from the last saved copy
 //! ```
 //!
-//! A change must fit the copy, so one that is missing, comes twice or is out of order is found at once.
+//! Each change must match the rows in the copy, so a missing, duplicated or reordered change is detected immediately.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
-use checkers::chance::Chance;
-use checkers::json::unsigned;
+use checkers::json::unsigned_column;
+use checkers::rng::SeededRng;
 use command::request::Statement;
 use serde_json::Value;
 
 use crate::round::Round;
-use crate::topology::NodeId;
+use crate::topology::NodeIndex;
 
 /// The tables of the copy, and the columns that are compared.
-const TABLES: [(&str, &[&str]); 6] = [
+const COMPARED_TABLES: [(&str, &[&str]); 6] = [
     (
         "log",
         &["client", "sequence", "kind", "a", "b", "chance", "at", "noise"],
@@ -33,109 +34,110 @@ const TABLES: [(&str, &[&str]); 6] = [
     ("counted", &["id", "n"]),
 ];
 
-/// About one connection in this many finds the consumer killed since the last one.
-const KILLED_ONE_IN: u64 = 5;
+/// Odds of a simulated consumer crash before each connection: 5 means one in five.
+const CRASH_ONE_IN: u64 = 5;
 
-/// Time limit for the copy to hold everything, once all faults have ended.
-const CATCH_UP_MAX: Duration = Duration::from_secs(30);
+/// Timeout for the copy to catch up after all faults have ended.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Rows as text, by table, each with its number.
+/// A multiset of rows: maps a table and a row's JSON text to its number of occurrences.
 type Rows = BTreeMap<(&'static str, String), u64>;
 
-/// The state of the consumer.
+/// The consumer's copy of the database.
 #[derive(Clone)]
-struct Copy {
-    /// The last entry whose changes are in it.
+struct DatabaseCopy {
+    /// Index of the last entry whose changes have been applied.
     index: u64,
     rows: Rows,
 }
 
-/// A consumer of the stream.
-pub struct Consumer {
+/// Maintains a copy of the database from the change feed.
+pub struct ChangeFeedConsumer {
     round: Arc<Round>,
-    chance: Chance,
-    copy: Option<Copy>,
-    /// The state that survives the end of the process.
-    saved: Option<Copy>,
+    rng: SeededRng,
+    copy: Option<DatabaseCopy>,
+    /// The copy that survives a simulated crash.
+    saved: Option<DatabaseCopy>,
 }
 
-impl Consumer {
-    /// The consumer of a round.
-    pub fn new(round: Arc<Round>) -> Consumer {
-        let chance = Chance::new(round.seed, "consumer");
-        Consumer {
+impl ChangeFeedConsumer {
+    /// Creates the consumer for a round.
+    pub fn new(round: Arc<Round>) -> ChangeFeedConsumer {
+        let rng = SeededRng::new(round.seed, "consumer");
+        ChangeFeedConsumer {
             round,
-            chance,
+            rng,
             copy: None,
             saved: None,
         }
     }
 
-    /// Follows one node after the other while faults strike.
-    pub fn run(mut self) -> Consumer {
-        while self.round.is_chaotic() {
-            let time = self.chance.millis(100, 3000);
-            self.connect(time, u64::MAX);
+    /// Consumes changes from random nodes until the fault phase ends.
+    pub fn run(mut self) -> ChangeFeedConsumer {
+        while self.round.is_injecting_faults() {
+            let time = self.rng.millis(100, 3000);
+            self.consume_from_random_node(time, u64::MAX);
         }
         self
     }
 
-    /// Follows the nodes through entry `index`, after which nothing is written, and compares.
-    ///
-    /// # Errors
-    ///
-    /// When a node cannot be read.
-    pub fn finish(mut self, index: u64) -> Result<()> {
-        let deadline = Instant::now() + CATCH_UP_MAX;
+    /// Consumes changes through log entry `index`, which must be the last write. Then compares the consumer's copy with
+    /// the first node's contents.
+    pub fn catch_up_and_verify(mut self, index: u64) -> Result<()> {
+        let deadline = Instant::now() + CATCH_UP_TIMEOUT;
         while self.copy.as_ref().is_none_or(|copy| copy.index < index) {
             let is_late = Instant::now() > deadline;
-            anyhow::ensure!(!is_late, "the changes through entry {index} do not come");
-            self.connect(Duration::from_secs(5), index);
+            anyhow::ensure!(!is_late, "timed out waiting for the changes through entry {index}");
+            self.consume_from_random_node(Duration::from_secs(5), index);
             if self.round.suite.has_failed() {
                 return Ok(());
             }
         }
-        let held = self.hold(0, index)?;
-        let copy = self.copy.context("a copy")?;
-        if let Some((row, _)) = differing(&copy.rows, &held.rows).or_else(|| differing(&held.rows, &copy.rows)) {
+        let expected = self.read_snapshot(0, index)?;
+        let copy = self.copy.context("the consumer has no copy")?;
+        if let Some((row, _)) =
+            find_difference(&copy.rows, &expected.rows).or_else(|| find_difference(&expected.rows, &copy.rows))
+        {
             let suite = &self.round.suite;
-            suite.fail(format!("a copy by /db/changes differs at entry {index} in {row:?}"));
+            suite.fail(format!(
+                "the copy built from /db/changes differs from the database at log index {index}, in row {row:?}"
+            ));
         }
-        self.round.suite.counts.add("copies that were right");
+        self.round.suite.counts.add("verified change feed copies");
         Ok(())
     }
 
-    /// Follows some node for `time`, or through entry `through`.
-    fn connect(&mut self, time: Duration, through: u64) {
-        let node = self.chance.index(self.round.suite.nodes.len());
-        if self.chance.one_in(KILLED_ONE_IN) {
+    /// Consumes changes from a random node for `time`, or until entry `through` has been applied.
+    fn consume_from_random_node(&mut self, time: Duration, through: u64) {
+        let node = self.rng.index(self.round.suite.nodes.len());
+        if self.rng.one_in(CRASH_ONE_IN) {
             self.copy = self.saved.clone();
         }
         if self.copy.is_none() {
-            self.copy = self.hold(node, 0).ok();
+            self.copy = self.read_snapshot(node, 0).ok();
         }
         let Some(mut copy) = self.copy.take() else {
             std::thread::sleep(Duration::from_millis(50));
             return;
         };
         let path = format!("/db/changes?from={}", copy.index);
-        let mut connection = self.round.suite.connection(node);
+        let mut connection = self.round.suite.create_connection(node);
         let mut entry = Vec::new();
         let mut outcome = Ok(true);
         let mut messages = 0;
-        connection.follow(&path, Instant::now() + time, |line| {
+        connection.stream_lines(&path, Instant::now() + time, |line| {
             messages += 1;
-            outcome = copy.take(line, &mut entry);
+            outcome = copy.apply_message(line, &mut entry);
             matches!(outcome, Ok(true)) && copy.index < through
         });
         let suite = &self.round.suite;
-        suite.counts.add_many("messages of changes", messages);
+        suite.counts.add_many("change feed messages", messages);
         match outcome {
             Ok(true) => self.copy = Some(copy),
-            Ok(false) => suite.counts.add("copies begun anew"),
-            Err(why) => suite.fail(format!("/db/changes of {}: {why}", suite.nodes[node].name)),
+            Ok(false) => suite.counts.add("change feed resets"),
+            Err(reason) => suite.fail(format!("/db/changes of {}: {reason}", suite.nodes[node].name)),
         }
-        if self.chance.one_in(2) || self.copy.is_none() {
+        if self.rng.one_in(2) || self.copy.is_none() {
             self.saved = self.copy.clone();
         }
         if messages == 0 {
@@ -143,39 +145,36 @@ impl Consumer {
         }
     }
 
-    /// Reads what a node holds, once it has applied `index`.
-    fn hold(&self, node: NodeId, index: u64) -> Result<Copy> {
+    /// Reads a node's contents after it has applied `index`.
+    fn read_snapshot(&self, node: NodeIndex, index: u64) -> Result<DatabaseCopy> {
         let mut statements = vec![Statement::new("SELECT idx FROM sqlite_quorlite")];
-        statements.extend(TABLES.map(|(table, columns)| {
+        statements.extend(COMPARED_TABLES.map(|(table, columns)| {
             let columns = columns.join(", ");
             Statement::new(format!("SELECT {columns} FROM {table}"))
         }));
-        let mut results = self.round.suite.read(node, index, &statements)?.into_iter();
+        let mut results = self.round.suite.query_at_index(node, index, &statements)?.into_iter();
         let first = results.next().and_then(|rows| rows.into_iter().next());
-        let index = unsigned(&first.context("an index")?, 0);
+        let index = unsigned_column(&first.context("could not read the applied index")?, 0);
         let mut rows = Rows::new();
-        for ((table, _), found) in TABLES.iter().zip(results) {
+        for ((table, _), found) in COMPARED_TABLES.iter().zip(results) {
             for row in found {
                 *rows.entry((*table, Value::Array(row).to_string())).or_default() += 1;
             }
         }
-        Ok(Copy { index, rows })
+        Ok(DatabaseCopy { index, rows })
     }
 }
 
-/// Returns a row of `rows` of which `others` have another number.
-fn differing<'r>(rows: &'r Rows, others: &Rows) -> Option<(&'r (&'static str, String), &'r u64)> {
+/// Returns a row of `rows` that occurs a different number of times in `others`.
+fn find_difference<'r>(rows: &'r Rows, others: &Rows) -> Option<(&'r (&'static str, String), &'r u64)> {
     rows.iter().find(|(row, count)| others.get(*row) != Some(*count))
 }
 
-impl Copy {
-    /// Takes a message; the changes of an entry wait in `entry` until all of it is there. Returns false if the consumer has to
-    /// begin anew.
+impl DatabaseCopy {
+    /// Applies one change feed message. `entry` buffers an entry's changes until all of its parts have arrived.
     ///
-    /// # Errors
-    ///
-    /// The fault in the stream.
-    fn take(&mut self, line: &[u8], entry: &mut Vec<Value>) -> Result<bool, String> {
+    /// Returns `false` if the consumer must restart from a new snapshot, and an error if the feed is inconsistent.
+    fn apply_message(&mut self, line: &[u8], entry: &mut Vec<Value>) -> Result<bool, String> {
         let text = String::from_utf8_lossy(line);
         let mut message: Value = serde_json::from_slice(line).map_err(|error| format!("{error} in {text}"))?;
         let number = |name: &str| message.get(name).and_then(Value::as_u64);
@@ -187,29 +186,33 @@ impl Copy {
             return Ok(false);
         }
         let index = number("index").or_else(|| number("schema"));
-        // The last message of a stream that ends.
+        // A message without an index announces the end of the stream.
         let Some(index) = index else { return Ok(true) };
         if index <= self.index {
-            return Err(format!("entry {index} comes after {}", self.index));
+            return Err(format!(
+                "log entries are out of order: received entry {index} after entry {}",
+                self.index
+            ));
         }
-        let is_whole = number("part").is_none() || message.get("last").is_some();
+        let is_complete = number("part").is_none() || message.get("last").is_some();
         if let Some(Value::Array(events)) = message.get_mut("events").map(Value::take) {
             entry.extend(events);
         }
-        if is_whole {
+        if is_complete {
             for event in entry.drain(..) {
-                self.change(&event)
-                    .map_err(|row| format!("entry {index}: {row} is not there"))?;
+                self.apply_event(&event)
+                    .map_err(|row| format!("entry {index} changes a row that is not in the copy: {row}"))?;
             }
             self.index = index;
         }
         Ok(true)
     }
 
-    /// Applies the change of a row, or returns the row that should have been there.
-    fn change(&mut self, event: &Value) -> Result<(), String> {
+    /// Applies a row change. If the change updates or deletes a row that is not in the copy, returns that row as the
+    /// error.
+    fn apply_event(&mut self, event: &Value) -> Result<(), String> {
         let name = event.get("table").and_then(Value::as_str);
-        let Some((table, columns)) = TABLES.iter().find(|(table, _)| Some(*table) == name) else {
+        let Some((table, columns)) = COMPARED_TABLES.iter().find(|(table, _)| Some(*table) == name) else {
             return Ok(());
         };
         let row = |side: &str| {

@@ -1,7 +1,8 @@
-//! Runs a process on a copy of a node's directory, at an address of its own, while the node lives on.
+//! Runs a second process on a copy of a node's data directory, at a different address, while the node keeps running.
 //!
-//! It is refused while the node answers, or takes its place while that is down; the node comes back then once the copy is gone.
-//! Two processes never acknowledge under one identity: otherwise the checkers see writes that are lost.
+//! The cluster rejects the second process while the original node is reachable. If the original node is down, the
+//! second process replaces it in the cluster, and the original node rejoins after the copy is removed. Two processes
+//! must never acknowledge entries under the same identity, or the checkers will report lost writes.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -12,82 +13,78 @@ use parking_lot::Mutex;
 
 use crate::shell;
 
-/// The copy of one node.
+/// A copy of one node's data directory, and the process that runs on it.
 pub struct NodeCopy {
-    folder: PathBuf,
-    words: Vec<String>,
+    dir: PathBuf,
+    args: Vec<String>,
     state: Mutex<State>,
 }
 
 #[derive(Default)]
 struct State {
-    /// The copy is there, and its process is about to start, runs, or has ended.
-    is_made: bool,
+    /// Whether the copied directory exists, whether or not a process is running on it.
+    exists: bool,
     child: Option<Child>,
 }
 
 impl NodeCopy {
-    /// None yet; it will be in `folder`, which is the last of the `words` that start its process.
-    pub fn new(folder: PathBuf, words: Vec<String>) -> NodeCopy {
+    /// Prepares a copy at `dir`, but does not create the directory yet. `args` is the command line of the process that
+    /// will run on the copy, and ends with `dir`.
+    pub fn new(dir: PathBuf, args: Vec<String>) -> NodeCopy {
         NodeCopy {
-            folder,
-            words,
+            dir,
+            args,
             state: Mutex::default(),
         }
     }
 
-    /// There is one.
-    pub fn is_made(&self) -> bool {
-        self.state.lock().is_made
+    /// Returns whether the directory has been copied.
+    pub fn exists(&self) -> bool {
+        self.state.lock().exists
     }
 
-    /// Copies `data`, which nobody uses now.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot be copied.
-    pub fn make(&self, data: &Path) -> Result<()> {
-        self.end()?;
-        shell::run(&["cp", "-r", &data.to_string_lossy(), &self.folder.to_string_lossy()])?;
-        self.state.lock().is_made = true;
+    /// Copies the data directory `data`. No process may be using that directory.
+    pub fn create(&self, data: &Path) -> Result<()> {
+        self.remove()?;
+        shell::run(&["cp", "-r", &data.to_string_lossy(), &self.dir.to_string_lossy()])?;
+        self.state.lock().exists = true;
         Ok(())
     }
 
-    /// Starts its process, which may well end by itself.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot be started.
+    /// Starts a process on the copy. The process is allowed to exit at any time.
     pub fn start(&self) -> Result<()> {
-        let (program, rest) = self.words.split_first().context("words to start a copy")?;
+        let (program, rest) = self
+            .args
+            .split_first()
+            .context("the command line for the copied node is empty")?;
         let log = File::options()
             .create(true)
             .append(true)
-            .open(self.folder.with_extension("copy.log"))?;
+            .open(self.dir.with_extension("copy.log"))?;
         let child = Command::new(program)
             .args(rest)
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log)
             .spawn()
-            .context("start a copy")?;
+            .context("could not start a node on the copied data directory")?;
         self.state.lock().child = Some(child);
         Ok(())
     }
 
-    /// Ends its process, and removes it.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot be removed.
-    pub fn end(&self) -> Result<()> {
+    /// Kills the process and deletes the copy.
+    pub fn remove(&self) -> Result<()> {
         let mut state = self.state.lock();
         if let Some(mut child) = state.child.take() {
-            child.kill().context("kill a copy")?;
-            child.wait().context("wait for a copy")?;
+            child
+                .kill()
+                .context("could not kill the node on the copied data directory")?;
+            child
+                .wait()
+                .context("could not wait for the node on the copied data directory to exit")?;
         }
-        if std::mem::take(&mut state.is_made) {
-            std::fs::remove_dir_all(&self.folder).context("remove a copy")?;
+        if std::mem::take(&mut state.exists) {
+            std::fs::remove_dir_all(&self.dir).context("could not delete the copied data directory")?;
         }
         Ok(())
     }
@@ -95,7 +92,7 @@ impl NodeCopy {
 
 impl Drop for NodeCopy {
     fn drop(&mut self) {
-        // Without namespaces nobody else ends it.
-        _ = self.end();
+        // Without a PID namespace, nothing else would kill the process.
+        _ = self.remove();
     }
 }

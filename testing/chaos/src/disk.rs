@@ -1,10 +1,11 @@
-//! Gives a node a small file system of its own, which can be full, slow, fail, lie, and lose its power.
+//! Gives each node a small file system with fault injection: full disk, slow or failing I/O, ignored fsyncs and power
+//! loss.
 //!
 //! ```text
-//!  mount/disk      what the node sees: its data directory is in it
-//!  mount/ballast   what fills it
-//!  shadow/now         what a power cut leaves (scripts/powerloss); elsewhere, so that it is never full
-//!  faults          what goes wrong next; the powerloss library in the node reads it
+//!  mount/disk      the node's disk, which contains its data directory
+//!  mount/ballast   a file that fills the file system
+//!  shadow/now      the data that survives a power loss (scripts/powerloss); on another file system, so it is never full
+//!  faults          pending faults, which the powerloss library in the node's process reads
 //! ```
 
 use std::fs::{File, OpenOptions};
@@ -14,107 +15,108 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use rustix::fs::FallocateFlags;
 
-use crate::enclosure::Enclosure;
+use crate::sandbox::Sandbox;
 use crate::shell;
 
-/// Size of the file system: a node's log, its WAL and its database many times.
-const BYTES: u64 = 768 * 1024 * 1024;
+/// Size of the file system, which is many times the size of a node's log, WAL and database.
+const FILE_SYSTEM_BYTES: u64 = 768 * 1024 * 1024;
 
-/// Bytes of the file of faults, and where what stands (scripts/powerloss/faults.c).
-const FAULTS_BYTES: u64 = 64;
-const FLUSH_DELAY: u64 = 0;
-const FLUSH_FUSE: u64 = 4;
-const WRITE_FUSE: u64 = 8;
-const ERROR: u64 = 12;
-const CLOCK_OFFSET: u64 = 16;
-const FAILURES: u64 = 24;
+/// Size of the fault control file, through which the suite instructs the powerloss library. The `*_FIELD` constants are
+/// the byte offsets of its fields (see scripts/powerloss/faults.c).
+const FAULT_FILE_BYTES: u64 = 64;
+const FSYNC_DELAY_FIELD: u64 = 0;
+const FSYNC_COUNTDOWN_FIELD: u64 = 4;
+const WRITE_COUNTDOWN_FIELD: u64 = 8;
+const ERRNO_FIELD: u64 = 12;
+const CLOCK_OFFSET_FIELD: u64 = 16;
+const FAILURE_COUNT_FIELD: u64 = 24;
 
-/// The errors that a disk answers.
+/// The `errno` for an I/O error.
 pub const EIO: u32 = 5;
-/// No space left.
+/// The `errno` for a full disk.
 pub const ENOSPC: u32 = 28;
 
-/// The program that builds the library and simulates power cuts.
-const POWERLOSS: &str = "scripts/powerloss/disk.py";
+/// Path of the script that builds the powerloss library and simulates a power loss. The library is preloaded into each
+/// node to track unsynced writes and inject I/O faults.
+const POWERLOSS_SCRIPT: &str = "scripts/powerloss/disk.py";
 
-/// Compiles the powerloss library into `folder`; returns its path.
-///
-/// # Errors
-///
-/// When there is no compiler, or this is not the top of a checkout.
-pub fn build(folder: &Path) -> Result<PathBuf> {
-    let folder = folder.to_str().context("a folder whose name is text")?;
-    let path = shell::run(&["python3", POWERLOSS, "build", folder])?;
+/// Compiles the powerloss library into `dir` and returns its path. Requires a C compiler, and must run from the
+/// repository root.
+pub fn build_powerloss_library(dir: &Path) -> Result<PathBuf> {
+    let dir = dir.to_str().context("the work directory's path is not valid UTF-8")?;
+    let path = shell::run(&["python3", POWERLOSS_SCRIPT, "build", dir])?;
     Ok(PathBuf::from(path.trim()))
 }
 
-/// The part of unflushed data that survives a power cut.
+/// How much unsynced data survives a power loss.
 #[derive(Debug, Clone, Copy)]
-pub enum Cut {
-    /// Nothing.
+pub enum PowerLossMode {
+    /// All unsynced data is lost.
     Drop,
-    /// Some of it, some of that torn.
+    /// A random part survives, and some writes are torn.
     Mix,
 }
 
-/// A disk.
-pub struct Disk {
+/// A node's disk, with fault injection.
+pub struct FaultyDisk {
     mount: PathBuf,
     shadow: PathBuf,
     faults_path: PathBuf,
     faults: File,
     library: PathBuf,
-    lie: Option<String>,
-    /// Whether the disk is a file system of its own.
-    is_own: bool,
+    ignore_fsync: Option<String>,
+    /// Whether the disk is a separate file system.
+    is_dedicated: bool,
 }
 
-impl Disk {
-    /// Makes the disk `name` below `folder`.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot be made.
-    pub fn new(folder: &Path, name: &str, library: &Path, lie: Option<String>, enclosure: Enclosure) -> Result<Disk> {
-        let mount = folder.join(name).join("mount");
-        let shadow = folder.join(name).join("shadow");
-        let faults_path = folder.join(name).join("faults");
+impl FaultyDisk {
+    /// Creates the disk `name` below `dir`.
+    pub fn new(
+        dir: &Path,
+        name: &str,
+        library: &Path,
+        ignore_fsync: Option<String>,
+        sandbox: Sandbox,
+    ) -> Result<FaultyDisk> {
+        let mount = dir.join(name).join("mount");
+        let shadow = dir.join(name).join("shadow");
+        let faults_path = dir.join(name).join("faults");
         for path in [&mount, &shadow] {
-            std::fs::create_dir_all(path).with_context(|| format!("make {}", path.display()))?;
+            std::fs::create_dir_all(path).with_context(|| format!("could not create {}", path.display()))?;
         }
-        let is_own = mount_own(folder, name, &mount, enclosure)?;
-        if enclosure != Enclosure::Open {
-            mount_memory(&shadow)?;
+        let is_dedicated = mount_dedicated_file_system(dir, name, &mount, sandbox)?;
+        if sandbox != Sandbox::Unavailable {
+            mount_tmpfs(&shadow)?;
         }
-        // A power cut replaces it, which a mount does not allow.
+        // Use a subdirectory, because a power loss replaces it and a mount point cannot be replaced.
         let shadow = shadow.join("now");
         std::fs::create_dir(&shadow)?;
         std::fs::create_dir_all(mount.join("disk"))?;
-        std::fs::write(&faults_path, [0; FAULTS_BYTES as usize])?;
+        std::fs::write(&faults_path, [0; FAULT_FILE_BYTES as usize])?;
         let faults = OpenOptions::new().read(true).write(true).open(&faults_path)?;
-        Ok(Disk {
+        Ok(FaultyDisk {
             mount,
             shadow,
             faults_path,
             faults,
             library: library.to_owned(),
-            lie,
-            is_own,
+            ignore_fsync,
+            is_dedicated,
         })
     }
 
-    /// Returns the folder that the node sees as its disk.
+    /// Returns the directory that the node uses as its disk.
     pub fn root(&self) -> PathBuf {
         self.mount.join("disk")
     }
 
-    /// Whether the disk can be filled.
-    pub fn is_own(&self) -> bool {
-        self.is_own
+    /// Returns whether the disk is a separate file system, which is required to fill it.
+    pub fn is_dedicated(&self) -> bool {
+        self.is_dedicated
     }
 
-    /// Puts the powerloss library before a program.
-    pub fn environment(&self) -> Vec<(&'static str, String)> {
+    /// Returns the environment variables that preload the powerloss library into a process.
+    pub fn preload_environment(&self) -> Vec<(&'static str, String)> {
         let text = |path: &Path| path.display().to_string();
         let mut variables = vec![
             ("LD_PRELOAD", text(&self.library)),
@@ -122,43 +124,35 @@ impl Disk {
             ("POWERLOSS_SHADOW", text(&self.shadow)),
             ("POWERLOSS_FAULTS", text(&self.faults_path)),
         ];
-        variables.extend(self.lie.clone().map(|lie| ("POWERLOSS_LIE_PATTERN", lie)));
+        variables.extend(self.ignore_fsync.clone().map(|glob| ("POWERLOSS_LIE_PATTERN", glob)));
         variables
     }
 
-    /// The power fails, while nobody uses the disk; returns the bytes that are lost.
-    ///
-    /// # Errors
-    ///
-    /// When the disk cannot be read.
-    pub fn cut(&self, cut: Cut, seed: u64) -> Result<u64> {
-        self.empty()?;
-        let mode = match cut {
-            Cut::Drop => "drop",
-            Cut::Mix => "mix",
+    /// Simulates a power loss and returns the number of bytes lost. No process may be using the disk.
+    pub fn lose_power(&self, power_loss: PowerLossMode, seed: u64) -> Result<u64> {
+        self.remove_ballast()?;
+        let mode = match power_loss {
+            PowerLossMode::Drop => "drop",
+            PowerLossMode::Mix => "mix",
         };
         let (root, shadow) = (self.root(), &self.shadow);
-        let words = [
+        let args = [
             "python3",
-            POWERLOSS,
+            POWERLOSS_SCRIPT,
             "cut",
             &root.to_string_lossy(),
             &shadow.to_string_lossy(),
             mode,
             &seed.to_string(),
         ];
-        let told = shell::run(&words)?;
-        let lost = told.split_whitespace().next().and_then(|text| text.parse().ok());
-        lost.with_context(|| format!("what was lost, of {told}"))
+        let output = shell::run(&args)?;
+        let lost = output.split_whitespace().next().and_then(|text| text.parse().ok());
+        lost.with_context(|| format!("could not parse the number of lost bytes from {output}"))
     }
 
-    /// Deletes everything on the disk. No process may use it.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot be removed.
+    /// Deletes everything on the disk. No process may be using it.
     pub fn wipe(&self) -> Result<()> {
-        self.empty()?;
+        self.remove_ballast()?;
         std::fs::remove_dir_all(self.root())?;
         std::fs::create_dir_all(self.root())?;
         std::fs::remove_dir_all(&self.shadow)?;
@@ -166,120 +160,98 @@ impl Disk {
         Ok(())
     }
 
-    /// Leaves so many bytes free.
-    ///
-    /// # Errors
-    ///
-    /// When the file system refuses.
-    pub fn fill(&self, left: u64) -> Result<()> {
-        let ballast = File::create(self.ballast())?;
+    /// Fills the disk until only `free_bytes` remain.
+    pub fn fill(&self, free_bytes: u64) -> Result<()> {
+        let ballast = File::create(self.ballast_path())?;
         let space = rustix::fs::fstatvfs(&ballast)?;
         let free = space.f_bavail * space.f_frsize;
-        let filled = rustix::fs::fallocate(&ballast, FallocateFlags::empty(), 0, free.saturating_sub(left).max(1));
+        let filled = rustix::fs::fallocate(
+            &ballast,
+            FallocateFlags::empty(),
+            0,
+            free.saturating_sub(free_bytes).max(1),
+        );
         match filled {
-            // The node was faster: what is left is full as well.
+            // The node used some of the space first, so the disk is full anyway.
             Ok(()) | Err(rustix::io::Errno::NOSPC) => Ok(()),
-            Err(error) => Err(error).context("fill a disk"),
+            Err(error) => Err(error).context("could not fill the disk"),
         }
     }
 
-    /// Takes away what fills it.
-    ///
-    /// # Errors
-    ///
-    /// When the file system refuses.
-    pub fn empty(&self) -> Result<()> {
-        match std::fs::remove_file(self.ballast()) {
+    /// Deletes the ballast file, which frees the space that [`FaultyDisk::fill`] allocated.
+    pub fn remove_ballast(&self) -> Result<()> {
+        match std::fs::remove_file(self.ballast_path()) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error.into()),
             Ok(()) | Err(_) => Ok(()),
         }
     }
 
-    fn ballast(&self) -> PathBuf {
+    fn ballast_path(&self) -> PathBuf {
         self.mount.join("ballast")
     }
 
-    /// Each flush takes so much longer.
-    ///
-    /// # Errors
-    ///
-    /// When the order cannot be written, as for all orders.
-    pub fn slow(&self, delay_us: u32) -> Result<()> {
-        self.order(FLUSH_DELAY, &delay_us.to_ne_bytes())
+    /// Delays every fsync by `delay_us` microseconds.
+    pub fn set_fsync_delay(&self, delay_us: u32) -> Result<()> {
+        self.write_fault_field(FSYNC_DELAY_FIELD, &delay_us.to_ne_bytes())
     }
 
-    /// The `number`-th flush from now fails.
-    ///
-    /// # Errors
-    ///
-    /// As [`Disk::slow`].
-    pub fn fail_flush(&self, number: u32, error: u32) -> Result<()> {
-        self.order(ERROR, &error.to_ne_bytes())?;
-        self.order(FLUSH_FUSE, &number.to_ne_bytes())
+    /// Makes the `number`-th fsync from now fail with `error`.
+    pub fn fail_fsync(&self, number: u32, error: u32) -> Result<()> {
+        self.write_fault_field(ERRNO_FIELD, &error.to_ne_bytes())?;
+        self.write_fault_field(FSYNC_COUNTDOWN_FIELD, &number.to_ne_bytes())
     }
 
-    /// The `number`-th write from now fails.
-    ///
-    /// # Errors
-    ///
-    /// As [`Disk::slow`].
+    /// Makes the `number`-th write from now fail with `error`.
     pub fn fail_write(&self, number: u32, error: u32) -> Result<()> {
-        self.order(ERROR, &error.to_ne_bytes())?;
-        self.order(WRITE_FUSE, &number.to_ne_bytes())
+        self.write_fault_field(ERRNO_FIELD, &error.to_ne_bytes())?;
+        self.write_fault_field(WRITE_COUNTDOWN_FIELD, &number.to_ne_bytes())
     }
 
-    /// The node's wall clock is wrong by so much.
-    ///
-    /// # Errors
-    ///
-    /// As [`Disk::slow`].
+    /// Skews the node's wall clock by `offset_ns` nanoseconds.
     pub fn shift_clock(&self, offset_ns: i64) -> Result<()> {
-        self.order(CLOCK_OFFSET, &offset_ns.to_ne_bytes())
+        self.write_fault_field(CLOCK_OFFSET_FIELD, &offset_ns.to_ne_bytes())
     }
 
-    /// Neither slow nor failing any more; returns how often it has failed since the last time.
-    ///
-    /// # Errors
-    ///
-    /// As [`Disk::slow`].
-    pub fn calm(&self) -> Result<u32> {
-        for place in [FLUSH_DELAY, FLUSH_FUSE, WRITE_FUSE] {
-            self.order(place, &0_u32.to_ne_bytes())?;
+    /// Cancels delays and pending I/O errors. Returns the number of errors injected since the previous call.
+    pub fn clear_faults(&self) -> Result<u32> {
+        for offset in [FSYNC_DELAY_FIELD, FSYNC_COUNTDOWN_FIELD, WRITE_COUNTDOWN_FIELD] {
+            self.write_fault_field(offset, &0_u32.to_ne_bytes())?;
         }
         let mut failures = [0; 4];
-        self.faults.read_exact_at(&mut failures, FAILURES)?;
-        self.order(FAILURES, &0_u32.to_ne_bytes())?;
+        self.faults.read_exact_at(&mut failures, FAILURE_COUNT_FIELD)?;
+        self.write_fault_field(FAILURE_COUNT_FIELD, &0_u32.to_ne_bytes())?;
         Ok(u32::from_ne_bytes(failures))
     }
 
-    fn order(&self, place: u64, bytes: &[u8]) -> Result<()> {
+    fn write_fault_field(&self, offset: u64, bytes: &[u8]) -> Result<()> {
         self.faults
-            .write_all_at(bytes, place)
-            .context("order a fault of a disk")
+            .write_all_at(bytes, offset)
+            .context("could not write the fault control file")
     }
 }
 
-/// A file system of its own: ext4 in a file, or in memory, or none.
-fn mount_own(folder: &Path, name: &str, mount: &Path, enclosure: Enclosure) -> Result<bool> {
-    let image = folder.join(format!("{name}.ext4"));
+/// Mounts a separate file system at `mount`: an ext4 image if possible, or else a tmpfs. Returns `false` if the sandbox
+/// allows no mounts.
+fn mount_dedicated_file_system(dir: &Path, name: &str, mount: &Path, sandbox: Sandbox) -> Result<bool> {
+    let image = dir.join(format!("{name}.ext4"));
     let (image_text, mount_text) = (image.to_string_lossy(), mount.to_string_lossy());
-    if enclosure == Enclosure::Root {
-        File::create(&image)?.set_len(BYTES)?;
-        let made = shell::run(&["mkfs.ext4", "-q", "-m", "0", &image_text])
+    if sandbox == Sandbox::Root {
+        File::create(&image)?.set_len(FILE_SYSTEM_BYTES)?;
+        let mounted = shell::run(&["mkfs.ext4", "-q", "-m", "0", &image_text])
             .and_then(|_| shell::run(&["mount", "-o", "loop", &image_text, &mount_text]));
-        if made.is_ok() {
+        if mounted.is_ok() {
             return Ok(true);
         }
         std::fs::remove_file(&image)?;
     }
-    if enclosure == Enclosure::Open {
+    if sandbox == Sandbox::Unavailable {
         return Ok(false);
     }
-    mount_memory(mount)?;
+    mount_tmpfs(mount)?;
     Ok(true)
 }
 
-fn mount_memory(path: &Path) -> Result<()> {
-    let size = format!("size={BYTES}");
+fn mount_tmpfs(path: &Path) -> Result<()> {
+    let size = format!("size={FILE_SYSTEM_BYTES}");
     shell::run(&["mount", "-t", "tmpfs", "-o", &size, "suite", &path.to_string_lossy()]).map(drop)
 }

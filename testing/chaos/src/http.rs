@@ -1,151 +1,156 @@
-//! Sends HTTP requests, one after the other on a connection, with a deadline.
+//! A minimal blocking HTTP/1.1 client with deadlines.
 //!
-//! What a client may conclude from a failure depends on whether the request may have arrived: see [`Failure`].
+//! Its errors distinguish a request that was never sent from a request that may have been executed; see [`SendError`].
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddrV4, TcpStream};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::secure::{Protection, Stream};
+use crate::secure::{ClientStream, SecuritySettings};
 
-/// Time limit for a connection to be made.
-const CONNECT_MAX: Duration = Duration::from_millis(1000);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(1000);
 
-/// Longest body that is taken.
+/// Maximum size of a response body.
 const BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// The reason why there is no answer.
+/// Why a request has no response.
 #[derive(Debug)]
-pub enum Failure {
-    /// There was no connection: nothing was sent.
-    Unsent,
-    /// Something was sent, and no whole answer came.
-    Unanswered,
+pub enum SendError {
+    /// The connection failed, so nothing was sent.
+    NotSent,
+    /// The request may have been sent, but no complete response arrived.
+    NoResponse,
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Debug)]
-pub struct Response {
-    /// The status.
+pub struct ClientResponse {
+    /// The status code.
     pub status: u16,
-    /// The header `X-Quorlite-Index`.
+    /// The value of the `X-Quorlite-Index` header.
     pub index: Option<u64>,
     /// The body.
     pub body: Vec<u8>,
 }
 
-/// A request.
+/// An HTTP request.
 #[derive(Debug, Clone, Copy)]
-pub struct Request<'r> {
+pub struct ClientRequest<'r> {
     /// The method.
     pub method: &'r str,
     /// Path and query.
     pub path: &'r str,
     /// The body.
     pub body: &'r str,
-    /// The name and value of a header.
+    /// The name and value of an additional header.
     pub header: Option<(&'r str, &'r str)>,
 }
 
-/// A connection to one address, opened when it is needed.
-pub struct Connection {
+/// A connection to one address, opened on demand.
+pub struct HttpConnection {
     address: SocketAddrV4,
-    protection: Option<Arc<Protection>>,
-    stream: Option<BufReader<Stream>>,
+    security: Option<Arc<SecuritySettings>>,
+    stream: Option<BufReader<ClientStream>>,
 }
 
-impl Connection {
-    /// None yet; through TLS and as a user if the nodes are protected.
-    pub fn new(address: SocketAddrV4, protection: Option<Arc<Protection>>) -> Connection {
-        Connection {
+impl HttpConnection {
+    /// Creates a connection without opening it. It uses TLS and authentication if `security` is set.
+    pub fn new(address: SocketAddrV4, security: Option<Arc<SecuritySettings>>) -> HttpConnection {
+        HttpConnection {
             address,
-            protection,
+            security,
             stream: None,
         }
     }
 
-    /// Sends a request and waits for its answer, for `patience` at most.
-    ///
-    /// # Errors
-    ///
-    /// [`Failure`]; the next request has a new connection.
-    pub fn send(&mut self, request: Request<'_>, patience: Duration) -> Result<Response, Failure> {
-        let deadline = Instant::now() + patience;
+    /// Sends a request and waits up to `timeout` for the response. After an error, the next request opens a new
+    /// connection.
+    pub fn send(&mut self, request: ClientRequest<'_>, timeout: Duration) -> Result<ClientResponse, SendError> {
+        let deadline = Instant::now() + timeout;
         let mut stream = match self.stream.take() {
-            // One that the node has closed meanwhile would look like a request without an answer.
-            Some(stream) if is_open(stream.get_ref().socket()) => stream,
-            Some(_) | None => BufReader::new(self.connect().map_err(|_| Failure::Unsent)?),
+            // Reusing a connection that the node has closed would needlessly make the outcome unknown.
+            Some(stream) if is_reusable(stream.get_ref().socket()) => stream,
+            Some(_) | None => BufReader::new(self.connect().map_err(|_| SendError::NotSent)?),
         };
-        let (response, is_last) = self
-            .exchange(&mut stream, request, deadline)
-            .ok_or(Failure::Unanswered)?;
-        if !is_last {
+        let (response, should_close) = self
+            .send_and_read_response(&mut stream, request, deadline)
+            .ok_or(SendError::NoResponse)?;
+        if !should_close {
             self.stream = Some(stream);
         }
         Ok(response)
     }
 
-    /// Reads the lines of an endless answer until `deadline`, until `take` returns false, or until the connection ends.
-    pub fn follow(&mut self, path: &str, deadline: Instant, mut take: impl FnMut(&[u8]) -> bool) {
+    /// Passes each line of a streaming response to `on_line`, until `deadline` passes, `on_line` returns `false`, or
+    /// the connection closes.
+    pub fn stream_lines(&mut self, path: &str, deadline: Instant, mut on_line: impl FnMut(&[u8]) -> bool) {
         let Ok(socket) = self.connect() else { return };
         let mut stream = BufReader::new(socket);
-        let request = Request {
+        let request = ClientRequest {
             method: "GET",
             path,
             body: "",
             header: None,
         };
-        let Some((200, Head { is_chunked: true, .. })) = self.ask(&mut stream, request, deadline) else {
+        let Some((200, ResponseHeaders { is_chunked: true, .. })) =
+            self.send_and_read_headers(&mut stream, request, deadline)
+        else {
             return;
         };
         let mut rest = Vec::new();
-        while let Some(chunk) = chunk(&mut stream, deadline).filter(|chunk| !chunk.is_empty()) {
+        while let Some(chunk) = read_chunk(&mut stream, deadline).filter(|chunk| !chunk.is_empty()) {
             rest.extend(chunk);
             while let Some(end) = rest.iter().position(|byte| *byte == b'\n') {
                 let line: Vec<u8> = rest.drain(..=end).collect();
-                if line.len() > 1 && !take(&line) {
+                if line.len() > 1 && !on_line(&line) {
                     return;
                 }
             }
         }
     }
 
-    fn connect(&self) -> std::io::Result<Stream> {
-        let socket = TcpStream::connect_timeout(&self.address.into(), CONNECT_MAX)?;
+    fn connect(&self) -> std::io::Result<ClientStream> {
+        let socket = TcpStream::connect_timeout(&self.address.into(), CONNECT_TIMEOUT)?;
         socket.set_nodelay(true)?;
-        let Some(protection) = &self.protection else {
-            return Ok(Stream::Plain(socket));
+        let Some(security) = &self.security else {
+            return Ok(ClientStream::Plain(socket));
         };
-        socket.set_read_timeout(Some(CONNECT_MAX))?;
-        socket.set_write_timeout(Some(CONNECT_MAX))?;
-        protection.wrap(self.address, socket)
+        socket.set_read_timeout(Some(CONNECT_TIMEOUT))?;
+        socket.set_write_timeout(Some(CONNECT_TIMEOUT))?;
+        security.handshake(self.address, socket)
     }
 
-    /// The answer, and whether the connection ends with it.
-    fn exchange(
+    /// Sends a request and reads the whole response. Returns the response, and whether the server will close the
+    /// connection afterwards.
+    fn send_and_read_response(
         &self,
-        stream: &mut BufReader<Stream>,
-        request: Request<'_>,
+        stream: &mut BufReader<ClientStream>,
+        request: ClientRequest<'_>,
         deadline: Instant,
-    ) -> Option<(Response, bool)> {
-        let (status, head) = self.ask(stream, request, deadline)?;
-        let body = if head.is_chunked {
-            chunks(stream, deadline)?
+    ) -> Option<(ClientResponse, bool)> {
+        let (status, headers) = self.send_and_read_headers(stream, request, deadline)?;
+        let body = if headers.is_chunked {
+            read_chunked_body(stream, deadline)?
         } else {
-            bytes(stream, head.length, deadline)?
+            read_bytes(stream, headers.length, deadline)?
         };
-        let response = Response {
+        let response = ClientResponse {
             status,
-            index: head.index,
+            index: headers.index,
             body,
         };
-        Some((response, head.is_last))
+        Some((response, headers.should_close))
     }
 
-    /// Sends a request. Returns the status and the head of its answer.
-    fn ask(&self, stream: &mut BufReader<Stream>, request: Request<'_>, deadline: Instant) -> Option<(u16, Head)> {
-        let Request {
+    /// Sends a request and reads the status and headers of the response.
+    fn send_and_read_headers(
+        &self,
+        stream: &mut BufReader<ClientStream>,
+        request: ClientRequest<'_>,
+        deadline: Instant,
+    ) -> Option<(u16, ResponseHeaders)> {
+        let ClientRequest {
             method,
             path,
             body,
@@ -154,7 +159,10 @@ impl Connection {
         let header = header
             .map(|(name, value)| format!("{name}: {value}\r\n"))
             .unwrap_or_default();
-        let user = self.protection.as_ref().map_or("", |protection| protection.header());
+        let user = self
+            .security
+            .as_ref()
+            .map_or("", |security| security.authorization_header());
         let (address, length) = (self.address, body.len());
         let text = format!(
             "{method} {path} HTTP/1.1\r\nHost: {address}\r\n{user}{header}Content-Length: {length}\r\n\r\n{body}"
@@ -162,41 +170,41 @@ impl Connection {
         stream
             .get_ref()
             .socket()
-            .set_write_timeout(Some(left(deadline)?))
+            .set_write_timeout(Some(time_left(deadline)?))
             .ok()?;
         stream.get_mut().write_all(text.as_bytes()).ok()?;
-        let status = line(stream, deadline)?.split(' ').nth(1)?.parse().ok()?;
-        let mut head = Head::default();
+        let status = read_line(stream, deadline)?.split(' ').nth(1)?.parse().ok()?;
+        let mut headers = ResponseHeaders::default();
         loop {
-            let line = line(stream, deadline)?;
+            let line = read_line(stream, deadline)?;
             if line.is_empty() {
                 break;
             }
-            head.take(&line);
+            headers.parse_line(&line);
         }
-        Some((status, head))
+        Some((status, headers))
     }
 }
 
-/// The other side has not closed it.
-fn is_open(stream: &TcpStream) -> bool {
+/// Returns whether an idle connection can be reused: the peer has neither closed it nor sent unexpected data.
+fn is_reusable(stream: &TcpStream) -> bool {
     let mut byte = [0];
-    let looked = stream.set_nonblocking(true).and_then(|()| stream.peek(&mut byte));
-    let is_waiting = looked.is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock);
+    let peeked = stream.set_nonblocking(true).and_then(|()| stream.peek(&mut byte));
+    let is_waiting = peeked.is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock);
     is_waiting && stream.set_nonblocking(false).is_ok()
 }
 
-/// The headers that matter.
+/// The response headers that this client uses.
 #[derive(Default)]
-struct Head {
+struct ResponseHeaders {
     length: usize,
     is_chunked: bool,
-    is_last: bool,
+    should_close: bool,
     index: Option<u64>,
 }
 
-impl Head {
-    fn take(&mut self, line: &str) {
+impl ResponseHeaders {
+    fn parse_line(&mut self, line: &str) {
         let Some((name, value)) = line.split_once(':') else {
             return;
         };
@@ -204,33 +212,41 @@ impl Head {
         match name.to_ascii_lowercase().as_str() {
             "content-length" => self.length = value.parse().unwrap_or(0),
             "transfer-encoding" => self.is_chunked = value.eq_ignore_ascii_case("chunked"),
-            "connection" => self.is_last = value.eq_ignore_ascii_case("close"),
+            "connection" => self.should_close = value.eq_ignore_ascii_case("close"),
             "x-quorlite-index" => self.index = value.parse().ok(),
             _ => {}
         }
     }
 }
 
-fn left(deadline: Instant) -> Option<Duration> {
+fn time_left(deadline: Instant) -> Option<Duration> {
     deadline
         .checked_duration_since(Instant::now())
         .filter(|left| !left.is_zero())
 }
 
-/// A line without its end.
-fn line(stream: &mut BufReader<Stream>, deadline: Instant) -> Option<String> {
+/// Reads a line and strips its CRLF.
+fn read_line(stream: &mut BufReader<ClientStream>, deadline: Instant) -> Option<String> {
     let mut line = Vec::new();
-    stream.get_ref().socket().set_read_timeout(Some(left(deadline)?)).ok()?;
+    stream
+        .get_ref()
+        .socket()
+        .set_read_timeout(Some(time_left(deadline)?))
+        .ok()?;
     let length = stream.read_until(b'\n', &mut line).ok()?;
     let text = line[..length].strip_suffix(b"\r\n")?;
     String::from_utf8(text.to_vec()).ok()
 }
 
-fn bytes(stream: &mut BufReader<Stream>, length: usize, deadline: Instant) -> Option<Vec<u8>> {
+fn read_bytes(stream: &mut BufReader<ClientStream>, length: usize, deadline: Instant) -> Option<Vec<u8>> {
     let mut bytes = vec![0; Some(length).filter(|length| *length <= BODY_BYTES_MAX)?];
     let mut filled = 0;
     while filled < length {
-        stream.get_ref().socket().set_read_timeout(Some(left(deadline)?)).ok()?;
+        stream
+            .get_ref()
+            .socket()
+            .set_read_timeout(Some(time_left(deadline)?))
+            .ok()?;
         let more @ 1.. = stream.read(&mut bytes[filled..]).ok()? else {
             return None;
         };
@@ -239,10 +255,10 @@ fn bytes(stream: &mut BufReader<Stream>, length: usize, deadline: Instant) -> Op
     Some(bytes)
 }
 
-fn chunks(stream: &mut BufReader<Stream>, deadline: Instant) -> Option<Vec<u8>> {
+fn read_chunked_body(stream: &mut BufReader<ClientStream>, deadline: Instant) -> Option<Vec<u8>> {
     let mut body = Vec::new();
     loop {
-        let chunk = chunk(stream, deadline)?;
+        let chunk = read_chunk(stream, deadline)?;
         if chunk.is_empty() {
             return Some(body);
         }
@@ -253,11 +269,11 @@ fn chunks(stream: &mut BufReader<Stream>, deadline: Instant) -> Option<Vec<u8>> 
     }
 }
 
-/// The next piece of a body; empty at its end.
-fn chunk(stream: &mut BufReader<Stream>, deadline: Instant) -> Option<Vec<u8>> {
-    let length = usize::from_str_radix(&line(stream, deadline)?, 16).ok()?;
-    let chunk = bytes(stream, length, deadline)?;
-    line(stream, deadline)?;
+/// Reads the next chunk of a body. An empty chunk marks the end.
+fn read_chunk(stream: &mut BufReader<ClientStream>, deadline: Instant) -> Option<Vec<u8>> {
+    let length = usize::from_str_radix(&read_line(stream, deadline)?, 16).ok()?;
+    let chunk = read_bytes(stream, length, deadline)?;
+    read_line(stream, deadline)?;
     Some(chunk)
 }
 

@@ -1,15 +1,16 @@
-//! Runs real servers under faults, and judges what their clients were told.
+//! The fault suite: runs real server processes under injected faults, and checks the history that their clients record.
 //!
 //! ```text
-//!  outside:  suite ── unshare(1) ──┐ stdin: when it ends, the suite ends
-//!  inside:   suite ─┬─ topology: a namespace for each node, links, routes and rules that cut them
-//!                   ├─ proxy: what is slow, lossy, reset or garbled between two nodes
-//!                   ├─ node: process, disk (its own file system, the powerloss library), log
-//!                   ├─ nemesis: what goes wrong, and when
-//!                   └─ clients ─► history ─► checkers ─► verdict of the round
+//!  outer process ── unshare(1) ──┐ the inner process exits when its stdin closes
+//!  inner process: suite ─┬─ topology: a network namespace per node, links, routes and partitions
+//!                        ├─ proxy: latency, loss, resets and corruption between two nodes
+//!                        ├─ node: process, disk (own file system, powerloss library) and log
+//!                        ├─ nemesis: decides which fault to inject, and when
+//!                        └─ clients ─► history ─► checkers ─► result of the round
 //! ```
 //!
-//! Nothing of it is left behind: namespaces, mounts and processes live in the suite's own namespaces and end with it.
+//! All network namespaces, mounts and processes are inside the suite's own namespaces, so the kernel removes them when
+//! the suite exits.
 
 mod api;
 mod arguments;
@@ -17,45 +18,45 @@ mod client;
 mod consumer;
 mod copies;
 mod disk;
-mod enclosure;
 mod http;
 mod nemesis;
 mod node;
-mod peace;
 mod plan;
 mod proxy;
 mod report;
 mod round;
+mod sandbox;
 mod secure;
 mod shell;
 mod suite;
 mod topology;
-mod work;
+mod verify;
+mod work_dir;
 
 use std::process::ExitCode;
 
 use anyhow::Result;
 
-use arguments::Arguments;
-use enclosure::Enclosure;
+use arguments::ChaosArguments;
+use sandbox::Sandbox;
 
 fn main() -> ExitCode {
     match start() {
         Ok(code) => code,
-        Err(error) => complain(&error),
+        Err(error) => report_error(&error),
     }
 }
 
 fn start() -> Result<ExitCode> {
-    let arguments = Arguments::parse(std::env::args().skip(1))?;
-    match Enclosure::current() {
-        None => enclosure::enter(),
-        Some(enclosure) => report::run(&arguments, enclosure),
+    let arguments = ChaosArguments::parse(std::env::args().skip(1))?;
+    match Sandbox::current() {
+        None => sandbox::run_in_sandbox(),
+        Some(sandbox) => report::run(&arguments, sandbox),
     }
 }
 
-#[expect(clippy::print_stderr, reason = "the one place where a failed command says why")]
-fn complain(error: &anyhow::Error) -> ExitCode {
+#[expect(clippy::print_stderr, reason = "the only place that prints a fatal error")]
+fn report_error(error: &anyhow::Error) -> ExitCode {
     eprintln!("quorlite-chaos: {error:#}");
     ExitCode::from(2)
 }

@@ -1,221 +1,234 @@
-//! Injects faults drawn from the round's seed, several at a time, and takes each back after a while.
+//! The nemesis (Jepsen's term) injects random faults from the round's plan and heals each one after a random delay.
+//! Faults can overlap.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use checkers::chance::Chance;
+use checkers::rng::SeededRng;
 use serde_json::json;
 
-use crate::disk::{Cut, EIO, ENOSPC};
-use crate::node::Node;
-use crate::plan::Fault;
+use crate::disk::{EIO, ENOSPC, PowerLossMode};
+use crate::node::NodeProcess;
+use crate::plan::FaultKind;
 use crate::round::Round;
-use crate::topology::NodeId;
+use crate::topology::NodeIndex;
 
-/// Free bytes of a disk that is below the watermark, and not full.
-const LOW_BYTES: u64 = 16 * 1024 * 1024;
+/// Free space that the `LowDisk` fault leaves. The amount is below the nodes' `-disk-watermark`, but large enough that
+/// writes to the disk still succeed.
+const LOW_DISK_FREE_BYTES: u64 = 16 * 1024 * 1024;
 
-/// The operation that ends a fault.
-enum Remedy {
-    /// The process starts.
-    Start(NodeId),
-    /// The process goes on.
-    Resume(NodeId),
-    /// Packets pass.
-    Mend(Vec<(NodeId, NodeId)>),
-    /// Restores the route from one node to another.
-    Route(NodeId, NodeId),
-    /// The disk is as fast as it was.
-    Fast(NodeId),
-    /// The disk has space.
-    Space(NodeId),
-    /// A process starts on the copy of the node's directory.
-    StartCopy(NodeId),
-    /// The copy is gone.
-    EndCopy(NodeId),
+/// A scheduled action, which usually ends a fault.
+enum Repair {
+    /// Starts the node's process.
+    Start(NodeIndex),
+    /// Resumes a paused process.
+    Resume(NodeIndex),
+    /// Stops dropping packets on these links.
+    HealPartition(Vec<(NodeIndex, NodeIndex)>),
+    /// Clears the proxy's faults from one node to another.
+    HealRoute(NodeIndex, NodeIndex),
+    /// Removes the fsync delay.
+    ClearDiskDelay(NodeIndex),
+    /// Frees the space on a full disk.
+    FreeDisk(NodeIndex),
+    /// Starts a process on the copy of the node's directory.
+    StartCopy(NodeIndex),
+    /// Kills the process that runs on the copy of the node's directory, and deletes the copy.
+    RemoveCopy(NodeIndex),
 }
 
-/// Draws faults while a round is chaotic.
-pub struct Nemesis {
+/// Injects faults during a round's fault phase.
+pub struct FaultInjector {
     round: Arc<Round>,
-    chance: Chance,
-    remedies: Vec<(Instant, Remedy)>,
+    rng: SeededRng,
+    repairs: Vec<(Instant, Repair)>,
 }
 
-impl Nemesis {
-    /// The nemesis of a round.
-    pub fn new(round: Arc<Round>) -> Nemesis {
-        let chance = Chance::new(round.seed, "nemesis");
-        Nemesis {
+impl FaultInjector {
+    /// Creates the fault injector for a round.
+    pub fn new(round: Arc<Round>) -> FaultInjector {
+        let rng = SeededRng::new(round.seed, "nemesis");
+        FaultInjector {
             round,
-            chance,
-            remedies: Vec::new(),
+            rng,
+            repairs: Vec::new(),
         }
     }
 
-    /// Waits a moment, taking back what is due, and strikes; not after `end`.
-    pub fn act(&mut self, end: Instant) {
-        let next = (Instant::now() + self.chance.millis(20, self.round.plan.calm_ms)).min(end);
+    /// Waits for a random delay while running the repairs that are due, then injects one fault unless `end` has passed.
+    pub fn inject_next_fault(&mut self, end: Instant) {
+        let next = (Instant::now() + self.rng.millis(20, self.round.plan.fault_interval_ms_max)).min(end);
         while Instant::now() < next {
-            self.take_back(|at| at <= Instant::now());
-            let soonest = self.remedies.iter().map(|(at, _)| *at).min().unwrap_or(next);
+            self.run_repairs(|at| at <= Instant::now());
+            let soonest = self.repairs.iter().map(|(at, _)| *at).min().unwrap_or(next);
             std::thread::sleep(soonest.min(next).saturating_duration_since(Instant::now()));
         }
         if Instant::now() < end {
-            let fault = self.chance.weighted(&self.round.plan.faults);
-            if let Err(error) = self.strike(fault) {
+            let fault = self.rng.weighted(&self.round.plan.faults);
+            if let Err(error) = self.inject_fault(fault) {
                 self.round.suite.fail(format!("{}: {error:#}", fault.name()));
             }
         }
     }
 
-    /// Takes everything back.
-    pub fn relent(&mut self) {
-        // One that is still to start ends at once: its remedies are in this order.
-        self.take_back(|_| true);
+    /// Heals all faults.
+    pub fn heal_all(&mut self) {
+        // Repairs run in the order in which they were scheduled. If the process on a copied data directory has not
+        // started yet, it is therefore started before it is removed.
+        self.run_repairs(|_| true);
         let suite = &self.round.suite;
         suite.proxy.heal();
         for node in &suite.nodes {
             if let Err(error) = node.heal(self.round.seed) {
-                suite.fail(format!("heal {}: {error:#}", node.name));
+                suite.fail(format!("could not heal {}: {error:#}", node.name));
             }
         }
     }
 
-    fn take_back(&mut self, is_due: impl Fn(Instant) -> bool) {
-        let (due, later) = self.remedies.drain(..).partition(|(at, _)| is_due(*at));
-        self.remedies = later;
-        for (_, remedy) in due {
-            if let Err(error) = self.apply(&remedy) {
-                self.round.suite.fail(format!("take a fault back: {error:#}"));
+    fn run_repairs(&mut self, is_due: impl Fn(Instant) -> bool) {
+        let (due, later) = self.repairs.drain(..).partition(|(at, _)| is_due(*at));
+        self.repairs = later;
+        for (_, repair) in due {
+            if let Err(error) = self.run_repair(&repair) {
+                self.round.suite.fail(format!("could not heal a fault: {error:#}"));
             }
         }
     }
 
-    fn apply(&self, remedy: &Remedy) -> Result<()> {
+    fn run_repair(&self, repair: &Repair) -> Result<()> {
         let suite = &self.round.suite;
-        match remedy {
-            Remedy::Start(node) => suite.nodes[*node].want(Duration::ZERO),
-            Remedy::Resume(node) => suite.nodes[*node].resume(),
-            Remedy::Mend(cuts) => {
-                for (from, to) in cuts {
-                    suite.topology.mend(*from, *to)?;
+        match repair {
+            Repair::Start(node) => suite.nodes[*node].start_after(Duration::ZERO),
+            Repair::Resume(node) => suite.nodes[*node].resume(),
+            Repair::HealPartition(links) => {
+                for (from, to) in links {
+                    suite.topology.unblock(*from, *to)?;
                 }
             }
-            Remedy::Route(from, to) => suite.proxy.route(*from, *to).heal(),
-            Remedy::Fast(node) => suite.nodes[*node].disk.slow(0)?,
-            Remedy::Space(node) => suite.nodes[*node].has_space()?,
-            Remedy::StartCopy(node) => suite.nodes[*node].copy.start()?,
-            Remedy::EndCopy(node) => {
+            Repair::HealRoute(from, to) => suite.proxy.route(*from, *to).heal(),
+            Repair::ClearDiskDelay(node) => suite.nodes[*node].disk.set_fsync_delay(0)?,
+            Repair::FreeDisk(node) => suite.nodes[*node].free_disk()?,
+            Repair::StartCopy(node) => suite.nodes[*node].copy.start()?,
+            Repair::RemoveCopy(node) => {
                 let node = &suite.nodes[*node];
-                node.copy.end()?;
-                // If the copy took its place after it had come back, it joins again at its next start.
+                node.copy.remove()?;
+                // The copy may have taken the node's place in the cluster while the node was running again. Restart the
+                // node so that it rejoins.
                 if node.kill()? {
-                    node.want(Duration::ZERO);
+                    node.start_after(Duration::ZERO);
                 }
             }
         }
         Ok(())
     }
 
-    fn later(&mut self, low_ms: u64, high_ms: u64, remedy: Remedy) {
-        let at = Instant::now() + self.chance.millis(low_ms, high_ms);
-        self.remedies.push((at, remedy));
+    /// Schedules `repair` to run after a random delay between `low_ms` and `high_ms` milliseconds.
+    fn schedule_repair(&mut self, low_ms: u64, high_ms: u64, repair: Repair) {
+        let at = Instant::now() + self.rng.millis(low_ms, high_ms);
+        self.repairs.push((at, repair));
     }
 
-    fn note(&self, fault: Fault, what: &str) {
+    fn record_fault(&self, fault: FaultKind, what: &str) {
         self.round.suite.counts.add(fault.name());
-        self.round.suite.tell("***", &format!("{} {what}", fault.name()));
+        self.round.suite.log_event("***", &format!("{} {what}", fault.name()));
     }
 
-    fn node(&self, node: NodeId) -> &Node {
+    fn node(&self, node: NodeIndex) -> &NodeProcess {
         &self.round.suite.nodes[node]
     }
 
-    fn any(&mut self) -> NodeId {
-        self.chance.index(self.round.suite.nodes.len())
+    fn random_node(&mut self) -> NodeIndex {
+        self.rng.index(self.round.suite.nodes.len())
     }
 
-    fn other(&mut self, node: NodeId) -> NodeId {
+    fn random_other_node(&mut self, node: NodeIndex) -> NodeIndex {
         let nodes = self.round.suite.nodes.len();
-        (node + 1 + self.chance.index(nodes - 1)) % nodes
+        (node + 1 + self.rng.index(nodes - 1)) % nodes
     }
 
-    fn strike(&mut self, fault: Fault) -> Result<()> {
-        let node = self.any();
+    fn inject_fault(&mut self, fault: FaultKind) -> Result<()> {
+        let node = self.random_node();
         match fault {
-            Fault::Kill => self.kill(fault, node)?,
-            Fault::KillLeader => {
-                if let Some(leader) = self.round.suite.leader() {
-                    self.kill(fault, leader)?;
+            FaultKind::Kill => self.kill_node(fault, node)?,
+            FaultKind::KillLeader => {
+                if let Some(leader) = self.round.suite.find_leader() {
+                    self.kill_node(fault, leader)?;
                 }
             }
-            Fault::Restart => {
-                if self.node(node).ask_to_stop() {
-                    self.note(fault, &self.node(node).name);
+            FaultKind::Restart => {
+                if self.node(node).terminate() {
+                    self.record_fault(fault, &self.node(node).name);
                 }
             }
-            Fault::Pause => {
+            FaultKind::Pause => {
                 if self.node(node).pause() {
-                    self.note(fault, &self.node(node).name);
-                    self.later(50, 3000, Remedy::Resume(node));
+                    self.record_fault(fault, &self.node(node).name);
+                    self.schedule_repair(50, 3000, Repair::Resume(node));
                 }
             }
-            Fault::PowerLoss => {
+            FaultKind::PowerLoss => {
                 if self.node(node).is_running() {
-                    self.note(fault, &self.node(node).name);
+                    self.record_fault(fault, &self.node(node).name);
                     self.cut_power(&[node])?;
                 }
             }
-            Fault::Blackout => {
-                self.note(fault, "of all");
-                let all: Vec<NodeId> = (0..self.round.suite.nodes.len()).collect();
+            FaultKind::Blackout => {
+                self.record_fault(fault, "of all nodes");
+                let all: Vec<NodeIndex> = (0..self.round.suite.nodes.len()).collect();
                 self.cut_power(&all)?;
             }
-            Fault::Isolation | Fault::OneWayCut => self.cut(fault, node)?,
-            Fault::SlowRoute | Fault::LossyRoute | Fault::Reset | Fault::Garble => self.disturb(fault, node),
-            Fault::LowDisk | Fault::FullDisk => self.fill(fault, node)?,
-            Fault::SlowDisk | Fault::FailedFlush | Fault::FailedWrite => self.fail_disk(fault, node)?,
-            Fault::ClockJump => {
-                self.note(fault, &self.node(node).name);
-                let offset = i64::try_from(self.chance.below(20_000_000_000)).unwrap_or(0) - 10_000_000_000;
+            FaultKind::Isolation | FaultKind::OneWayPartition => self.partition_node(fault, node)?,
+            FaultKind::SlowRoute | FaultKind::LossyRoute | FaultKind::Reset | FaultKind::BitFlip => {
+                self.degrade_route(fault, node)
+            }
+            FaultKind::LowDisk | FaultKind::FullDisk => self.fill_disk(fault, node)?,
+            FaultKind::SlowDisk | FaultKind::FailedFsync | FaultKind::FailedWrite => {
+                self.inject_disk_fault(fault, node)?
+            }
+            FaultKind::ClockJump => {
+                self.record_fault(fault, &self.node(node).name);
+                let offset = i64::try_from(self.rng.below(20_000_000_000)).unwrap_or(0) - 10_000_000_000;
                 self.node(node).disk.shift_clock(offset)?;
             }
-            Fault::Replacement | Fault::Wipe => self.replace(fault, node)?,
-            Fault::Copy => self.copy(fault, node)?,
-            Fault::Snapshot => self.snapshot(node),
-            Fault::Transfer => self.transfer(node),
+            FaultKind::Replacement | FaultKind::Wipe => self.wipe_node(fault, node)?,
+            FaultKind::Copy => self.copy_node(fault, node)?,
+            FaultKind::Snapshot => self.trigger_snapshot(node),
+            FaultKind::Transfer => self.transfer_leadership(node),
         }
         Ok(())
     }
 
-    fn kill(&mut self, fault: Fault, node: NodeId) -> Result<()> {
+    fn kill_node(&mut self, fault: FaultKind, node: NodeIndex) -> Result<()> {
         if self.node(node).kill()? {
-            self.note(fault, &self.node(node).name);
-            self.later(0, 1000, Remedy::Start(node));
+            self.record_fault(fault, &self.node(node).name);
+            self.schedule_repair(0, 1000, Repair::Start(node));
         }
         Ok(())
     }
 
-    /// All of `nodes` at one moment, as close as signals get.
-    fn cut_power(&mut self, nodes: &[NodeId]) -> Result<()> {
+    /// Cuts the power of all `nodes`, as close to simultaneously as signals allow.
+    fn cut_power(&mut self, nodes: &[NodeIndex]) -> Result<()> {
         for node in nodes {
-            self.node(*node).strike()?;
+            self.node(*node).send_kill()?;
         }
         let suite = self.round.suite.clone();
-        let mut draw = || {
-            let cut = if self.chance.one_in(2) { Cut::Drop } else { Cut::Mix };
-            (cut, self.chance.below(u64::from(u32::MAX)))
-        };
-        let cuts: Vec<(NodeId, (Cut, u64))> = nodes.iter().map(|node| (*node, draw())).collect();
-        let lost: Result<Vec<u64>> = std::thread::scope(|scope| {
-            let lose = |(node, (cut, seed)): (NodeId, (Cut, u64))| {
-                let node = &suite.nodes[node];
-                scope.spawn(move || node.lose_power(cut, seed))
+        let mut pick_mode = || {
+            let mode = if self.rng.one_in(2) {
+                PowerLossMode::Drop
+            } else {
+                PowerLossMode::Mix
             };
-            let threads: Vec<_> = cuts.into_iter().map(lose).collect();
-            let panicked = |_| anyhow::anyhow!("a power cut panicked");
+            (mode, self.rng.below(u64::from(u32::MAX)))
+        };
+        let modes: Vec<(NodeIndex, (PowerLossMode, u64))> = nodes.iter().map(|node| (*node, pick_mode())).collect();
+        let lost: Result<Vec<u64>> = std::thread::scope(|scope| {
+            let lose = |(node, (mode, seed)): (NodeIndex, (PowerLossMode, u64))| {
+                let node = &suite.nodes[node];
+                scope.spawn(move || node.lose_power(mode, seed))
+            };
+            let threads: Vec<_> = modes.into_iter().map(lose).collect();
+            let panicked = |_| anyhow::anyhow!("a power loss thread panicked");
             threads
                 .into_iter()
                 .map(|thread| thread.join().map_err(panicked)?)
@@ -223,141 +236,152 @@ impl Nemesis {
         });
         suite.counts.add_many("bytes lost in power cuts", lost?.iter().sum());
         for node in nodes {
-            self.later(0, 800, Remedy::Start(*node));
+            self.schedule_repair(0, 800, Repair::Start(*node));
         }
         Ok(())
     }
 
-    /// Drops packets: all from and to a node, or what it sends, or hears, or sends to one other.
-    fn cut(&mut self, fault: Fault, node: NodeId) -> Result<()> {
-        let one = self.other(node);
+    /// Drops a node's packets: in both directions, outbound only, inbound only, or only to one other node.
+    fn partition_node(&mut self, fault: FaultKind, node: NodeIndex) -> Result<()> {
+        let one = self.random_other_node(node);
         let others = (0..self.round.suite.nodes.len()).filter(|other| *other != node);
-        let out: Vec<(NodeId, NodeId)> = others.map(|other| (node, other)).collect();
-        let back: Vec<(NodeId, NodeId)> = out.iter().map(|(from, to)| (*to, *from)).collect();
-        let cuts = match (fault, self.chance.below(4)) {
-            (Fault::Isolation, _) => [out, back].concat(),
-            (_, 0) => out,
-            (_, 1) => back,
+        let outbound: Vec<(NodeIndex, NodeIndex)> = others.map(|other| (node, other)).collect();
+        let inbound: Vec<(NodeIndex, NodeIndex)> = outbound.iter().map(|(from, to)| (*to, *from)).collect();
+        let links = match (fault, self.rng.below(4)) {
+            (FaultKind::Isolation, _) => [outbound, inbound].concat(),
+            (_, 0) => outbound,
+            (_, 1) => inbound,
             (_, _) => vec![(node, one)],
         };
-        let named = |(from, to): &(NodeId, NodeId)| format!("{}>{}", self.node(*from).name, self.node(*to).name);
-        self.note(fault, &cuts.iter().map(named).collect::<Vec<_>>().join(" "));
-        for (from, to) in &cuts {
-            self.round.suite.topology.cut(*from, *to)?;
+        let named = |(from, to): &(NodeIndex, NodeIndex)| format!("{}>{}", self.node(*from).name, self.node(*to).name);
+        self.record_fault(fault, &links.iter().map(named).collect::<Vec<_>>().join(" "));
+        for (from, to) in &links {
+            self.round.suite.topology.block(*from, *to)?;
         }
-        self.later(100, 3000, Remedy::Mend(cuts));
+        self.schedule_repair(100, 3000, Repair::HealPartition(links));
         Ok(())
     }
 
-    /// Sets the proxy's fault for the traffic from `node` to another.
-    fn disturb(&mut self, fault: Fault, node: NodeId) {
-        let to = self.other(node);
-        let from = self.round.suite.proxy.rows(&self.round.suite.topology, node);
-        self.note(fault, &format!("{}>{}", self.node(node).name, self.node(to).name));
+    /// Injects a proxy fault into the traffic from `node` to a random other node.
+    fn degrade_route(&mut self, fault: FaultKind, node: NodeIndex) {
+        let to = self.random_other_node(node);
+        let from = self.round.suite.proxy.source_index(&self.round.suite.topology, node);
+        self.record_fault(fault, &format!("{}>{}", self.node(node).name, self.node(to).name));
         let suite = self.round.suite.clone();
         let route = suite.proxy.route(from, to);
         match fault {
-            Fault::SlowRoute => {
-                route.delay(u32::try_from(self.chance.between(5, 300)).unwrap_or(5));
-                self.later(200, 4000, Remedy::Route(from, to));
+            FaultKind::SlowRoute => {
+                route.set_delay(u32::try_from(self.rng.between(5, 300)).unwrap_or(5));
+                self.schedule_repair(200, 4000, Repair::HealRoute(from, to));
             }
-            Fault::LossyRoute => {
-                route.lose(u32::try_from(self.chance.between(20, 400)).unwrap_or(20));
-                self.later(200, 4000, Remedy::Route(from, to));
+            FaultKind::LossyRoute => {
+                route.set_loss(u32::try_from(self.rng.between(20, 400)).unwrap_or(20));
+                self.schedule_repair(200, 4000, Repair::HealRoute(from, to));
             }
-            Fault::Garble => route.garble(),
+            FaultKind::BitFlip => route.flip_bit(),
             _ => route.reset(),
         }
     }
 
-    fn fill(&mut self, fault: Fault, node: NodeId) -> Result<()> {
-        if self.node(node).excuse_full_disk() {
-            self.note(fault, &self.node(node).name);
-            let left = if fault == Fault::LowDisk { LOW_BYTES } else { 0 };
+    fn fill_disk(&mut self, fault: FaultKind, node: NodeIndex) -> Result<()> {
+        if self.node(node).expect_full_disk() {
+            self.record_fault(fault, &self.node(node).name);
+            let left = if fault == FaultKind::LowDisk {
+                LOW_DISK_FREE_BYTES
+            } else {
+                0
+            };
             self.node(node).disk.fill(left)?;
-            self.later(300, 3000, Remedy::Space(node));
+            self.schedule_repair(300, 3000, Repair::FreeDisk(node));
         }
         Ok(())
     }
 
-    fn fail_disk(&mut self, fault: Fault, node: NodeId) -> Result<()> {
-        if fault == Fault::SlowDisk {
-            self.note(fault, &self.node(node).name);
-            let delay_us = u32::try_from(self.chance.between(1_000, 300_000)).unwrap_or(1_000);
-            self.node(node).disk.slow(delay_us)?;
-            self.later(200, 3000, Remedy::Fast(node));
-        } else if self.node(node).excuse_disk_error(fault == Fault::FailedFlush) {
-            self.note(fault, &self.node(node).name);
-            let number = u32::try_from(self.chance.between(1, 30)).unwrap_or(1);
+    fn inject_disk_fault(&mut self, fault: FaultKind, node: NodeIndex) -> Result<()> {
+        if fault == FaultKind::SlowDisk {
+            self.record_fault(fault, &self.node(node).name);
+            let delay_us = u32::try_from(self.rng.between(1_000, 300_000)).unwrap_or(1_000);
+            self.node(node).disk.set_fsync_delay(delay_us)?;
+            self.schedule_repair(200, 3000, Repair::ClearDiskDelay(node));
+        } else if self.node(node).expect_disk_error(fault == FaultKind::FailedFsync) {
+            self.record_fault(fault, &self.node(node).name);
+            let number = u32::try_from(self.rng.between(1, 30)).unwrap_or(1);
             let disk = &self.node(node).disk;
             match fault {
-                Fault::FailedFlush => disk.fail_flush(number, EIO)?,
+                FaultKind::FailedFsync => disk.fail_fsync(number, EIO)?,
                 _ => disk.fail_write(number, if number.is_multiple_of(2) { EIO } else { ENOSPC })?,
             }
         }
         Ok(())
     }
 
-    /// A node loses everything and joins again, removed before or not; never two at a time.
-    fn replace(&mut self, fault: Fault, node: NodeId) -> Result<()> {
+    /// Wipes a node's disk and lets the node rejoin. `FaultKind::Replacement` first removes the node from the cluster.
+    /// Does nothing unless the cluster is healthy, so that at most one node is missing its data at a time.
+    fn wipe_node(&mut self, fault: FaultKind, node: NodeIndex) -> Result<()> {
         let suite = self.round.suite.clone();
-        if self.is_any_copied() || !suite.is_settled() {
+        if self.has_node_copy() || !suite.probe_cluster_stability() {
             return Ok(());
         }
-        self.note(fault, &self.node(node).name);
-        if fault == Fault::Replacement {
-            let asked = self.other(node);
+        self.record_fault(fault, &self.node(node).name);
+        if fault == FaultKind::Replacement {
+            let contact = self.random_other_node(node);
             let body = json!({"id": self.node(node).name}).to_string();
-            let told = suite
-                .ask(asked, "DELETE", "/remove?timeout=1s", &body)
-                .map(|answer| answer.status);
-            suite.tell("ops", &format!("remove {}: {told:?}", self.node(node).name));
+            let status = suite
+                .send_admin_request(contact, "DELETE", "/remove?timeout=1s", &body)
+                .map(|response| response.status);
+            suite.log_event("ops", &format!("remove {}: {status:?}", self.node(node).name));
         }
         self.node(node).wipe()?;
-        self.later(0, 500, Remedy::Start(node));
+        self.schedule_repair(0, 500, Repair::Start(node));
         Ok(())
     }
 
-    /// A copy may have taken its node's place, and what it holds is gone with it: no other node may lose its disk meanwhile.
-    fn is_any_copied(&self) -> bool {
-        self.round.suite.nodes.iter().any(|node| node.copy.is_made())
+    /// Returns whether a copy of any node's data directory exists. The process on that copy may have taken the original
+    /// node's place in the cluster, and its data disappears when the copy is removed. No other node may lose its disk
+    /// in the meantime.
+    fn has_node_copy(&self) -> bool {
+        self.round.suite.nodes.iter().any(|node| node.copy.exists())
     }
 
-    /// A node dies, and before it comes back its directory is copied: another process starts on the copy, at once or later.
-    fn copy(&mut self, fault: Fault, node: NodeId) -> Result<()> {
-        if self.is_any_copied() || !self.round.suite.is_settled() {
+    /// Kills a node, copies its data directory and restarts the node. A second process starts on the copy, either
+    /// within 100 ms or within 2 seconds.
+    fn copy_node(&mut self, fault: FaultKind, node: NodeIndex) -> Result<()> {
+        if self.has_node_copy() || !self.round.suite.probe_cluster_stability() {
             return Ok(());
         }
-        self.note(fault, &self.node(node).name);
+        self.record_fault(fault, &self.node(node).name);
         self.node(node).copy_directory()?;
-        let latest = *self.chance.pick(&[100, 2000]);
-        self.later(0, 1500, Remedy::Start(node));
-        self.later(0, latest, Remedy::StartCopy(node));
-        self.later(latest + 200, latest + 4000, Remedy::EndCopy(node));
+        let latest = *self.rng.pick(&[100, 2000]);
+        self.schedule_repair(0, 1500, Repair::Start(node));
+        self.schedule_repair(0, latest, Repair::StartCopy(node));
+        self.schedule_repair(latest + 200, latest + 4000, Repair::RemoveCopy(node));
         Ok(())
     }
 
-    fn snapshot(&mut self, node: NodeId) {
-        let kept = self.chance.below(20) + 1;
-        let told = self
-            .round
-            .suite
-            .ask(node, "POST", &format!("/snapshot?trailing_logs={kept}"), "");
-        if told.is_some_and(|answer| answer.status < 300) {
-            self.note(Fault::Snapshot, &self.node(node).name);
+    fn trigger_snapshot(&mut self, node: NodeIndex) {
+        let trailing_logs = self.rng.below(20) + 1;
+        let result =
+            self.round
+                .suite
+                .send_admin_request(node, "POST", &format!("/snapshot?trailing_logs={trailing_logs}"), "");
+        if result.is_some_and(|response| response.status < 300) {
+            self.record_fault(FaultKind::Snapshot, &self.node(node).name);
         }
     }
 
-    fn transfer(&mut self, node: NodeId) {
-        let target = self.other(node);
-        let body = if self.chance.one_in(2) {
+    fn transfer_leadership(&mut self, node: NodeIndex) {
+        let target = self.random_other_node(node);
+        let body = if self.rng.one_in(2) {
             json!({"id": self.node(target).name}).to_string()
         } else {
             String::new()
         };
-        let told = self.round.suite.ask(node, "POST", "/leader?wait&timeout=1s", &body);
-        if told.is_some_and(|answer| answer.status == 200) {
-            self.note(Fault::Transfer, &body);
+        let result = self
+            .round
+            .suite
+            .send_admin_request(node, "POST", "/leader?wait&timeout=1s", &body);
+        if result.is_some_and(|response| response.status == 200) {
+            self.record_fault(FaultKind::Transfer, &body);
         }
     }
 }

@@ -1,6 +1,7 @@
-//! Runs a node: its process, its disk, and the loop that starts it again.
+//! Manages one node's process: starts, kills, pauses and restarts it.
 //!
-//! A process that ends by itself is a violation, unless its disk was made to fail or to be full, or it was told to stop.
+//! An exit that the suite did not cause is a violation. A process may exit only after an injected disk error, with a
+//! full disk, or after SIGTERM.
 
 use std::fs::OpenOptions;
 use std::net::SocketAddrV4;
@@ -14,79 +15,90 @@ use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::copies::NodeCopy;
-use crate::disk::{Cut, Disk};
-use crate::topology::{NodeId, Topology};
+use crate::disk::{FaultyDisk, PowerLossMode};
+use crate::topology::{NodeIndex, Topology};
 
-/// Bytes of a node's log that are looked at for its last words.
-const LAST_WORDS_BYTES: usize = 2000;
+/// How much of the end of a node's log is read for error messages.
+const LOG_TAIL_BYTES: usize = 2000;
 
-/// Message of a node that is asked to stop before it is in a cluster; it ends with 1.
-const TOO_EARLY: &str = "SIGTERM came before this node was in a cluster";
+/// The message that a node logs if it receives SIGTERM before it has joined a cluster. The node then exits with status
+/// 1.
+const EARLY_SIGTERM_MESSAGE: &str = "received SIGTERM before this node joined a cluster";
 
-/// Time limit for a process to end after its disk has failed or was full.
-const NOTICE_MAX: Duration = Duration::from_secs(10);
+/// How long a process may take to exit after a disk error or a full disk.
+const DISK_FAULT_EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Time limit for a process to end after it was asked to.
-const STOP_MAX: Duration = Duration::from_secs(30);
+/// How long a process may take to exit after SIGTERM.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A reason for which a process may end by itself.
+/// A reason why a process is allowed to exit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Excuse {
-    /// The disk fails a write or a flush. The power of the machine is cut before the process starts again.
+enum ExpectedExit {
+    /// A write or an fsync will fail. The suite simulates a power loss before it restarts the process.
     DiskError {
-        /// A flush, after which it must end (D5).
-        is_flush: bool,
+        /// Whether an fsync fails, in which case the process must exit (D5).
+        is_fsync: bool,
     },
     /// The disk is full.
     DiskFull,
-    /// The process was asked to stop.
-    Asked,
+    /// The process was sent SIGTERM.
+    Terminated,
 }
 
-/// A node.
-pub struct Node {
-    /// Node id.
+/// A server process and its disk.
+pub struct NodeProcess {
+    /// The node ID, e.g. `n1`.
     pub name: String,
     /// The node's disk.
-    pub disk: Disk,
-    /// A copy of its directory.
+    pub disk: FaultyDisk,
+    /// The copy of the node's data directory that `FaultKind::Copy` creates.
     pub copy: NodeCopy,
     log: PathBuf,
-    words: Vec<String>,
+    args: Vec<String>,
     state: Mutex<State>,
 }
 
 struct State {
     child: Option<Child>,
-    /// Whether the process is to run: it is started if it does not.
-    is_wanted: bool,
+    /// Whether the process should be restarted when it is not running.
+    should_run: bool,
     is_paused: bool,
-    excuse: Option<Excuse>,
-    /// End of the time in which a process that met a full disk may still end, though the disk has space again.
-    pardoned_until: Option<Instant>,
-    /// Not started again before.
+    expected_exit: Option<ExpectedExit>,
+    /// The end of the grace period after a full disk was freed. Until then, the process may still exit because of the
+    /// full disk.
+    disk_full_grace_until: Option<Instant>,
+    /// The earliest time for a restart.
     not_before: Instant,
 }
 
-/// The finding of one look at the process.
+/// The result of polling a node's process.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Seen {
-    /// Nothing new.
-    Nothing,
-    /// The process ended, and had an excuse.
-    Excused,
-    /// The process ended by itself, with these last words.
+pub enum ProcessEvent {
+    /// Nothing needs to be reported.
+    Unchanged,
+    /// The process exited for an expected reason.
+    ExitedAsExpected,
+    /// The process exited unexpectedly. The message includes the end of its log.
     Violation(String),
 }
 
-impl Node {
-    /// A node that does not run yet.
-    pub fn new(id: NodeId, disk: Disk, folder: &Path, topology: &Topology, nodes: usize, bin: &Path) -> Node {
+impl NodeProcess {
+    /// Creates a node without starting it.
+    pub fn new(
+        id: NodeIndex,
+        disk: FaultyDisk,
+        dir: &Path,
+        topology: &Topology,
+        nodes: usize,
+        bin: &Path,
+    ) -> NodeProcess {
         let name = format!("n{}", id + 1);
-        let join: Vec<String> = (0..nodes).map(|node| topology.public(node).to_string()).collect();
-        let words = |http: SocketAddrV4, (listen, public): (SocketAddrV4, SocketAddrV4), data: &Path| {
-            let mut words = topology.wrapper(id);
-            words.push(bin.display().to_string());
+        let join: Vec<String> = (0..nodes)
+            .map(|node| topology.advertised_address(node).to_string())
+            .collect();
+        let args = |http: SocketAddrV4, (listen, public): (SocketAddrV4, SocketAddrV4), data: &Path| {
+            let mut args = topology.command_prefix(id);
+            args.push(bin.display().to_string());
             for (flag, value) in [
                 ("-node-id", name.clone()),
                 ("-http-addr", http.to_string()),
@@ -94,116 +106,120 @@ impl Node {
                 ("-raft-adv-addr", public.to_string()),
                 ("-bootstrap-expect", nodes.to_string()),
                 ("-join", join.join(",")),
-                // Small, so that a round has several snapshots, and a node that was cut off may need the database.
+                // A low threshold, so that each round has several snapshots and a partitioned node may need a snapshot
+                // transfer.
                 ("-raft-snap", "300".to_owned()),
                 ("-disk-watermark", "33554432".to_owned()),
                 ("-raft-log-level", "INFO".to_owned()),
             ] {
-                words.extend([flag.to_owned(), value]);
+                args.extend([flag.to_owned(), value]);
             }
-            words.push(data.display().to_string());
-            words
+            args.push(data.display().to_string());
+            args
         };
-        let (http, raft) = topology.beside(id);
-        let copied = folder.join(format!("{name}-copy"));
-        Node {
-            copy: NodeCopy::new(copied.clone(), words(http, (raft, raft), &copied)),
-            words: words(
-                topology.http(id),
-                (topology.listen(id), topology.public(id)),
+        let (http, raft) = topology.copy_addresses(id);
+        let copied = dir.join(format!("{name}-copy"));
+        NodeProcess {
+            copy: NodeCopy::new(copied.clone(), args(http, (raft, raft), &copied)),
+            args: args(
+                topology.http_address(id),
+                (topology.raft_listen_address(id), topology.advertised_address(id)),
                 &disk.root().join("data"),
             ),
-            log: folder.join(format!("{name}.log")),
+            log: dir.join(format!("{name}.log")),
             name,
             disk,
             state: Mutex::new(State {
                 child: None,
-                is_wanted: false,
+                should_run: false,
                 is_paused: false,
-                excuse: None,
-                pardoned_until: None,
+                expected_exit: None,
+                disk_full_grace_until: None,
                 not_before: Instant::now(),
             }),
         }
     }
 
-    /// The same, started with `flags` besides.
-    pub fn with_flags(mut self, flags: &[String]) -> Node {
-        // What is last is the directory.
-        let place = self.words.len() - 1;
-        self.words.splice(place..place, flags.iter().cloned());
+    /// Adds `flags` to the node's command line.
+    pub fn with_flags(mut self, flags: &[String]) -> NodeProcess {
+        // The data directory must remain the last argument.
+        let position = self.args.len() - 1;
+        self.args.splice(position..position, flags.iter().cloned());
         self
     }
 
-    /// Starts the process, after `pause`, and keeps it running.
-    pub fn want(&self, pause: Duration) {
+    /// Schedules the process to start after `delay`. [`NodeProcess::poll`] starts the process, and restarts it whenever
+    /// it exits.
+    pub fn start_after(&self, delay: Duration) {
         let mut state = self.state.lock();
-        state.is_wanted = true;
-        state.not_before = Instant::now() + pause;
+        state.should_run = true;
+        state.not_before = Instant::now() + delay;
     }
 
-    /// Whether the process runs and is not paused.
+    /// Returns whether the process is running and not paused.
     pub fn is_running(&self) -> bool {
         let state = self.state.lock();
         state.child.is_some() && !state.is_paused
     }
 
-    /// Starts it when it is to run and does not; sees when it has ended.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot be started, or its disk cannot be cut.
-    pub fn watch(&self) -> Result<Seen> {
+    /// Starts the process if it should be running, and reports whether it has exited. After an exit caused by an
+    /// injected disk error, also simulates a power loss.
+    pub fn poll(&self) -> Result<ProcessEvent> {
         let mut state = self.state.lock();
-        if state.pardoned_until.is_some_and(|until| until < Instant::now()) {
-            state.pardoned_until = None;
-            state.excuse = state.excuse.filter(|excuse| *excuse != Excuse::DiskFull);
+        if state.disk_full_grace_until.is_some_and(|until| until < Instant::now()) {
+            state.disk_full_grace_until = None;
+            state.expected_exit = state
+                .expected_exit
+                .filter(|expected_exit| *expected_exit != ExpectedExit::DiskFull);
         }
         let ended = match &mut state.child {
             None => {
-                if state.is_wanted && state.not_before <= Instant::now() {
+                if state.should_run && state.not_before <= Instant::now() {
                     state.child = Some(self.spawn()?);
                 }
-                return Ok(Seen::Nothing);
+                return Ok(ProcessEvent::Unchanged);
             }
-            Some(child) => child.try_wait().context("look at a node")?,
+            Some(child) => child.try_wait().context("could not poll a node process")?,
         };
-        let Some(status) = ended else { return Ok(Seen::Nothing) };
-        if !state.is_wanted {
-            // Whoever struck it buries it.
-            return Ok(Seen::Nothing);
+        let Some(status) = ended else {
+            return Ok(ProcessEvent::Unchanged);
+        };
+        if !state.should_run {
+            // The thread that killed the process will reap it.
+            return Ok(ProcessEvent::Unchanged);
         }
         state.child = None;
         state.is_paused = false;
         state.not_before = Instant::now() + Duration::from_millis(300);
-        let told = || format!("{} ended by itself, {status}: {}", self.name, self.last_words());
-        Ok(match state.excuse {
-            Some(Excuse::Asked) if self.is_stop(status) => {
-                state.excuse = None;
-                Seen::Excused
+        let describe = || format!("{} exited unexpectedly, {status}: {}", self.name, self.read_log_tail());
+        Ok(match state.expected_exit {
+            Some(ExpectedExit::Terminated) if self.is_clean_shutdown(status) => {
+                state.expected_exit = None;
+                ProcessEvent::ExitedAsExpected
             }
-            Some(Excuse::DiskError { .. }) if is_decent(status) => {
-                state.excuse = None;
-                self.disk.calm()?;
-                self.disk.cut(Cut::Mix, self.log_bytes())?;
-                Seen::Excused
+            Some(ExpectedExit::DiskError { .. }) if is_error_exit(status) => {
+                state.expected_exit = None;
+                self.disk.clear_faults()?;
+                self.disk.lose_power(PowerLossMode::Mix, self.log_file_size())?;
+                ProcessEvent::ExitedAsExpected
             }
-            Some(Excuse::DiskFull) if is_decent(status) => Seen::Excused,
-            Some(_) | None => Seen::Violation(told()),
+            Some(ExpectedExit::DiskFull) if is_error_exit(status) => ProcessEvent::ExitedAsExpected,
+            Some(_) | None => ProcessEvent::Violation(describe()),
         })
     }
 
     fn spawn(&self) -> Result<Child> {
         let log = OpenOptions::new().create(true).append(true).open(&self.log)?;
-        let (program, rest) = self.words.split_first().context("words to start a node")?;
-        // Not before its wrapper, which has files of its own.
+        let (program, rest) = self.args.split_first().context("the node's command line is empty")?;
+        // Preload the powerloss library only into the server, not into the `nsenter` or `setpriv` wrapper, which
+        // accesses other files.
         let variables = self
             .disk
-            .environment()
+            .preload_environment()
             .into_iter()
             .map(|(name, value)| format!("{name}={value}"));
-        let place = rest.iter().position(|word| word.ends_with("quorlited")).unwrap_or(0);
-        let (wrapper, server) = rest.split_at(place);
+        let position = rest.iter().position(|word| word.ends_with("quorlited")).unwrap_or(0);
+        let (wrapper, server) = rest.split_at(position);
         Command::new(program)
             .args(wrapper)
             .arg("env")
@@ -212,187 +228,162 @@ impl Node {
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log)
-            // Ctrl-C is for the suite.
+            // Use a separate process group, so that Ctrl-C reaches only the suite.
             .process_group(0)
             .spawn()
-            .with_context(|| format!("start {}", self.name))
+            .with_context(|| format!("could not start {}", self.name))
     }
 
-    /// kill -9: what was written stays. It is not started again before [`Node::want`]. False if it did not run.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot be waited for.
+    /// Kills the process with SIGKILL. Unlike a power loss, this preserves unsynced writes. The node stays down until
+    /// [`NodeProcess::start_after`] is called. Returns `false` if the process was not running.
     pub fn kill(&self) -> Result<bool> {
-        let is_hit = self.strike()?;
-        self.bury()?;
-        Ok(is_hit)
+        let is_signaled = self.send_kill()?;
+        self.reap()?;
+        Ok(is_signaled)
     }
 
-    /// The first half of [`Node::kill`]: sends the signal.
-    ///
-    /// # Errors
-    ///
-    /// When the kernel refuses.
-    pub fn strike(&self) -> Result<bool> {
+    /// Sends SIGKILL without waiting for the process to exit. This is the first half of [`NodeProcess::kill`]. Returns
+    /// `false` if the process was not running.
+    pub fn send_kill(&self) -> Result<bool> {
         let mut state = self.state.lock();
-        state.is_wanted = false;
+        state.should_run = false;
         match &mut state.child {
-            Some(child) => child.kill().map(|()| true).context("kill a node"),
+            Some(child) => child.kill().map(|()| true).context("could not kill a node"),
             None => Ok(false),
         }
     }
 
-    /// The second half: waits until the kernel has let go of it.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot be waited for.
-    pub fn bury(&self) -> Result<()> {
+    /// Waits for the killed process to exit. This is the second half of [`NodeProcess::kill`].
+    pub fn reap(&self) -> Result<()> {
         let mut state = self.state.lock();
         if let Some(mut child) = state.child.take() {
-            child.wait().context("wait for a node")?;
+            child.wait().context("could not wait for a node")?;
         }
         state.is_paused = false;
-        match state.excuse {
-            Some(Excuse::DiskError { .. }) => {
-                state.excuse = None;
-                if self.disk.calm()? > 0 {
-                    self.disk.cut(Cut::Mix, self.log_bytes())?;
+        match state.expected_exit {
+            Some(ExpectedExit::DiskError { .. }) => {
+                state.expected_exit = None;
+                if self.disk.clear_faults()? > 0 {
+                    self.disk.lose_power(PowerLossMode::Mix, self.log_file_size())?;
                 }
             }
-            Some(Excuse::Asked) => state.excuse = None,
-            Some(Excuse::DiskFull) | None => {}
+            Some(ExpectedExit::Terminated) => state.expected_exit = None,
+            Some(ExpectedExit::DiskFull) | None => {}
         }
         Ok(())
     }
 
-    /// Kills the process and deletes all of its files. The node stays down until [`Node::want`].
-    ///
-    /// # Errors
-    ///
-    /// When its disk cannot be wiped.
+    /// Kills the process and deletes all of its files. The node stays down until [`NodeProcess::start_after`].
     pub fn wipe(&self) -> Result<()> {
         self.kill()?;
-        self.state.lock().excuse = None;
+        self.state.lock().expected_exit = None;
         self.disk.wipe()
     }
 
-    /// Copies its directory; it is dead until [`Node::want`].
-    ///
-    /// # Errors
-    ///
-    /// When the directory cannot be copied.
+    /// Kills the process and copies its data directory. The node stays down until [`NodeProcess::start_after`].
     pub fn copy_directory(&self) -> Result<()> {
         self.kill()?;
-        self.copy.make(&self.disk.root().join("data"))
+        self.copy.create(&self.disk.root().join("data"))
     }
 
-    /// Cuts the power of the machine: kills the process and drops what was not flushed. Returns the number of lost bytes.
-    ///
-    /// # Errors
-    ///
-    /// When the disk cannot be cut.
-    pub fn lose_power(&self, cut: Cut, seed: u64) -> Result<u64> {
+    /// Simulates a power loss: kills the process and discards unsynced data. Returns the number of bytes lost.
+    pub fn lose_power(&self, mode: PowerLossMode, seed: u64) -> Result<u64> {
         self.kill()?;
-        self.disk.calm()?;
-        self.state.lock().excuse = None;
-        self.disk.cut(cut, seed)
+        self.disk.clear_faults()?;
+        self.state.lock().expected_exit = None;
+        self.disk.lose_power(mode, seed)
     }
 
-    /// Pauses the process until [`Node::resume`]. Returns false if it did not run.
+    /// Pauses the process until [`NodeProcess::resume`]. Returns `false` if it was not running.
     pub fn pause(&self) -> bool {
         let mut state = self.state.lock();
-        let is_hit = !state.is_paused && send(&state, Signal::STOP);
-        state.is_paused |= is_hit;
-        is_hit
+        let is_signaled = !state.is_paused && send_signal(&state, Signal::STOP);
+        state.is_paused |= is_signaled;
+        is_signaled
     }
 
     /// Resumes the process.
     pub fn resume(&self) {
         let mut state = self.state.lock();
         if state.is_paused {
-            send(&state, Signal::CONT);
+            send_signal(&state, Signal::CONT);
             state.is_paused = false;
         }
     }
 
-    /// Asks the process to stop; it is started again afterwards. Returns false if it did not run.
-    pub fn ask_to_stop(&self) -> bool {
+    /// Sends SIGTERM. The process is restarted after it exits. Returns `false` if no signal was sent.
+    pub fn terminate(&self) -> bool {
         let mut state = self.state.lock();
-        let is_hit = !state.is_paused && state.excuse.is_none() && send(&state, Signal::TERM);
-        if is_hit {
-            state.excuse = Some(Excuse::Asked);
+        let is_signaled = !state.is_paused && state.expected_exit.is_none() && send_signal(&state, Signal::TERM);
+        if is_signaled {
+            state.expected_exit = Some(ExpectedExit::Terminated);
         }
-        is_hit
+        is_signaled
     }
 
-    /// Allows the process to end because its disk will fail; its machine then loses power. Returns false if it already has another
-    /// excuse.
-    pub fn excuse_disk_error(&self, is_flush: bool) -> bool {
-        self.excuse(Excuse::DiskError { is_flush })
+    /// Allows the process to exit because of an injected disk error. A simulated power loss follows the exit. Returns
+    /// `false` if the process is not running or another exit is already expected.
+    pub fn expect_disk_error(&self, is_fsync: bool) -> bool {
+        self.expect_exit(ExpectedExit::DiskError { is_fsync })
     }
 
-    /// Allows the process to end because its disk is full. Returns false if it already has another excuse.
-    pub fn excuse_full_disk(&self) -> bool {
-        self.excuse(Excuse::DiskFull)
+    /// Allows the process to exit because its disk is full. Returns `false` if the process is not running or another
+    /// exit is already expected.
+    pub fn expect_full_disk(&self) -> bool {
+        self.expect_exit(ExpectedExit::DiskFull)
     }
 
-    fn excuse(&self, excuse: Excuse) -> bool {
+    fn expect_exit(&self, reason: ExpectedExit) -> bool {
         let mut state = self.state.lock();
-        let is_free = state.excuse.is_none() && state.child.is_some();
-        if is_free {
-            state.excuse = Some(excuse);
+        let can_expect_exit = state.expected_exit.is_none() && state.child.is_some();
+        if can_expect_exit {
+            state.expected_exit = Some(reason);
         }
-        is_free
+        can_expect_exit
     }
 
-    /// Gives the disk its space back.
-    ///
-    /// # Errors
-    ///
-    /// When the disk cannot be emptied.
-    pub fn has_space(&self) -> Result<()> {
-        self.disk.empty()?;
+    /// Frees the space on a full disk.
+    pub fn free_disk(&self) -> Result<()> {
+        self.disk.remove_ballast()?;
         let mut state = self.state.lock();
-        if state.excuse == Some(Excuse::DiskFull) {
-            state.pardoned_until = Some(Instant::now() + NOTICE_MAX);
+        if state.expected_exit == Some(ExpectedExit::DiskFull) {
+            state.disk_full_grace_until = Some(Instant::now() + DISK_FAULT_EXIT_TIMEOUT);
         }
         Ok(())
     }
 
-    /// Nothing may go wrong any more: its disk is sound, it goes on, it is to run. A process whose disk has failed
-    /// starts anew, after its machine has lost power.
+    /// Ends all of the node's faults and marks its process to be restarted if necessary. A process that hit a disk
+    /// error is restarted after a simulated power loss.
     ///
     /// # Errors
     ///
-    /// When its disk cannot be mended.
+    /// Fails if the disk cannot be restored, or if the process kept running after a failed fsync (D5).
     pub fn heal(&self, seed: u64) -> Result<()> {
         self.resume();
-        self.has_space()?;
+        self.free_disk()?;
         self.disk.shift_clock(0)?;
-        let has_failed = self.disk.calm()? > 0;
-        if let Some(Excuse::DiskError { is_flush }) = self.excused() {
-            if has_failed {
-                let ends = !is_flush || self.ends();
-                self.lose_power(Cut::Drop, seed)?;
-                anyhow::ensure!(ends, "goes on after a failed flush");
+        let has_injected_error = self.disk.clear_faults()? > 0;
+        if let Some(ExpectedExit::DiskError { is_fsync }) = self.current_expected_exit() {
+            if has_injected_error {
+                let has_exited = !is_fsync || self.wait_for_expected_exit();
+                self.lose_power(PowerLossMode::Drop, seed)?;
+                anyhow::ensure!(has_exited, "the process kept running after a failed fsync");
             } else {
-                self.state.lock().excuse = None;
+                self.state.lock().expected_exit = None;
             }
         }
-        self.state.lock().is_wanted = true;
+        self.state.lock().should_run = true;
         Ok(())
     }
 
-    fn excused(&self) -> Option<Excuse> {
-        self.state.lock().excuse
+    fn current_expected_exit(&self) -> Option<ExpectedExit> {
+        self.state.lock().expected_exit
     }
 
-    /// Waits for the process to end by itself, which takes its excuse away.
-    fn ends(&self) -> bool {
-        let deadline = Instant::now() + NOTICE_MAX;
-        while self.excused().is_some() {
+    /// Waits until [`NodeProcess::poll`] has observed the expected exit. Returns `false` on timeout.
+    fn wait_for_expected_exit(&self) -> bool {
+        let deadline = Instant::now() + DISK_FAULT_EXIT_TIMEOUT;
+        while self.current_expected_exit().is_some() {
             if Instant::now() > deadline {
                 return false;
             }
@@ -401,27 +392,27 @@ impl Node {
         true
     }
 
-    /// Told to stop when the suite is over; waits for it.
+    /// Sends SIGTERM at the end of the suite and waits for the process to exit.
     ///
     /// # Errors
     ///
-    /// When it does not end in time, or not with 0.
-    pub fn finish(&self) -> Result<()> {
+    /// Fails if the process does not exit in time, or exits with a nonzero status.
+    pub fn shut_down(&self) -> Result<()> {
         let mut state = self.state.lock();
-        state.is_wanted = false;
-        send(&state, Signal::TERM);
-        let deadline = Instant::now() + STOP_MAX;
+        state.should_run = false;
+        send_signal(&state, Signal::TERM);
+        let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
         while let Some(child) = &mut state.child {
             if let Some(status) = child.try_wait()? {
                 state.child = None;
                 anyhow::ensure!(
                     status.success(),
-                    "{} ended with {status} on SIGTERM: {}",
+                    "{} exited with {status} on SIGTERM: {}",
                     self.name,
-                    self.last_words()
+                    self.read_log_tail()
                 );
             } else if Instant::now() > deadline {
-                anyhow::bail!("{} does not end on SIGTERM", self.name);
+                anyhow::bail!("{} did not exit on SIGTERM", self.name);
             } else {
                 std::thread::sleep(Duration::from_millis(10));
             }
@@ -429,41 +420,44 @@ impl Node {
         Ok(())
     }
 
-    /// Whether `status` is that of a process that was asked to stop.
-    fn is_stop(&self, status: ExitStatus) -> bool {
-        // The signal itself ends what has not become the server yet: its wrapper.
+    /// Returns whether `status` is a valid result of SIGTERM.
+    fn is_clean_shutdown(&self, status: ExitStatus) -> bool {
+        // If SIGTERM arrives before the `nsenter` or `setpriv` wrapper has executed the server, the signal kills the
+        // wrapper.
         let is_wrapper = status.signal() == Some(Signal::TERM.as_raw());
-        status.success() || is_wrapper || self.last_words().contains(TOO_EARLY)
+        status.success() || is_wrapper || self.read_log_tail().contains(EARLY_SIGTERM_MESSAGE)
     }
 
-    /// A number that is another each time.
-    fn log_bytes(&self) -> u64 {
+    /// Returns the size of the node's log file. The size serves as a seed that differs for each power loss.
+    fn log_file_size(&self) -> u64 {
         std::fs::metadata(&self.log).map_or(0, |file| file.len())
     }
 
-    /// Whether this node has ever held an entry. No statement of this suite ends a process, so none may.
-    pub fn has_held(&self) -> bool {
+    /// Returns whether this node's log file reports a blocked entry: a Raft entry that the node stopped applying
+    /// because it appears to crash the process. This should never happen, because no statement in the workload causes a
+    /// crash.
+    pub fn has_blocked_entry(&self) -> bool {
         let log = std::fs::read(&self.log).unwrap_or_default();
-        String::from_utf8_lossy(&log).contains("so it is held")
+        String::from_utf8_lossy(&log).contains("entry is blocked because applying it crashes the process")
     }
 
-    /// The last lines of its log.
-    pub fn last_words(&self) -> String {
+    /// Returns the last lines of the node's log.
+    pub fn read_log_tail(&self) -> String {
         let bytes = std::fs::read(&self.log).unwrap_or_default();
-        let text = String::from_utf8_lossy(&bytes[bytes.len().saturating_sub(LAST_WORDS_BYTES)..]).into_owned();
+        let text = String::from_utf8_lossy(&bytes[bytes.len().saturating_sub(LOG_TAIL_BYTES)..]).into_owned();
         let lines: Vec<&str> = text.lines().collect();
         lines[lines.len().saturating_sub(3)..].join(" | ")
     }
 }
 
-impl Drop for Node {
+impl Drop for NodeProcess {
     fn drop(&mut self) {
-        // Without namespaces nobody else ends it.
+        // Without a PID namespace, nothing else would kill the process.
         _ = self.kill();
     }
 }
 
-fn send(state: &State, signal: Signal) -> bool {
+fn send_signal(state: &State, signal: Signal) -> bool {
     let pid = state
         .child
         .as_ref()
@@ -472,7 +466,7 @@ fn send(state: &State, signal: Signal) -> bool {
     pid.is_some_and(|pid| kill_process(pid, signal).is_ok())
 }
 
-/// Whether the process ended by itself, not by a signal or a panic.
-fn is_decent(status: ExitStatus) -> bool {
+/// Returns whether the process exited with status 1, as opposed to a signal or a panic.
+fn is_error_exit(status: ExitStatus) -> bool {
     status.code() == Some(1)
 }

@@ -1,167 +1,181 @@
-//! Draws the plan of a round from its seed: which faults, how likely each, how close to each other.
+//! Generates a round's fault plan from its seed.
+//!
+//! Each seed enables a random subset of fault types and weights them differently (swarm testing). It also sets the
+//! fault rate and the client load.
 
-use checkers::chance::Chance;
+use checkers::rng::SeededRng;
 
-/// A kind of fault, or of operation that is worth a fault.
+/// A type of fault, or an operator action that is worth combining with faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Fault {
-    /// kill -9 of one process.
+pub enum FaultKind {
+    /// SIGKILL to a random node.
     Kill,
-    /// kill -9 of the leader.
+    /// SIGKILL to the leader.
     KillLeader,
-    /// SIGTERM, and a new start.
+    /// SIGTERM, followed by a restart.
     Restart,
-    /// SIGSTOP, and SIGCONT later.
+    /// SIGSTOP, followed later by SIGCONT.
     Pause,
     /// A machine loses power.
     PowerLoss,
-    /// All machines lose power at once.
+    /// All machines lose power simultaneously.
     Blackout,
-    /// A node is cut off from all others.
+    /// A node is partitioned from all other nodes.
     Isolation,
-    /// The traffic from a node to another, or to all others, is dropped.
-    OneWayCut,
-    /// The traffic from a node to another is delayed.
+    /// Packets are dropped in one direction between a node and one or all other nodes.
+    OneWayPartition,
+    /// The traffic from one node to another is delayed.
     SlowRoute,
-    /// Parts of what one node sends to another come late, as after a loss.
+    /// Some traffic from one node to another is delayed, as if packets were lost and retransmitted.
     LossyRoute,
-    /// All connections between two nodes break.
+    /// All connections between two nodes are reset.
     Reset,
-    /// A bit flips between two nodes.
-    Garble,
-    /// A disk has less space than the watermark.
+    /// One bit is flipped in the traffic between two nodes.
+    BitFlip,
+    /// A disk's free space drops below the node's `-disk-watermark`.
     LowDisk,
-    /// A disk has no space.
+    /// A disk is full.
     FullDisk,
-    /// Flushes take long.
+    /// Fsyncs are delayed.
     SlowDisk,
-    /// A flush fails.
-    FailedFlush,
-    /// A write fails.
+    /// An fsync fails.
+    FailedFsync,
+    /// A disk write fails.
     FailedWrite,
     /// A wall clock jumps.
     ClockJump,
-    /// A node is removed, and comes back with an empty disk.
+    /// A node is removed from the cluster and rejoins with an empty disk.
     Replacement,
-    /// A node comes back with an empty disk, and nobody removed it.
+    /// A node restarts with an empty disk without being removed first.
     Wipe,
-    /// A process starts on a copy of a node's directory, at another address, while the node lives on.
+    /// A second process starts on a copy of a node's directory, at another address, while the original node is
+    /// restarted.
     Copy,
-    /// A node makes a snapshot.
+    /// A node takes a snapshot.
     Snapshot,
-    /// Leadership is handed over.
+    /// Leadership is transferred.
     Transfer,
 }
 
-/// A capability that a fault needs of the machine or the round.
+/// What a fault requires of the machine or the round.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Need {
+enum Requirement {
     Nothing,
-    /// Packets that can be dropped.
-    Rules,
-    /// The proxy.
+    /// Routing rules that drop packets.
+    PacketFilter,
+    /// Traffic must pass through the proxy.
     Proxy,
-    /// A file system for each disk.
-    OwnDisk,
+    /// A separate file system for each disk.
+    DedicatedDisk,
 }
 
-/// Each kind, its name, how likely it is before the seed's temper, and what it needs.
-const KINDS: &[(Fault, &str, u64, Need)] = &[
-    (Fault::Kill, "kill", 8, Need::Nothing),
-    (Fault::KillLeader, "leader killed", 6, Need::Nothing),
-    (Fault::Restart, "restart", 5, Need::Nothing),
-    (Fault::Pause, "pause", 8, Need::Nothing),
-    (Fault::PowerLoss, "power loss", 6, Need::Nothing),
-    (Fault::Blackout, "blackout", 4, Need::Nothing),
-    (Fault::Isolation, "isolation", 8, Need::Rules),
-    (Fault::OneWayCut, "one-way cut", 10, Need::Rules),
-    (Fault::SlowRoute, "slow route", 6, Need::Proxy),
-    (Fault::LossyRoute, "lossy route", 6, Need::Proxy),
-    (Fault::Reset, "reset", 6, Need::Proxy),
-    (Fault::Garble, "garbled chunk", 5, Need::Proxy),
-    (Fault::LowDisk, "low disk", 3, Need::OwnDisk),
-    (Fault::FullDisk, "full disk", 3, Need::OwnDisk),
-    (Fault::SlowDisk, "slow disk", 5, Need::Nothing),
-    (Fault::FailedFlush, "failed flush", 3, Need::Nothing),
-    (Fault::FailedWrite, "failed write", 3, Need::Nothing),
-    (Fault::ClockJump, "clock jump", 4, Need::Nothing),
-    (Fault::Replacement, "replacement", 3, Need::Nothing),
-    (Fault::Wipe, "wipe", 2, Need::Nothing),
-    (Fault::Copy, "copied directory", 4, Need::Nothing),
-    (Fault::Snapshot, "snapshot", 5, Need::Nothing),
-    (Fault::Transfer, "transfer", 5, Need::Nothing),
+/// Each fault type with its name, base weight and requirement.
+const FAULT_KINDS: &[(FaultKind, &str, u64, Requirement)] = &[
+    (FaultKind::Kill, "kill", 8, Requirement::Nothing),
+    (FaultKind::KillLeader, "leader killed", 6, Requirement::Nothing),
+    (FaultKind::Restart, "restart", 5, Requirement::Nothing),
+    (FaultKind::Pause, "pause", 8, Requirement::Nothing),
+    (FaultKind::PowerLoss, "power loss", 6, Requirement::Nothing),
+    (FaultKind::Blackout, "blackout", 4, Requirement::Nothing),
+    (FaultKind::Isolation, "isolation", 8, Requirement::PacketFilter),
+    (
+        FaultKind::OneWayPartition,
+        "one-way partition",
+        10,
+        Requirement::PacketFilter,
+    ),
+    (FaultKind::SlowRoute, "slow route", 6, Requirement::Proxy),
+    (FaultKind::LossyRoute, "lossy route", 6, Requirement::Proxy),
+    (FaultKind::Reset, "reset", 6, Requirement::Proxy),
+    (FaultKind::BitFlip, "bit flip", 5, Requirement::Proxy),
+    (FaultKind::LowDisk, "low disk", 3, Requirement::DedicatedDisk),
+    (FaultKind::FullDisk, "full disk", 3, Requirement::DedicatedDisk),
+    (FaultKind::SlowDisk, "slow disk", 5, Requirement::Nothing),
+    (FaultKind::FailedFsync, "failed fsync", 3, Requirement::Nothing),
+    (FaultKind::FailedWrite, "failed write", 3, Requirement::Nothing),
+    (FaultKind::ClockJump, "clock jump", 4, Requirement::Nothing),
+    (FaultKind::Replacement, "replacement", 3, Requirement::Nothing),
+    (FaultKind::Wipe, "wipe", 2, Requirement::Nothing),
+    (FaultKind::Copy, "copied directory", 4, Requirement::Nothing),
+    (FaultKind::Snapshot, "snapshot", 5, Requirement::Nothing),
+    (FaultKind::Transfer, "transfer", 5, Requirement::Nothing),
 ];
 
-/// Capabilities of the machine.
+/// The fault injection features that this machine supports.
 #[derive(Debug, Clone, Copy)]
-pub struct Means {
-    /// Packets can be dropped.
-    pub rules: bool,
-    /// Each disk is a file system.
-    pub own_disks: bool,
+pub struct Capabilities {
+    /// Whether routing rules can drop packets.
+    pub can_drop_packets: bool,
+    /// Whether each disk is a separate file system.
+    pub has_dedicated_disks: bool,
 }
 
-/// A round, as its seed has it.
+/// The faults and the client load of one round.
 #[derive(Debug, Clone)]
-pub struct Plan {
-    /// The kinds of faults, and how likely each is.
-    pub faults: Vec<(u64, Fault)>,
-    /// Packets go straight between nodes, not through the proxy.
-    pub is_straight: bool,
-    /// Most time between two faults, in milliseconds.
-    pub calm_ms: u64,
-    /// Clients that work at once.
+pub struct RoundPlan {
+    /// Each fault type with its weight.
+    pub faults: Vec<(u64, FaultKind)>,
+    /// Whether packets travel directly between nodes instead of through the proxy.
+    pub bypasses_proxy: bool,
+    /// Maximum time between two faults, in milliseconds.
+    pub fault_interval_ms_max: u64,
+    /// Number of concurrent clients.
     pub clients: u64,
-    /// Most time that a client thinks, in milliseconds.
-    pub think_ms: u64,
+    /// Maximum think time between a client's requests, in milliseconds.
+    pub think_time_ms_max: u64,
 }
 
-impl Fault {
+impl FaultKind {
     /// Returns the name under which the fault is counted.
     pub fn name(self) -> &'static str {
-        KINDS
+        FAULT_KINDS
             .iter()
             .find(|(kind, ..)| *kind == self)
             .map_or("?", |(_, name, ..)| name)
     }
 }
 
-/// The names of all faults that can be had with `means`.
-pub fn expected(means: Means) -> impl Iterator<Item = &'static str> {
-    let can = move |need: Need| means.has(need);
-    KINDS
+/// Returns the names of all faults that a machine with these capabilities can inject.
+pub fn expected_fault_names(capabilities: Capabilities) -> impl Iterator<Item = &'static str> {
+    let is_supported = move |requirement: Requirement| capabilities.satisfies(requirement);
+    FAULT_KINDS
         .iter()
-        .filter(move |(.., need)| can(*need))
+        .filter(move |(.., requirement)| is_supported(*requirement))
         .map(|(_, name, ..)| *name)
 }
 
-impl Means {
-    fn has(self, need: Need) -> bool {
-        match need {
-            Need::Nothing | Need::Proxy => true,
-            Need::Rules => self.rules,
-            Need::OwnDisk => self.own_disks,
+impl Capabilities {
+    fn satisfies(self, requirement: Requirement) -> bool {
+        match requirement {
+            Requirement::Nothing | Requirement::Proxy => true,
+            Requirement::PacketFilter => self.can_drop_packets,
+            Requirement::DedicatedDisk => self.has_dedicated_disks,
         }
     }
 }
 
-impl Plan {
-    /// The plan of `seed`.
-    pub fn new(seed: u64, means: Means) -> Plan {
-        let mut chance = Chance::new(seed, "plan");
-        let is_straight = means.rules && chance.one_in(3);
-        let can = |need: Need| means.has(need) && !(is_straight && need == Need::Proxy);
-        let possible = KINDS.iter().filter(|(.., need)| can(*need));
-        let even: Vec<(u64, Fault)> = possible.map(|(fault, _, weight, _)| (*weight, *fault)).collect();
-        let mut temper = |(weight, fault): &(u64, Fault)| (weight * chance.weighted(&[(2, 0), (5, 1), (2, 4)]), *fault);
-        let faults: Vec<(u64, Fault)> = even.iter().map(&mut temper).collect();
-        let is_calm = faults.iter().all(|(weight, _)| *weight == 0);
-        Plan {
-            faults: if is_calm { even } else { faults },
-            is_straight,
-            calm_ms: *chance.pick(&[400, 1000, 2000]),
-            clients: chance.between(8, 17),
-            think_ms: *chance.pick(&[10, 30, 80]),
+impl RoundPlan {
+    /// Generates the plan for `seed`.
+    pub fn new(seed: u64, capabilities: Capabilities) -> RoundPlan {
+        let mut rng = SeededRng::new(seed, "plan");
+        let bypasses_proxy = capabilities.can_drop_packets && rng.one_in(3);
+        let is_supported = |requirement: Requirement| {
+            capabilities.satisfies(requirement) && !(bypasses_proxy && requirement == Requirement::Proxy)
+        };
+        let possible = FAULT_KINDS
+            .iter()
+            .filter(|(.., requirement)| is_supported(*requirement));
+        let base_weights: Vec<(u64, FaultKind)> = possible.map(|(fault, _, weight, _)| (*weight, *fault)).collect();
+        let mut reweight =
+            |(weight, fault): &(u64, FaultKind)| (weight * rng.weighted(&[(2, 0), (5, 1), (2, 4)]), *fault);
+        let faults: Vec<(u64, FaultKind)> = base_weights.iter().map(&mut reweight).collect();
+        let is_empty = faults.iter().all(|(weight, _)| *weight == 0);
+        RoundPlan {
+            faults: if is_empty { base_weights } else { faults },
+            bypasses_proxy,
+            fault_interval_ms_max: *rng.pick(&[400, 1000, 2000]),
+            clients: rng.between(8, 17),
+            think_time_ms_max: *rng.pick(&[10, 30, 80]),
         }
     }
 }

@@ -1,11 +1,12 @@
-//! Disturbs the connections between each two nodes: makes them slow, lossy, broken or garbled.
+//! A TCP proxy that injects faults between pairs of nodes: latency, packet loss, resets and bit flips.
 //!
 //! ```text
-//!  caller ──► read ──► chunks, each with the time at which it is due ──► write ──► node
-//!         ◄── write ◄──                                              ◄── read ◄──
+//!  caller ──► read ──► queue of chunks with delivery times ──► write ──► node
+//!         ◄── write ◄──                                    ◄── read ◄──
 //! ```
 //!
-//! As TCP shows loss: what is lost comes later, and everything behind it waits. Order is kept.
+//! Packet loss is modeled as an application sees it over TCP. A lost chunk arrives late and delays all later chunks, so
+//! order is preserved.
 
 use std::net::{IpAddr, SocketAddr, SocketAddrV4};
 use std::sync::Arc;
@@ -13,123 +14,120 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use checkers::chance::Chance;
+use checkers::rng::SeededRng;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
-use crate::topology::{NodeId, Topology};
+use crate::topology::{NodeIndex, Topology};
 
-/// Chunks that wait in one direction; behind them the sender waits, as behind a full socket.
-const CHUNKS_MAX: usize = 256;
+/// Maximum number of queued chunks in each direction of a connection. A full queue blocks the sender, like a full
+/// socket buffer.
+const QUEUED_CHUNKS_MAX: usize = 256;
 
 const CHUNK_BYTES: usize = 16 * 1024;
 
-/// Additional delay of a lost chunk: TCP's first and second timeouts.
-const LOST_MS: (u64, u64) = (200, 700);
+/// Range of the extra delay of a lost chunk, based on TCP's first and second retransmission timeouts.
+const RETRANSMIT_DELAY_MS: (u64, u64) = (200, 700);
 
-/// Faults of one direction between two nodes.
-pub struct Route {
-    /// Each chunk takes so much longer.
+/// The active faults in one direction between two nodes.
+pub struct RouteFaults {
+    /// Delay added to every chunk.
     delay_ms: AtomicU32,
-    /// Number of lost chunks in a thousand.
+    /// Number of chunks per thousand that are treated as lost.
     loss_per_mille: AtomicU32,
-    /// So many of the next chunks have a bit flipped.
-    garbled: AtomicU32,
-    /// Changes when all its connections break.
-    breaks: watch::Sender<u64>,
+    /// Number of upcoming chunks that get a flipped bit.
+    pending_bit_flips: AtomicU32,
+    /// Incremented to reset all connections on this route.
+    resets: watch::Sender<u64>,
 }
 
-impl Route {
-    fn new() -> Route {
-        Route {
+impl RouteFaults {
+    fn new() -> RouteFaults {
+        RouteFaults {
             delay_ms: AtomicU32::new(0),
             loss_per_mille: AtomicU32::new(0),
-            garbled: AtomicU32::new(0),
-            breaks: watch::Sender::new(0),
+            pending_bit_flips: AtomicU32::new(0),
+            resets: watch::Sender::new(0),
         }
     }
 
-    /// Slow by so much; 0 as it should be.
-    pub fn delay(&self, delay_ms: u32) {
+    /// Delays every chunk by `delay_ms` milliseconds.
+    pub fn set_delay(&self, delay_ms: u32) {
         self.delay_ms.store(delay_ms, Ordering::Relaxed);
     }
 
-    /// Loses so many chunks of a thousand.
-    pub fn lose(&self, per_mille: u32) {
+    /// Sets the number of chunks per thousand that are treated as lost.
+    pub fn set_loss(&self, per_mille: u32) {
         self.loss_per_mille.store(per_mille, Ordering::Relaxed);
     }
 
     /// Flips a bit in the next chunk.
-    pub fn garble(&self) {
-        self.garbled.fetch_add(1, Ordering::Relaxed);
+    pub fn flip_bit(&self) {
+        self.pending_bit_flips.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Breaks its connections.
+    /// Resets all connections on this route.
     pub fn reset(&self) {
-        self.breaks.send_modify(|count| *count += 1);
+        self.resets.send_modify(|count| *count += 1);
     }
 
-    /// Ends all faults of the route.
+    /// Clears all faults on this route.
     pub fn heal(&self) {
-        self.delay(0);
-        self.lose(0);
-        self.garbled.store(0, Ordering::Relaxed);
+        self.set_delay(0);
+        self.set_loss(0);
+        self.pending_bit_flips.store(0, Ordering::Relaxed);
     }
 
-    /// Applies the faults to a chunk, and returns the time at which it is due.
-    fn pass(&self, chunk: &mut [u8], chance: &mut Chance) -> Instant {
-        let take = |left: u32| left.checked_sub(1);
-        let is_garbled = self
-            .garbled
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, take)
+    /// Applies the faults to a chunk and returns its delivery time.
+    fn apply_faults(&self, chunk: &mut [u8], rng: &mut SeededRng) -> Instant {
+        let decrement = |left: u32| left.checked_sub(1);
+        let should_flip = self
+            .pending_bit_flips
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, decrement)
             .is_ok();
-        if is_garbled {
-            let place = chance.index(chunk.len());
-            if let Some(byte) = chunk.get_mut(place) {
-                *byte ^= 1 << chance.below(8);
+        if should_flip {
+            let index = rng.index(chunk.len());
+            if let Some(byte) = chunk.get_mut(index) {
+                *byte ^= 1 << rng.below(8);
             }
         }
-        let mut late = Duration::from_millis(self.delay_ms.load(Ordering::Relaxed).into());
-        if chance.below(1000) < self.loss_per_mille.load(Ordering::Relaxed).into() {
-            late += chance.millis(LOST_MS.0, LOST_MS.1);
+        let mut latency = Duration::from_millis(self.delay_ms.load(Ordering::Relaxed).into());
+        if rng.below(1000) < self.loss_per_mille.load(Ordering::Relaxed).into() {
+            latency += rng.millis(RETRANSMIT_DELAY_MS.0, RETRANSMIT_DELAY_MS.1);
         }
-        Instant::now() + late
+        Instant::now() + latency
     }
 }
 
-/// All directions between nodes, and the proxies that obey them.
+/// The proxies for all nodes, and the faults of every route between them.
 pub struct Proxy {
     nodes: usize,
-    routes: Vec<Route>,
+    routes: Vec<RouteFaults>,
 }
 
 impl Proxy {
-    /// Starts listening for each node, on a thread of its own.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot.
+    /// Starts one listener per node, all on a single background thread.
     pub fn start(topology: &Arc<Topology>, nodes: usize, seed: u64) -> Result<Arc<Proxy>> {
         let proxy = Arc::new(Proxy {
             nodes,
-            // A caller that cannot be told has a row of its own.
-            routes: (0..(nodes + 1) * (nodes + 1)).map(|_| Route::new()).collect(),
+            // The route matrix has an extra row and column for callers that cannot be identified.
+            routes: (0..(nodes + 1) * (nodes + 1)).map(|_| RouteFaults::new()).collect(),
         });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         for node in 0..nodes {
-            let address = topology.public(node);
+            let address = topology.advertised_address(node);
             let listener = runtime.block_on(TcpListener::bind(address));
-            let listener = listener.with_context(|| format!("listen on {address}"))?;
-            let door = Relay {
+            let listener = listener.with_context(|| format!("could not listen on {address}"))?;
+            let relay = Relay {
                 proxy: proxy.clone(),
                 topology: topology.clone(),
                 to: node,
                 seed,
             };
-            runtime.spawn(door.keep(listener));
+            runtime.spawn(relay.serve(listener));
         }
         std::thread::Builder::new()
             .name("proxy".to_owned())
@@ -137,56 +135,58 @@ impl Proxy {
         Ok(proxy)
     }
 
-    /// The direction from one node to another.
-    pub fn route(&self, from: NodeId, to: NodeId) -> &Route {
+    /// Returns the faults for traffic from one node to another.
+    pub fn route(&self, from: NodeIndex, to: NodeIndex) -> &RouteFaults {
         &self.routes[from * (self.nodes + 1) + to]
     }
 
-    /// Returns the row of routes for connections from `node`: its own, or, where callers cannot be told apart, that of all.
-    pub fn rows(&self, topology: &Topology, node: NodeId) -> NodeId {
+    /// Returns the `from` argument of [`Proxy::route`] for connections from `node`. Without network namespaces, the
+    /// proxy cannot tell which node opened a connection, so all nodes share one index.
+    pub fn source_index(&self, topology: &Topology, node: NodeIndex) -> NodeIndex {
         if topology.has_network() { node } else { self.nodes }
     }
 
-    /// All as they should be.
+    /// Clears the faults on all routes.
     pub fn heal(&self) {
-        self.routes.iter().for_each(Route::heal);
+        self.routes.iter().for_each(RouteFaults::heal);
     }
 }
 
-/// The proxy for one node.
+/// The proxy listener for one node. It accepts connections on the node's advertised address and relays them to the
+/// node.
 struct Relay {
     proxy: Arc<Proxy>,
     topology: Arc<Topology>,
-    to: NodeId,
+    to: NodeIndex,
     seed: u64,
 }
 
 impl Relay {
-    async fn keep(self, listener: TcpListener) {
+    async fn serve(self, listener: TcpListener) {
         let mut number = 0;
         loop {
             let Ok((stream, peer)) = listener.accept().await else {
-                // Out of descriptors, or a caller that is gone.
+                // The process is out of file descriptors, or the connecting node has already disconnected.
                 tokio::time::sleep(Duration::from_millis(10)).await;
                 continue;
             };
             number += 1;
             let from = match peer.ip() {
-                IpAddr::V4(ip) => self.topology.caller(ip),
+                IpAddr::V4(ip) => self.topology.identify_caller(ip),
                 IpAddr::V6(_) => self.proxy.nodes,
             };
-            let source = self.topology.source(from, self.to);
-            let behind = self.topology.behind(self.to);
-            let link = Link {
+            let source = self.topology.proxy_source_ip(from, self.to);
+            let backend = self.topology.backend_address(self.to);
+            let link = ProxiedConnection {
                 proxy: self.proxy.clone(),
                 from,
                 to: self.to,
                 seed: self.seed ^ number,
             };
             tokio::spawn(async move {
-                match call(behind, source.map(|ip| SocketAddrV4::new(ip, 0))).await {
-                    Ok(node) => link.carry(stream, node).await,
-                    // As close to a refused connection as a caller that was accepted can be told.
+                match connect(backend, source.map(|ip| SocketAddrV4::new(ip, 0))).await {
+                    Ok(node) => link.forward(stream, node).await,
+                    // The connection was already accepted, so a reset is the closest equivalent of `ECONNREFUSED`.
                     Err(_) => _ = stream.set_zero_linger(),
                 }
             });
@@ -194,7 +194,7 @@ impl Relay {
     }
 }
 
-async fn call(address: SocketAddrV4, source: Option<SocketAddrV4>) -> std::io::Result<TcpStream> {
+async fn connect(address: SocketAddrV4, source: Option<SocketAddrV4>) -> std::io::Result<TcpStream> {
     let socket = TcpSocket::new_v4()?;
     if let Some(source) = source {
         socket.bind(source.into())?;
@@ -202,38 +202,38 @@ async fn call(address: SocketAddrV4, source: Option<SocketAddrV4>) -> std::io::R
     socket.connect(SocketAddr::V4(address)).await
 }
 
-/// A connection, with both of its directions.
-struct Link {
+/// A proxied connection.
+struct ProxiedConnection {
     proxy: Arc<Proxy>,
-    from: NodeId,
-    to: NodeId,
+    from: NodeIndex,
+    to: NodeIndex,
     seed: u64,
 }
 
-impl Link {
-    async fn carry(self, mut caller: TcpStream, mut node: TcpStream) {
-        let (there, back) = (
+impl ProxiedConnection {
+    async fn forward(self, mut caller: TcpStream, mut node: TcpStream) {
+        let (outbound, inbound) = (
             self.proxy.route(self.from, self.to),
             self.proxy.route(self.to, self.from),
         );
-        let (mut there_breaks, mut back_breaks) = (there.breaks.subscribe(), back.breaks.subscribe());
+        let (mut outbound_resets, mut inbound_resets) = (outbound.resets.subscribe(), inbound.resets.subscribe());
         for stream in [&caller, &node] {
             _ = stream.set_nodelay(true);
         }
         let (caller_read, caller_write) = caller.split();
         let (node_read, node_write) = node.split();
-        let chance = |name| Chance::new(self.seed, name);
-        let is_broken = tokio::select! {
-            _ = there_breaks.changed() => true,
-            _ = back_breaks.changed() => true,
+        let rng = |name| SeededRng::new(self.seed, name);
+        let is_reset = tokio::select! {
+            _ = outbound_resets.changed() => true,
+            _ = inbound_resets.changed() => true,
             _ = async {
                 tokio::join!(
-                    pump(caller_read, node_write, there, chance("there")),
-                    pump(node_read, caller_write, back, chance("back")),
+                    forward_one_direction(caller_read, node_write, outbound, rng("there")),
+                    forward_one_direction(node_read, caller_write, inbound, rng("back")),
                 )
             } => false,
         };
-        if is_broken {
+        if is_reset {
             for stream in [&caller, &node] {
                 _ = stream.set_zero_linger();
             }
@@ -241,27 +241,32 @@ impl Link {
     }
 }
 
-/// Carries one direction until its end.
-async fn pump(read: ReadHalf<'_>, write: WriteHalf<'_>, route: &Route, chance: Chance) {
-    let (sender, receiver) = mpsc::channel(CHUNKS_MAX);
-    tokio::join!(take(read, sender, route, chance), give(write, receiver));
+/// Forwards one direction of a connection until it closes.
+async fn forward_one_direction(read: ReadHalf<'_>, write: WriteHalf<'_>, route: &RouteFaults, rng: SeededRng) {
+    let (sender, receiver) = mpsc::channel(QUEUED_CHUNKS_MAX);
+    tokio::join!(read_chunks(read, sender, route, rng), write_chunks(write, receiver));
 }
 
-async fn take(mut read: ReadHalf<'_>, sender: mpsc::Sender<(Instant, Vec<u8>)>, route: &Route, mut chance: Chance) {
+async fn read_chunks(
+    mut read: ReadHalf<'_>,
+    sender: mpsc::Sender<(Instant, Vec<u8>)>,
+    route: &RouteFaults,
+    mut rng: SeededRng,
+) {
     loop {
         let mut chunk = vec![0; CHUNK_BYTES];
         let Ok(length @ 1..) = read.read(&mut chunk).await else {
             return;
         };
         chunk.truncate(length);
-        let due = route.pass(&mut chunk, &mut chance);
+        let due = route.apply_faults(&mut chunk, &mut rng);
         if sender.send((due, chunk)).await.is_err() {
             return;
         }
     }
 }
 
-async fn give(mut write: WriteHalf<'_>, mut receiver: mpsc::Receiver<(Instant, Vec<u8>)>) {
+async fn write_chunks(mut write: WriteHalf<'_>, mut receiver: mpsc::Receiver<(Instant, Vec<u8>)>) {
     while let Some((due, chunk)) = receiver.recv().await {
         sleep_until(due).await;
         if write.write_all(&chunk).await.is_err() {

@@ -1,4 +1,4 @@
-//! Counts what happened in a suite, and prints it.
+//! Runs all rounds and prints their results.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -7,169 +7,179 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::Result;
 
-use crate::arguments::Arguments;
-use crate::enclosure::Enclosure;
-use crate::plan::{self, Means, Plan};
+use crate::arguments::ChaosArguments;
+use crate::plan::{self, Capabilities, RoundPlan};
 use crate::round::Round;
+use crate::sandbox::Sandbox;
 use crate::suite::FaultSuite;
-use crate::work::Work;
+use crate::work_dir::WorkDir;
 
-/// From so many rounds on, a kind of fault or of work that never came is a failure.
-const ROUNDS_FOR_ALL: u64 = 20;
+/// A run with at least this many rounds fails if any type of fault or operation never occurred.
+const COVERAGE_ROUNDS_MIN: u64 = 20;
 
-/// Violations that are printed: the first ones say it all.
-const FAILURES_MAX: usize = 20;
+/// Maximum number of violations to print. The first few are the most informative.
+const PRINTED_VIOLATIONS_MAX: usize = 20;
 
-/// Events that a long suite must have seen, besides each kind of fault.
-const WORK: &[&str] = &[
+/// Events that must occur in a long run, in addition to every fault type.
+const REQUIRED_EVENTS: &[&str] = &[
     "acknowledged",
-    "refused",
+    "rejected",
     "unknown",
     "linearizable reads",
     "session reads",
     "register operations",
-    "transactions on lists",
-    "transfers with turns",
-    "transfers without turns",
-    "transactions that met others",
-    "keys used again",
-    "exotic requests",
-    "stops as they should be",
+    "list transactions",
+    "transfers with the write lock",
+    "transfers without the write lock",
+    "transaction conflicts",
+    "idempotency keys replayed",
+    "edge case requests",
+    "expected exits",
     "bytes lost in power cuts",
-    "copies that were right",
+    "verified change feed copies",
 ];
 
-/// Runs all rounds.
-///
-/// # Errors
-///
-/// When the machine does not allow it.
-pub fn run(arguments: &Arguments, enclosure: Enclosure) -> Result<ExitCode> {
-    let seed = arguments.seed.unwrap_or_else(seed);
-    let work = Work::new()?;
-    let suite = FaultSuite::new(arguments, enclosure, work.path(), seed)?;
-    let means = Means {
-        rules: suite.topology.has_network(),
-        own_disks: suite.nodes.iter().all(|node| node.disk.is_own()),
+/// Runs the suite and returns its exit code. Returns an error if the suite cannot be set up on this machine.
+pub fn run(arguments: &ChaosArguments, sandbox: Sandbox) -> Result<ExitCode> {
+    let seed = arguments.seed.unwrap_or_else(seed_from_clock);
+    let work_dir = WorkDir::new()?;
+    let suite = FaultSuite::new(arguments, sandbox, work_dir.path(), seed)?;
+    let capabilities = Capabilities {
+        can_drop_packets: suite.topology.has_network(),
+        has_dedicated_disks: suite.nodes.iter().all(|node| node.disk.is_dedicated()),
     };
-    greet(arguments, enclosure, means, seed);
-    suite.guard()?;
+    print_header(arguments, sandbox, capabilities, seed);
+    suite.start_monitors()?;
     for node in &suite.nodes {
-        node.want(Duration::ZERO);
+        node.start_after(Duration::ZERO);
     }
-    let chaos = Duration::from_secs(arguments.seconds);
+    let duration = Duration::from_secs(arguments.seconds);
     for number in 1..=arguments.rounds {
-        let plan = Plan::new(seed + number - 1, means);
-        one(&suite, number, seed + number - 1, plan, chaos);
+        let plan = RoundPlan::new(seed + number - 1, capabilities);
+        run_round(&suite, number, seed + number - 1, plan, duration);
         if suite.has_failed() {
             break;
         }
     }
     if !suite.has_failed() {
-        finish(&suite);
+        shut_down_nodes(&suite);
     }
-    suite.end();
-    if !suite.has_failed() && arguments.rounds >= ROUNDS_FOR_ALL && !arguments.is_sabotage() {
-        expect_all(&suite, means);
+    suite.stop_monitoring();
+    if !suite.has_failed() && arguments.rounds >= COVERAGE_ROUNDS_MIN && !arguments.expects_violation() {
+        check_coverage(&suite, capabilities);
     }
     for node in &suite.nodes {
         node.kill()?;
     }
-    verdict(arguments, &suite, &work, seed)
+    report_result(arguments, &suite, &work_dir, seed)
 }
 
-/// Runs a round and prints its line.
-fn one(suite: &Arc<FaultSuite>, number: u64, seed: u64, plan: Plan, chaos: Duration) {
+/// Runs a round and prints its summary.
+fn run_round(suite: &Arc<FaultSuite>, number: u64, seed: u64, plan: RoundPlan, duration: Duration) {
     let before = suite.counts.all();
     let round = Round::new(suite.clone(), number, seed, plan);
-    if let Err(error) = round.run(chaos) {
+    if let Err(error) = round.run(duration) {
         suite.fail(format!("{error:#}"));
     }
-    let word = if suite.has_failed() { "FAILED" } else { "ok" };
-    say(&format!(
-        "round {number} {word}, seed {seed}: {}",
-        told(&since(&before, &suite.counts.all()))
+    let status = if suite.has_failed() { "FAILED" } else { "ok" };
+    print_line(&format!(
+        "round {number} {status}, seed {seed}: {}",
+        format_counts(&counts_since(&before, &suite.counts.all()))
     ));
 }
 
-/// Every node stops when it is told to.
-fn finish(suite: &FaultSuite) {
+/// Checks that every node shuts down cleanly on SIGTERM.
+fn shut_down_nodes(suite: &FaultSuite) {
     for node in &suite.nodes {
-        if let Err(error) = node.finish() {
+        if let Err(error) = node.shut_down() {
             suite.fail(format!("{error:#}"));
         }
     }
 }
 
-fn expect_all(suite: &FaultSuite, means: Means) {
+fn check_coverage(suite: &FaultSuite, capabilities: Capabilities) {
     let counts = suite.counts.all();
-    for name in plan::expected(means).chain(WORK.iter().copied()) {
+    for name in plan::expected_fault_names(capabilities).chain(REQUIRED_EVENTS.iter().copied()) {
         if counts.get(name).copied().unwrap_or(0) == 0 {
-            suite.fail(format!("not once in all rounds: {name}"));
+            suite.fail(format!(
+                "coverage check failed: this event never occurred in any round: {name}"
+            ));
         }
     }
 }
 
-fn verdict(arguments: &Arguments, suite: &FaultSuite, work: &Work, seed: u64) -> Result<ExitCode> {
-    say(&format!("all rounds: {}", told(&suite.counts.all())));
+fn report_result(arguments: &ChaosArguments, suite: &FaultSuite, work_dir: &WorkDir, seed: u64) -> Result<ExitCode> {
+    print_line(&format!("all rounds: {}", format_counts(&suite.counts.all())));
     let failures = suite.failures();
-    for failure in failures.iter().take(FAILURES_MAX) {
-        say(&format!("violation: {failure}"));
+    for failure in failures.iter().take(PRINTED_VIOLATIONS_MAX) {
+        print_line(&format!("violation: {failure}"));
     }
     let is_interrupted = failures.iter().any(|failure| failure == "interrupted");
-    let is_good = failures.is_empty() != arguments.is_sabotage() && !is_interrupted;
-    if !failures.is_empty() && !is_good {
-        let kept = work.keep(&format!("{seed}"), suite.nodes.len())?;
-        std::fs::copy(work.path().join("story.txt"), kept.join("story.txt"))?;
-        say(&format!("kept: disks, logs and story in {}", kept.display()));
+    let has_passed = failures.is_empty() != arguments.expects_violation() && !is_interrupted;
+    if !failures.is_empty() && !has_passed {
+        let kept = work_dir.save_artifacts(&format!("{seed}"), suite.nodes.len())?;
+        std::fs::copy(work_dir.path().join("events.log"), kept.join("events.log"))?;
+        print_line(&format!(
+            "saved disks, node logs and the event log in {}",
+            kept.display()
+        ));
     }
-    let word = if is_good { "PASS" } else { "FAIL" };
-    let what = if arguments.is_sabotage() {
-        ", where a violation must be found"
+    let status = if has_passed { "PASS" } else { "FAIL" };
+    let what = if arguments.expects_violation() {
+        " (self-test: passes only if a violation is found)"
     } else {
         ""
     };
-    say(&format!(
-        "{word} suite of {} nodes, {} rounds of {} s from seed {seed}{what}",
+    print_line(&format!(
+        "{status}: {} nodes, {} rounds of {} s, first seed {seed}{what}",
         arguments.nodes, arguments.rounds, arguments.seconds
     ));
-    Ok(if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if has_passed {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
 }
 
-fn greet(arguments: &Arguments, enclosure: Enclosure, means: Means, seed: u64) {
-    say(&format!(
-        "suite of {} nodes from seed {seed}: {}",
+fn print_header(arguments: &ChaosArguments, sandbox: Sandbox, capabilities: Capabilities, seed: u64) {
+    print_line(&format!(
+        "testing {} nodes, first seed {seed}, server binary {}",
         arguments.nodes,
         arguments.bin.display()
     ));
-    match enclosure {
-        Enclosure::Root => {}
-        Enclosure::User => say("NOT ROOT: disks are in memory"),
-        Enclosure::Open => say("NO NAMESPACES on this machine: nothing is cut off, no disk is full"),
+    match sandbox {
+        Sandbox::Root => {}
+        Sandbox::User => print_line("warning: running without root privileges; using in-memory disks"),
+        Sandbox::Unavailable => {
+            print_line("warning: Linux namespaces are unavailable; skipping network partitions and full-disk faults")
+        }
     }
-    if !means.own_disks && enclosure.has_network() {
-        say("NO FILE SYSTEMS of their own on this machine: no disk is full");
+    if !capabilities.has_dedicated_disks && sandbox.has_network() {
+        print_line("warning: could not mount a separate file system for each node; skipping full-disk faults");
     }
 }
 
-fn since(before: &BTreeMap<&'static str, u64>, now: &BTreeMap<&'static str, u64>) -> BTreeMap<&'static str, u64> {
+fn counts_since(
+    before: &BTreeMap<&'static str, u64>,
+    now: &BTreeMap<&'static str, u64>,
+) -> BTreeMap<&'static str, u64> {
     let more = |(name, count): (&&'static str, &u64)| (*name, count - before.get(name).copied().unwrap_or(0));
-    // What is longest of all is of no single round.
-    let is_of_round = |(name, count): &(&str, u64)| *count > 0 && !name.starts_with("longest");
-    now.iter().map(more).filter(is_of_round).collect()
+    // Counters named "longest ..." are maximums over the whole run, so they do not belong in the summary of one round.
+    let is_per_round = |(name, count): &(&str, u64)| *count > 0 && !name.starts_with("longest");
+    now.iter().map(more).filter(is_per_round).collect()
 }
 
-fn told(counts: &BTreeMap<&'static str, u64>) -> String {
+fn format_counts(counts: &BTreeMap<&'static str, u64>) -> String {
     let parts: Vec<String> = counts.iter().map(|(name, count)| format!("{count} {name}")).collect();
     parts.join(", ")
 }
 
-fn seed() -> u64 {
+fn seed_from_clock() -> u64 {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     since.map_or(1, |since| since.as_secs())
 }
 
-#[expect(clippy::print_stdout, reason = "what the suite finds is its output")]
-fn say(line: &str) {
+#[expect(clippy::print_stdout, reason = "the report is this program's output")]
+fn print_line(line: &str) {
     println!("{line}");
 }

@@ -1,97 +1,94 @@
-//! Runs one round: clients work under faults, then everything is healed, then the checkers judge.
+//! Runs one round: clients run their workload under faults, then all faults are healed and the history is checked.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
-use checkers::history::History;
-use checkers::workload::{self, Base, statement};
+use checkers::history::HistoryRecorder;
+use checkers::workload::{self, IdBase, make_statement};
 use command::request::Statement;
 
-use crate::client::Client;
-use crate::consumer::Consumer;
-use crate::nemesis::Nemesis;
-use crate::plan::Plan;
+use crate::client::WorkloadClient;
+use crate::consumer::ChangeFeedConsumer;
+use crate::nemesis::FaultInjector;
+use crate::plan::RoundPlan;
 use crate::suite::FaultSuite;
 
-/// Time limit for the cluster to form, or to take the first write of a round.
-const FIRST_WRITE_MAX: Duration = Duration::from_secs(60);
+/// Timeout for the cluster to form and accept the first write of a round.
+const FIRST_WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Rounds have numbers so far apart: their clients, counters, lists lie between.
-const STRIDE: u64 = 1000;
+/// Size of the ID range that each round uses for its clients, counters and lists.
+const IDS_PER_ROUND: u64 = 1000;
 
-/// A round.
+/// One cycle of fault injection, recovery and checking.
 pub struct Round {
     /// The suite that the round belongs to.
     pub suite: Arc<FaultSuite>,
-    /// Counts from 1.
+    /// The round number, starting at 1.
     pub number: u64,
-    /// Decides the faults and what clients do; not when anything happens.
+    /// Determines the faults and the clients' operations, but not their timing.
     pub seed: u64,
-    /// The plan, drawn from the seed.
-    pub plan: Plan,
-    /// Operations of clients, and their results.
-    pub history: History,
-    is_chaotic: AtomicBool,
+    /// The fault plan, generated from the seed.
+    pub plan: RoundPlan,
+    /// The clients' operations and their outcomes.
+    pub history: HistoryRecorder,
+    is_injecting_faults: AtomicBool,
 }
 
 impl Round {
-    /// A round that has not begun.
-    pub fn new(suite: Arc<FaultSuite>, number: u64, seed: u64, plan: Plan) -> Arc<Round> {
+    /// Creates a round without starting it.
+    pub fn new(suite: Arc<FaultSuite>, number: u64, seed: u64, plan: RoundPlan) -> Arc<Round> {
         Arc::new(Round {
             suite,
             number,
             seed,
             plan,
-            history: History::default(),
-            is_chaotic: AtomicBool::new(false),
+            history: HistoryRecorder::default(),
+            is_injecting_faults: AtomicBool::new(false),
         })
     }
 
-    /// Returns the base of the names of this round's rows.
-    pub fn base(&self) -> Base {
-        Base(self.number * STRIDE)
+    /// Returns the offset that is added to the IDs of this round's rows, which keeps them separate from the rows of
+    /// other rounds.
+    pub fn id_base(&self) -> IdBase {
+        IdBase(self.number * IDS_PER_ROUND)
     }
 
-    /// The number of its `number`-th client.
-    pub fn client(&self, number: u64) -> u64 {
-        self.number * STRIDE + number
+    /// Returns the ID of this round's `number`-th client.
+    pub fn client_id(&self, number: u64) -> u64 {
+        self.number * IDS_PER_ROUND + number
     }
 
-    /// Faults may strike.
-    pub fn is_chaotic(&self) -> bool {
-        self.is_chaotic.load(Ordering::Relaxed) && !self.suite.has_failed()
+    /// Returns whether the fault phase is still running.
+    pub fn is_injecting_faults(&self) -> bool {
+        self.is_injecting_faults.load(Ordering::Relaxed) && !self.suite.has_failed()
     }
 
-    /// Runs it; what it finds is told to the suite.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot go on.
-    pub fn run(self: &Arc<Round>, chaos: Duration) -> Result<()> {
-        self.suite.tell(
+    /// Runs the round and reports violations to the suite. Returns an error if the round cannot continue.
+    pub fn run(self: &Arc<Round>, duration: Duration) -> Result<()> {
+        self.suite.log_event(
             "---",
             &format!("round {}, seed {}, {:?}", self.number, self.seed, self.plan),
         );
-        let begin = self.prepare().context("before any fault")?;
-        if self.plan.is_straight {
-            self.suite.topology.bypass(true)?;
+        let initial_index = self.prepare_database().context("could not prepare the round")?;
+        if self.plan.bypasses_proxy {
+            self.suite.topology.set_proxy_bypass(true)?;
         }
-        let consumer = self.chaos(chaos, begin)?;
-        if self.plan.is_straight {
-            self.suite.topology.bypass(false)?;
+        let consumer = self.run_workload(duration, initial_index)?;
+        if self.plan.bypasses_proxy {
+            self.suite.topology.set_proxy_bypass(false)?;
         }
         if !self.suite.has_failed() {
-            self.peace(consumer)?;
+            self.verify(consumer)?;
         }
         Ok(())
     }
 
-    /// Puts the round's rows there, and takes away those of rounds long past. Returns the index.
-    fn prepare(&self) -> Result<u64> {
-        let deadline = Instant::now() + FIRST_WRITE_MAX;
-        self.suite.insist(&workload::schema(), deadline)?;
+    /// Inserts this round's initial rows and deletes the rows of old rounds. Returns the log index of the last write.
+    fn prepare_database(&self) -> Result<u64> {
+        let deadline = Instant::now() + FIRST_WRITE_TIMEOUT;
+        self.suite.write_with_retry(&workload::schema_statements(), deadline)?;
         if let Some(past) = self.number.checked_sub(2) {
             let mut statements: Vec<Statement> = [
                 "log WHERE client",
@@ -101,32 +98,39 @@ impl Round {
                 "list WHERE id",
             ]
             .iter()
-            .map(|rows| statement(&format!("DELETE FROM {rows} < ?"), &[past * STRIDE + STRIDE]))
+            .map(|rows| {
+                make_statement(
+                    &format!("DELETE FROM {rows} < ?"),
+                    &[past * IDS_PER_ROUND + IDS_PER_ROUND],
+                )
+            })
             .collect();
             statements.push(Statement::new("UPDATE counted SET n = (SELECT count(*) FROM log)"));
             statements.push(Statement::new("DELETE FROM bulk"));
-            self.suite.insist(&statements, deadline)?;
+            self.suite.write_with_retry(&statements, deadline)?;
         }
-        self.suite.insist(&self.base().rows(), deadline)
+        self.suite
+            .write_with_retry(&self.id_base().initial_row_statements(), deadline)
     }
 
-    /// Clients work while everything goes wrong. Returns who has followed the row changes.
-    fn chaos(self: &Arc<Round>, chaos: Duration, begin: u64) -> Result<Consumer> {
-        self.is_chaotic.store(true, Ordering::Relaxed);
+    /// Runs the clients and the fault injector for `duration`, then heals all faults. Returns the change feed consumer
+    /// for the final check.
+    fn run_workload(self: &Arc<Round>, duration: Duration, initial_index: u64) -> Result<ChangeFeedConsumer> {
+        self.is_injecting_faults.store(true, Ordering::Relaxed);
         let mut threads = Vec::new();
         for number in 1..=self.plan.clients {
-            let client = Client::new(self.clone(), self.client(number), begin);
+            let client = WorkloadClient::new(self.clone(), self.client_id(number), initial_index);
             threads.push(std::thread::Builder::new().spawn(move || client.run())?);
         }
-        let consumer = Consumer::new(self.clone());
+        let consumer = ChangeFeedConsumer::new(self.clone());
         let consumer = std::thread::Builder::new().spawn(move || consumer.run())?;
-        let end = Instant::now() + chaos;
-        let mut nemesis = Nemesis::new(self.clone());
-        while Instant::now() < end && self.is_chaotic() {
-            nemesis.act(end);
+        let end = Instant::now() + duration;
+        let mut nemesis = FaultInjector::new(self.clone());
+        while Instant::now() < end && self.is_injecting_faults() {
+            nemesis.inject_next_fault(end);
         }
-        self.is_chaotic.store(false, Ordering::Relaxed);
-        nemesis.relent();
+        self.is_injecting_faults.store(false, Ordering::Relaxed);
+        nemesis.heal_all();
         for thread in threads {
             if thread.join().is_err() {
                 self.suite.fail("a client panicked".to_owned());
@@ -134,6 +138,6 @@ impl Round {
         }
         consumer
             .join()
-            .map_err(|_| anyhow::anyhow!("the consumer of row changes panicked"))
+            .map_err(|_| anyhow::anyhow!("the change feed consumer panicked"))
     }
 }

@@ -1,5 +1,4 @@
-//! Makes what nodes and clients need with everything on that protects a cluster: TLS on both ports, certificates of both
-//! sides, and users.
+//! Sets up `--secure` mode: authentication, and mutual TLS on the HTTP and Raft ports.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddrV4, TcpStream};
@@ -14,120 +13,116 @@ use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use crate::shell;
 use crate::topology::Topology;
 
-/// The one user, as whom nodes join and clients ask; `Basic` has it in base64.
-const USERS: &str = r#"[{"username": "ada", "password": "s3cret", "perms": ["all"]}]"#;
-const AUTHORIZATION: &str = "Authorization: Basic YWRhOnMzY3JldA==\r\n";
+/// Contents of the users file, which defines a single user. Joining nodes and clients all authenticate as that user.
+/// [`AUTHORIZATION_HEADER`] contains the same credentials in base64.
+const USERS_JSON: &str = r#"[{"username": "ada", "password": "s3cret", "perms": ["all"]}]"#;
+const AUTHORIZATION_HEADER: &str = "Authorization: Basic YWRhOnMzY3JldA==\r\n";
 
-/// Flags of a node; `@` stands for the folder with the files.
-const FLAGS: &str = "-http-cert @/node.pem -http-key @/node.key -http-ca-cert @/ca.pem -http-verify-client \
+/// Additional node flags. `@` is replaced with the certificate directory.
+const SECURE_NODE_FLAGS: &str = "-http-cert @/node.pem -http-key @/node.key -http-ca-cert @/ca.pem -http-verify-client \
                      -node-cert @/node.pem -node-key @/node.key -node-ca-cert @/ca.pem -node-verify-client \
                      -auth @/users.json -join-as ada";
 
-/// TLS and users of a suite.
-pub struct Protection {
+/// The suite's TLS and authentication settings.
+pub struct SecuritySettings {
     /// Additional flags for each node.
     pub flags: Vec<String>,
     config: Arc<ClientConfig>,
 }
 
-impl Protection {
-    /// Makes certificates for all addresses of the nodes, by the server's own command, and a file of users.
-    ///
-    /// # Errors
-    ///
-    /// When a file cannot be made or read.
-    pub fn make(folder: &Path, bin: &Path, topology: &Topology, nodes: usize) -> Result<Protection> {
-        let folder = folder.join("certificates");
+impl SecuritySettings {
+    /// Generates certificates for all node addresses with `quorlited cert`, and writes the users file.
+    pub fn create(dir: &Path, bin: &Path, topology: &Topology, nodes: usize) -> Result<SecuritySettings> {
+        let dir = dir.join("certificates");
         let addresses = (0..nodes).flat_map(|node| {
             [
-                topology.http(node).ip().to_string(),
-                topology.public(node).ip().to_string(),
+                topology.http_address(node).ip().to_string(),
+                topology.advertised_address(node).ip().to_string(),
             ]
         });
         let names: Vec<String> = std::iter::once("node".to_owned()).chain(addresses).collect();
-        let (bin, place) = (bin.to_string_lossy(), folder.to_string_lossy());
-        shell::run(&[&bin, "cert", &place, &names.join(",")])?;
-        std::fs::write(folder.join("users.json"), USERS)?;
-        Ok(Protection {
-            flags: FLAGS.split_whitespace().map(|word| word.replace('@', &place)).collect(),
-            config: Arc::new(config(&folder)?),
+        let (bin, dir_text) = (bin.to_string_lossy(), dir.to_string_lossy());
+        shell::run(&[&bin, "cert", &dir_text, &names.join(",")])?;
+        std::fs::write(dir.join("users.json"), USERS_JSON)?;
+        Ok(SecuritySettings {
+            flags: SECURE_NODE_FLAGS
+                .split_whitespace()
+                .map(|flag| flag.replace('@', &dir_text))
+                .collect(),
+            config: Arc::new(build_client_config(&dir)?),
         })
     }
 
-    /// The header that says who asks.
-    pub fn header(&self) -> &'static str {
-        AUTHORIZATION
+    /// Returns the `Authorization` header line.
+    pub fn authorization_header(&self) -> &'static str {
+        AUTHORIZATION_HEADER
     }
 
-    /// Makes TLS of a connection, which has a time limit.
-    ///
-    /// # Errors
-    ///
-    /// The socket's, and whatever kept the two from agreeing.
-    pub fn wrap(&self, address: SocketAddrV4, mut socket: TcpStream) -> std::io::Result<Stream> {
+    /// Performs the TLS handshake on `socket`, which must have timeouts set.
+    pub fn handshake(&self, address: SocketAddrV4, mut socket: TcpStream) -> std::io::Result<ClientStream> {
         let name = ServerName::IpAddress((*address.ip()).into());
         let mut connection = ClientConnection::new(self.config.clone(), name).map_err(std::io::Error::other)?;
         while connection.is_handshaking() {
             connection.complete_io(&mut socket)?;
         }
-        Ok(Stream::Secure(Box::new(StreamOwned::new(connection, socket))))
+        Ok(ClientStream::Tls(Box::new(StreamOwned::new(connection, socket))))
     }
 }
 
-/// A client that believes the cluster's authority, and shows a certificate of it.
-fn config(folder: &Path) -> Result<ClientConfig> {
+/// Builds a client configuration that trusts the cluster's CA and presents a certificate signed by it.
+fn build_client_config(dir: &Path) -> Result<ClientConfig> {
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(folder.join("ca.pem"))?)?;
-    let own = CertificateDer::from_pem_file(folder.join("node.pem"))?;
-    let key = PrivateKeyDer::from_pem_file(folder.join("node.key"))?;
-    #[expect(deprecated, reason = "the provider of the whole workspace: net::tls says why")]
+    roots.add(CertificateDer::from_pem_file(dir.join("ca.pem"))?)?;
+    let certificate = CertificateDer::from_pem_file(dir.join("node.pem"))?;
+    let key = PrivateKeyDer::from_pem_file(dir.join("node.key"))?;
+    #[expect(deprecated, reason = "the whole workspace uses this provider; see net::tls")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
-        .with_client_auth_cert(vec![own], key)
-        .context("the client's certificate")
+        .with_client_auth_cert(vec![certificate], key)
+        .context("could not load the client certificate")
 }
 
-/// The transport of a connection.
-pub enum Stream {
-    /// The socket alone.
+/// A TCP connection, with or without TLS.
+pub enum ClientStream {
+    /// Plain TCP.
     Plain(TcpStream),
     /// TLS.
-    Secure(Box<StreamOwned<ClientConnection, TcpStream>>),
+    Tls(Box<StreamOwned<ClientConnection, TcpStream>>),
 }
 
-impl Stream {
-    /// The socket below.
+impl ClientStream {
+    /// Returns the underlying socket.
     pub fn socket(&self) -> &TcpStream {
         match self {
-            Stream::Plain(socket) => socket,
-            Stream::Secure(stream) => &stream.sock,
+            ClientStream::Plain(socket) => socket,
+            ClientStream::Tls(stream) => &stream.sock,
         }
     }
 }
 
-impl Read for Stream {
+impl Read for ClientStream {
     fn read(&mut self, bytes: &mut [u8]) -> std::io::Result<usize> {
         match self {
-            Stream::Plain(socket) => socket.read(bytes),
-            Stream::Secure(stream) => stream.read(bytes),
+            ClientStream::Plain(socket) => socket.read(bytes),
+            ClientStream::Tls(stream) => stream.read(bytes),
         }
     }
 }
 
-impl Write for Stream {
+impl Write for ClientStream {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         match self {
-            Stream::Plain(socket) => socket.write(bytes),
-            Stream::Secure(stream) => stream.write(bytes),
+            ClientStream::Plain(socket) => socket.write(bytes),
+            ClientStream::Tls(stream) => stream.write(bytes),
         }
     }
 
     fn flush(&mut self) -> std::io::Result<()> {
         match self {
-            Stream::Plain(socket) => socket.flush(),
-            Stream::Secure(stream) => stream.flush(),
+            ClientStream::Plain(socket) => socket.flush(),
+            ClientStream::Tls(stream) => stream.flush(),
         }
     }
 }

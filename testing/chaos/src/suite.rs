@@ -1,4 +1,4 @@
-//! Holds what exists during a suite: the network, the nodes, and the loop that starts nodes again.
+//! The state shared by all rounds: the network, the nodes, and the thread that restarts nodes.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -8,156 +8,148 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use checkers::chance::Chance;
-use checkers::counts::Counts;
+use checkers::counts::EventCounts;
+use checkers::rng::SeededRng;
 use parking_lot::Mutex;
 
-use crate::arguments::{Arguments, Weakness};
-use crate::disk::{self, Disk};
-use crate::enclosure::Enclosure;
-use crate::node::{Node, Seen};
+use crate::arguments::{ChaosArguments, WeakenedGuarantee};
+use crate::disk::{self, FaultyDisk};
+use crate::node::{NodeProcess, ProcessEvent};
 use crate::proxy::Proxy;
-use crate::secure::Protection;
-use crate::topology::{NodeId, Topology};
+use crate::sandbox::Sandbox;
+use crate::secure::SecuritySettings;
+use crate::topology::{NodeIndex, Topology};
 
-/// Pause between two looks at the nodes.
-const WATCH: Duration = Duration::from_millis(15);
+/// How often node processes are checked.
+const POLL_INTERVAL: Duration = Duration::from_millis(15);
 
-/// A suite.
+/// A cluster under test and its fault injection infrastructure.
 pub struct FaultSuite {
     /// The network.
     pub topology: Arc<Topology>,
     /// The proxy between the nodes.
     pub proxy: Arc<Proxy>,
-    /// The nodes.
-    pub nodes: Vec<Node>,
+    /// The cluster's nodes, indexed by `NodeIndex`.
+    pub nodes: Vec<NodeProcess>,
     /// Number of events by name.
-    pub counts: Counts,
-    /// TLS and users, if the nodes have them.
-    pub protection: Option<Arc<Protection>>,
-    /// A guarantee that clients do without.
-    pub weakness: Option<Weakness>,
-    begin: Instant,
-    moment: AtomicU64,
-    is_over: AtomicBool,
+    pub counts: EventCounts,
+    /// TLS and authentication settings, if `--secure` is set.
+    pub security: Option<Arc<SecuritySettings>>,
+    /// The guarantee that clients deliberately give up, if `--weaken` is set.
+    pub weakness: Option<WeakenedGuarantee>,
+    started_at: Instant,
+    clock: AtomicU64,
+    is_monitoring_stopped: AtomicBool,
     failures: Mutex<Vec<String>>,
-    /// Events in words, for people.
-    story: Mutex<File>,
+    /// A human-readable log of all events.
+    event_log: Mutex<File>,
 }
 
 impl FaultSuite {
-    /// Builds everything; no node runs yet. Files are in `folder`.
-    ///
-    /// # Errors
-    ///
-    /// When the machine does not allow it.
-    pub fn new(arguments: &Arguments, enclosure: Enclosure, folder: &Path, seed: u64) -> Result<Arc<FaultSuite>> {
+    /// Sets up the network and the disks in `dir`, without starting any node.
+    pub fn new(arguments: &ChaosArguments, sandbox: Sandbox, dir: &Path, seed: u64) -> Result<Arc<FaultSuite>> {
         let nodes = arguments.nodes;
-        let mut chance = Chance::new(seed, "topology");
-        let topology = Arc::new(Topology::new(nodes, enclosure, &mut chance)?);
+        let mut rng = SeededRng::new(seed, "topology");
+        let topology = Arc::new(Topology::new(nodes, sandbox, &mut rng)?);
         let proxy = Proxy::start(&topology, nodes, seed)?;
-        let library = disk::build(folder)?;
+        let library = disk::build_powerloss_library(dir)?;
         let bin = arguments.bin.canonicalize()?;
-        let protection = match arguments.is_secure {
-            true => Some(Arc::new(Protection::make(folder, &bin, &topology, nodes)?)),
+        let security = match arguments.is_secure {
+            true => Some(Arc::new(SecuritySettings::create(dir, &bin, &topology, nodes)?)),
             false => None,
         };
-        let flags = protection.as_ref().map_or(&[][..], |protection| &protection.flags);
-        let node = |id: NodeId| {
-            let disk = Disk::new(
-                folder,
+        let flags = security.as_ref().map_or(&[][..], |security| &security.flags);
+        let node = |id: NodeIndex| {
+            let disk = FaultyDisk::new(
+                dir,
                 &format!("n{}", id + 1),
                 &library,
-                arguments.lie.clone(),
-                enclosure,
+                arguments.ignore_fsync.clone(),
+                sandbox,
             )?;
-            Ok(Node::new(id, disk, folder, &topology, nodes, &bin).with_flags(flags))
+            Ok(NodeProcess::new(id, disk, dir, &topology, nodes, &bin).with_flags(flags))
         };
         Ok(Arc::new(FaultSuite {
             nodes: (0..nodes).map(node).collect::<Result<_>>()?,
             topology,
-            protection,
+            security,
             proxy,
-            counts: Counts::default(),
+            counts: EventCounts::default(),
             weakness: arguments.weakness,
-            begin: Instant::now(),
-            moment: AtomicU64::new(1),
-            is_over: AtomicBool::new(false),
+            started_at: Instant::now(),
+            clock: AtomicU64::new(1),
+            is_monitoring_stopped: AtomicBool::new(false),
             failures: Mutex::default(),
-            story: Mutex::new(File::create(folder.join("story.txt"))?),
+            event_log: Mutex::new(File::create(dir.join("events.log"))?),
         }))
     }
 
-    /// Starts who looks at the nodes, and who hears when the suite is to end early.
-    ///
-    /// # Errors
-    ///
-    /// When there are no threads.
-    pub fn guard(self: &Arc<FaultSuite>) -> Result<()> {
+    /// Starts one thread that monitors the nodes, and another that aborts the suite when the outer process exits.
+    pub fn start_monitors(self: &Arc<FaultSuite>) -> Result<()> {
         let suite = self.clone();
         std::thread::Builder::new()
             .name("watch".to_owned())
-            .spawn(move || suite.watch())?;
+            .spawn(move || suite.monitor_nodes())?;
         let suite = self.clone();
         std::thread::Builder::new().name("leash".to_owned()).spawn(move || {
-            // Ends when whoever started us has.
+            // This read returns when the outer process exits and closes the pipe.
             _ = std::io::stdin().read(&mut [0]);
             suite.fail("interrupted".to_owned());
         })?;
         Ok(())
     }
 
-    fn watch(&self) {
-        while !self.is_over() {
+    fn monitor_nodes(&self) {
+        while !self.is_monitoring_stopped() {
             for node in &self.nodes {
-                match node.watch() {
-                    Ok(Seen::Nothing) => {}
-                    Ok(Seen::Excused) => {
-                        self.counts.add("stops as they should be");
-                        self.tell(&node.name, "stopped as it should");
+                match node.poll() {
+                    Ok(ProcessEvent::Unchanged) => {}
+                    Ok(ProcessEvent::ExitedAsExpected) => {
+                        self.counts.add("expected exits");
+                        self.log_event(&node.name, "exited as expected");
                     }
-                    Ok(Seen::Violation(what)) => self.fail(what),
+                    Ok(ProcessEvent::Violation(message)) => self.fail(message),
                     Err(error) => self.fail(format!("{}: {error:#}", node.name)),
                 }
             }
-            std::thread::sleep(WATCH);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 
-    /// The next moment of the order in which clients act.
-    pub fn tick(&self) -> u64 {
-        self.moment.fetch_add(1, Ordering::SeqCst)
+    /// Returns the next logical timestamp for the history.
+    pub fn next_timestamp(&self) -> u64 {
+        self.clock.fetch_add(1, Ordering::SeqCst)
     }
 
-    /// Something must not have happened.
-    pub fn fail(&self, what: String) {
-        self.tell("!!!", &what);
-        self.failures.lock().push(what);
+    /// Records a violation, which ends the suite.
+    pub fn fail(&self, message: String) {
+        self.log_event("!!!", &message);
+        self.failures.lock().push(message);
     }
 
-    /// Something has failed: there is no use in going on.
+    /// Returns whether any violation has been recorded.
     pub fn has_failed(&self) -> bool {
         !self.failures.lock().is_empty()
     }
 
-    /// Returns all failures so far.
+    /// Returns all violations recorded so far.
     pub fn failures(&self) -> Vec<String> {
         self.failures.lock().clone()
     }
 
-    /// Ends the suite: nodes are not started again.
-    pub fn end(&self) {
-        self.is_over.store(true, Ordering::Relaxed);
+    /// Stops monitoring and restarting the nodes.
+    pub fn stop_monitoring(&self) {
+        self.is_monitoring_stopped.store(true, Ordering::Relaxed);
     }
 
-    fn is_over(&self) -> bool {
-        self.is_over.load(Ordering::Relaxed)
+    fn is_monitoring_stopped(&self) -> bool {
+        self.is_monitoring_stopped.load(Ordering::Relaxed)
     }
 
-    /// Notes what a human will want to read.
-    pub fn tell(&self, who: &str, what: &str) {
-        let at = self.begin.elapsed().as_secs_f64();
-        // A story that cannot be written is no reason to end.
-        _ = writeln!(self.story.lock(), "{at:9.3} {who:4} {what}");
+    /// Appends a line to the event log.
+    pub fn log_event(&self, source: &str, message: &str) {
+        let at = self.started_at.elapsed().as_secs_f64();
+        // A failure to write the event log should not fail the suite.
+        _ = writeln!(self.event_log.lock(), "{at:9.3} {source:4} {message}");
     }
 }

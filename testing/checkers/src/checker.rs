@@ -1,70 +1,75 @@
-//! Judges a history: no acknowledged write missing, none twice, no read that lies, no replica that differs.
+//! Checks a history for lost or duplicated writes, stale reads and diverged replicas.
 //!
-//! Black box: it sees what clients were told and what SQL shows, nothing of how it came about. It never asks a node.
+//! The checks use only the responses that clients received and the final contents of each node. For example, every
+//! write inserts a row with its unique ID into the `log` table. If a client received an acknowledgment for write 3-17,
+//! that row must exist exactly once on every node.
 //!
-//! | check | invariant |
+//! | Check | Invariant |
 //! | --- | --- |
-//! | an acknowledged write's row is on every node | D1 |
-//! | no row twice; counters, accounts and the trigger's count agree with the rows | D2 |
-//! | a refused write left nothing | D9 |
-//! | content hashes at one index are equal | D3 |
-//! | operations on a register have one order | D8 |
-//! | what a load brings is there whole, or not at all | D2, D9 |
-//! | transactions on lists have one order, in which each happens whole | D2, D8 |
-//! | a read shows what was acknowledged before it began, and nothing that nobody sent | D8 |
+//! | every node has the row of every acknowledged write | D1 |
+//! | no row is duplicated; counters, accounts and the trigger's count match the rows | D2 |
+//! | a rejected write had no effect | D9 |
+//! | content hashes at the same index are equal | D3 |
+//! | register operations are linearizable | D8 |
+//! | loads are atomic | D2, D9 |
+//! | list transactions are strictly serializable | D2, D8 |
+//! | a read sees all writes acknowledged before it began, and no write that was not sent | D8 |
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::{Effect, Holding, Inner, Moment, Outcome, Read, Write, WriteId};
-use crate::linearizability::{self, Action, Operation, Verdict};
-use crate::lists::{self, Fate, Step, Transaction};
+use crate::history::{Effect, FinalState, LogicalTime, Outcome, RecordedHistory, RecordedRead, RecordedWrite, WriteId};
+use crate::linearizability::{self, LinearizabilityResult, RegisterAction, RegisterOperation};
+use crate::lists::{self, ListStep, ListTransaction, ObservedOutcome};
 use crate::loads;
 
 /// Initial value of a register.
-pub const INITIAL: i64 = 0;
+pub const INITIAL_REGISTER_VALUE: i64 = 0;
 
 /// Initial balance of an account.
-pub const BALANCE: i64 = 1_000;
+pub const INITIAL_BALANCE: i64 = 1_000;
 
-/// The violations in a history, in words; `holdings` are the nodes after everything has settled.
-pub fn check(history: &Inner, holdings: &[Holding]) -> Vec<String> {
-    let writes: BTreeMap<WriteId, &Write> = history.writes.iter().map(|write| (write.id, write)).collect();
-    let mut found = Vec::new();
-    for holding in holdings {
-        found.extend(rows(&writes, holding));
-        found.extend(totals(holding));
-        found.extend(loads::check(&history.loads, &holding.node, &holding.loaded));
+/// Runs all checks and returns a description of each violation. `states` are the final contents of the nodes after all
+/// faults have ended.
+pub fn check_history(history: &RecordedHistory, states: &[FinalState]) -> Vec<String> {
+    let writes: BTreeMap<WriteId, &RecordedWrite> = history.writes.iter().map(|write| (write.id, write)).collect();
+    let mut violations = Vec::new();
+    for state in states {
+        violations.extend(check_rows(&writes, state));
+        violations.extend(check_totals(state));
+        violations.extend(loads::check(&history.loads, &state.node, &state.loaded));
     }
-    found.extend(replicas(history, holdings));
-    found.extend(increments(&history.writes));
-    let expected = Expected::new(&history.writes);
+    violations.extend(check_replicas(history, states));
+    violations.extend(check_increments(&history.writes));
+    let expected = WriteLookup::new(&history.writes);
     for read in &history.reads {
-        found.extend(expected.check(read));
+        violations.extend(expected.check_read(read));
     }
-    found.extend(backwards(&history.reads));
-    found.extend(registers(history, holdings));
-    found.extend(transactions(history, holdings));
-    found
+    violations.extend(check_monotonic_reads(&history.reads));
+    violations.extend(check_registers(history, states));
+    violations.extend(check_transactions(history, states));
+    violations
 }
 
-/// Checks only that all nodes hold the same content in the end. This holds even after a damaged database was taken for a sound one.
-pub fn check_equal(_: &Inner, holdings: &[Holding]) -> Vec<String> {
-    replicas(&Inner::default(), holdings)
+/// Checks only that all nodes end up with the same content. Use this instead of [`check_history`] if the cluster may
+/// have accepted a corrupt database as intact: writes can then be lost, but the nodes must still agree.
+pub fn check_convergence(_: &RecordedHistory, states: &[FinalState]) -> Vec<String> {
+    check_replicas(&RecordedHistory::default(), states)
 }
 
-/// Every acknowledged row once, every unknown one at most once, no other.
-fn rows(writes: &BTreeMap<WriteId, &Write>, holding: &Holding) -> Vec<String> {
-    let node = &holding.node;
-    let mut found = Vec::new();
+/// Checks that each acknowledged write has exactly one row, each write with an unknown outcome has at most one, and no
+/// other rows exist.
+fn check_rows(writes: &BTreeMap<WriteId, &RecordedWrite>, state: &FinalState) -> Vec<String> {
+    let node = &state.node;
+    let mut violations = Vec::new();
     let mut counts: BTreeMap<WriteId, u64> = BTreeMap::new();
-    for (id, effect) in &holding.rows {
+    for (id, effect) in &state.rows {
         *counts.entry(*id).or_default() += 1;
         match writes.get(id) {
-            None => found.push(format!("{node} holds {}, which nobody wrote", name(*id))),
+            None => violations.push(format!("{node} has {}, which no client sent", describe_write(*id))),
             Some(write) if write.effect != *effect => {
-                found.push(format!(
-                    "{node} holds {} as {effect:?}, it was {:?}",
-                    name(*id),
+                violations.push(format!(
+                    "{node} has {} with effect {effect:?}, but the client sent effect {:?}",
+                    describe_write(*id),
                     write.effect
                 ));
             }
@@ -75,88 +80,97 @@ fn rows(writes: &BTreeMap<WriteId, &Write>, holding: &Holding) -> Vec<String> {
         let count = counts.get(id).copied().unwrap_or(0);
         match (write.outcome, count) {
             (Outcome::Acknowledged { index, .. }, 0) => {
-                found.push(format!("{node} lost {}, acknowledged at index {index}", name(*id)));
-            }
-            (Outcome::Refused, 1..) => {
-                found.push(format!(
-                    "{node} holds {} {count} times, although it was refused",
-                    name(*id)
+                violations.push(format!(
+                    "{node} lost {}, acknowledged at index {index}",
+                    describe_write(*id)
                 ));
             }
-            (_, 2..) => found.push(format!("{node} holds {} {count} times", name(*id))),
+            (Outcome::Rejected, 1..) => {
+                violations.push(format!(
+                    "{node} has {} {count} times, although it was rejected",
+                    describe_write(*id)
+                ));
+            }
+            (_, 2..) => violations.push(format!("{node} has {} {count} times", describe_write(*id))),
             (_, _) => {}
         }
     }
-    found
+    violations
 }
 
-/// Counters, accounts and the trigger's count are what the rows say.
-pub fn totals(holding: &Holding) -> Vec<String> {
-    let node = &holding.node;
-    let mut counters: BTreeMap<u64, i64> = holding.counters.keys().map(|counter| (*counter, 0)).collect();
-    let mut accounts: BTreeMap<u64, i64> = holding.accounts.keys().map(|account| (*account, BALANCE)).collect();
-    for (_, effect) in &holding.rows {
+/// Checks that the counters, the account balances and the row count that the `log_counted` trigger maintains all match
+/// the rows in `log`.
+pub fn check_totals(state: &FinalState) -> Vec<String> {
+    let node = &state.node;
+    let mut counters: BTreeMap<u64, i64> = state.counters.keys().map(|counter| (*counter, 0)).collect();
+    let mut accounts: BTreeMap<u64, i64> = state
+        .accounts
+        .keys()
+        .map(|account| (*account, INITIAL_BALANCE))
+        .collect();
+    for (_, effect) in &state.rows {
         match effect {
             Effect::Row | Effect::Failing => {}
             Effect::Increment { counter } => *counters.entry(*counter).or_default() += 1,
-            Effect::Move { from, to } => {
+            Effect::Transfer { from, to } => {
                 *accounts.entry(*from).or_default() -= 1;
                 *accounts.entry(*to).or_default() += 1;
             }
         }
     }
-    let mut found = Vec::new();
-    if counters != holding.counters {
-        found.push(format!(
-            "{node} has counters {:?}, its rows say {counters:?}",
-            holding.counters
+    let mut violations = Vec::new();
+    if counters != state.counters {
+        violations.push(format!(
+            "{node} has counters {:?}, but its rows imply {counters:?}",
+            state.counters
         ));
     }
-    if accounts != holding.accounts {
-        found.push(format!(
-            "{node} has accounts {:?}, its rows say {accounts:?}",
-            holding.accounts
+    if accounts != state.accounts {
+        violations.push(format!(
+            "{node} has accounts {:?}, but its rows imply {accounts:?}",
+            state.accounts
         ));
     }
-    if usize::try_from(holding.counted) != Ok(holding.rows.len()) {
-        found.push(format!(
-            "{node} counted {} rows by trigger and holds {}",
-            holding.counted,
-            holding.rows.len()
+    if usize::try_from(state.trigger_row_count) != Ok(state.rows.len()) {
+        violations.push(format!(
+            "the trigger on {node} counted {} inserts, but the log table has {} rows",
+            state.trigger_row_count,
+            state.rows.len()
         ));
     }
-    found
+    violations
 }
 
-/// Equal content wherever the same index was applied, and in the end.
-fn replicas(history: &Inner, holdings: &[Holding]) -> Vec<String> {
-    let mut found = Vec::new();
+/// Checks that content hashes are equal at each sampled index and at the end.
+fn check_replicas(history: &RecordedHistory, states: &[FinalState]) -> Vec<String> {
+    let mut violations = Vec::new();
     let mut known: BTreeMap<u64, (&str, u64)> = BTreeMap::new();
     for sample in &history.samples {
         let (node, hash) = *known.entry(sample.index).or_insert((&sample.node, sample.hash));
         if hash != sample.hash {
-            found.push(format!(
-                "{node} and {} differ at index {}: {hash:016x}, {:016x}",
+            violations.push(format!(
+                "{node} and {} differ at index {}: content hashes {hash:016x} and {:016x}",
                 sample.node, sample.index, sample.hash
             ));
         }
     }
-    for pair in holdings.windows(2) {
+    for pair in states.windows(2) {
         if let [one, other] = pair
             && one.hash != other.hash
         {
-            found.push(format!(
-                "{} and {} differ in the end: {:016x}, {:016x}",
+            violations.push(format!(
+                "{} and {} differ in the end: final content hashes {:016x} and {:016x}",
                 one.node, other.node, one.hash, other.hash
             ));
         }
     }
-    found
+    violations
 }
 
-/// No counter answered one value twice, or a lower one later.
-fn increments(writes: &[Write]) -> Vec<String> {
-    let mut by_counter: BTreeMap<u64, Vec<(i64, &Write)>> = BTreeMap::new();
+/// Checks the values that increments returned. No counter may return the same value twice, or return a lower value to
+/// an increment that was sent after another increment had completed.
+fn check_increments(writes: &[RecordedWrite]) -> Vec<String> {
+    let mut by_counter: BTreeMap<u64, Vec<(i64, &RecordedWrite)>> = BTreeMap::new();
     for write in writes {
         if let (Effect::Increment { counter }, Outcome::Acknowledged { value: Some(value), .. }) =
             (write.effect, write.outcome)
@@ -164,42 +178,42 @@ fn increments(writes: &[Write]) -> Vec<String> {
             by_counter.entry(counter).or_default().push((value, write));
         }
     }
-    let mut found = Vec::new();
-    for (counter, mut answers) in by_counter {
-        answers.sort_by_key(|(value, _)| *value);
+    let mut violations = Vec::new();
+    for (counter, mut results) in by_counter {
+        results.sort_by_key(|(value, _)| *value);
         let mut latest_begin = 0;
-        for pair in answers.windows(2) {
+        for pair in results.windows(2) {
             let [(one, first), (other, second)] = pair else {
                 continue;
             };
             if one == other {
-                found.push(format!(
-                    "counter {counter} answered {one} twice, to {} and to {}",
-                    name(first.id),
-                    name(second.id)
+                violations.push(format!(
+                    "counter {counter} returned {one} twice, to {} and to {}",
+                    describe_write(first.id),
+                    describe_write(second.id)
                 ));
             }
             latest_begin = first.begin.max(latest_begin);
             if second.end < latest_begin {
-                found.push(format!(
-                    "counter {counter} answered {other} to {}, after a lower value to a later write",
-                    name(second.id)
+                violations.push(format!(
+                    "counter {counter} returned {other} to {}, and a lower value to a later write",
+                    describe_write(second.id)
                 ));
             }
         }
     }
-    found
+    violations
 }
 
-/// A write as reads see it, for lookups.
-struct Expected<'w> {
-    by_client: BTreeMap<u64, Vec<&'w Write>>,
-    by_counter: BTreeMap<u64, Vec<&'w Write>>,
+/// Writes grouped by client and by counter, for checking reads.
+struct WriteLookup<'w> {
+    by_client: BTreeMap<u64, Vec<&'w RecordedWrite>>,
+    by_counter: BTreeMap<u64, Vec<&'w RecordedWrite>>,
 }
 
-impl<'w> Expected<'w> {
-    fn new(writes: &'w [Write]) -> Expected<'w> {
-        let mut expected = Expected {
+impl<'w> WriteLookup<'w> {
+    fn new(writes: &'w [RecordedWrite]) -> WriteLookup<'w> {
+        let mut expected = WriteLookup {
             by_client: BTreeMap::new(),
             by_counter: BTreeMap::new(),
         };
@@ -212,119 +226,122 @@ impl<'w> Expected<'w> {
         expected
     }
 
-    /// Checks that a read shows all writes acknowledged before it began, and none that was sent after it ended.
-    fn check(&self, read: &Read) -> Vec<String> {
-        let mut found = self.rows(read);
-        let Read { node, begin, .. } = read;
+    /// Checks that a read sees all writes acknowledged before it began, and no write that was sent after it ended.
+    fn check_read(&self, read: &RecordedRead) -> Vec<String> {
+        let mut violations = self.check_read_rows(read);
+        let RecordedRead { node, begin, .. } = read;
         for (counter, value) in read.counters.iter().filter(|_| read.is_linearizable) {
             let writes = self.by_counter.get(counter).map_or(&[][..], Vec::as_slice);
             let least = writes
                 .iter()
-                .filter(|write| is_done(write) && write.end < read.begin)
+                .filter(|write| is_acknowledged(write) && write.end < read.begin)
                 .count();
             let most = writes
                 .iter()
-                .filter(|write| is_possible(write) && write.begin < read.end)
+                .filter(|write| may_have_applied(write) && write.begin < read.end)
                 .count();
             let range = i64::try_from(least).unwrap_or(i64::MAX)..=i64::try_from(most).unwrap_or(i64::MAX);
             if !range.contains(value) {
-                found.push(format!(
+                violations.push(format!(
                     "a read on {node} at {begin} saw counter {counter} at {value}, not in {range:?}"
                 ));
             }
         }
-        if read.sum % BALANCE != 0 {
-            found.push(format!(
-                "a read on {node} at {begin} saw half a move: all accounts hold {}",
-                read.sum
+        if read.balance_sum % INITIAL_BALANCE != 0 {
+            violations.push(format!(
+                "a read on {node} at {begin} saw a partial transfer: the balances sum to {}",
+                read.balance_sum
             ));
         }
-        found
+        violations
     }
 
-    fn rows(&self, read: &Read) -> Vec<String> {
-        let Read {
+    fn check_read_rows(&self, read: &RecordedRead) -> Vec<String> {
+        let RecordedRead {
             node, begin, client, ..
         } = read;
         let seen: BTreeSet<u64> = read.rows.iter().copied().collect();
-        let mut found = Vec::new();
+        let mut violations = Vec::new();
         if seen.len() != read.rows.len() {
-            found.push(format!(
+            violations.push(format!(
                 "a read on {node} at {begin} saw a row of client {client} twice"
             ));
         }
         for write in self.by_client.get(client).into_iter().flatten() {
             let is_seen = seen.contains(&write.id.sequence);
-            if !is_seen && is_done(write) && write.end < read.begin {
-                found.push(format!(
-                    "a read on {node} at {begin} missed {}, acknowledged before",
-                    name(write.id)
+            if !is_seen && is_acknowledged(write) && write.end < read.begin {
+                violations.push(format!(
+                    "a read on {node} at {begin} missed {}, which was acknowledged earlier",
+                    describe_write(write.id)
                 ));
             }
-            if is_seen && !(is_possible(write) && write.begin < read.end) {
-                found.push(format!(
-                    "a read on {node} at {begin} saw {}, which cannot be",
-                    name(write.id)
+            if is_seen && !(may_have_applied(write) && write.begin < read.end) {
+                violations.push(format!(
+                    "a read on {node} at {begin} saw {}, which was rejected or not yet sent",
+                    describe_write(write.id)
                 ));
             }
         }
-        found
+        violations
     }
 }
 
-/// The operations on each register have one order, at whose end is what the nodes hold.
-fn registers(history: &Inner, holdings: &[Holding]) -> Vec<String> {
+/// Checks that the operations on each register are linearizable. Each node's final value is added as a last read.
+fn check_registers(history: &RecordedHistory, states: &[FinalState]) -> Vec<String> {
     let mut operations = history.operations.clone();
-    for holding in holdings {
-        let last = |(register, value): (&u64, &i64)| Operation {
+    for state in states {
+        let last = |(register, value): (&u64, &i64)| RegisterOperation {
             register: *register,
-            action: Action::Read(*value),
-            begin: Moment::MAX - 1,
-            end: Some(Moment::MAX),
+            action: RegisterAction::Read(*value),
+            begin: LogicalTime::MAX - 1,
+            end: Some(LogicalTime::MAX),
         };
-        operations.extend(holding.registers.iter().map(last));
+        operations.extend(state.registers.iter().map(last));
     }
-    let verdicts = linearizability::check(&operations, INITIAL).into_iter();
-    let wrong = verdicts.filter(|(_, verdict)| *verdict != Verdict::Linearizable);
+    let results = linearizability::check(&operations, INITIAL_REGISTER_VALUE).into_iter();
+    let wrong = results.filter(|(_, result)| *result != LinearizabilityResult::Linearizable);
     wrong
-        .map(|(register, verdict)| {
-            let mut of_it: Vec<&Operation> = operations.iter().filter(|it| it.register == register).collect();
-            of_it.sort_by_key(|operation| operation.begin);
-            let told: Vec<String> = of_it
+        .map(|(register, result)| {
+            let mut register_operations: Vec<&RegisterOperation> =
+                operations.iter().filter(|it| it.register == register).collect();
+            register_operations.sort_by_key(|operation| operation.begin);
+            let descriptions: Vec<String> = register_operations
                 .iter()
                 .map(|it| format!("{}..{:?} {:?}", it.begin, it.end, it.action))
                 .collect();
-            let what = match verdict {
-                Verdict::Linearizable => "one order",
-                Verdict::Violated => "no order",
-                Verdict::Undecided => "no order that was found in time",
+            let what = match result {
+                LinearizabilityResult::Linearizable => "linearizable",
+                LinearizabilityResult::Violated => "not linearizable",
+                LinearizabilityResult::Undecided => "undecided (search limit reached)",
             };
-            format!("register {register} has {what}: {}", told.join("; "))
+            format!("register {register} is {what}: {}", descriptions.join("; "))
         })
         .collect()
 }
 
-/// The transactions on lists have one order, at whose end is what the nodes hold.
-fn transactions(history: &Inner, holdings: &[Holding]) -> Vec<String> {
+/// Checks that the list transactions are strictly serializable. Each node's final lists are added as a last read-only
+/// transaction.
+fn check_transactions(history: &RecordedHistory, states: &[FinalState]) -> Vec<String> {
     let mut transactions = history.transactions.clone();
-    let read = |(list, items): (&u64, &Vec<i64>)| Step::Read {
+    let read = |(list, items): (&u64, &Vec<i64>)| ListStep::Read {
         list: *list,
         seen: Some(items.clone()),
     };
-    transactions.extend(holdings.iter().zip(1..).map(|(holding, sequence)| Transaction {
+    transactions.extend(states.iter().zip(1..).map(|(state, sequence)| ListTransaction {
         id: WriteId { client: 0, sequence },
-        steps: holding.lists.iter().map(read).collect(),
-        begin: Moment::MAX - 1,
-        end: Moment::MAX,
-        fate: Fate::Done,
+        steps: state.lists.iter().map(read).collect(),
+        begin: LogicalTime::MAX - 1,
+        end: LogicalTime::MAX,
+        outcome: ObservedOutcome::Committed,
     }));
-    lists::check(&transactions, !holdings.is_empty())
+    lists::check(&transactions, !states.is_empty())
 }
 
-/// No linearizable read shows less than one that ended before it began.
-fn backwards(reads: &[Read]) -> Vec<String> {
-    let mut found = Vec::new();
-    let mut by_begin: Vec<&Read> = reads.iter().filter(|read| read.is_linearizable).collect();
+/// Checks that a linearizable read never sees a lower counter value than another linearizable read that completed
+/// before it was sent.
+fn check_monotonic_reads(reads: &[RecordedRead]) -> Vec<String> {
+    let mut violations = Vec::new();
+    let mut by_begin: Vec<&RecordedRead> = reads.iter().filter(|read| read.is_linearizable).collect();
     let mut by_end = by_begin.clone();
     by_begin.sort_by_key(|read| read.begin);
     by_end.sort_by_key(|read| read.end);
@@ -340,25 +357,25 @@ fn backwards(reads: &[Read]) -> Vec<String> {
         for (counter, value) in &read.counters {
             let known = highest.get(counter).copied().unwrap_or(0);
             if *value < known {
-                let Read { node, begin, .. } = read;
-                found.push(format!(
-                    "a read on {node} at {begin} saw counter {counter} at {value}, a read before it at {known}"
+                let RecordedRead { node, begin, .. } = read;
+                violations.push(format!(
+                    "a read on {node} at {begin} saw counter {counter} at {value}, but an earlier read saw {known}"
                 ));
             }
         }
     }
-    found
+    violations
 }
 
-fn is_done(write: &Write) -> bool {
+fn is_acknowledged(write: &RecordedWrite) -> bool {
     matches!(write.outcome, Outcome::Acknowledged { .. })
 }
 
-fn is_possible(write: &Write) -> bool {
-    write.outcome != Outcome::Refused
+fn may_have_applied(write: &RecordedWrite) -> bool {
+    write.outcome != Outcome::Rejected
 }
 
-fn name(id: WriteId) -> String {
+fn describe_write(id: WriteId) -> String {
     format!("write {}-{}", id.client, id.sequence)
 }
 

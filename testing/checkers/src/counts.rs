@@ -1,32 +1,32 @@
-//! Counts how often things happened, by name.
+//! Named event counters for test reports.
 
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-/// Counters; an unknown name reads 0.
+/// A set of named counters, each of which starts at 0.
 #[derive(Default)]
-pub struct Counts(Mutex<BTreeMap<&'static str, u64>>);
+pub struct EventCounts(Mutex<BTreeMap<&'static str, u64>>);
 
-impl Counts {
+impl EventCounts {
     /// Adds one to a counter.
     pub fn add(&self, name: &'static str) {
         *self.0.lock().entry(name).or_default() += 1;
     }
 
-    /// The highest seen.
-    pub fn raise(&self, name: &'static str, to: u64) {
+    /// Records a maximum: sets the counter to `to` if its current value is lower.
+    pub fn record_max(&self, name: &'static str, to: u64) {
         let mut counts = self.0.lock();
-        let known = counts.entry(name).or_default();
-        *known = (*known).max(to);
+        let current = counts.entry(name).or_default();
+        *current = (*current).max(to);
     }
 
-    /// Adds a number.
-    pub fn add_many(&self, name: &'static str, more: u64) {
-        *self.0.lock().entry(name).or_default() += more;
+    /// Adds `amount` to a counter.
+    pub fn add_many(&self, name: &'static str, amount: u64) {
+        *self.0.lock().entry(name).or_default() += amount;
     }
 
-    /// All of them, in the order of their names.
+    /// Returns all counters, sorted by name.
     pub fn all(&self) -> BTreeMap<&'static str, u64> {
         self.0.lock().clone()
     }

@@ -1,206 +1,210 @@
-//! Records what clients did and were told: all that the checkers know of a run, besides what the nodes hold in the end.
+//! The history of a run: every client operation with its start time, end time and outcome.
+//!
+//! The history and the final contents of the nodes are the only inputs to the checkers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 
-use crate::linearizability::Operation;
-use crate::lists::{Fate, Transaction};
-use crate::loads::Load;
+use crate::linearizability::RegisterOperation;
+use crate::lists::{ListTransaction, ObservedOutcome};
+use crate::loads::RecordedLoad;
 
-/// A moment: a place in the order of everything that clients did.
-pub type Moment = u64;
+/// A position in the global order of client events.
+pub type LogicalTime = u64;
 
-/// A write's name: the client, and its count of writes.
+/// The unique ID of a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WriteId {
-    /// The client.
+    /// The client that sent the write.
     pub client: u64,
-    /// Counts from 1.
+    /// The client's sequence number, starting at 1.
     pub sequence: u64,
 }
 
-/// The effect of a write besides its row in `log`.
+/// What a write does in addition to inserting its row into the workload's `log` table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
-    /// Nothing.
+    /// Only inserts the row.
     Row,
-    /// Adds one to a counter and returns it.
+    /// Adds one to a counter and returns the new value.
     Increment {
         /// The counter.
         counter: u64,
     },
-    /// Moves one unit between two accounts.
-    Move {
-        /// From here.
+    /// Transfers one unit between two accounts.
+    Transfer {
+        /// The source account.
         from: u64,
-        /// To there.
+        /// The destination account.
         to: u64,
     },
-    /// Moves one unit, then fails in its last statement: nothing of it may stay.
+    /// Debits every account and then fails in its last statement. The whole write, including its `log` row, must be
+    /// rolled back.
     Failing,
 }
 
-/// The outcome of a write as its client knows it.
+/// The outcome of a write as its client observed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// The write took effect; for a counter, with the value that was answered.
+    /// The write took effect.
     Acknowledged {
-        /// The log index.
+        /// The Raft log index of the write.
         index: u64,
-        /// The counter's value.
+        /// The value that an increment returned.
         value: Option<i64>,
     },
-    /// The write did not take effect: it was refused before the log, or failed as a statement.
-    Refused,
-    /// The client does not know.
+    /// The write did not take effect: it was rejected before it reached the Raft log, or a statement failed.
+    Rejected,
+    /// The write may or may not have taken effect.
     Unknown,
 }
 
-/// A write, from the first attempt to the last answer.
+/// A write, including all of its retries.
 #[derive(Debug, Clone)]
-pub struct Write {
-    /// Identity of the write.
+pub struct RecordedWrite {
+    /// The write's unique ID.
     pub id: WriteId,
-    /// The effect besides the row in `log`.
+    /// What the write does in addition to inserting its row.
     pub effect: Effect,
-    /// When it was first sent.
-    pub begin: Moment,
-    /// When the client knew what it would ever know.
-    pub end: Moment,
-    /// The outcome that the client was told.
+    /// When the first attempt was sent.
+    pub begin: LogicalTime,
+    /// When the client received the final response or gave up.
+    pub end: LogicalTime,
+    /// The outcome that the client observed.
     pub outcome: Outcome,
 }
 
-/// A read, and what it showed.
+/// A completed read and its results.
 #[derive(Debug, Clone)]
-pub struct Read {
-    /// The node that answered, for messages.
+pub struct RecordedRead {
+    /// The node that served the read, for error messages.
     pub node: String,
-    /// Whether the read must show every write acknowledged before it began, not only those of its own client.
+    /// Whether the read must see all earlier acknowledged writes. If `false`, the read only has to see the earlier
+    /// writes of its own client.
     pub is_linearizable: bool,
     /// The client whose rows were read.
     pub client: u64,
-    /// When it was sent.
-    pub begin: Moment,
-    /// When it was answered.
-    pub end: Moment,
-    /// The client's rows, by sequence.
+    /// When the request was sent.
+    pub begin: LogicalTime,
+    /// When the response was received.
+    pub end: LogicalTime,
+    /// The sequence numbers in the `log` rows of `client`.
     pub rows: Vec<u64>,
-    /// All counters.
+    /// The value of each counter, by ID.
     pub counters: BTreeMap<u64, i64>,
-    /// The sum over all accounts.
-    pub sum: i64,
+    /// The sum of all account balances.
+    pub balance_sum: i64,
 }
 
-/// The content of a node at the end.
+/// The contents of a node at the end of a run.
 #[derive(Debug, Clone, Default)]
-pub struct Holding {
-    /// The node.
+pub struct FinalState {
+    /// The node's name.
     pub node: String,
-    /// Each row of `log`: its write and its effect.
+    /// The write ID and effect of each row in `log`.
     pub rows: Vec<(WriteId, Effect)>,
-    /// All counters.
+    /// The value of each counter, by ID.
     pub counters: BTreeMap<u64, i64>,
-    /// All accounts.
+    /// The balance of each account, by ID.
     pub accounts: BTreeMap<u64, i64>,
-    /// All registers.
+    /// The value of each register, by ID.
     pub registers: BTreeMap<u64, i64>,
-    /// All lists.
+    /// The items of each list, by ID.
     pub lists: BTreeMap<u64, Vec<i64>>,
-    /// Rows that loads brought: the load's number, and the row's.
+    /// The rows inserted by loads, as pairs of load number and row number.
     pub loaded: Vec<(u64, u64)>,
-    /// Rows as a trigger counted them.
-    pub counted: i64,
+    /// The number of `log` rows according to the `log_counted` trigger, which counts inserts.
+    pub trigger_row_count: i64,
     /// The content hash.
     pub hash: u64,
 }
 
-/// A content hash as a node told it.
+/// A content hash that a node reported.
 #[derive(Debug, Clone)]
-pub struct Sample {
-    /// The node.
+pub struct HashSample {
+    /// The node's name.
     pub node: String,
-    /// The applied index that it saw.
+    /// The applied index at which the hash was computed.
     pub index: u64,
-    /// The hash.
+    /// The content hash.
     pub hash: u64,
 }
 
-/// A run's history; shared by all clients.
+/// Records a history. Shared by all clients.
 #[derive(Default)]
-pub struct History {
-    inner: Mutex<Inner>,
+pub struct HistoryRecorder {
+    inner: Mutex<RecordedHistory>,
 }
 
-/// The content of a history.
+/// The operations recorded during a run.
 #[derive(Debug, Default, Clone)]
-pub struct Inner {
-    /// Writes whose client has given its last word.
-    pub writes: Vec<Write>,
-    /// Reads that were answered.
-    pub reads: Vec<Read>,
+pub struct RecordedHistory {
+    /// Writes that have completed or been abandoned.
+    pub writes: Vec<RecordedWrite>,
+    /// Reads that received a response.
+    pub reads: Vec<RecordedRead>,
     /// Operations on registers.
-    pub operations: Vec<Operation>,
-    /// Transactions on lists.
-    pub transactions: Vec<Transaction>,
-    /// Loads, from before they were sent.
-    pub loads: Vec<Load>,
+    pub operations: Vec<RegisterOperation>,
+    /// List transactions.
+    pub transactions: Vec<ListTransaction>,
+    /// Loads, which are imports of database files or SQL dumps. Each load is recorded before it is sent.
+    pub loads: Vec<RecordedLoad>,
     /// Content hashes.
-    pub samples: Vec<Sample>,
-    /// Clients that ever wrote.
+    pub samples: Vec<HashSample>,
+    /// Clients that have recorded at least one write.
     pub clients: BTreeSet<u64>,
 }
 
-impl History {
-    /// Adds a write.
-    pub fn write(&self, write: Write) {
+impl HistoryRecorder {
+    /// Records a write.
+    pub fn record_write(&self, write: RecordedWrite) {
         let mut inner = self.inner.lock();
         inner.clients.insert(write.id.client);
         inner.writes.push(write);
     }
 
-    /// Adds a read.
-    pub fn read(&self, read: Read) {
+    /// Records a read.
+    pub fn record_read(&self, read: RecordedRead) {
         self.inner.lock().reads.push(read);
     }
 
-    /// Adds an operation on a register.
-    pub fn operation(&self, operation: Operation) {
+    /// Records a register operation.
+    pub fn record_operation(&self, operation: RegisterOperation) {
         self.inner.lock().operations.push(operation);
     }
 
-    /// Adds a transaction on lists.
-    pub fn transaction(&self, transaction: Transaction) {
+    /// Records a list transaction.
+    pub fn record_transaction(&self, transaction: ListTransaction) {
         self.inner.lock().transactions.push(transaction);
     }
 
-    /// Adds a load that is about to be sent, and brings so many rows; answers its number.
-    pub fn load(&self, rows: u64) -> u64 {
+    /// Records a load of `rows` rows that is about to be sent, and returns its number.
+    pub fn begin_load(&self, rows: u64) -> u64 {
         let mut inner = self.inner.lock();
         let number = inner.loads.len() as u64 + 1;
-        inner.loads.push(Load {
+        inner.loads.push(RecordedLoad {
             number,
             rows,
-            fate: Fate::Unknown,
+            outcome: ObservedOutcome::Unknown,
         });
         number
     }
 
     /// Records the outcome of a load.
-    pub fn loaded(&self, number: u64, fate: Fate) {
+    pub fn finish_load(&self, number: u64, outcome: ObservedOutcome) {
         if let Some(load) = self.inner.lock().loads.iter_mut().find(|load| load.number == number) {
-            load.fate = fate;
+            load.outcome = outcome;
         }
     }
 
-    /// Adds a content hash.
-    pub fn sample(&self, sample: Sample) {
+    /// Records a content hash.
+    pub fn record_sample(&self, sample: HashSample) {
         self.inner.lock().samples.push(sample);
     }
 
     /// Returns a copy of everything recorded so far.
-    pub fn content(&self) -> Inner {
+    pub fn snapshot(&self) -> RecordedHistory {
         self.inner.lock().clone()
     }
 }

@@ -1,4 +1,4 @@
-//! Writes statements as the JSON of the HTTP API, and reads the answers.
+//! Encodes requests and decodes responses in the JSON format of the HTTP API.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use crate::history::{Effect, WriteId};
 use crate::workload;
 
 /// The rows of one result.
-pub type Rows = Vec<Vec<Value>>;
+pub type ResultRows = Vec<Vec<Value>>;
 
-/// A request's body.
-pub fn body(statements: &[Statement]) -> String {
+/// Encodes statements as a request body.
+pub fn encode_request_body(statements: &[Statement]) -> String {
     let parameter = |value: &Option<SqlValue>| match value {
         None => Value::Null,
         Some(SqlValue::Integer(value)) => json!(value),
@@ -27,19 +27,19 @@ pub fn body(statements: &[Statement]) -> String {
     Value::Array(statements.iter().map(statement).collect()).to_string()
 }
 
-/// An answer's envelope.
+/// The top-level object of a response.
 #[derive(Debug, Default, Clone, PartialEq)]
 pub struct Envelope {
     /// Each statement's result.
     pub results: Vec<Value>,
-    /// Error of the request as a whole.
+    /// The error of the request as a whole.
     pub error: Option<String>,
-    /// Code of that error, which tells whether the write may have happened.
+    /// The code of the request error, which indicates whether the write may have been applied.
     pub code: Option<String>,
 }
 
 impl Envelope {
-    /// Reads one; `None` when it is none.
+    /// Parses a response body. Returns `None` if it is not a valid envelope.
     pub fn parse(body: &[u8]) -> Option<Envelope> {
         let mut tree: Value = serde_json::from_slice(body).ok()?;
         let Value::Array(results) = tree.get_mut("results")?.take() else {
@@ -53,55 +53,58 @@ impl Envelope {
         })
     }
 
-    /// Returns the first error of a statement, if there is one.
-    pub fn problem(&self) -> Option<String> {
-        let problems = self.results.iter().filter_map(|result| result.get("error"));
-        problems.map(|error| error.as_str().unwrap_or("?").to_owned()).next()
+    /// Returns the first statement error, if any.
+    pub fn statement_error(&self) -> Option<String> {
+        let errors = self.results.iter().filter_map(|result| result.get("error"));
+        errors.map(|error| error.as_str().unwrap_or("?").to_owned()).next()
     }
 
-    /// The rows of each result.
-    pub fn rows(&self) -> Vec<Rows> {
-        self.results.iter().map(rows).collect()
+    /// Returns the rows of each result.
+    pub fn rows(&self) -> Vec<ResultRows> {
+        self.results.iter().map(parse_result_rows).collect()
     }
 }
 
-/// The rows of a result; none where it has none.
-pub fn rows(result: &Value) -> Rows {
+/// Returns the rows of a result. The list is empty if the result has no `values` field.
+pub fn parse_result_rows(result: &Value) -> ResultRows {
     let rows = result.get("values").and_then(Value::as_array).into_iter().flatten();
     rows.map(|row| row.as_array().cloned().unwrap_or_default()).collect()
 }
 
-/// A whole number; the least where there is none.
-pub fn integer(row: &[Value], column: usize) -> i64 {
+/// Returns an integer column, or `i64::MIN` if the value is missing or not an integer.
+pub fn integer_column(row: &[Value], column: usize) -> i64 {
     row.get(column).and_then(Value::as_i64).unwrap_or(i64::MIN)
 }
 
-/// A number that is not negative.
-pub fn unsigned(row: &[Value], column: usize) -> u64 {
-    u64::try_from(integer(row, column)).unwrap_or(u64::MAX)
+/// Returns a non-negative integer column, or `u64::MAX` for any other value.
+pub fn unsigned_column(row: &[Value], column: usize) -> u64 {
+    u64::try_from(integer_column(row, column)).unwrap_or(u64::MAX)
 }
 
-/// Numbers by their id.
-pub fn pairs(rows: &[Vec<Value>]) -> BTreeMap<u64, i64> {
-    rows.iter().map(|row| (unsigned(row, 0), integer(row, 1))).collect()
+/// Collects `(id, value)` rows into a map.
+pub fn values_by_id(rows: &[Vec<Value>]) -> BTreeMap<u64, i64> {
+    rows.iter()
+        .map(|row| (unsigned_column(row, 0), integer_column(row, 1)))
+        .collect()
 }
 
-/// The values in a list's text; what is no list reads as a value that nobody appended.
-pub fn items(value: Option<&Value>) -> Vec<i64> {
+/// Parses the `items` column of the `list` table. Malformed text yields `[i64::MIN]`, a value that no client appends,
+/// so that the checker reports a violation.
+pub fn parse_list_items(value: Option<&Value>) -> Vec<i64> {
     let text = value.and_then(Value::as_str);
-    text.and_then(workload::items).unwrap_or_else(|| vec![i64::MIN])
+    text.and_then(workload::parse_list).unwrap_or_else(|| vec![i64::MIN])
 }
 
-/// A row of `log`.
-pub fn written(row: &[Value]) -> (WriteId, Effect) {
+/// Parses a row of the `log` table.
+pub fn parse_log_row(row: &[Value]) -> (WriteId, Effect) {
     let id = WriteId {
-        client: unsigned(row, 0),
-        sequence: unsigned(row, 1),
+        client: unsigned_column(row, 0),
+        sequence: unsigned_column(row, 1),
     };
-    let (a, b) = (unsigned(row, 3), unsigned(row, 4));
+    let (a, b) = (unsigned_column(row, 3), unsigned_column(row, 4));
     let effect = match row.get(2).and_then(Value::as_str) {
         Some("increment") => Effect::Increment { counter: a },
-        Some("move") => Effect::Move { from: a, to: b },
+        Some("move") => Effect::Transfer { from: a, to: b },
         Some("failing") => Effect::Failing,
         _ => Effect::Row,
     };

@@ -1,21 +1,23 @@
-//! Generates work, records the answers, and judges whether they can be true: shared by the simulator (`sim`) and the
-//! fault suite (`chaos`).
+//! Workloads and consistency checkers, shared by the simulator (`sim`) and the fault suite (`chaos`).
+//!
+//! As in Jepsen, clients run random operations against a cluster and record each request and response in a *history*.
+//! The checkers then verify that a correct database could have produced that history.
 //!
 //! ```text
-//!  chance ─► workload, exotic ─► a cluster ─► history ─► checker ─┬─ linearizability: registers
-//!                                                                 ├─ lists: transactions on lists
-//!                                                                 └─ loads: whole, or not at all
+//!  rng ─► workload, edge_cases ─► cluster ─► history ─► checker ─┬─ linearizability: registers
+//!                                                                ├─ lists: list-append transactions
+//!                                                                └─ loads: atomicity of loads
 //! ```
 //!
-//! Black box: it knows SQL and answers, and no node.
+//! The checkers treat the cluster as a black box: they see only SQL statements and responses.
 
-pub mod chance;
 pub mod checker;
 pub mod counts;
-pub mod exotic;
+pub mod edge_cases;
 pub mod history;
 pub mod json;
 pub mod linearizability;
 pub mod lists;
 pub mod loads;
+pub mod rng;
 pub mod workload;

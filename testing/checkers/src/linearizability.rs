@@ -1,71 +1,74 @@
-//! Searches for one order of all operations on a register in which each takes effect between its begin and its end.
+//! Checks that register operations are linearizable: there must be an order in which each operation takes effect
+//! between its start and its end.
 //!
-//! Registers are independent, so each is searched alone. An operation whose outcome nobody knows may take effect at any
-//! time after it began, or never.
+//! For example, if `write(5)` completes before a read starts and there are no other writes, the read must return 5. An
+//! operation with an unknown outcome may take effect at any time after it starts, or never. Registers are independent,
+//! so each is checked separately with a depth-first search:
 //!
 //! ```text
-//!  done: {} ─► {a} ─► {a,c} ─► … every operation that was answered is done: there is an order
-//!          └─► {b} ─► dead end: what must come next does not fit the value ─► back
+//!  linearized: {} ─► {a} ─► {a,c} ─► … all completed operations are linearized: success
+//!                └─► {b} ─► no candidate is consistent with the value ─► backtrack
 //! ```
 //!
-//! Next may come whatever began before the first end of what is not done. A set of done operations that was reached
-//! before with the same value is not searched again. Of operations of unknown outcome that nobody could tell apart, only the first
-//! that is left is tried.
+//! The candidates for the next step are the operations that started before the earliest end of any remaining operation.
+//! Two optimizations prune the search. A set of linearized operations is not explored twice with the same register
+//! value, and among interchangeable operations with unknown outcomes, only the first is tried.
 //!
-//! Source: Wing and Gong, "Testing and verifying concurrent objects", 1993; Lowe, "Testing for linearizability", 2017.
+//! Sources: Wing and Gong, "Testing and verifying concurrent objects", 1993; Lowe, "Testing for linearizability", 2017.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use crate::history::Moment;
+use crate::history::LogicalTime;
 
-/// Steps of a search after which it is given up: about a second. A history of a thousand operations takes as many steps.
-const STEPS_MAX: u64 = 200_000;
+/// Maximum number of steps in the search for one register. A search that reaches the limit takes about a second. A
+/// history of a thousand operations normally needs only about a thousand steps.
+const SEARCH_STEPS_MAX: u64 = 200_000;
 
 /// An operation on a register, with the value that the client saw.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Action {
+pub enum RegisterAction {
     /// A read that returned this value.
     Read(i64),
     /// A write of this value.
     Write(i64),
     /// A compare-and-set: sets `to` if the register holds `from`.
-    Swap {
+    CompareAndSet {
         /// The expected value.
         from: i64,
         /// The new value.
         to: i64,
-        /// Whether it did; `None` when nobody knows.
-        did: Option<bool>,
+        /// Whether the value was set, or `None` if the outcome is unknown.
+        succeeded: Option<bool>,
     },
 }
 
-/// An operation of a client, with its times.
+/// A register operation with its start and end times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Operation {
+pub struct RegisterOperation {
     /// The register.
     pub register: u64,
     /// The operation.
-    pub action: Action,
-    /// When it was sent.
-    pub begin: Moment,
-    /// When it was answered; `None` when its outcome is unknown.
-    pub end: Option<Moment>,
+    pub action: RegisterAction,
+    /// When the request was sent.
+    pub begin: LogicalTime,
+    /// When the response was received, or `None` if the outcome is unknown.
+    pub end: Option<LogicalTime>,
 }
 
-/// The result of a search for a linear order.
+/// The result of checking one register.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
-    /// There is an order.
+pub enum LinearizabilityResult {
+    /// A valid order exists.
     Linearizable,
-    /// There is none.
+    /// No valid order exists.
     Violated,
-    /// The search took too long.
+    /// The search reached its step limit.
     Undecided,
 }
 
-/// The verdict on each register of a history, which starts with `initial` everywhere.
-pub fn check(operations: &[Operation], initial: i64) -> BTreeMap<u64, Verdict> {
-    let mut by_register: BTreeMap<u64, Vec<Operation>> = BTreeMap::new();
+/// Checks each register in a history. All registers start with the value `initial`.
+pub fn check(operations: &[RegisterOperation], initial: i64) -> BTreeMap<u64, LinearizabilityResult> {
+    let mut by_register: BTreeMap<u64, Vec<RegisterOperation>> = BTreeMap::new();
     for operation in operations {
         by_register.entry(operation.register).or_default().push(*operation);
     }
@@ -75,152 +78,161 @@ pub fn check(operations: &[Operation], initial: i64) -> BTreeMap<u64, Verdict> {
         .collect()
 }
 
-/// The value after `action`; `None` when it cannot happen where the value is `state`.
-fn step(state: i64, action: Action) -> Option<i64> {
+/// Returns the register's value after `action`, given its previous value `state`. Returns `None` if the result that the
+/// client observed is impossible with that previous value.
+fn apply_action(state: i64, action: RegisterAction) -> Option<i64> {
     match action {
-        Action::Read(seen) => (seen == state).then_some(state),
-        Action::Write(value) => Some(value),
-        Action::Swap { from, to, did } => {
-            let does = state == from;
-            did.is_none_or(|did| did == does)
-                .then_some(if does { to } else { state })
+        RegisterAction::Read(observed) => (observed == state).then_some(state),
+        RegisterAction::Write(value) => Some(value),
+        RegisterAction::CompareAndSet { from, to, succeeded } => {
+            let matches = state == from;
+            succeeded
+                .is_none_or(|succeeded| succeeded == matches)
+                .then_some(if matches { to } else { state })
         }
     }
 }
 
-/// For each operation the last one before it that could take its place in any order; `operations` stand by their begin.
+/// Returns each operation's *twin*: the latest earlier operation that is interchangeable with it. `operations` must be
+/// sorted by start time.
 ///
-/// Two whose outcome is unknown may both come at any time after the later one began, or never. If they ask for the same, and nobody
-/// ever looked for the value that either sets, an order in which they change places is one, too.
-fn twins(operations: &[Operation]) -> Vec<Option<usize>> {
-    let looked_for: HashSet<i64> = operations
+/// Two operations are interchangeable if both have unknown outcomes, they have the same precondition, and no operation
+/// reads or expects the value that either one sets. Each of them can take effect at any time after the later one
+/// starts, or never, so swapping them in a valid order yields another valid order.
+fn find_twins(operations: &[RegisterOperation]) -> Vec<Option<usize>> {
+    let observed: HashSet<i64> = operations
         .iter()
         .filter_map(|operation| match operation.action {
-            Action::Read(value) | Action::Swap { from: value, .. } => Some(value),
-            Action::Write(_) => None,
+            RegisterAction::Read(value) | RegisterAction::CompareAndSet { from: value, .. } => Some(value),
+            RegisterAction::Write(_) => None,
         })
         .collect();
     let mut last = HashMap::new();
-    let twin = |(place, operation): (usize, &Operation)| {
+    let twin = |(index, operation): (usize, &RegisterOperation)| {
         let (from, to) = match operation.action {
-            Action::Write(to) => (None, to),
-            Action::Swap { from, to, did: None } => (Some(from), to),
-            Action::Read(_) | Action::Swap { .. } => return None,
+            RegisterAction::Write(to) => (None, to),
+            RegisterAction::CompareAndSet {
+                from,
+                to,
+                succeeded: None,
+            } => (Some(from), to),
+            RegisterAction::Read(_) | RegisterAction::CompareAndSet { .. } => return None,
         };
-        if operation.end.is_some() || looked_for.contains(&to) {
+        if operation.end.is_some() || observed.contains(&to) {
             return None;
         }
-        last.insert(from, place)
+        last.insert(from, index)
     };
     operations.iter().enumerate().map(twin).collect()
 }
 
 /// A search for an order of the operations on one register.
 struct Search {
-    /// By their begin.
-    operations: Vec<Operation>,
-    /// For each, the one before it that could take its place.
+    /// Sorted by start time.
+    operations: Vec<RegisterOperation>,
+    /// See [`find_twins`].
     twins: Vec<Option<usize>>,
-    done: Done,
-    /// Answered operations that are not done.
-    left: usize,
-    seen: HashSet<(Done, i64)>,
+    linearized: OperationSet,
+    /// Number of completed operations that are not linearized yet.
+    remaining: usize,
+    visited: HashSet<(OperationSet, i64)>,
 }
 
-/// A set of operations, by place.
+/// A bit set of operation indexes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-struct Done(Box<[u64]>);
+struct OperationSet(Box<[u64]>);
 
-/// A point of the search: what may come next, the last of it first.
-struct Point {
+/// One level of the search stack. The candidates in `next` are tried from last to first.
+struct SearchFrame {
     state: i64,
     next: Vec<usize>,
-    /// The operation that led here.
+    /// The operation that led to this state.
     via: Option<usize>,
 }
 
 impl Search {
-    fn new(mut operations: Vec<Operation>) -> Search {
+    fn new(mut operations: Vec<RegisterOperation>) -> Search {
         operations.sort_by_key(|operation| operation.begin);
         Search {
-            done: Done(vec![0; operations.len().div_ceil(64)].into()),
-            left: operations.iter().filter(|operation| operation.end.is_some()).count(),
-            seen: HashSet::new(),
-            twins: twins(&operations),
+            linearized: OperationSet(vec![0; operations.len().div_ceil(64)].into()),
+            remaining: operations.iter().filter(|operation| operation.end.is_some()).count(),
+            visited: HashSet::new(),
+            twins: find_twins(&operations),
             operations,
         }
     }
 
-    fn run(mut self, initial: i64) -> Verdict {
-        let mut path = vec![self.point(initial, None)];
-        for _ in 0..STEPS_MAX {
-            if self.left == 0 {
-                return Verdict::Linearizable;
+    fn run(mut self, initial: i64) -> LinearizabilityResult {
+        let mut path = vec![self.new_frame(initial, None)];
+        for _ in 0..SEARCH_STEPS_MAX {
+            if self.remaining == 0 {
+                return LinearizabilityResult::Linearizable;
             }
-            let Some(point) = path.last_mut() else {
-                return Verdict::Violated;
+            let Some(frame) = path.last_mut() else {
+                return LinearizabilityResult::Violated;
             };
-            let Some(place) = point.next.pop() else {
-                let via = point.via;
+            let Some(index) = frame.next.pop() else {
+                let via = frame.via;
                 path.pop();
-                if let Some(place) = via {
-                    self.take_back(place);
+                if let Some(index) = via {
+                    self.backtrack(index);
                 }
                 continue;
             };
-            let operation = &self.operations[place];
-            let Some(state) = step(point.state, operation.action) else {
+            let operation = &self.operations[index];
+            let Some(state) = apply_action(frame.state, operation.action) else {
                 continue;
             };
-            if operation.end.is_none() && state == point.state {
-                // What nobody was told of, and changes nothing, need not have happened.
+            if operation.end.is_none() && state == frame.state {
+                // An operation that has an unknown outcome and changes nothing can be assumed not to have happened.
                 continue;
             }
-            self.take(place);
-            if self.seen.insert((self.done.clone(), state)) {
-                path.push(self.point(state, Some(place)));
+            self.linearize(index);
+            if self.visited.insert((self.linearized.clone(), state)) {
+                path.push(self.new_frame(state, Some(index)));
             } else {
-                self.take_back(place);
+                self.backtrack(index);
             }
         }
-        Verdict::Undecided
+        LinearizabilityResult::Undecided
     }
 
-    /// Returns the operations that may follow `via`: those that began before the first end of an operation not yet placed.
+    /// Creates the search frame that follows operation `via`. Its candidates are the remaining operations that started
+    /// before the earliest end of any remaining operation.
     ///
-    /// Those without an answer are tried last: most of them never happened.
-    fn point(&self, state: i64, via: Option<usize>) -> Point {
-        let open = || {
+    /// Operations with unknown outcomes are tried last, because most of them never took effect.
+    fn new_frame(&self, state: i64, via: Option<usize>) -> SearchFrame {
+        let pending = || {
             let all = self.operations.iter().enumerate();
-            all.filter(|(place, _)| !self.done.has(*place))
+            all.filter(|(index, _)| !self.linearized.contains(*index))
         };
-        let end = open().filter_map(|(_, operation)| operation.end).min();
-        let began = open().take_while(|(_, operation)| end.is_some_and(|end| operation.begin < end));
-        let (answered, unknown): (Vec<_>, Vec<_>) = began.partition(|(_, operation)| operation.end.is_some());
-        let is_first = |(place, _): &(usize, _)| self.twins[*place].is_none_or(|twin| self.done.has(twin));
+        let end = pending().filter_map(|(_, operation)| operation.end).min();
+        let began = pending().take_while(|(_, operation)| end.is_some_and(|end| operation.begin < end));
+        let (completed, unknown): (Vec<_>, Vec<_>) = began.partition(|(_, operation)| operation.end.is_some());
+        let is_first = |(index, _): &(usize, _)| self.twins[*index].is_none_or(|twin| self.linearized.contains(twin));
         let unknown = unknown.into_iter().filter(is_first);
-        let places = unknown.chain(answered.into_iter().rev());
-        Point {
+        let indexes = unknown.chain(completed.into_iter().rev());
+        SearchFrame {
             state,
-            next: places.map(|(place, _)| place).collect(),
+            next: indexes.map(|(index, _)| index).collect(),
             via,
         }
     }
 
-    fn take(&mut self, place: usize) {
-        self.done.0[place / 64] |= 1 << (place % 64);
-        self.left -= usize::from(self.operations[place].end.is_some());
+    fn linearize(&mut self, index: usize) {
+        self.linearized.0[index / 64] |= 1 << (index % 64);
+        self.remaining -= usize::from(self.operations[index].end.is_some());
     }
 
-    fn take_back(&mut self, place: usize) {
-        self.done.0[place / 64] &= !(1 << (place % 64));
-        self.left += usize::from(self.operations[place].end.is_some());
+    fn backtrack(&mut self, index: usize) {
+        self.linearized.0[index / 64] &= !(1 << (index % 64));
+        self.remaining += usize::from(self.operations[index].end.is_some());
     }
 }
 
-impl Done {
-    fn has(&self, place: usize) -> bool {
-        self.0[place / 64] >> (place % 64) & 1 == 1
+impl OperationSet {
+    fn contains(&self, index: usize) -> bool {
+        self.0[index / 64] >> (index % 64) & 1 == 1
     }
 }
 

@@ -1,229 +1,243 @@
-//! Searches for one order of all transactions on lists in which each happens whole, between its begin and its end.
+//! Checks that list-append transactions are strictly serializable, using the method of Jepsen's Elle checker.
 //!
-//! A transaction appends to lists and reads lists. Each value is appended once, so that a list that was read tells which
-//! transactions came before the read, and in which order; the longest one tells the order of all appends to that list.
-//! From that follow edges between transactions, and a cycle of edges means that there is no order:
+//! Transactions append unique values to lists and read whole lists. A read therefore reveals which transactions
+//! preceded it, and in which order. The longest read of a list gives the order of all appends to that list. This yields
+//! a dependency graph with four kinds of edges from transaction `a` to transaction `b`:
 //!
-//! ```text
-//!  ww  a appended the value before b's                 wr  b read a list that ended with a's value
-//!  rw  a read a list that lacked b's value             rt  a was answered before b was sent
-//! ```
+//! * `ww` (write-write): `a` appended the value that precedes `b`'s value.
+//! * `wr` (write-read): `b` read a list that ended with `a`'s value.
+//! * `rw` (read-write): `a` read a list without `b`'s value.
+//! * Real time: `a` completed before `b` was sent.
+//!
+//! A cycle means that no valid order exists. For example, in write skew, `a` reads list 1 as empty and appends to list
+//! 2, while `b` reads list 2 as empty and appends to list 1. Each has an `rw` edge to the other.
 //!
 //! Source: Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental observations", 2020.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use crate::history::{Moment, WriteId};
+use crate::history::{LogicalTime, WriteId};
 
-/// A step of a transaction.
+/// One operation in a list transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Step {
-    /// Puts a value at the end of a list.
+pub enum ListStep {
+    /// Appends a value to a list.
     Append {
         /// The list.
         list: u64,
-        /// The value; no other append has it.
+        /// The value, which is unique among all appends.
         value: i64,
     },
     /// Reads a list.
     Read {
         /// The list.
         list: u64,
-        /// The list that was read; `None` if no answer came.
+        /// The values that were read, or `None` if there was no response.
         seen: Option<Vec<i64>>,
     },
 }
 
-/// The outcome of a transaction.
+/// The outcome of a transaction or load as its client observed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum ObservedOutcome {
     /// The transaction was acknowledged.
-    Done,
+    Committed,
     /// The transaction did not take effect.
-    Refused,
-    /// The client does not know.
+    Rejected,
+    /// The transaction may or may not have taken effect.
     Unknown,
 }
 
-/// A transaction of one client.
+/// A transaction that reads and appends to lists.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Transaction {
-    /// Identity of the transaction.
+pub struct ListTransaction {
+    /// The transaction's unique ID.
     pub id: WriteId,
     /// The steps in order.
-    pub steps: Vec<Step>,
-    /// When it was first sent.
-    pub begin: Moment,
-    /// When its client knew what it would ever know.
-    pub end: Moment,
-    /// The outcome that the client was told.
-    pub fate: Fate,
+    pub steps: Vec<ListStep>,
+    /// When the first attempt was sent.
+    pub begin: LogicalTime,
+    /// When the client received the final response or gave up.
+    pub end: LogicalTime,
+    /// The outcome that the client observed.
+    pub outcome: ObservedOutcome,
 }
 
-/// The violations in a history; `is_whole` when its last reads show all lists as they are in the end.
-pub fn check(transactions: &[Transaction], is_whole: bool) -> Vec<String> {
-    let appends = match Appends::new(transactions) {
+/// Returns a description of each violation. Set `has_final_reads` if the history ends with reads of all lists, which
+/// enables the check for lost appends.
+pub fn check(transactions: &[ListTransaction], has_final_reads: bool) -> Vec<String> {
+    let appends = match AppendIndex::new(transactions) {
         Ok(appends) => appends,
-        Err(twice) => return vec![twice],
+        Err(duplicate) => return vec![duplicate],
     };
-    let mut found: Vec<String> = Vec::new();
+    let mut violations: Vec<String> = Vec::new();
     let mut orders: BTreeMap<u64, &[i64]> = BTreeMap::new();
-    for (reader, list, seen) in reads(transactions) {
-        found.extend(appends.strange(transactions, reader, list, seen));
+    for (reader, list, seen) in committed_reads(transactions) {
+        violations.extend(appends.check_values(transactions, reader, list, seen));
         let order = orders.entry(list).or_default();
         if seen.len() > order.len() {
             *order = seen;
         }
     }
-    for (reader, list, seen) in reads(transactions) {
+    for (reader, list, seen) in committed_reads(transactions) {
         let order = orders.get(&list).copied().unwrap_or_default();
         if !order.starts_with(seen) {
-            let name = name(&transactions[reader]);
-            found.push(format!(
-                "{name} saw list {list} as {seen:?}, which is no beginning of {order:?}"
+            let name = describe_transaction(&transactions[reader]);
+            violations.push(format!(
+                "{name} saw list {list} as {seen:?}, which is not a prefix of {order:?}"
             ));
         }
     }
-    if is_whole {
-        found.extend(appends.lost(transactions, &orders));
+    if has_final_reads {
+        violations.extend(appends.check_lost_appends(transactions, &orders));
     }
-    for transaction in transactions.iter().filter(|it| it.fate == Fate::Done) {
-        found.extend(own(transaction));
+    for transaction in transactions
+        .iter()
+        .filter(|it| it.outcome == ObservedOutcome::Committed)
+    {
+        violations.extend(check_own_appends(transaction));
     }
-    if found.is_empty() {
-        found.extend(Graph::new(transactions, &appends, &orders).cycle(transactions));
+    // The dependency graph is meaningful only if all reads agree on the order of each list.
+    if violations.is_empty() {
+        violations.extend(DependencyGraph::new(transactions, &appends, &orders).find_cycle(transactions));
     }
-    found
+    violations
 }
 
-/// The lists that acknowledged transactions read: who, which, what.
-fn reads(transactions: &[Transaction]) -> impl Iterator<Item = (usize, u64, &[i64])> {
-    let done = transactions.iter().enumerate().filter(|(_, it)| it.fate == Fate::Done);
-    done.flat_map(|(place, transaction)| {
+/// Returns the reads of committed transactions, as transaction index, list and values.
+fn committed_reads(transactions: &[ListTransaction]) -> impl Iterator<Item = (usize, u64, &[i64])> {
+    let done = transactions
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| it.outcome == ObservedOutcome::Committed);
+    done.flat_map(|(index, transaction)| {
         transaction.steps.iter().filter_map(move |step| match step {
-            Step::Read { list, seen: Some(seen) } => Some((place, *list, seen.as_slice())),
-            Step::Read { .. } | Step::Append { .. } => None,
+            ListStep::Read { list, seen: Some(seen) } => Some((index, *list, seen.as_slice())),
+            ListStep::Read { .. } | ListStep::Append { .. } => None,
         })
     })
 }
 
-/// A transaction sees its own appends, at the end and in order.
-fn own(transaction: &Transaction) -> Option<String> {
-    let mut mine: BTreeMap<u64, Vec<i64>> = BTreeMap::new();
+/// Checks that a transaction sees its own appends, in order and at the end of the list.
+fn check_own_appends(transaction: &ListTransaction) -> Option<String> {
+    let mut appended: BTreeMap<u64, Vec<i64>> = BTreeMap::new();
     for step in &transaction.steps {
         match step {
-            Step::Append { list, value } => mine.entry(*list).or_default().push(*value),
-            Step::Read { list, seen: Some(seen) } => {
-                let mine = mine.get(list).map_or(&[][..], Vec::as_slice);
-                if !seen.ends_with(mine) {
+            ListStep::Append { list, value } => appended.entry(*list).or_default().push(*value),
+            ListStep::Read { list, seen: Some(seen) } => {
+                let appended = appended.get(list).map_or(&[][..], Vec::as_slice);
+                if !seen.ends_with(appended) {
                     return Some(format!(
-                        "{} saw list {list} as {seen:?} after it had appended {mine:?} itself",
-                        name(transaction)
+                        "{} saw list {list} as {seen:?} after it had appended {appended:?} itself",
+                        describe_transaction(transaction)
                     ));
                 }
             }
-            Step::Read { seen: None, .. } => {}
+            ListStep::Read { seen: None, .. } => {}
         }
     }
     None
 }
 
-/// Transactions by the values that they appended.
-struct Appends {
-    /// By list and value: the transaction's place.
+/// An index from each appended value to the transaction that appended it.
+struct AppendIndex {
+    /// Maps a list and a value to the transaction's index.
     by_value: BTreeMap<(u64, i64), usize>,
 }
 
-impl Appends {
-    fn new(transactions: &[Transaction]) -> Result<Appends, String> {
+impl AppendIndex {
+    fn new(transactions: &[ListTransaction]) -> Result<AppendIndex, String> {
         let mut by_value = BTreeMap::new();
-        for (place, transaction) in transactions.iter().enumerate() {
+        for (index, transaction) in transactions.iter().enumerate() {
             for step in &transaction.steps {
-                if let Step::Append { list, value } = step
-                    && by_value.insert((*list, *value), place).is_some()
+                if let ListStep::Append { list, value } = step
+                    && by_value.insert((*list, *value), index).is_some()
                 {
-                    return Err(format!(
-                        "value {value} was sent to list {list} twice: no history to judge"
-                    ));
+                    return Err(format!("invalid history: value {value} was sent to list {list} twice"));
                 }
             }
         }
-        Ok(Appends { by_value })
+        Ok(AppendIndex { by_value })
     }
 
-    fn of(&self, list: u64, value: i64) -> Option<usize> {
+    fn writer_of(&self, list: u64, value: i64) -> Option<usize> {
         self.by_value.get(&(list, value)).copied()
     }
 
-    /// Reports values that cannot be in a list: duplicates, values that no client sent, values of refused transactions.
-    fn strange(&self, transactions: &[Transaction], reader: usize, list: u64, seen: &[i64]) -> Vec<String> {
-        let reader = name(&transactions[reader]);
+    /// Reports values that must not be in a list: duplicates, values that no client sent, and values of rejected
+    /// transactions.
+    fn check_values(&self, transactions: &[ListTransaction], reader: usize, list: u64, seen: &[i64]) -> Vec<String> {
+        let reader = describe_transaction(&transactions[reader]);
         let mut known = BTreeSet::new();
-        let mut found = Vec::new();
+        let mut violations = Vec::new();
         for value in seen {
             if !known.insert(value) {
-                found.push(format!("{reader} saw {value} twice in list {list}"));
+                violations.push(format!("{reader} saw {value} twice in list {list}"));
             }
-            match self.of(list, *value).map(|place| &transactions[place]) {
-                None => found.push(format!("{reader} saw {value} in list {list}, which nobody appended")),
-                Some(writer) if writer.fate == Fate::Refused => {
-                    let writer = name(writer);
-                    found.push(format!(
-                        "{reader} saw {value} in list {list}, although {writer} was refused"
+            match self.writer_of(list, *value).map(|index| &transactions[index]) {
+                None => violations.push(format!("{reader} saw {value} in list {list}, which no client appended")),
+                Some(writer) if writer.outcome == ObservedOutcome::Rejected => {
+                    let writer = describe_transaction(writer);
+                    violations.push(format!(
+                        "{reader} saw {value} in list {list}, although {writer} was rejected"
                     ));
                 }
                 Some(_) => {}
             }
         }
-        found
+        violations
     }
 
-    /// Acknowledged appends that are in no list.
-    fn lost(&self, transactions: &[Transaction], orders: &BTreeMap<u64, &[i64]>) -> Vec<String> {
-        let is_there = |list: &u64, value: &i64| orders.get(list).is_some_and(|order| order.contains(value));
-        let missing = self
-            .by_value
-            .iter()
-            .filter(|((list, value), place)| transactions[**place].fate == Fate::Done && !is_there(list, value));
-        let told = |((list, value), place): (&(u64, i64), &usize)| {
-            format!("list {list} lost {value} of {}", name(&transactions[*place]))
+    /// Reports acknowledged appends that are missing from their list.
+    fn check_lost_appends(&self, transactions: &[ListTransaction], orders: &BTreeMap<u64, &[i64]>) -> Vec<String> {
+        let is_present = |list: &u64, value: &i64| orders.get(list).is_some_and(|order| order.contains(value));
+        let missing = self.by_value.iter().filter(|((list, value), index)| {
+            transactions[**index].outcome == ObservedOutcome::Committed && !is_present(list, value)
+        });
+        let describe = |((list, value), index): (&(u64, i64), &usize)| {
+            format!(
+                "list {list} lost {value}, which was appended by {}",
+                describe_transaction(&transactions[*index])
+            )
         };
-        missing.map(told).collect()
+        missing.map(describe).collect()
     }
 }
 
-/// The reason why a transaction precedes another.
+/// A dependency that orders a source transaction before a target transaction. The number is the ID of the list that
+/// caused the dependency.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Edge {
-    /// Appended before.
+    /// Write-write: the source appended to the list before the target did.
     Ww(u64),
-    /// The other transaction read this one's append.
+    /// Write-read: the target read the source's append.
     Wr(u64),
-    /// This transaction read a list without the other one's append.
+    /// Read-write: the source read the list without the target's append.
     Rw(u64),
-    /// This transaction was answered before the other one was sent.
+    /// Real time: the source completed before the target was sent.
     Time,
 }
 
-/// Transactions, and after them a node for each answer: time runs along those, so that not each pair needs an edge.
-struct Graph {
+/// The dependency graph. It has one vertex per transaction, followed by one auxiliary vertex per completion time. The
+/// auxiliary vertices are chained in time order, so that real-time order needs only a linear number of edges.
+struct DependencyGraph {
     edges: Vec<Vec<(usize, Edge)>>,
     transactions: usize,
 }
 
-impl Graph {
-    fn new(transactions: &[Transaction], appends: &Appends, orders: &BTreeMap<u64, &[i64]>) -> Graph {
-        let mut graph = Graph {
+impl DependencyGraph {
+    fn new(transactions: &[ListTransaction], appends: &AppendIndex, orders: &BTreeMap<u64, &[i64]>) -> DependencyGraph {
+        let mut graph = DependencyGraph {
             edges: vec![Vec::new(); transactions.len()],
             transactions: transactions.len(),
         };
-        graph.order_appends(appends, orders);
-        graph.order_reads(transactions, appends, orders);
-        graph.order_times(transactions);
+        graph.add_append_edges(appends, orders);
+        graph.add_read_edges(transactions, appends, orders);
+        graph.add_real_time_edges(transactions);
         graph
     }
 
-    fn add(&mut self, from: Option<usize>, to: Option<usize>, edge: Edge) {
+    fn add_edge(&mut self, from: Option<usize>, to: Option<usize>, edge: Edge) {
         if let (Some(from), Some(to)) = (from, to)
             && from != to
         {
@@ -231,81 +245,104 @@ impl Graph {
         }
     }
 
-    fn order_appends(&mut self, appends: &Appends, orders: &BTreeMap<u64, &[i64]>) {
+    fn add_append_edges(&mut self, appends: &AppendIndex, orders: &BTreeMap<u64, &[i64]>) {
         for (list, order) in orders {
             for pair in order.windows(2) {
                 if let [one, next] = pair {
-                    self.add(appends.of(*list, *one), appends.of(*list, *next), Edge::Ww(*list));
+                    self.add_edge(
+                        appends.writer_of(*list, *one),
+                        appends.writer_of(*list, *next),
+                        Edge::Ww(*list),
+                    );
                 }
             }
         }
     }
 
-    fn order_reads(&mut self, transactions: &[Transaction], appends: &Appends, orders: &BTreeMap<u64, &[i64]>) {
-        for (reader, list, seen) in reads(transactions) {
-            // Its own appends say nothing of the others.
+    fn add_read_edges(
+        &mut self,
+        transactions: &[ListTransaction],
+        appends: &AppendIndex,
+        orders: &BTreeMap<u64, &[i64]>,
+    ) {
+        for (reader, list, seen) in committed_reads(transactions) {
+            // The reader's own appends imply nothing about other transactions.
             let before = seen
                 .iter()
-                .take_while(|value| appends.of(list, **value) != Some(reader))
+                .take_while(|value| appends.writer_of(list, **value) != Some(reader))
                 .count();
             let order = orders.get(&list).copied().unwrap_or_default();
-            let at = |place: usize| order.get(place).and_then(|value| appends.of(list, *value));
+            let at = |index: usize| order.get(index).and_then(|value| appends.writer_of(list, *value));
             if let Some(last) = before.checked_sub(1) {
-                self.add(at(last), Some(reader), Edge::Wr(list));
+                self.add_edge(at(last), Some(reader), Edge::Wr(list));
             }
-            self.add(Some(reader), at(before), Edge::Rw(list));
+            self.add_edge(Some(reader), at(before), Edge::Rw(list));
         }
     }
 
-    fn order_times(&mut self, transactions: &[Transaction]) {
-        let done = transactions.iter().enumerate().filter(|(_, it)| it.fate == Fate::Done);
-        let mut answers: Vec<(Moment, usize)> = done.map(|(place, it)| (it.end, place)).collect();
-        answers.sort_unstable();
+    fn add_real_time_edges(&mut self, transactions: &[ListTransaction]) {
+        let done = transactions
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| it.outcome == ObservedOutcome::Committed);
+        let mut completions: Vec<(LogicalTime, usize)> = done.map(|(index, it)| (it.end, index)).collect();
+        completions.sort_unstable();
         let first = self.edges.len();
-        for (number, (_, place)) in answers.iter().enumerate() {
+        for (number, (_, index)) in completions.iter().enumerate() {
             self.edges.push(Vec::new());
-            self.add(Some(*place), Some(first + number), Edge::Time);
-            self.add(
+            self.add_edge(Some(*index), Some(first + number), Edge::Time);
+            self.add_edge(
                 number.checked_sub(1).map(|before| first + before),
                 Some(first + number),
                 Edge::Time,
             );
         }
-        for (place, transaction) in transactions
+        for (index, transaction) in transactions
             .iter()
             .enumerate()
-            .filter(|(_, it)| it.fate != Fate::Refused)
+            .filter(|(_, it)| it.outcome != ObservedOutcome::Rejected)
         {
-            let before = answers.partition_point(|(end, _)| *end < transaction.begin);
-            self.add(before.checked_sub(1).map(|last| first + last), Some(place), Edge::Time);
+            let before = completions.partition_point(|(end, _)| *end < transaction.begin);
+            self.add_edge(before.checked_sub(1).map(|last| first + last), Some(index), Edge::Time);
         }
     }
 
-    /// A cycle, told, if there is one.
-    fn cycle(&self, transactions: &[Transaction]) -> Option<String> {
-        let rest = self.rest();
-        let start = (0..self.transactions).find(|place| rest[*place] && self.way(*place, &rest).is_some())?;
-        let way = self.way(start, &rest)?;
-        let told = way.into_iter().filter(|(place, _)| *place < self.transactions);
-        let told: Vec<String> = told
-            .map(|(place, edge)| {
-                let it = &transactions[place];
-                format!("{edge:?} {} at {}..{} {:?}", name(it), it.begin, it.end, it.steps)
+    /// Returns a description of a cycle, if there is one.
+    fn find_cycle(&self, transactions: &[ListTransaction]) -> Option<String> {
+        let candidates = self.find_cycle_candidates();
+        let start = (0..self.transactions)
+            .find(|index| candidates[*index] && self.shortest_cycle(*index, &candidates).is_some())?;
+        let path = self.shortest_cycle(start, &candidates)?;
+        let descriptions = path.into_iter().filter(|(index, _)| *index < self.transactions);
+        let descriptions: Vec<String> = descriptions
+            .map(|(index, edge)| {
+                let it = &transactions[index];
+                format!(
+                    "{edge:?} {} at {}..{} {:?}",
+                    describe_transaction(it),
+                    it.begin,
+                    it.end,
+                    it.steps
+                )
             })
             .collect();
-        Some(format!("transactions on lists have no order: {}", told.join("; ")))
+        Some(format!(
+            "list transactions are not strictly serializable: {}",
+            descriptions.join("; ")
+        ))
     }
 
-    /// Removes, again and again, the nodes without incoming or outgoing edges. All cycles are in the rest.
-    fn rest(&self) -> Vec<bool> {
+    /// Repeatedly removes vertices without incoming edges, as in a topological sort. Returns a flag for each vertex
+    /// that is `true` if the vertex remains. Every cycle consists of remaining vertices.
+    fn find_cycle_candidates(&self) -> Vec<bool> {
         let mut incoming = vec![0_usize; self.edges.len()];
         for (to, _) in self.edges.iter().flatten() {
             incoming[*to] += 1;
         }
         let mut free: Vec<usize> = (0..incoming.len()).filter(|node| incoming[*node] == 0).collect();
-        let mut rest = vec![true; self.edges.len()];
+        let mut candidates = vec![true; self.edges.len()];
         while let Some(node) = free.pop() {
-            rest[node] = false;
+            candidates[node] = false;
             for (to, _) in &self.edges[node] {
                 incoming[*to] -= 1;
                 if incoming[*to] == 0 {
@@ -313,47 +350,48 @@ impl Graph {
                 }
             }
         }
-        rest
+        candidates
     }
 
-    /// The shortest way from a node back to itself: the nodes, each with the edge that led there.
-    fn way(&self, start: usize, rest: &[bool]) -> Option<Vec<(usize, Edge)>> {
+    /// Finds the shortest cycle through `start` by breadth-first search. Returns each vertex of the cycle with its
+    /// incoming edge.
+    fn shortest_cycle(&self, start: usize, candidates: &[bool]) -> Option<Vec<(usize, Edge)>> {
         let mut from: BTreeMap<usize, (usize, Edge)> = BTreeMap::new();
-        let mut waiting = VecDeque::from([start]);
-        while let Some(node) = waiting.pop_front() {
-            for (to, edge) in self.edges[node].iter().filter(|(to, _)| rest[*to]) {
+        let mut queue = VecDeque::from([start]);
+        while let Some(node) = queue.pop_front() {
+            for (to, edge) in self.edges[node].iter().filter(|(to, _)| candidates[*to]) {
                 if from.contains_key(to) {
                     continue;
                 }
                 from.insert(*to, (node, *edge));
                 if *to == start {
-                    return Some(unwind(&from, start));
+                    return Some(trace_cycle(&from, start));
                 }
-                waiting.push_back(*to);
+                queue.push_back(*to);
             }
         }
         None
     }
 }
 
-fn unwind(from: &BTreeMap<usize, (usize, Edge)>, start: usize) -> Vec<(usize, Edge)> {
-    let mut way = Vec::new();
+fn trace_cycle(from: &BTreeMap<usize, (usize, Edge)>, start: usize) -> Vec<(usize, Edge)> {
+    let mut path = Vec::new();
     let mut at = start;
     while let Some((before, edge)) = from.get(&at) {
-        way.push((at, *edge));
+        path.push((at, *edge));
         at = *before;
         if at == start {
             break;
         }
     }
-    way.reverse();
-    way
+    path.reverse();
+    path
 }
 
-fn name(transaction: &Transaction) -> String {
+fn describe_transaction(transaction: &ListTransaction) -> String {
     let WriteId { client, sequence } = transaction.id;
     if client == 0 {
-        format!("the node read last, number {sequence},")
+        format!("the final read of node {sequence}")
     } else {
         format!("transaction {client}-{sequence}")
     }

@@ -1,48 +1,51 @@
-//! Checks loads: each marks what it brings with rows of its own, of which all are there in the end, or none.
+//! Checks that loads (imports of database files or SQL dumps) are atomic. Each load inserts its own marker rows, and
+//! either all or none of those rows must exist at the end of the run.
 
 use std::collections::BTreeMap;
 
-use crate::lists::Fate;
+use crate::lists::ObservedOutcome;
 
-/// A load of a file or of a text.
+/// A load of a database file or an SQL dump.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Load {
+pub struct RecordedLoad {
     /// Unique number of the load.
     pub number: u64,
-    /// The rows that it brings: 0 up to this.
+    /// Number of rows that the load inserts, numbered from 0.
     pub rows: u64,
-    /// The outcome that the client was told.
-    pub fate: Fate,
+    /// The outcome that the client observed.
+    pub outcome: ObservedOutcome,
 }
 
-/// Checks the rows of loads that `node` holds. `loaded` has pairs of load number and row.
-pub fn check(loads: &[Load], node: &str, loaded: &[(u64, u64)]) -> Vec<String> {
-    let mut held: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
+/// Checks the marker rows on `node`. `loaded` contains pairs of load number and row number.
+pub fn check(loads: &[RecordedLoad], node: &str, loaded: &[(u64, u64)]) -> Vec<String> {
+    let mut rows_by_load: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
     for (number, row) in loaded {
-        held.entry(*number).or_default().push(*row);
+        rows_by_load.entry(*number).or_default().push(*row);
     }
-    let mut found = Vec::new();
+    let mut violations = Vec::new();
     for load in loads {
-        let Load { number, rows, fate } = load;
-        let mut there = held.remove(number).unwrap_or_default();
-        there.sort_unstable();
-        let is_whole = there.iter().copied().eq(0..*rows);
-        let is_right = match fate {
-            Fate::Done => is_whole,
-            Fate::Refused => there.is_empty(),
-            Fate::Unknown => there.is_empty() || is_whole,
+        let RecordedLoad { number, rows, outcome } = load;
+        let mut present = rows_by_load.remove(number).unwrap_or_default();
+        present.sort_unstable();
+        let is_complete = present.iter().copied().eq(0..*rows);
+        let is_valid = match outcome {
+            ObservedOutcome::Committed => is_complete,
+            ObservedOutcome::Rejected => present.is_empty(),
+            ObservedOutcome::Unknown => present.is_empty() || is_complete,
         };
-        if !is_right {
-            found.push(format!(
-                "{node} holds rows {there:?} of load {number}, which brings {rows} and ended as {fate:?}"
+        if !is_valid {
+            violations.push(format!(
+                "{node} has rows {present:?} of load {number}, but that load inserts {rows} rows and its outcome \
+                 was {outcome:?}"
             ));
         }
     }
-    found.extend(
-        held.keys()
-            .map(|number| format!("{node} holds rows of load {number}, which nobody sent")),
+    violations.extend(
+        rows_by_load
+            .keys()
+            .map(|number| format!("{node} has rows of load {number}, which no client sent")),
     );
-    found
+    violations
 }
 
 #[cfg(test)]

@@ -1,38 +1,39 @@
-//! Defines the workload: its tables, what each write is in SQL, and what a client may draw.
+//! Defines the workload: its schema, the SQL for each operation, and the random choice of operations.
 //!
-//! Several histories may share a database, one after the other: each has rows of its own, which its [`Base`] names.
+//! Several consecutive histories can share a database, because each uses its own range of row IDs ([`IdBase`]).
 
 use std::ops::Range;
 
 use command::request::{Parameter, Statement, Value};
 
-use crate::chance::Chance;
-use crate::checker::{BALANCE, INITIAL};
-use crate::exotic;
+use crate::checker::{INITIAL_BALANCE, INITIAL_REGISTER_VALUE};
+use crate::edge_cases;
 use crate::history::{Effect, WriteId};
-use crate::linearizability::Action;
-use crate::lists::Step;
+use crate::linearizability::RegisterAction;
+use crate::lists::ListStep;
+use crate::rng::SeededRng;
 
-/// Counters of a history.
-const COUNTERS: u64 = 3;
+/// Number of counters per history.
+const COUNTER_COUNT: u64 = 3;
 
-/// Accounts of a history.
-const ACCOUNTS: u64 = 4;
+/// Number of accounts per history.
+const ACCOUNT_COUNT: u64 = 4;
 
-/// Registers of a history.
-const REGISTERS: u64 = 4;
+/// Number of registers per history.
+const REGISTER_COUNT: u64 = 4;
 
-/// Lists of a history.
-const LISTS: u64 = 40;
+/// Number of lists per history.
+const LIST_COUNT: u64 = 40;
 
-/// Lists that are in use at a time: the others are done, or still to come, so that none grows long.
-const LISTS_OPEN: u64 = 3;
+/// Number of lists that a client uses at a time. This window of active lists slides over all lists, so that no list
+/// grows long.
+const ACTIVE_LIST_COUNT: u64 = 3;
 
-/// Transactions of one client after which it goes on to the next list.
-const LIST_TRANSACTIONS: u64 = 6;
+/// A client advances its window of active lists by one list after this many transactions.
+const TRANSACTIONS_PER_LIST: u64 = 6;
 
-/// Most steps of a transaction on lists.
-const STEPS_MAX: u64 = 4;
+/// Maximum number of steps in a list transaction.
+const TRANSACTION_STEPS_MAX: u64 = 4;
 
 const SCHEMA: &str = "
 CREATE TABLE IF NOT EXISTS log(client INTEGER NOT NULL, sequence INTEGER NOT NULL, kind TEXT NOT NULL, a INTEGER,
@@ -49,34 +50,35 @@ CREATE TRIGGER IF NOT EXISTS log_counted AFTER INSERT ON log BEGIN
   UPDATE counted SET n = n + 1, last = julianday('now') + random() % 1000;
 END";
 
-/// Returns the statements that create the tables. Running them again does no harm.
-pub fn schema() -> Vec<Statement> {
+/// Returns idempotent statements that create the schema.
+pub fn schema_statements() -> Vec<Statement> {
     vec![
         Statement::new(SCHEMA),
-        exotic::tables(),
+        edge_cases::schema_statement(),
         Statement::new("INSERT OR IGNORE INTO counted VALUES(1, 0, 0.0)"),
     ]
 }
 
-/// The first number of a history: its counters, accounts, registers and lists follow it.
+/// The row ID offset of one history, e.g. one round of the fault suite. The history's counters, accounts, registers and
+/// lists are numbered from this value plus one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Base(pub u64);
+pub struct IdBase(pub u64);
 
-impl Base {
-    /// Returns the statements that insert the initial rows. Running them again does no harm.
-    pub fn rows(self) -> Vec<Statement> {
-        let insert = |sql: String, ids: Range<u64>| ids.map(move |id| statement(&sql, &[id]));
+impl IdBase {
+    /// Returns idempotent statements that insert the initial rows.
+    pub fn initial_row_statements(self) -> Vec<Statement> {
+        let insert = |sql: String, ids: Range<u64>| ids.map(move |id| make_statement(&sql, &[id]));
         let mut statements = Vec::new();
         statements.extend(insert(
             "INSERT OR IGNORE INTO counter VALUES(?, 0)".to_owned(),
             self.counters(),
         ));
         statements.extend(insert(
-            format!("INSERT OR IGNORE INTO register VALUES(?, {INITIAL})"),
+            format!("INSERT OR IGNORE INTO register VALUES(?, {INITIAL_REGISTER_VALUE})"),
             self.registers(),
         ));
         statements.extend(insert(
-            format!("INSERT OR IGNORE INTO account VALUES(?, {BALANCE})"),
+            format!("INSERT OR IGNORE INTO account VALUES(?, {INITIAL_BALANCE})"),
             self.accounts(),
         ));
         statements.extend(insert(
@@ -86,74 +88,74 @@ impl Base {
         statements
     }
 
-    /// Returns the numbers of the counters.
+    /// Returns the counter IDs.
     pub fn counters(self) -> Range<u64> {
-        self.numbered(COUNTERS)
+        self.id_range(COUNTER_COUNT)
     }
 
-    /// Returns the numbers of the accounts.
+    /// Returns the account IDs.
     pub fn accounts(self) -> Range<u64> {
-        self.numbered(ACCOUNTS)
+        self.id_range(ACCOUNT_COUNT)
     }
 
-    /// Returns the numbers of the registers.
+    /// Returns the register IDs.
     pub fn registers(self) -> Range<u64> {
-        self.numbered(REGISTERS)
+        self.id_range(REGISTER_COUNT)
     }
 
-    /// Returns the numbers of the lists.
+    /// Returns the list IDs.
     pub fn lists(self) -> Range<u64> {
-        self.numbered(LISTS)
+        self.id_range(LIST_COUNT)
     }
 
-    fn numbered(self, count: u64) -> Range<u64> {
+    fn id_range(self, count: u64) -> Range<u64> {
         self.0 + 1..self.0 + 1 + count
     }
 
-    /// Draws the effect of a write.
-    pub fn effect(self, chance: &mut Chance) -> Effect {
-        match chance.weighted(&[(4, 0), (4, 1), (3, 2), (1, 3)]) {
+    /// Picks the effect of a write.
+    pub fn random_effect(self, rng: &mut SeededRng) -> Effect {
+        match rng.weighted(&[(4, 0), (4, 1), (3, 2), (1, 3)]) {
             0 => Effect::Row,
             1 => Effect::Increment {
-                counter: self.0 + chance.between(1, COUNTERS + 1),
+                counter: self.0 + rng.between(1, COUNTER_COUNT + 1),
             },
             2 => {
-                let from = chance.between(1, ACCOUNTS + 1);
-                Effect::Move {
+                let from = rng.between(1, ACCOUNT_COUNT + 1);
+                Effect::Transfer {
                     from: self.0 + from,
-                    to: self.0 + from % ACCOUNTS + 1,
+                    to: self.0 + from % ACCOUNT_COUNT + 1,
                 }
             }
             _ => Effect::Failing,
         }
     }
 
-    /// Some register.
-    pub fn register(self, chance: &mut Chance) -> u64 {
-        self.0 + chance.between(1, REGISTERS + 1)
+    /// Picks a register.
+    pub fn random_register(self, rng: &mut SeededRng) -> u64 {
+        self.0 + rng.between(1, REGISTER_COUNT + 1)
     }
 
-    /// The steps of a client's transaction `number` on lists; `value` draws values that nobody else appends.
-    pub fn transaction(self, chance: &mut Chance, number: u64, mut value: impl FnMut() -> i64) -> Vec<Step> {
-        let first = (number / LIST_TRANSACTIONS).min(LISTS - LISTS_OPEN);
-        let count = chance.between(1, STEPS_MAX + 1);
+    /// Generates the steps of a client's `number`-th list transaction. `value` must return unique values.
+    pub fn random_transaction(self, rng: &mut SeededRng, number: u64, mut value: impl FnMut() -> i64) -> Vec<ListStep> {
+        let first = (number / TRANSACTIONS_PER_LIST).min(LIST_COUNT - ACTIVE_LIST_COUNT);
+        let count = rng.between(1, TRANSACTION_STEPS_MAX + 1);
         let step = |_| {
-            let list = self.0 + 1 + first + chance.below(LISTS_OPEN);
-            if chance.one_in(2) {
-                Step::Append { list, value: value() }
+            let list = self.0 + 1 + first + rng.below(ACTIVE_LIST_COUNT);
+            if rng.one_in(2) {
+                ListStep::Append { list, value: value() }
             } else {
-                Step::Read { list, seen: None }
+                ListStep::Read { list, seen: None }
             }
         };
         (0..count).map(step).collect()
     }
 }
 
-/// The statements of a write.
-pub fn statements(id: WriteId, effect: Effect) -> Vec<Statement> {
+/// Returns the statements that perform a write.
+pub fn write_statements(id: WriteId, effect: Effect) -> Vec<Statement> {
     let WriteId { client, sequence } = id;
     let row = |kind: &str, a: u64, b: u64| {
-        statement(
+        make_statement(
             &format!("INSERT INTO log(client, sequence, kind, a, b) VALUES(?, ?, '{kind}', ?, ?)"),
             &[client, sequence, a, b],
         )
@@ -162,12 +164,12 @@ pub fn statements(id: WriteId, effect: Effect) -> Vec<Statement> {
         Effect::Row => vec![row("row", 0, 0)],
         Effect::Increment { counter } => vec![
             row("increment", counter, 0),
-            statement("UPDATE counter SET n = n + 1 WHERE id = ? RETURNING n", &[counter]),
+            make_statement("UPDATE counter SET n = n + 1 WHERE id = ? RETURNING n", &[counter]),
         ],
-        Effect::Move { from, to } => vec![
-            statement("UPDATE account SET balance = balance - 1 WHERE id = ?", &[from]),
+        Effect::Transfer { from, to } => vec![
+            make_statement("UPDATE account SET balance = balance - 1 WHERE id = ?", &[from]),
             row("move", from, to),
-            statement("UPDATE account SET balance = balance + 1 WHERE id = ?", &[to]),
+            make_statement("UPDATE account SET balance = balance + 1 WHERE id = ?", &[to]),
         ],
         Effect::Failing => vec![
             row("failing", 0, 0),
@@ -177,8 +179,9 @@ pub fn statements(id: WriteId, effect: Effect) -> Vec<Statement> {
     }
 }
 
-/// Returns the statements of a client that has read both balances and moves one unit. They leave what [`Effect::Move`] leaves.
-pub fn transfer(id: WriteId, from: u64, to: u64, [giver, taker]: [i64; 2]) -> Vec<Statement> {
+/// Returns the statements of a read-modify-write transfer, given the two balances that the client has read. The effect
+/// is the same as [`Effect::Transfer`].
+pub fn transfer_statements(id: WriteId, from: u64, to: u64, [from_balance, to_balance]: [i64; 2]) -> Vec<Statement> {
     let set = |account: u64, balance: i64| Statement {
         sql: "UPDATE account SET balance = ? WHERE id = ?".to_owned(),
         parameters: [balance, account.cast_signed()]
@@ -186,14 +189,14 @@ pub fn transfer(id: WriteId, from: u64, to: u64, [giver, taker]: [i64; 2]) -> Ve
             .into(),
         ..Statement::default()
     };
-    let mut statements = statements(id, Effect::Move { from, to });
-    statements[0] = set(from, giver - 1);
-    statements[2] = set(to, taker + 1);
+    let mut statements = write_statements(id, Effect::Transfer { from, to });
+    statements[0] = set(from, from_balance - 1);
+    statements[2] = set(to, to_balance + 1);
     statements
 }
 
-/// Returns the SQL of an action on a register. It returns a row if the action took effect.
-pub fn action(register: u64, action: Action) -> Vec<Statement> {
+/// Returns the SQL for a register action. The statement returns a row unless a compare-and-set fails.
+pub fn register_statements(register: u64, action: RegisterAction) -> Vec<Statement> {
     let values = |sql: &str, values: &[i64]| {
         let parameter = |value: &i64| Parameter::positional(Value::Integer(*value));
         vec![Statement {
@@ -204,35 +207,39 @@ pub fn action(register: u64, action: Action) -> Vec<Statement> {
     };
     let register = register.cast_signed();
     match action {
-        Action::Read(_) => values("SELECT v FROM register WHERE id = ?", &[register]),
-        Action::Write(value) => values("UPDATE register SET v = ? WHERE id = ? RETURNING v", &[value, register]),
-        Action::Swap { from, to, .. } => values(
+        RegisterAction::Read(_) => values("SELECT v FROM register WHERE id = ?", &[register]),
+        RegisterAction::Write(value) => {
+            values("UPDATE register SET v = ? WHERE id = ? RETURNING v", &[value, register])
+        }
+        RegisterAction::CompareAndSet { from, to, .. } => values(
             "UPDATE register SET v = ? WHERE id = ? AND v = ? RETURNING v",
             &[to, register, from],
         ),
     }
 }
 
-/// A transaction on lists, a statement for each step; a reading one answers a row of one text.
-pub fn steps(steps: &[Step]) -> Vec<Statement> {
-    let of_step = |step: &Step| match step {
-        Step::Append { list, value } => {
+/// Returns one statement per step of a list transaction. A read returns the list as a single text value.
+pub fn list_statements(steps: &[ListStep]) -> Vec<Statement> {
+    let to_statement = |step: &ListStep| match step {
+        ListStep::Append { list, value } => {
             let sql = format!("UPDATE list SET items = items || '{value},' WHERE id = ?");
-            statement(&sql, &[*list])
+            make_statement(&sql, &[*list])
         }
-        Step::Read { list, .. } => statement("SELECT items FROM list WHERE id = ?", &[*list]),
+        ListStep::Read { list, .. } => make_statement("SELECT items FROM list WHERE id = ?", &[*list]),
     };
-    steps.iter().map(of_step).collect()
+    steps.iter().map(to_statement).collect()
 }
 
-/// The values in a list's text; `None` when it is no such text.
-pub fn items(text: &str) -> Option<Vec<i64>> {
+/// Parses a list such as `"1,22,"`. Returns `None` if the text is malformed.
+pub fn parse_list(text: &str) -> Option<Vec<i64>> {
     text.split_terminator(',').map(|item| item.parse().ok()).collect()
 }
 
-/// Writes that nobody counts: they make the database large, and differ between replicas that draw for themselves.
-pub fn bulk(bytes: u64, is_trimming: bool) -> Vec<Statement> {
-    let mut statements = vec![statement("INSERT INTO bulk(data) VALUES(randomblob(?))", &[bytes])];
+/// Returns statements whose effects the history does not track. The statements insert a random blob of `bytes` bytes
+/// and, if `is_trimming` is set, delete two random rows. They grow the database, and make a replica diverge if it uses
+/// node-local random numbers.
+pub fn bulk_statements(bytes: u64, is_trimming: bool) -> Vec<Statement> {
+    let mut statements = vec![make_statement("INSERT INTO bulk(data) VALUES(randomblob(?))", &[bytes])];
     if is_trimming {
         let trim = "DELETE FROM bulk WHERE id IN (SELECT id FROM bulk ORDER BY random() LIMIT 2)";
         statements.push(Statement::new(trim));
@@ -240,8 +247,8 @@ pub fn bulk(bytes: u64, is_trimming: bool) -> Vec<Statement> {
     statements
 }
 
-/// SQL with whole numbers.
-pub fn statement(sql: &str, numbers: &[u64]) -> Statement {
+/// Builds a statement with integer parameters.
+pub fn make_statement(sql: &str, numbers: &[u64]) -> Statement {
     let parameter = |number: &u64| Parameter::positional(Value::Integer(i64::try_from(*number).unwrap_or(i64::MAX)));
     Statement {
         sql: sql.to_owned(),

@@ -1,58 +1,62 @@
-//! Checks request bodies against a second reader, which takes its grammar from serde_json, and writes them and reads
-//! them again.
+//! Fuzzes the request body parser against a reference model built on serde_json, and checks round trips.
 
 mod model;
 
 use command::request::{Parameter, Statement, Value};
 use http::json::reader;
-use http::json::writer::{self, Pretty, Writer};
+use http::json::writer::{self, JsonWriter, Pretty};
 use prost::Message;
 
-use crate::{Meter, bounded};
+use crate::{Meter, with_memory_limit};
 
-/// Reads `data` as the body of a request.
+/// Parses `data` as a request body.
 pub fn run(data: &[u8], meter: &dyn Meter) {
-    let read = bounded(meter, data.len(), || reader::statements(data));
+    let parsed = with_memory_limit(meter, data.len(), || reader::parse_statements(data));
     let text = String::from_utf8_lossy(data);
-    match model::statements(&text) {
-        Some(expected) => assert_eq!(read, expected, "{text}"),
-        None => assert!(read.is_err(), "{text}: {read:?}"),
+    match model::parse_statements(&text) {
+        Some(expected) => assert_eq!(parsed, expected, "{text}"),
+        None => assert!(parsed.is_err(), "{text}: {parsed:?}"),
     }
-    if let Ok(statements) = read {
-        survives_the_log(&statements);
-        survives_json(&statements);
+    if let Ok(statements) = parsed {
+        check_log_round_trip(&statements);
+        check_json_round_trip(&statements);
     }
 }
 
-/// Checks that statements survive the log unchanged.
-fn survives_the_log(statements: &[Statement]) {
+/// Checks that statements round-trip through the log encoding.
+fn check_log_round_trip(statements: &[Statement]) {
     for statement in statements {
         let read = Statement::decode(statement.encode_to_vec().as_slice());
         assert_eq!(read.as_ref(), Ok(statement));
     }
 }
 
-/// Our own writer's JSON is read as what was written, indented or not.
-fn survives_json(statements: &[Statement]) {
+/// Checks that statements round-trip through the JSON writer, with and without indentation.
+fn check_json_round_trip(statements: &[Statement]) {
     for pretty in [Pretty::No, Pretty::Yes] {
-        let mut json = Writer::new(pretty);
+        let mut json = JsonWriter::new(pretty);
         json.begin_array();
-        statements.iter().for_each(|statement| write(&mut json, statement));
+        statements
+            .iter()
+            .for_each(|statement| write_statement(&mut json, statement));
         json.end_array();
         let text = String::from_utf8_lossy(&json.out);
-        let read = reader::statements(&json.out).unwrap_or_else(|error| panic!("{text}: {error}"));
+        let read = reader::parse_statements(&json.out).unwrap_or_else(|error| panic!("{text}: {error}"));
         assert_eq!(read.len(), statements.len(), "{text}");
         for (read, written) in read.iter().zip(statements) {
-            assert!(is_same(read, written), "{read:?} was written as {written:?}: {text}");
+            assert!(
+                is_equivalent_statement(read, written),
+                "{written:?} was read back as {read:?}: {text}"
+            );
         }
     }
 }
 
-fn write(json: &mut Writer, statement: &Statement) {
+fn write_statement(json: &mut JsonWriter, statement: &Statement) {
     json.begin_array();
     json.string(&statement.sql);
     for Parameter { name, value } in &statement.parameters {
-        // A nameless member of an object is a positional value.
+        // Positional parameters are written as bare values, and named parameters as objects.
         if name.is_empty() {
             write_value(json, value.as_ref());
         } else {
@@ -65,12 +69,12 @@ fn write(json: &mut Writer, statement: &Statement) {
     json.end_array();
 }
 
-/// Writes a value as a parameter.
-pub fn write_value(json: &mut Writer, value: Option<&Value>) {
+/// Writes `value` as a JSON statement parameter.
+pub fn write_value(json: &mut JsonWriter, value: Option<&Value>) {
     match value {
         None => json.null(),
         Some(Value::Integer(value)) => json.integer(*value),
-        Some(Value::Real(value)) => json.value(|out| writer::push(out, *value)),
+        Some(Value::Real(value)) => json.value(|out| writer::push_float(out, *value)),
         Some(Value::Text(text)) => json.string(text),
         Some(Value::Blob(bytes)) => {
             json.begin_array();
@@ -80,17 +84,18 @@ pub fn write_value(json: &mut Writer, value: Option<&Value>) {
     }
 }
 
-fn is_same(read: &Statement, written: &Statement) -> bool {
+fn is_equivalent_statement(read: &Statement, written: &Statement) -> bool {
     let mut pairs = read.parameters.iter().zip(&written.parameters);
     read.sql == written.sql
         && read.parameters.len() == written.parameters.len()
         && pairs.all(|(read, written)| {
-            read.name == written.name && is_same_value(read.value.as_ref(), written.value.as_ref())
+            read.name == written.name && is_equivalent_value(read.value.as_ref(), written.value.as_ref())
         })
 }
 
-/// Equal, but that whole doubles are written without a fraction and so read as integers.
-pub fn is_same_value(read: Option<&Value>, written: Option<&Value>) -> bool {
+/// Returns whether `read`, the result of a JSON round trip, is equivalent to the original value `written`. A real such
+/// as `2.0` is written as `2`, so it may be read back as an integer.
+pub fn is_equivalent_value(read: Option<&Value>, written: Option<&Value>) -> bool {
     match (read, written) {
         (Some(Value::Integer(read)), Some(Value::Real(written))) => *read as f64 == *written,
         _ => read == written,

@@ -1,6 +1,6 @@
-//! Reads Go's durations a second way, in doubles.
+//! A reference parser for durations in Go's syntax, such as `1h2m3.5s`. It uses floating-point arithmetic.
 
-/// Units, those first that others are the beginning of.
+/// Unit suffixes and their lengths in nanoseconds. `ms` is listed before `m` so that the longer suffix matches first.
 const UNITS: [(&str, f64); 8] = [
     ("ns", 1.0),
     ("us", 1e3),
@@ -12,42 +12,44 @@ const UNITS: [(&str, f64); 8] = [
     ("h", 3600e9),
 ];
 
-/// Nearer to the end of `i64` than this, doubles cannot tell what fits.
-const NEAR: f64 = 1e12;
+/// Within this distance of `i64::MAX`, floating point is too imprecise to decide whether a value overflows.
+const OVERFLOW_MARGIN_NS: f64 = 1e12;
 
-/// Checks what was read of `text` in nanoseconds.
-pub fn check(text: &str, read: Option<i64>) {
-    let model = nanoseconds(text);
+/// Asserts that `parsed` matches the reference parser's result for `text`. `parsed` is the production parser's result,
+/// in nanoseconds.
+pub fn check_against_model(text: &str, parsed: Option<i64>) {
+    let model = parse_nanoseconds(text);
     if let Some(model) = model
-        && (model.abs() - i64::MAX as f64).abs() < NEAR
+        && (model.abs() - i64::MAX as f64).abs() < OVERFLOW_MARGIN_NS
     {
         return;
     }
-    match (read, model.filter(|ns| ns.abs() < i64::MAX as f64)) {
+    match (parsed, model.filter(|ns| ns.abs() < i64::MAX as f64)) {
         (None, None) => {}
-        (Some(read), Some(model)) => {
-            let error = (read as f64 - model).abs();
+        (Some(parsed), Some(model)) => {
+            let error = (parsed as f64 - model).abs();
             assert!(
-                error <= 1.0 + groups(text) as f64 + model.abs() * 1e-12,
-                "{text}: {read} is not {model}"
+                error <= 1.0 + estimate_component_count(text) as f64 + model.abs() * 1e-12,
+                "{text}: parsed as {parsed} ns, expected {model} ns"
             );
-            let written = http::duration::text_ns(read);
+            let written = http::duration::format_ns(parsed);
             assert_eq!(
                 http::duration::parse_ns(&written),
-                Some(read),
-                "{text} is written {written}"
+                Some(parsed),
+                "{text} was formatted as {written}"
             );
         }
-        (read, model) => panic!("{text}: read as {read:?}, not as {model:?}"),
+        (parsed, model) => panic!("{text}: parsed as {parsed:?}, expected {model:?}"),
     }
 }
 
-/// Each number with its unit is cut to whole nanoseconds.
-fn groups(text: &str) -> usize {
+/// Returns an upper bound on the number of components in `text`, e.g. `1h` and `2m` in `1h2m`. The production parser
+/// truncates each component to whole nanoseconds, so each component can add 1 ns of error.
+fn estimate_component_count(text: &str) -> usize {
     text.chars().filter(|letter| letter.is_alphabetic()).count()
 }
 
-fn nanoseconds(text: &str) -> Option<f64> {
+fn parse_nanoseconds(text: &str) -> Option<f64> {
     let (sign, mut rest) = match text.strip_prefix('-') {
         Some(rest) => (-1.0, rest),
         None => (1.0, text.strip_prefix('+').unwrap_or(text)),

@@ -1,106 +1,116 @@
-//! Checks command lines: words become values, values become words that are read the same, and the whole is resolved or
-//! refused in one line.
+//! Fuzzes command-line parsing. Parsed flags must round-trip, and must resolve to a valid configuration or an error
+//! message.
 
 use quorlited::config::Config;
-use quorlited::flags::{self, Misuse, Parsed, TABLE, Value, default_of};
+use quorlited::flags::{self, ALL_FLAGS, FlagError, FlagValue, ParsedArgs, default_value};
 
-use crate::{Meter, bounded, duration};
+use crate::{Meter, duration, with_memory_limit};
 
-/// Reads `data` as a command line, one word in each line of it.
+/// Parses `data` as a command line with one argument per line.
 pub fn run(data: &[u8], meter: &dyn Meter) {
     let text = String::from_utf8_lossy(data);
-    let words: Vec<String> = text.split('\n').map(str::to_owned).collect();
-    let read = bounded(meter, text.len(), || flags::parse(words.iter().cloned()));
-    match read {
+    let args: Vec<String> = text.split('\n').map(str::to_owned).collect();
+    let result = with_memory_limit(meter, text.len(), || flags::parse(args.iter().cloned()));
+    match result {
         Ok(parsed) => {
-            agrees(&parsed, &words);
-            survives(&parsed);
-            resolves(&parsed);
+            check_against_model(&parsed, &args);
+            check_round_trip(&parsed);
+            check_resolved_config(&parsed);
         }
-        Err(Misuse::Help) => assert!(
-            words.iter().any(|word| word.trim_start_matches('-').starts_with('h')),
-            "{words:?}"
+        Err(FlagError::Help) => assert!(
+            args.iter().any(|word| word.trim_start_matches('-').starts_with('h')),
+            "{args:?}"
         ),
-        Err(Misuse::Usage(line)) => assert!(
-            !line.is_empty() && words.iter().any(|word| is_quoted(&line, word)),
+        Err(FlagError::Usage(line)) => assert!(
+            !line.is_empty() && args.iter().any(|word| mentions_argument(&line, word)),
             "{line}"
         ),
     }
 }
 
-/// A complaint names a word of the line, or the flag in it.
-fn is_quoted(line: &str, word: &str) -> bool {
+/// Returns whether the error message `line` mentions the argument `word` or its flag name.
+fn mentions_argument(line: &str, word: &str) -> bool {
     let name = word.trim_start_matches('-');
     let name = name.split_once('=').map_or(name, |(name, _)| name);
     line.contains(word) || line.contains(&format!("-{name}"))
 }
 
-/// Plain numbers and durations are read as second readers read them; the rest of the line is kept.
-fn agrees(parsed: &Parsed, words: &[String]) {
-    assert!(words.ends_with(&parsed.positional), "{words:?}: {parsed:?}");
-    let given = &words[..words.len() - parsed.positional.len()];
-    for flag in TABLE {
-        let attached = |word: &String| {
+/// Checks numbers and durations against reference parsers, and that positional arguments are preserved.
+fn check_against_model(parsed: &ParsedArgs, args: &[String]) {
+    assert!(args.ends_with(&parsed.positional), "{args:?}: {parsed:?}");
+    let flag_args = &args[..args.len() - parsed.positional.len()];
+    for flag in ALL_FLAGS {
+        let attached_value = |word: &String| {
             let body = word.strip_prefix("--").or_else(|| word.strip_prefix('-'))?;
             body.strip_prefix(flag.name)?.strip_prefix('=').map(str::to_owned)
         };
-        // The last of a flag counts; whether a word is a flag or another's value, only a lone one shows.
-        let [word] = given else {
+        // Check only command lines with a single flag argument. With several, a flag could be overridden by a later
+        // one, or be consumed as another flag's value.
+        let [word] = flag_args else {
             continue;
         };
-        let Some(text) = attached(word) else {
+        let Some(text) = attached_value(word) else {
             continue;
         };
-        match parsed.given(flag.name) {
-            Some(Value::Duration(ns)) => duration::check(&text, Some(*ns)),
-            Some(Value::Int(value)) => assert_eq!(number(&text).unwrap_or(i128::from(*value)), i128::from(*value)),
-            Some(Value::Uint(value)) => assert_eq!(number(&text).unwrap_or(i128::from(*value)), i128::from(*value)),
-            Some(Value::Text(value)) => assert_eq!(*value, text),
-            Some(Value::Bool(value)) => assert_eq!(*value, text == "1" || text.to_lowercase().starts_with('t')),
+        match parsed.explicit_value(flag.name) {
+            Some(FlagValue::Duration(ns)) => duration::check_against_model(&text, Some(*ns)),
+            Some(FlagValue::Int(value)) => {
+                assert_eq!(parse_decimal(&text).unwrap_or(i128::from(*value)), i128::from(*value))
+            }
+            Some(FlagValue::Uint(value)) => {
+                assert_eq!(parse_decimal(&text).unwrap_or(i128::from(*value)), i128::from(*value))
+            }
+            Some(FlagValue::Text(value)) => assert_eq!(*value, text),
+            Some(FlagValue::Bool(value)) => assert_eq!(*value, text == "1" || text.to_lowercase().starts_with('t')),
             None => assert!(text.is_empty(), "{word}"),
         }
     }
 }
 
-/// A plain decimal.
-fn number(text: &str) -> Option<i128> {
+/// Parses a plain decimal integer. Returns `None` for any other syntax, including a leading zero, which may introduce a
+/// hexadecimal, octal or binary number.
+fn parse_decimal(text: &str) -> Option<i128> {
     let digits = text.trim_start_matches(['-', '+']);
     (!digits.starts_with('0') && digits.bytes().all(|byte| byte.is_ascii_digit())).then(|| text.parse().ok())?
 }
 
-/// Checks that parsed flags, written out in full, are read the same.
-fn survives(parsed: &Parsed) {
-    let mut words = Vec::new();
-    for flag in TABLE {
-        if let Some(value) = parsed.given(flag.name) {
-            words.push(format!("--{}={}", flag.name, text(value)));
+/// Checks that formatting the parsed flags and parsing them again gives the same values.
+fn check_round_trip(parsed: &ParsedArgs) {
+    let mut args = Vec::new();
+    for flag in ALL_FLAGS {
+        if let Some(value) = parsed.explicit_value(flag.name) {
+            args.push(format!("--{}={}", flag.name, format_value(value)));
         }
     }
-    words.push("--".to_owned());
-    words.extend(parsed.positional.iter().cloned());
-    let again = flags::parse(words.iter().cloned()).unwrap_or_else(|misuse| panic!("{words:?}: {misuse:?}"));
-    assert_eq!(again.positional, parsed.positional, "{words:?}");
-    for flag in TABLE {
-        assert_eq!(again.given(flag.name), parsed.given(flag.name), "{words:?}");
+    args.push("--".to_owned());
+    args.extend(parsed.positional.iter().cloned());
+    let reparsed = flags::parse(args.iter().cloned()).unwrap_or_else(|error| panic!("{args:?}: {error:?}"));
+    assert_eq!(reparsed.positional, parsed.positional, "{args:?}");
+    for flag in ALL_FLAGS {
+        assert_eq!(
+            reparsed.explicit_value(flag.name),
+            parsed.explicit_value(flag.name),
+            "{args:?}"
+        );
     }
 }
 
-fn text(value: &Value) -> String {
+fn format_value(value: &FlagValue) -> String {
     match value {
-        Value::Bool(value) => value.to_string(),
-        Value::Text(text) => text.clone(),
-        Value::Int(value) => value.to_string(),
-        Value::Uint(value) => value.to_string(),
-        Value::Duration(ns) => http::duration::text_ns(*ns),
+        FlagValue::Bool(value) => value.to_string(),
+        FlagValue::Text(text) => text.clone(),
+        FlagValue::Int(value) => value.to_string(),
+        FlagValue::Uint(value) => value.to_string(),
+        FlagValue::Duration(ns) => http::duration::format_ns(*ns),
     }
 }
 
-/// Checks that a resolved configuration has what the parts of the server rely on.
-fn resolves(parsed: &Parsed) {
-    let config = match Config::resolve(parsed) {
+/// Checks that a resolved configuration satisfies the invariants that the server relies on.
+fn check_resolved_config(parsed: &ParsedArgs) {
+    let config = match Config::from_args(parsed) {
         Ok(config) => config,
-        Err(refused) => {
-            assert!(!refused.to_string().is_empty());
+        Err(error) => {
+            assert!(!error.to_string().is_empty());
             return;
         }
     };
@@ -112,9 +122,9 @@ fn resolves(parsed: &Parsed) {
     assert!(config.service.reads.count_max > 0 && config.http.body_bytes_max > 0);
     assert!(config.service.queue.capacity > 0 && config.service.queue.batch_size > 0);
     assert!(!config.store.name.is_empty() && !config.service.api_url.is_empty());
-    for flag in TABLE {
-        if parsed.given(flag.name).is_none() {
-            let _ = default_of(flag);
+    for flag in ALL_FLAGS {
+        if parsed.explicit_value(flag.name).is_none() {
+            let _ = default_value(flag);
         }
     }
 }

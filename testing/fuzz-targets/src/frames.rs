@@ -1,81 +1,119 @@
-//! Checks what nodes send each other: hellos, frames, and the messages in them.
+//! Fuzzes the protocol between nodes: handshakes, frames and messages.
 //!
 //! ```text
-//!  first byte: which reading of [`READINGS`]      rest: its bytes
+//!  first byte: index into [`DECODERS`]      rest: the decoder's input
 //! ```
 //!
-//! Each message is read through to what the server works with, and written again; what was written is read as the same.
+//! Each message is decoded into the server's types and encoded again. A second round trip must produce the same bytes.
 
 use bytes::{BufMut, Bytes};
-use cluster::message::{Reply, Request};
+use cluster::message::{PeerRequest, PeerResponse};
 use command::entry::Command;
-use net::frame::{self, HEADER_BYTES, HELLO_BYTES, Hello, Splitter};
-use net::{Broken, Channel};
+use net::frame::{self, FrameDecoder, HEADER_BYTES, HELLO_BYTES, Hello};
+use net::{Channel, ConnectionError};
 use prost::Message;
-use store::{MessageKind, reread};
+use store::{MessageKind, reencode};
 
-use crate::{Meter, bounded};
+use crate::{Meter, with_memory_limit};
 
-/// Frames longer than this break the streams of this target.
+/// The frame size limit for this target's streams.
 const FRAME_BYTES_MAX: usize = 1024;
 
-type Reading = fn(&[u8], &dyn Meter);
+type Decoder = fn(&[u8], &dyn Meter);
 
-/// The decoders that the first byte selects; the last one is for every byte beyond. Stored corpora rely on the order.
-pub const READINGS: [Reading; 16] = [
-    hello,
-    stream,
-    damaged,
-    |bytes, meter| message(bytes, meter, |bytes| peers(MessageKind::Open, bytes)),
-    |bytes, meter| message(bytes, meter, |bytes| peers(MessageKind::ControlAsk, bytes)),
-    |bytes, meter| message(bytes, meter, |bytes| peers(MessageKind::ControlAnswer, bytes)),
-    |bytes, meter| message(bytes, meter, |bytes| peers(MessageKind::AppendAsk, bytes)),
-    |bytes, meter| message(bytes, meter, |bytes| peers(MessageKind::StreamAnswer, bytes)),
-    |bytes, meter| message(bytes, meter, |bytes| peers(MessageKind::BulkAsk, bytes)),
-    |bytes, meter| message(bytes, meter, |bytes| peers(MessageKind::SnapshotAnswer, bytes)),
-    |bytes, meter| message(bytes, meter, |bytes| peers(MessageKind::Entry, bytes)),
-    |bytes, meter| message(bytes, meter, |bytes| peers(MessageKind::Vote, bytes)),
-    |bytes, meter| message(bytes, meter, |bytes| peers(MessageKind::Membership, bytes)),
-    |bytes, meter| message(bytes, meter, |bytes| written(Request::decode(bytes).ok()?)),
-    |bytes, meter| message(bytes, meter, |bytes| written(Reply::decode(bytes).ok()?)),
-    |bytes, meter| message(bytes, meter, stored),
+/// The decoders, indexed by the first input byte. An index that is out of range selects the last decoder. Do not
+/// reorder the list, because the saved corpus depends on these indexes.
+pub const DECODERS: [Decoder; 16] = [
+    check_handshake,
+    check_frame_stream,
+    check_corrupt_frame_stream,
+    |bytes, meter| {
+        check_round_trip(bytes, meter, |bytes| {
+            reencode_raft_message(MessageKind::StreamHeader, bytes)
+        })
+    },
+    |bytes, meter| {
+        check_round_trip(bytes, meter, |bytes| {
+            reencode_raft_message(MessageKind::ControlRequest, bytes)
+        })
+    },
+    |bytes, meter| {
+        check_round_trip(bytes, meter, |bytes| {
+            reencode_raft_message(MessageKind::ControlResponse, bytes)
+        })
+    },
+    |bytes, meter| {
+        check_round_trip(bytes, meter, |bytes| {
+            reencode_raft_message(MessageKind::AppendMessage, bytes)
+        })
+    },
+    |bytes, meter| {
+        check_round_trip(bytes, meter, |bytes| {
+            reencode_raft_message(MessageKind::StreamResponse, bytes)
+        })
+    },
+    |bytes, meter| {
+        check_round_trip(bytes, meter, |bytes| {
+            reencode_raft_message(MessageKind::BulkFrame, bytes)
+        })
+    },
+    |bytes, meter| {
+        check_round_trip(bytes, meter, |bytes| {
+            reencode_raft_message(MessageKind::InstallResponse, bytes)
+        })
+    },
+    |bytes, meter| check_round_trip(bytes, meter, |bytes| reencode_raft_message(MessageKind::Entry, bytes)),
+    |bytes, meter| check_round_trip(bytes, meter, |bytes| reencode_raft_message(MessageKind::Vote, bytes)),
+    |bytes, meter| {
+        check_round_trip(bytes, meter, |bytes| {
+            reencode_raft_message(MessageKind::Membership, bytes)
+        })
+    },
+    |bytes, meter| check_round_trip(bytes, meter, |bytes| encode_message(PeerRequest::decode(bytes).ok()?)),
+    |bytes, meter| check_round_trip(bytes, meter, |bytes| encode_message(PeerResponse::decode(bytes).ok()?)),
+    |bytes, meter| check_round_trip(bytes, meter, reencode_stored_records),
 ];
 
-/// Reads `data` as its first byte says.
+/// Passes `data` to the decoder that its first byte selects.
 pub fn run(data: &[u8], meter: &dyn Meter) {
-    if let Some((which, bytes)) = data.split_first() {
-        let which = usize::from(*which).min(READINGS.len() - 1);
-        READINGS[which](bytes, meter);
+    if let Some((selector, bytes)) = data.split_first() {
+        let selector = usize::from(*selector).min(DECODERS.len() - 1);
+        DECODERS[selector](bytes, meter);
     }
 }
 
-fn hello(bytes: &[u8], _: &dyn Meter) {
+fn check_handshake(bytes: &[u8], _: &dyn Meter) {
     let Some(bytes) = bytes.first_chunk::<HELLO_BYTES>() else {
         return;
     };
     if let Ok(hello) = Hello::decode(bytes) {
         let again = Hello::decode(&hello.encode());
         assert!(matches!(again, Ok(again) if again == hello));
-        if let Ok(version) = hello.version() {
+        if let Ok(version) = hello.negotiate_version() {
             assert!((hello.oldest..=hello.newest).contains(&version));
         }
         assert!(hello.channel().is_ok_and(|channel| channel as u8 == hello.channel) || hello.channel().is_err());
     }
 }
 
-/// Any bytes as a stream: what comes out as frames is what went in.
-fn stream(bytes: &[u8], meter: &dyn Meter) {
+/// Splits arbitrary bytes into frames, and checks that re-encoding the frames reproduces the input. The first byte
+/// determines how many bytes are fed to the frame decoder at a time.
+fn check_frame_stream(bytes: &[u8], meter: &dyn Meter) {
     let Some((step, bytes)) = bytes.split_first() else {
         return;
     };
-    let (frames, end) = bounded(meter, bytes.len(), || split(bytes, usize::from(*step)));
-    let written = joined(&frames);
-    assert!(bytes.starts_with(&written), "frames that were never sent");
-    assert!(end.is_err() || written.len() == bytes.len(), "an end within a frame");
+    let (frames, result) = with_memory_limit(meter, bytes.len(), || decode_frames(bytes, usize::from(*step)));
+    let written = encode_frames(&frames);
+    assert!(bytes.starts_with(&written), "received frames that were never sent");
+    assert!(
+        result.is_err() || written.len() == bytes.len(),
+        "truncated frame was not detected"
+    );
 }
 
-/// Frames of our own, with one bit flipped or none: the frames before it come out, and that one never does.
-fn damaged(bytes: &[u8], meter: &dyn Meter) {
+/// Builds a valid frame stream from `bytes`, flips at most one bit in it, and checks that the decoder delivers only the
+/// frames before the corrupt frame.
+fn check_corrupt_frame_stream(bytes: &[u8], meter: &dyn Meter) {
     let [step, low, high, payloads @ ..] = bytes else {
         return;
     };
@@ -86,88 +124,95 @@ fn damaged(bytes: &[u8], meter: &dyn Meter) {
         frames.push(Bytes::copy_from_slice(payload));
         rest = tail;
     }
-    let mut sent = joined(&frames);
+    let mut sent = encode_frames(&frames);
     let bit = usize::from(u16::from_le_bytes([*low, *high]));
-    let place = (bit / 8 < sent.len()).then_some(bit / 8);
-    if let Some(place) = place {
-        sent[place] ^= 1 << (bit % 8);
+    let offset = (bit / 8 < sent.len()).then_some(bit / 8);
+    if let Some(offset) = offset {
+        sent[offset] ^= 1 << (bit % 8);
     }
-    let (came, end) = bounded(meter, sent.len(), || split(&sent, usize::from(*step)));
-    assert!(frames.starts_with(&came), "frames that were never sent");
-    match place {
-        None => assert!(end.is_ok() && came.len() == frames.len(), "{end:?}"),
-        Some(place) => {
-            let whole: usize = came.iter().map(|frame| HEADER_BYTES + frame.len()).sum();
-            assert!(end.is_err() && whole <= place, "a flipped bit passed");
+    let (received, result) = with_memory_limit(meter, sent.len(), || decode_frames(&sent, usize::from(*step)));
+    assert!(frames.starts_with(&received), "received frames that were never sent");
+    match offset {
+        None => assert!(result.is_ok() && received.len() == frames.len(), "{result:?}"),
+        Some(offset) => {
+            let received_bytes: usize = received.iter().map(|frame| HEADER_BYTES + frame.len()).sum();
+            assert!(
+                result.is_err() && received_bytes <= offset,
+                "flipped bit was not detected"
+            );
         }
     }
 }
 
-fn joined(payloads: &[Bytes]) -> Vec<u8> {
+fn encode_frames(payloads: &[Bytes]) -> Vec<u8> {
     let mut bytes = Vec::new();
     for payload in payloads {
-        match frame::header(payload, FRAME_BYTES_MAX) {
+        match frame::encode_header(payload, FRAME_BYTES_MAX) {
             Ok(header) => bytes.extend_from_slice(&header),
-            Err(error) => panic!("write a frame of {} bytes: {error}", payload.len()),
+            Err(error) => panic!("could not encode a frame of {} bytes: {error}", payload.len()),
         }
         bytes.extend_from_slice(payload);
     }
     bytes
 }
 
-/// The frames before the first fault, and the fault. The stream arrives `step` bytes at a time.
-fn split(bytes: &[u8], step: usize) -> (Vec<Bytes>, Result<(), Broken>) {
-    let mut splitter = Splitter::new(FRAME_BYTES_MAX);
+/// Feeds `bytes` to a frame decoder in chunks of `step + 1` bytes. Returns the frames that were decoded before the
+/// first error, together with that error, if any.
+fn decode_frames(bytes: &[u8], step: usize) -> (Vec<Bytes>, Result<(), ConnectionError>) {
+    let mut decoder = FrameDecoder::new(FRAME_BYTES_MAX);
     let mut frames = Vec::new();
-    for piece in bytes.chunks(step + 1) {
-        let room = splitter.room();
-        assert!(room.capacity() - room.len() >= piece.len());
-        room.put_slice(piece);
+    for chunk in bytes.chunks(step + 1) {
+        let buffer = decoder.read_buffer();
+        assert!(buffer.capacity() - buffer.len() >= chunk.len());
+        buffer.put_slice(chunk);
         loop {
-            match splitter.split() {
+            match decoder.next_frame() {
                 Ok(Some(frame)) => frames.push(frame),
                 Ok(None) => break,
-                Err(broken) => return (frames, Err(broken)),
+                Err(error) => return (frames, Err(error)),
             }
         }
     }
-    let end = splitter.finish();
-    (frames, end)
+    let result = decoder.finish();
+    (frames, result)
 }
 
-/// `rewrite` reads a message and writes it again, or says that it is none.
-fn message(bytes: &[u8], meter: &dyn Meter, rewrite: impl Fn(Bytes) -> Option<Bytes>) {
+/// Checks that re-encoding a message is stable, i.e. a second round trip produces the same bytes as the first.
+/// `reencode_message` decodes a message and encodes it again, or returns `None` if the message is invalid.
+fn check_round_trip(bytes: &[u8], meter: &dyn Meter, reencode_message: impl Fn(Bytes) -> Option<Bytes>) {
     let bytes = Bytes::copy_from_slice(bytes);
-    let Some(written) = bounded(meter, bytes.len(), || rewrite(bytes.clone())) else {
+    let Some(written) = with_memory_limit(meter, bytes.len(), || reencode_message(bytes.clone())) else {
         return;
     };
-    let again = rewrite(written.clone());
+    let again = reencode_message(written.clone());
     assert_eq!(
         again.as_ref(),
         Some(&written),
-        "what was read of {bytes:?} is written otherwise the second time"
+        "second round trip of {bytes:?} produced different bytes"
     );
 }
 
-fn peers(kind: MessageKind, bytes: Bytes) -> Option<Bytes> {
-    reread(kind, bytes).ok()
+fn reencode_raft_message(kind: MessageKind, bytes: Bytes) -> Option<Bytes> {
+    reencode(kind, bytes).ok()
 }
 
-/// Decodes what the log and the database store of a request: the command, and the reply that is kept for a retry.
-fn stored(bytes: Bytes) -> Option<Bytes> {
+/// Decodes `bytes` as each of the two records that a write stores on disk. If `bytes` is a valid Raft log command, this
+/// function checks the command's round trip itself. If `bytes` is a valid `WriteReply`, which is stored for retries, it
+/// returns the re-encoded reply for the caller to check.
+fn reencode_stored_records(bytes: Bytes) -> Option<Bytes> {
     if let Ok(command) = Command::from_bytes(bytes.clone()) {
         let written = command.to_bytes();
         let again = Command::from_bytes(written.clone());
         assert_eq!(again.map(|command| command.to_bytes()).ok(), Some(written));
     }
-    written(command::request::WriteReply::decode(bytes).ok()?)
+    encode_message(command::request::WriteReply::decode(bytes).ok()?)
 }
 
-fn written(message: impl Message) -> Option<Bytes> {
+fn encode_message(message: impl Message) -> Option<Bytes> {
     Some(message.encode_to_vec().into())
 }
 
-/// The hello that opens a channel, for the seeds.
-pub fn opening(channel: Channel) -> [u8; HELLO_BYTES] {
+/// Returns the handshake that opens `channel`, for use as a seed.
+pub fn encode_hello(channel: Channel) -> [u8; HELLO_BYTES] {
     Hello::new(channel).encode()
 }

@@ -1,12 +1,12 @@
-//! Defines the fuzz targets: what is read, and what must hold whatever the input.
+//! Fuzz targets: the parsers under test, and the properties that must hold for any input.
 //!
-//! Each target is a function from bytes to nothing that panics when a promise is broken. `fuzz/` lets an engine look for
-//! such bytes, guided by coverage; a test of this crate feeds each target the inputs that were kept. Nothing depends on
-//! this crate but these two.
+//! Each target is a function that takes bytes and panics if a property is violated. `fuzz/` runs the targets under a
+//! coverage-guided fuzzer, and a test in this crate replays the saved corpus. Nothing else depends on this crate.
 //!
-//! Promises of every target:
-//! * No input panics.
-//! * Memory follows the input (D12): reading allocates at most [`BYTES_PER_BYTE`] times its length and a constant.
+//! Every target checks that:
+//! * No input causes a panic.
+//! * Memory use is linear in the input size (D12): at most [`MEMORY_BYTES_PER_INPUT_BYTE`] per input byte, plus a
+//!   constant.
 
 use std::fmt;
 
@@ -20,23 +20,23 @@ mod seeds;
 mod tls;
 mod users;
 
-/// Bytes of memory that a decoder may hold for each byte of its input. The list of parameters needs most: `0,` becomes a value
-/// of 64 bytes, and a vector that grows holds three times its old size.
-pub const BYTES_PER_BYTE: usize = 192;
+/// Bytes of memory that a decoder may use per input byte. Parameter lists are the worst case: the two bytes `0,` become
+/// a 64-byte value, and a growing vector temporarily needs three times its old size.
+pub const MEMORY_BYTES_PER_INPUT_BYTE: usize = 192;
 
-/// Bytes of memory that a decoder may hold besides, mostly for buffers of sockets.
-pub const BYTES_FIXED: usize = 256 * 1024;
+/// Additional memory that a decoder may use regardless of the input, mostly for socket buffers.
+pub const MEMORY_BYTES_FIXED: usize = 256 * 1024;
 
 /// A fuzz target.
 #[derive(Clone, Copy)]
 pub struct Target {
     /// Name of the target and of its corpus.
     pub name: &'static str,
-    /// Drives it.
+    /// Runs the target on one input.
     pub run: fn(&[u8], &dyn Meter),
-    /// Inputs to begin with, from the specification's examples.
+    /// Returns the seed inputs from which the fuzzer starts, such as the examples in the documentation.
     pub seeds: fn() -> Vec<Vec<u8>>,
-    /// Words of its input, which an engine would be long in finding.
+    /// The fuzzer's dictionary: tokens that random mutation would take a long time to discover.
     pub words: &'static [&'static str],
 }
 
@@ -46,69 +46,69 @@ impl fmt::Debug for Target {
     }
 }
 
-/// All of them.
+/// All fuzz targets.
 pub const TARGETS: [Target; 7] = [
     Target {
         name: "body",
         run: body::run,
-        seeds: seeds::body,
-        words: seeds::JSON,
+        seeds: seeds::body_seeds,
+        words: seeds::JSON_DICTIONARY,
     },
     Target {
         name: "query",
         run: params::run,
-        seeds: seeds::query,
-        words: seeds::QUERY,
+        seeds: seeds::query_seeds,
+        words: seeds::QUERY_DICTIONARY,
     },
     Target {
         name: "parameters",
         run: parameters::run,
-        seeds: seeds::parameters,
-        words: seeds::JSON,
+        seeds: seeds::parameter_seeds,
+        words: seeds::JSON_DICTIONARY,
     },
     Target {
         name: "frames",
         run: frames::run,
-        seeds: seeds::frames,
-        words: seeds::FRAMES,
+        seeds: seeds::frame_seeds,
+        words: seeds::FRAMES_DICTIONARY,
     },
     Target {
         name: "flags",
         run: flags::run,
-        seeds: seeds::flags,
-        words: seeds::FLAGS,
+        seeds: seeds::flag_seeds,
+        words: seeds::FLAGS_DICTIONARY,
     },
     Target {
         name: "tls",
         run: tls::run,
         seeds: tls::seeds,
-        words: tls::WORDS,
+        words: tls::DICTIONARY,
     },
     Target {
         name: "users",
         run: users::run,
         seeds: users::seeds,
-        words: users::WORDS,
+        words: users::DICTIONARY,
     },
 ];
 
-/// Measures memory, for engines that can.
+/// Measures peak memory use. An implementation may report zero if its fuzzing engine cannot measure memory.
 pub trait Meter {
-    /// Begins to measure.
+    /// Starts a measurement.
     fn start(&self);
-    /// Most bytes that were held at a time since then, above what was held at [`Self::start`].
+    /// Returns the peak number of allocated bytes since [`Self::start`], relative to the amount allocated at that time.
     fn peak(&self) -> usize;
 }
 
-/// Does `work`, which reads `input_bytes` of input, within its memory.
-fn bounded<T>(meter: &dyn Meter, input_bytes: usize, work: impl FnOnce() -> T) -> T {
-    let bytes_max = BYTES_FIXED + BYTES_PER_BYTE * input_bytes;
+/// Runs `decode`, and asserts that its peak memory use stays within the limit for an input of `input_bytes` bytes.
+fn with_memory_limit<T>(meter: &dyn Meter, input_bytes: usize, decode: impl FnOnce() -> T) -> T {
+    let bytes_max = MEMORY_BYTES_FIXED + MEMORY_BYTES_PER_INPUT_BYTE * input_bytes;
     meter.start();
-    let done = work();
+    let result = decode();
     let bytes = meter.peak();
     assert!(
         bytes <= bytes_max,
-        "{bytes} bytes of memory for {input_bytes} bytes of input, where {bytes_max} are the limit"
+        "used {bytes} bytes of memory for {input_bytes} bytes of input; the limit is {bytes_max}"
     );
-    done
+    result
 }

@@ -1,116 +1,120 @@
-//! Checks parameters: from JSON through real SQLite, which must show each value where the rules put it, and back to
-//! JSON.
+//! Fuzzes parameter binding. Parameters are parsed from JSON, bound in SQLite, compared with a model of the binding
+//! rules, and written back to JSON.
 //!
-//! ```text
-//!  first byte: which text of [`TEXTS`]      rest: the items behind it, as in ["text", ITEMS]
-//! ```
+//! The first input byte selects an SQL string from [`TEMPLATES`]. The remaining bytes are the comma-separated JSON
+//! parameters that follow the SQL string in the request body, e.g. `1,"a"` in `[["SELECT ?, ?",1,"a"]]`.
 
 use std::cell::OnceCell;
 use std::ops::ControlFlow;
 
 use command::request::{Cell, Parameter, Statement, Value};
-use command::rows::{CellRef, Columns, End, RowSink};
+use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use http::json::reader;
-use http::json::results::{Form, Results, Style, Tail};
+use http::json::results::{ElementShape, ResponseStyle, ResponseTail, ResultsWriter};
 use rusqlite::Connection;
-use sqlite::write::values::{Bindings, Got, NO_VALUES};
-use sqlite::{CachedConnection, StatementError, Step};
+use sqlite::write::values::{Bindings, NO_VALUES_HINT, ReportedCount};
+use sqlite::{CachedConnection, SqlError, StepStatus};
 
-use crate::body::is_same_value;
-use crate::{Meter, bounded};
+use crate::body::is_equivalent_value;
+use crate::{Meter, with_memory_limit};
 
-/// A text and, for each of its statements, the parameters that it shows: their names, or none.
-struct Text {
+/// An SQL string and, for each of its statements, the names of the parameters that the statement selects. Positional
+/// parameters have empty names.
+struct Template {
     sql: &'static str,
     statements: &'static [&'static [&'static str]],
 }
 
-const TEXTS: [Text; 7] = [
-    Text {
+const TEMPLATES: [Template; 7] = [
+    Template {
         sql: "SELECT ?",
         statements: &[&[""]],
     },
-    Text {
+    Template {
         sql: "SELECT ?, ?, ?",
         statements: &[&["", "", ""]],
     },
-    Text {
+    Template {
         sql: "SELECT :a",
         statements: &[&[":a"]],
     },
-    Text {
+    Template {
         sql: "SELECT :a, @b, $c",
         statements: &[&[":a", "@b", "$c"]],
     },
-    Text {
+    Template {
         sql: "SELECT :a, ?, @a, $é",
         statements: &[&[":a", "", "@a", "$é"]],
     },
-    Text {
+    Template {
         sql: "SELECT ?; SELECT :a, ?; SELECT $b",
         statements: &[&[""], &[":a", ""], &["$b"]],
     },
-    Text {
+    Template {
         sql: "SELECT 1; SELECT @a",
         statements: &[&[], &["@a"]],
     },
 ];
 
-/// Statements that the session keeps prepared.
-const KEPT_MAX: usize = 16;
+/// Size of the prepared statement cache.
+const STATEMENT_CACHE_SIZE: usize = 16;
 
 thread_local! {
-    static SESSION: OnceCell<CachedConnection> = const { OnceCell::new() };
+    static CONNECTION: OnceCell<CachedConnection> = const { OnceCell::new() };
 }
 
-/// Reads `data` as the items behind a text, and binds them.
+/// Parses `data` as the parameters of a template, and binds them.
 pub fn run(data: &[u8], meter: &dyn Meter) {
-    let Some((which, items)) = data.split_first() else {
+    let Some((selector, items)) = data.split_first() else {
         return;
     };
-    let text = &TEXTS[usize::from(*which) % TEXTS.len()];
-    let json = [format!("[[\"{}\",", text.sql).as_bytes(), items, b"]]"].concat();
-    let read = bounded(meter, json.len(), || reader::statements(&json));
-    let Ok([statement]) = read.as_deref() else {
+    let template = &TEMPLATES[usize::from(*selector) % TEMPLATES.len()];
+    let json = [format!("[[\"{}\",", template.sql).as_bytes(), items, b"]]"].concat();
+    let parsed = with_memory_limit(meter, json.len(), || reader::parse_statements(&json));
+    let Ok([statement]) = parsed.as_deref() else {
         return;
     };
-    assert_eq!(statement.sql, text.sql);
-    for got in [Got::Left, Got::Supplied] {
-        let shown = SESSION.with(|session| {
-            let session = session.get_or_init(|| match Connection::open_in_memory() {
-                Ok(connection) => CachedConnection::new(connection, KEPT_MAX),
-                Err(error) => panic!("open a database in memory: {error}"),
+    assert_eq!(statement.sql, template.sql);
+    for reported_count in [ReportedCount::Remaining, ReportedCount::Supplied] {
+        let actual = CONNECTION.with(|cached| {
+            let cached = cached.get_or_init(|| match Connection::open_in_memory() {
+                Ok(connection) => CachedConnection::new(connection, STATEMENT_CACHE_SIZE),
+                Err(error) => panic!("could not open in-memory database: {error}"),
             });
-            execute(session, statement, got)
+            bind_and_execute(cached, statement, reported_count)
         });
-        let expected = expect(text, &statement.parameters, got);
-        match (&shown, &expected) {
-            (Ok(shown), Ok(expected)) => {
-                assert_eq!(shown, expected, "{statement:?}");
-                shown.iter().for_each(|row| survives(row));
+        let expected = expected_rows(template, &statement.parameters, reported_count);
+        match (&actual, &expected) {
+            (Ok(actual), Ok(expected)) => {
+                assert_eq!(actual, expected, "{statement:?}");
+                actual.iter().for_each(|row| check_round_trip(row));
             }
-            (Err(shown), Err(expected)) => assert_eq!(shown.to_string(), *expected, "{statement:?}"),
-            _ => panic!("{statement:?}: {shown:?} where {expected:?} was to be shown"),
+            (Err(actual), Err(expected)) => assert_eq!(actual.to_string(), *expected, "{statement:?}"),
+            _ => panic!("{statement:?}: got {actual:?}, expected {expected:?}"),
         }
     }
 }
 
-/// Runs every statement of the text; the row of each.
-fn execute(session: &CachedConnection, statement: &Statement, got: Got) -> Result<Vec<Vec<Cell>>, StatementError> {
-    let mut bindings = Bindings::new(&statement.parameters, got)?;
+/// Runs every statement in the SQL string, and returns one row per statement.
+fn bind_and_execute(
+    connection: &CachedConnection,
+    statement: &Statement,
+    reported_count: ReportedCount,
+) -> Result<Vec<Vec<Cell>>, SqlError> {
+    let mut bindings = Bindings::new(&statement.parameters, reported_count)?;
     let mut rows = Vec::new();
     let mut rest = statement.sql.as_str();
-    while let (Some(mut prepared), tail) = session.prepare(rest)? {
+    while let (Some(mut prepared), tail) = connection.prepare(rest)? {
         let mut execution = prepared.begin();
         bindings.bind(&mut execution)?;
-        assert_eq!(execution.step()?, Step::Row);
-        rows.push(execution.row()?.iter().map(owned).collect());
+        assert_eq!(execution.step()?, StepStatus::Row);
+        rows.push(execution.row()?.iter().map(to_owned_cell).collect());
         rest = tail;
     }
     Ok(rows)
 }
 
-fn owned(cell: &CellRef<'_>) -> Cell {
+fn to_owned_cell(cell: &CellRef<'_>) -> Cell {
     let value = match *cell {
         CellRef::Null => None,
         CellRef::Integer(value) => Some(Value::Integer(value)),
@@ -121,109 +125,115 @@ fn owned(cell: &CellRef<'_>) -> Cell {
     Cell { value }
 }
 
-/// The rows by the rules of docs/reference/http-api.md, "Statements", or the text of the error.
-fn expect(text: &Text, values: &[Parameter], got: Got) -> Result<Vec<Vec<Cell>>, String> {
-    let begins_badly = |value: &&Parameter| !value.name.is_empty() && !value.name.starts_with(char::is_alphabetic);
-    if let Some(bad) = values.iter().find(begins_badly) {
-        return Err(format!("name {:?} does not begin with a letter", bad.name));
+/// Returns the rows or the error message expected under the rules in docs/reference/http-api.md, "Statements".
+fn expected_rows(template: &Template, values: &[Parameter], got: ReportedCount) -> Result<Vec<Vec<Cell>>, String> {
+    let has_invalid_name = |value: &&Parameter| !value.name.is_empty() && !value.name.starts_with(char::is_alphabetic);
+    if let Some(invalid) = values.iter().find(has_invalid_name) {
+        return Err(format!("name {:?} does not begin with a letter", invalid.name));
     }
     let mut rows = Vec::new();
-    let mut taken = 0;
-    for parameters in text.statements {
-        let (wanted, left) = (parameters.len(), values.len() - taken);
-        if left < wanted {
-            let got = if got == Got::Left { left } else { values.len() };
-            let advice = if values.is_empty() { NO_VALUES } else { "" };
+    let mut consumed = 0;
+    for parameters in template.statements {
+        let (required, remaining) = (parameters.len(), values.len() - consumed);
+        if remaining < required {
+            let got = if got == ReportedCount::Remaining {
+                remaining
+            } else {
+                values.len()
+            };
+            let hint = if values.is_empty() { NO_VALUES_HINT } else { "" };
             return Err(format!(
-                "not enough args to execute query: want {wanted} got {got}{advice}"
+                "not enough args to execute query: want {required} got {got}{hint}"
             ));
         }
-        rows.push(row(parameters, values, taken)?);
-        taken += wanted;
+        rows.push(expected_row(parameters, values, consumed)?);
+        consumed += required;
     }
     Ok(rows)
 }
 
-/// Each parameter's value is the last that was offered to it: those of the window first, then the named ones around it. One
-/// without a value is an error.
-fn row(parameters: &[&str], values: &[Parameter], taken: usize) -> Result<Vec<Cell>, String> {
+/// Returns the expected row of a statement with the given `parameters`, after earlier statements have consumed the
+/// first `consumed` values.
+///
+/// The statement's window is the next `parameters.len()` values. The candidates for binding are the values in that
+/// window, followed by the named values outside it. Each parameter takes the last matching candidate. A parameter
+/// without a match is an error.
+fn expected_row(parameters: &[&str], values: &[Parameter], consumed: usize) -> Result<Vec<Cell>, String> {
     if parameters.is_empty() {
         return Ok(vec![Cell {
             value: Some(Value::Integer(1)),
         }]);
     }
-    let window = taken..taken + parameters.len();
+    let window = consumed..consumed + parameters.len();
     let is_inside = |(at, _): &(usize, &Parameter)| window.contains(at);
     let numbered = || values.iter().enumerate();
-    let offered: Vec<(usize, &Parameter)> = numbered()
+    let candidates: Vec<(usize, &Parameter)> = numbered()
         .filter(is_inside)
         .chain(numbered().filter(|value| !is_inside(value) && !value.1.name.is_empty()))
         .collect();
-    let shown = parameters.iter().enumerate().map(|(place, parameter)| {
-        let suits = |(at, value): &&(usize, &Parameter)| {
+    let cells = parameters.iter().enumerate().map(|(position, parameter)| {
+        let is_match = |(at, value): &&(usize, &Parameter)| {
             if value.name.is_empty() {
-                *at == taken + place
+                *at == consumed + position
             } else {
                 parameter.strip_prefix([':', '@', '$']) == Some(&value.name)
             }
         };
-        match offered.iter().rev().find(suits) {
+        match candidates.iter().rev().find(is_match) {
             Some((_, value)) => Ok(Cell {
                 value: value.value.clone(),
             }),
             None if parameter.is_empty() => Err(format!(
-                "parameter {} has no value: values without a name go before named ones",
-                place + 1
+                "parameter {} has no value: positional values must come before named values",
+                position + 1
             )),
-            None => Err(format!(
-                "parameter {parameter} has no value: send null if NULL is meant"
-            )),
+            None => Err(format!("parameter {parameter} has no value: send null to bind NULL")),
         }
     });
-    shown.collect()
+    cells.collect()
 }
 
-/// A row that is answered as JSON, with BLOBs as arrays, can be sent back as parameters.
-fn survives(row: &[Cell]) {
-    let style = Style {
+/// Checks that a row returned as JSON, with BLOBs as arrays, can be sent back as parameters.
+fn check_round_trip(row: &[Cell]) {
+    let style = ResponseStyle {
         blob_array: true,
-        ..Style::default()
+        ..ResponseStyle::default()
     };
-    let mut results = Results::new(style, Form::Query);
+    let mut results = ResultsWriter::new(style, ElementShape::Query);
     let columns = Columns {
         names: (0..row.len()).map(|at| at.to_string()).collect(),
-        // Without a declared type BLOBs are shown as text.
+        // Without a declared type, BLOBs are rendered as text.
         types: vec!["blob".to_owned(); row.len()],
         tables: Vec::new(),
     };
     let cells: Vec<CellRef<'_>> = row.iter().map(CellRef::from).collect();
-    let mut went = results.columns(&columns);
-    if went.is_continue() {
-        went = results.row(&cells);
+    let mut flow = results.columns(&columns);
+    if flow.is_continue() {
+        flow = results.row(&cells);
     }
-    if went.is_continue() {
-        went = results.end(End::Complete, std::time::Duration::ZERO);
+    if flow.is_continue() {
+        flow = results.end(ResultEnd::Complete, std::time::Duration::ZERO);
     }
-    assert_eq!(went, ControlFlow::Continue(()));
-    let Ok(json) = results.finish(&Tail::default()) else {
-        panic!("{row:?} has no JSON");
+    assert_eq!(flow, ControlFlow::Continue(()));
+    let Ok(json) = results.finish(&ResponseTail::default()) else {
+        panic!("could not serialize {row:?} as JSON");
     };
     let text = String::from_utf8_lossy(&json);
     let values = text
         .split_once("\"values\":[[")
         .and_then(|(_, rest)| rest.strip_suffix("]]}]}"));
     let Some(values) = values else {
-        panic!("{row:?} is answered as {text}");
+        panic!("unexpected JSON for {row:?}: {text}");
     };
-    let again = reader::statements(format!("[[\"\",{values}]]").as_bytes());
+    let again = reader::parse_statements(format!("[[\"\",{values}]]").as_bytes());
     let Ok([again]) = again.as_deref() else {
-        panic!("{text} cannot be sent back: {again:?}");
+        panic!("could not parse {text} as parameters: {again:?}");
     };
     assert_eq!(again.parameters.len(), row.len(), "{text}");
     for (read, written) in again.parameters.iter().zip(row) {
         assert!(
-            is_same_value(read.value.as_ref(), written.value.as_ref()),
-            "{written:?} came back as {read:?}: {text}"
+            is_equivalent_value(read.value.as_ref(), written.value.as_ref()),
+            "{written:?} was read back as {read:?}: {text}"
         );
     }
 }

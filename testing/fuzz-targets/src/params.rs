@@ -1,46 +1,46 @@
-//! Checks query strings against `form_urlencoded`, and writes them and reads them again.
+//! Fuzzes the query string parser against `form_urlencoded`, and checks round trips.
 
 use std::collections::BTreeMap;
 
 use http::duration::parse_ns;
-use http::request::{Invalid, Params};
+use http::request::{ParamError, Params};
 
-use crate::{Meter, bounded, duration};
+use crate::{Meter, duration, with_memory_limit};
 
-const DURATIONS: [&str; 4] = ["timeout", "freshness", "db_timeout", "linearizable_timeout"];
+const DURATION_PARAMS: [&str; 4] = ["timeout", "freshness", "db_timeout", "linearizable_timeout"];
 
-/// Reads `data` as what follows the `?`.
+/// Parses `data` as a query string, without the leading `?`.
 pub fn run(data: &[u8], meter: &dyn Meter) {
     let query = String::from_utf8_lossy(data);
-    let read = bounded(meter, query.len(), || Params::parse(&query));
+    let parsed = with_memory_limit(meter, query.len(), || Params::parse(&query));
     let mut model: BTreeMap<String, String> = BTreeMap::new();
     for (key, value) in form_urlencoded::parse(query.as_bytes()) {
         model.entry(key.into_owned()).or_insert_with(|| value.into_owned());
     }
-    if let Some(expected) = unreadable(&query) {
-        assert_eq!(read.err(), Some(expected), "{query}");
+    if let Some(expected) = expected_syntax_error(&query) {
+        assert_eq!(parsed.err(), Some(expected), "{query}");
         return;
     }
-    for name in DURATIONS {
+    for name in DURATION_PARAMS {
         if let Some(text) = model.get(name) {
-            duration::check(text, parse_ns(text));
+            duration::check_against_model(text, parse_ns(text));
         }
     }
-    match read {
+    match parsed {
         Ok(params) => {
-            agrees(&params, &model);
-            answers_every_question(&params);
+            check_against_model(&params, &model);
+            check_accessors(&params);
         }
-        Err(refused) => assert!(deserves(&refused, &model), "{query}: {refused}"),
+        Err(error) => assert!(is_expected_error(&error, &model), "{query}: {error}"),
     }
-    survives(&model);
+    check_round_trip(&model);
 }
 
-/// The first semicolon, or `%` without two digits.
-fn unreadable(query: &str) -> Option<Invalid> {
+/// Returns the expected error for the first semicolon or invalid percent escape, if there is one.
+fn expected_syntax_error(query: &str) -> Option<ParamError> {
     for pair in query.split('&') {
         if pair.contains(';') {
-            return Some(Invalid::Semicolon);
+            return Some(ParamError::Semicolon);
         }
         let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
         let escapes = [key, value].into_iter().flat_map(|part| {
@@ -51,22 +51,22 @@ fn unreadable(query: &str) -> Option<Invalid> {
         for escape in escapes {
             let escape = String::from_utf8_lossy(escape).into_owned();
             if escape.len() != 3 || !escape[1..].bytes().all(|byte| byte.is_ascii_hexdigit()) {
-                return Some(Invalid::Escape(escape));
+                return Some(ParamError::Escape(escape));
             }
         }
     }
     None
 }
 
-fn agrees(params: &Params, model: &BTreeMap<String, String>) {
+fn check_against_model(params: &Params, model: &BTreeMap<String, String>) {
     for (key, value) in model {
         assert_eq!(params.text(key).as_deref(), Some(value.as_str()), "{key}");
-        assert!(params.flag(key), "{key}");
+        assert!(params.has_flag(key), "{key}");
     }
-    for name in DURATIONS {
-        assert_eq!(params.flag(name), model.contains_key(name), "{name}");
+    for name in DURATION_PARAMS {
+        assert_eq!(params.has_flag(name), model.contains_key(name), "{name}");
     }
-    assert!(!params.flag("freshness_strict") || params.flag("freshness"));
+    assert!(!params.has_flag("freshness_strict") || params.has_flag("freshness"));
     assert!(params.bytes("q").is_none_or(|q| !q.is_empty()));
     let style = params.style();
     for (name, is_set) in [
@@ -83,7 +83,7 @@ fn agrees(params: &Params, model: &BTreeMap<String, String>) {
     assert_eq!(min_index, Ok(params.min_index()));
 }
 
-fn answers_every_question(params: &Params) {
+fn check_accessors(params: &Params) {
     assert!(params.timeout() <= std::time::Duration::from_nanos(i64::MAX as u64));
     assert!(params.db_timeout().is_none_or(|timeout| !timeout.is_zero()));
     assert!(!params.linearizable_timeout().is_zero());
@@ -92,26 +92,28 @@ fn answers_every_question(params: &Params) {
     let _ = (params.level(), params.index(), params.atomic());
 }
 
-fn deserves(refused: &Invalid, model: &BTreeMap<String, String>) -> bool {
+/// Returns whether the parameters in `model` really have the problem that `error` reports.
+fn is_expected_error(error: &ParamError, model: &BTreeMap<String, String>) -> bool {
     let text = |name: &str| model.get(name).map(String::as_str);
-    match refused {
-        Invalid::Escape(_) | Invalid::Semicolon => false,
-        Invalid::Strict => text("freshness_strict").is_some() && text("freshness").is_none(),
-        Invalid::Duration(name) => text(name).is_some_and(|text| parse_ns(text).is_none()),
-        Invalid::Integer("min_index") => text("min_index").is_some_and(|text| text.parse::<u64>().is_err()),
-        Invalid::Integer(name) => text(name).is_some_and(|text| text.parse::<i64>().is_err()),
-        Invalid::Query => text("q") == Some(""),
-        Invalid::Level(level) => {
+    match error {
+        ParamError::Escape(_) | ParamError::Semicolon => false,
+        ParamError::StrictWithoutFreshness => text("freshness_strict").is_some() && text("freshness").is_none(),
+        ParamError::Duration(name) => text(name).is_some_and(|text| parse_ns(text).is_none()),
+        ParamError::Integer("min_index") => text("min_index").is_some_and(|text| text.parse::<u64>().is_err()),
+        ParamError::Integer(name) => text(name).is_some_and(|text| text.parse::<i64>().is_err()),
+        ParamError::EmptyQuery => text("q") == Some(""),
+        ParamError::Level(level) => {
             !["", "none", "weak", "linearizable", "strong", "auto"].contains(&level.to_lowercase().as_str())
         }
-        Invalid::Boolean(name) => text(name).is_some_and(|text| {
+        ParamError::Boolean(name) => text(name).is_some_and(|text| {
             !["", "0", "1", "t", "f", "true", "false"].contains(&text.to_lowercase().as_str()) || text.len() > 1
         }),
     }
 }
 
-/// Checks that the output of another encoder is read, under names without a meaning.
-fn survives(model: &BTreeMap<String, String>) {
+/// Checks that a query string written by `form_urlencoded` is parsed correctly. Each key is prefixed with `x` so that
+/// it never names a known parameter. Otherwise, the parser would validate the value and might reject it.
+fn check_round_trip(model: &BTreeMap<String, String>) {
     let mut query = form_urlencoded::Serializer::new(String::new());
     for (key, value) in model {
         query.append_pair(&format!("x{key}"), value);

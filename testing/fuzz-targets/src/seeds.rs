@@ -1,29 +1,33 @@
-//! Lists the first inputs of each target: the documented examples, and one of each kind of message.
+//! Seed inputs and dictionaries for the fuzz targets: the documented examples, and one message of each type.
 
 use std::collections::BTreeMap;
 
 use cluster::message::{
-    Answer, Ask, Attempt, Cancel, Content, Describe, Join, Notify, Piece, Release, Reply, Request, Tell,
+    BootstrapAttempt, CancelRequest, DescribeRequest, Fragment, JoinRequest, NotifyRequest, PayloadKind, PeerRequest,
+    PeerRequestKind, PeerResponse, PeerResponseKind, ReleaseRequest, ResponseHead,
 };
 use cluster::secret::SecretRecord;
 use command::entry::{
-    AbortTransaction, Action, Chunk, Command, Extension, Form, Load, Settings, SettingsChange, Skip, Transaction,
-    TransactionStatement,
+    AbortTransaction, ClusterSettings, Command, CommandAction, ExtensionId, LoadChunk, LoadEntry, LoadFormat,
+    SettingsChange, SkipEntry, TransactionCommit, TransactionStatement,
 };
 use command::request::{
-    Cell, Changes, ClientKey, ForwardKey, Key, KeyOrigin, Kind, OutcomeKind, Parameter, Row, Rows, Statement,
-    StatementResult, Value, WriteRequest,
+    Cell, ClientKey, ForwardKey, IdempotencyKey, KeyOrigin, OutcomeKind, Parameter, RequestKind, ResultSet, Row,
+    Statement, StatementResult, Value, WriteCounters, WriteRequest,
 };
 use net::{Channel, frame};
 use prost::Message;
-use quorlited::flags::TABLE;
-use service::operation::{self, Backup, ForwardedRequest, LoadChunk, Operation, Read, Remove, Sql, StepDown};
-use service::route::{Description, PeerRecord};
+use quorlited::flags::ALL_FLAGS;
+use service::operation::{
+    self, BackupRequest, ForwardedRequest, LoadChunkRequest, Operation, ReadConsistency, RemoveNodeRequest, SqlRequest,
+    StepDownRequest,
+};
+use service::route::{NodeDescription, PeerRecord};
 
-use crate::frames::opening;
+use crate::frames::encode_hello;
 
-/// Pieces of JSON.
-pub const JSON: &[&str] = &[
+/// Dictionary tokens for JSON.
+pub const JSON_DICTIONARY: &[&str] = &[
     "[",
     "]",
     "{",
@@ -55,8 +59,8 @@ pub const JSON: &[&str] = &[
     "[0,255]",
 ];
 
-/// Pieces of query strings.
-pub const QUERY: &[&str] = &[
+/// Dictionary tokens for query strings.
+pub const QUERY_DICTIONARY: &[&str] = &[
     "&",
     "=",
     ";",
@@ -95,8 +99,8 @@ pub const QUERY: &[&str] = &[
     "9223372036854775807ns",
 ];
 
-/// Pieces of command lines; the names of the flags come from their table.
-pub const FLAGS: &[&str] = &[
+/// Dictionary tokens for command lines. Only some flag names are listed, because the seeds already cover every flag.
+pub const FLAGS_DICTIONARY: &[&str] = &[
     "\n",
     "-",
     "--",
@@ -138,8 +142,8 @@ pub const FLAGS: &[&str] = &[
     "-auto-restore=",
 ];
 
-/// Pieces of frames and messages.
-pub const FRAMES: &[&str] = &[
+/// Dictionary tokens for frames and messages.
+pub const FRAMES_DICTIONARY: &[&str] = &[
     "QRLT",
     "\\x0a\\x00",
     "\\x12\\x00",
@@ -148,12 +152,13 @@ pub const FRAMES: &[&str] = &[
     "\\x7a\\x00",
 ];
 
-/// Bytes of the frames that the seeds flip a bit in: three heads of eight, and two payloads.
-const FLIPPED_BYTES: u8 = 3 * 8 + 5 + 8;
+/// Length of the three-frame stream in which the seeds flip bits: three 8-byte headers, and payloads of 5, 0 and 8
+/// bytes.
+const CORRUPT_STREAM_BYTES: u8 = 3 * 8 + 5 + 8;
 
-/// Bodies.
-pub fn body() -> Vec<Vec<u8>> {
-    texts(&[
+/// Returns the seeds for the `body` target: JSON request bodies.
+pub fn body_seeds() -> Vec<Vec<u8>> {
+    to_byte_strings(&[
         r#"["CREATE TABLE pet (id INTEGER PRIMARY KEY, nick TEXT, weight REAL, pic BLOB)",
  ["INSERT INTO pet(nick, weight) VALUES(?, ?)", "Momo", 4.25],
  ["INSERT INTO pet(nick, weight) VALUES(:n, :w)", {"n": "Rex", "w": null}],
@@ -178,9 +183,9 @@ pub fn body() -> Vec<Vec<u8>> {
     ])
 }
 
-/// Query strings.
-pub fn query() -> Vec<Vec<u8>> {
-    texts(&[
+/// Returns the seeds for the `query` target: URL query strings.
+pub fn query_seeds() -> Vec<Vec<u8>> {
+    to_byte_strings(&[
         "level=strong&q=SELECT%20*%20FROM+pet&pretty&timings",
         "fmt=sql&tables=a,b&compress",
         "associative&level=none&freshness=1s&freshness_strict",
@@ -204,8 +209,8 @@ pub fn query() -> Vec<Vec<u8>> {
     ])
 }
 
-/// A text's number, then items.
-pub fn parameters() -> Vec<Vec<u8>> {
+/// Returns the seeds for the `parameters` target: a template index followed by JSON parameters.
+pub fn parameter_seeds() -> Vec<Vec<u8>> {
     let items = [
         (0, "\"Momo\""),
         (0, "[137,80,78,71]"),
@@ -222,13 +227,13 @@ pub fn parameters() -> Vec<Vec<u8>> {
     ];
     items
         .iter()
-        .map(|(which, items)| [&[*which], items.as_bytes()].concat())
+        .map(|(selector, items)| [&[*selector], items.as_bytes()].concat())
         .collect()
 }
 
-/// Command lines.
-pub fn flags() -> Vec<Vec<u8>> {
-    let mut lines = texts(&[
+/// Returns the seeds for the `flags` target: command lines with one argument per line.
+pub fn flag_seeds() -> Vec<Vec<u8>> {
+    let mut lines = to_byte_strings(&[
         "data",
         "-http-addr=localhost:4001\n-raft-addr\nlocalhost:4002\ndata",
         "--node-id=n1\n-http-addr\n:4001\n-http-adv-addr=h:4001\n-raft-addr=:4002\n-raft-adv-addr=h:4002\ndata",
@@ -249,15 +254,15 @@ pub fn flags() -> Vec<Vec<u8>> {
         "-raft-snap",
     ]);
     lines.extend(
-        TABLE
+        ALL_FLAGS
             .iter()
             .map(|flag| format!("-{}={}\ndata", flag.name, flag.default).into_bytes()),
     );
     lines
 }
 
-/// A reading's number, then bytes.
-pub fn frames() -> Vec<Vec<u8>> {
+/// Returns the seeds for the `frames` target: a decoder index followed by that decoder's input.
+pub fn frame_seeds() -> Vec<Vec<u8>> {
     let mut frames: Vec<Vec<u8>> = Vec::new();
     for channel in [
         Channel::Control,
@@ -266,125 +271,139 @@ pub fn frames() -> Vec<Vec<u8>> {
         Channel::Service,
         Channel::Admission,
     ] {
-        frames.push([&[0], &opening(channel)[..]].concat());
+        frames.push([&[0], &encode_hello(channel)[..]].concat());
     }
-    let header = frame::header(b"frame", 8).unwrap_or_default();
+    let header = frame::encode_header(b"frame", 8).unwrap_or_default();
     frames.push([&[1, 3], &header[..], b"frame", &header[..], b"frame", &header[..7]].concat());
     frames.push(b"\x02\x10\xff\xff\x05frame\x00\x03abc".to_vec());
-    // A bit of each byte of two frames and an empty one.
-    frames.extend((0..FLIPPED_BYTES).map(|byte| {
+    // Add one seed for each byte of a three-frame stream, with one bit of that byte flipped. The second frame is empty.
+    frames.extend((0..CORRUPT_STREAM_BYTES).map(|byte| {
         let bit = (u16::from(byte) * 8 + u16::from(byte % 8)).to_le_bytes();
         [b"\x02\x02", &bit[..], b"\x05frame\x00\x08abcdefgh"].concat()
     }));
-    frames.extend(peers());
-    frames.extend(asks().map(|ask| [&[13], &Request::frame(7, ask)[..]].concat()));
-    frames.extend(tells().map(|tell| [&[14], &Reply::frame(0, tell)[..]].concat()));
-    frames.extend(commands().map(|command| [&[15], &command.to_bytes()[..]].concat()));
-    frames.extend(commands().map(|command| [&[10, 2], &command.to_bytes()[..]].concat()));
-    frames.push([&[15], &reply().encode_to_vec()[..]].concat());
+    frames.extend(sample_raft_messages());
+    frames.extend(sample_peer_requests().map(|request| [&[13], &PeerRequest::encode_frame(7, request)[..]].concat()));
+    frames
+        .extend(sample_peer_responses().map(|response| [&[14], &PeerResponse::encode_frame(0, response)[..]].concat()));
+    frames.extend(sample_commands().map(|command| [&[15], &command.to_bytes()[..]].concat()));
+    frames.extend(sample_commands().map(|command| [&[10, 2], &command.to_bytes()[..]].concat()));
+    frames.push([&[15], &sample_write_reply().encode_to_vec()[..]].concat());
     frames
 }
 
-/// The messages of consensus, whose types are its own: their fields by hand.
-fn peers() -> Vec<Vec<u8>> {
-    let vote = [varint(1, 4), fixed(2, 7), varint(3, 1)].concat();
-    let position = [varint(1, 4), varint(2, 300)].concat();
-    let asked = [nested(1, &vote), nested(2, &position), varint(3, 1)].concat();
-    let node = [fixed(1, 7), nested(2, b"n1"), nested(3, b"h:4002"), varint(4, 1)].concat();
-    let voters = nested(1, &7_u64.to_le_bytes());
-    let membership = [nested(1, &voters), nested(2, &node), nested(3, &position)].concat();
-    let blank = [varint(1, 4), varint(2, 301), nested(3, &[0])].concat();
-    let member = [
-        varint(1, 4),
-        varint(2, 302),
-        nested(3, &[&[1], &membership[..]].concat()),
+/// Returns one seed for each kind of Raft message, prefixed with its decoder index. The messages are encoded by hand,
+/// because their types are private to `store`.
+fn sample_raft_messages() -> Vec<Vec<u8>> {
+    let vote = [varint_field(1, 4), fixed64_field(2, 7), varint_field(3, 1)].concat();
+    let position = [varint_field(1, 4), varint_field(2, 300)].concat();
+    let vote_request = [bytes_field(1, &vote), bytes_field(2, &position), varint_field(3, 1)].concat();
+    let membership = sample_membership(&position);
+    let blank_entry = [varint_field(1, 4), varint_field(2, 301), bytes_field(3, &[0])].concat();
+    let membership_entry = [
+        varint_field(1, 4),
+        varint_field(2, 302),
+        bytes_field(3, &[&[1], &membership[..]].concat()),
     ]
     .concat();
     let append = [
-        nested(1, &vote),
-        nested(2, &position),
-        nested(3, &position),
-        nested(4, &blank),
-        nested(4, &member),
+        bytes_field(1, &vote),
+        bytes_field(2, &position),
+        bytes_field(3, &position),
+        bytes_field(4, &blank_entry),
+        bytes_field(4, &membership_entry),
     ];
-    let append = [&append.concat()[..], &varint(5, 299)].concat();
-    let transfer = [nested(1, &vote), fixed(2, 9), nested(3, &position)].concat();
-    let answers = [1, 2, 3, 4].map(|kind| [varint(1, kind), nested(2, &position), nested(3, &vote)].concat());
+    let append = [&append.concat()[..], &varint_field(5, 299)].concat();
+    let transfer = [bytes_field(1, &vote), fixed64_field(2, 9), bytes_field(3, &position)].concat();
+    let responses =
+        [1, 2, 3, 4].map(|kind| [varint_field(1, kind), bytes_field(2, &position), bytes_field(3, &vote)].concat());
     let head = [
-        nested(1, &vote),
-        nested(2, &position),
-        nested(3, &membership),
-        varint(4, 4096),
+        bytes_field(1, &vote),
+        bytes_field(2, &position),
+        bytes_field(3, &membership),
+        varint_field(4, 4096),
     ]
     .concat();
-    let gathered = [fixed(1, 5), varint(2, 1024), nested(3, b"piece")].concat();
-    let sequence = varint(15, 1);
+    let load_chunk = [fixed64_field(1, 5), varint_field(2, 1024), bytes_field(3, b"piece")].concat();
+    let sequence = varint_field(15, 1);
+    let vote_response = [bytes_field(1, &vote), varint_field(2, 1), bytes_field(3, &position)].concat();
     let mut all = vec![
-        (3, [varint(1, 1), fixed(2, 7), fixed(3, 9)].concat()),
-        (4, [sequence.clone(), nested(1, &asked)].concat()),
-        (4, [sequence.clone(), nested(2, &asked)].concat()),
-        (4, [sequence.clone(), nested(3, &append)].concat()),
-        (4, [sequence.clone(), nested(4, &transfer)].concat()),
-        (4, [sequence.clone(), nested(5, &[])].concat()),
-        (5, [sequence.clone(), nested(1, b"failed")].concat()),
+        (
+            3,
+            [varint_field(1, 1), fixed64_field(2, 7), fixed64_field(3, 9)].concat(),
+        ),
+        (4, [sequence.clone(), bytes_field(1, &vote_request)].concat()),
+        (4, [sequence.clone(), bytes_field(2, &vote_request)].concat()),
+        (4, [sequence.clone(), bytes_field(3, &append)].concat()),
+        (4, [sequence.clone(), bytes_field(4, &transfer)].concat()),
+        (4, [sequence.clone(), bytes_field(5, &[])].concat()),
+        (5, [sequence.clone(), bytes_field(1, b"failed")].concat()),
+        (5, [sequence.clone(), bytes_field(2, &vote_response)].concat()),
         (
             5,
-            [
-                sequence.clone(),
-                nested(2, &[nested(1, &vote), varint(2, 1), nested(3, &position)].concat()),
-            ]
-            .concat(),
+            [sequence.clone(), bytes_field(4, &bytes_field(1, b"denied"))].concat(),
         ),
-        (5, [sequence.clone(), nested(4, &nested(1, b"refused"))].concat()),
-        (5, [sequence.clone(), varint(5, 300)].concat()),
+        (5, [sequence.clone(), varint_field(5, 300)].concat()),
         (6, append),
-        (8, nested(1, &head)),
-        (8, nested(2, b"chunk")),
-        (8, fixed(3, 11)),
-        (8, nested(4, &gathered)),
-        (9, [nested(1, b"failed"), nested(2, &vote)].concat()),
+        (8, bytes_field(1, &head)),
+        (8, bytes_field(2, b"chunk")),
+        (8, fixed64_field(3, 11)),
+        (8, bytes_field(4, &load_chunk)),
+        (9, [bytes_field(1, b"failed"), bytes_field(2, &vote)].concat()),
         (10, vec![0]),
         (10, [&[1], &membership[..]].concat()),
         (11, vote.clone()),
         (12, membership),
     ];
-    for answer in answers {
-        all.push((5, [sequence.clone(), nested(3, &answer)].concat()));
-        all.push((7, answer));
+    for response in responses {
+        all.push((5, [sequence.clone(), bytes_field(3, &response)].concat()));
+        all.push((7, response));
     }
     all.into_iter()
-        .map(|(which, bytes)| [&[which], &bytes[..]].concat())
+        .map(|(selector, bytes)| [&[selector], &bytes[..]].concat())
         .collect()
 }
 
-fn asks() -> impl Iterator<Item = Ask> {
-    let peer = Some(peer());
-    let attempt = Attempt {
+/// Returns an encoded membership with one voter, effective from the encoded log `position`.
+fn sample_membership(position: &[u8]) -> Vec<u8> {
+    let node = [
+        fixed64_field(1, 7),
+        bytes_field(2, b"n1"),
+        bytes_field(3, b"h:4002"),
+        varint_field(4, 1),
+    ]
+    .concat();
+    let voters = bytes_field(1, &7_u64.to_le_bytes());
+    [bytes_field(1, &voters), bytes_field(2, &node), bytes_field(3, position)].concat()
+}
+
+fn sample_peer_requests() -> impl Iterator<Item = PeerRequestKind> {
+    let peer = Some(sample_peer());
+    let attempt = BootstrapAttempt {
         coordinator: 7,
-        round: 1,
+        number: 1,
         voters: peer.clone().into_iter().collect(),
-        secret: Some(secret()),
+        secret: Some(sample_secret()),
     };
-    let plain = [
-        Ask::Describe(Describe {}),
-        Ask::Join(Join {
+    let cluster_requests = [
+        PeerRequestKind::Describe(DescribeRequest {}),
+        PeerRequestKind::Join(JoinRequest {
             peer: peer.clone(),
             voter: true,
-            settings: Some(settings()),
+            settings: Some(sample_settings()),
             former: peer.clone(),
         }),
-        Ask::Notify(Notify { peer, expect: 3 }),
-        Ask::Promise(attempt),
-        Ask::Release(Release {
+        PeerRequestKind::Notify(NotifyRequest { peer, expect: 3 }),
+        PeerRequestKind::Reserve(attempt),
+        PeerRequestKind::Release(ReleaseRequest {
             coordinator: 7,
-            round: 1,
+            attempt_number: 1,
             rival: 9,
         }),
-        Ask::More(4),
-        Ask::Cancel(Cancel {}),
+        PeerRequestKind::WindowUpdate(4),
+        PeerRequestKind::Cancel(CancelRequest {}),
     ];
-    plain.into_iter().chain(operations().map(|operation| {
-        Ask::Forward(ForwardedRequest {
+    cluster_requests.into_iter().chain(sample_operations().map(|operation| {
+        PeerRequestKind::Forward(ForwardedRequest {
             credentials: None,
             operation: Some(operation),
             timeout_ms: 30_000,
@@ -392,17 +411,17 @@ fn asks() -> impl Iterator<Item = Ask> {
     }))
 }
 
-fn operations() -> impl Iterator<Item = Operation> {
-    let sql = Sql {
-        statements: statements(),
+fn sample_operations() -> impl Iterator<Item = Operation> {
+    let sql = SqlRequest {
+        statements: sample_statements(),
         atomic: true,
-        key: Some(key(KeyOrigin::Forward(ForwardKey {
+        key: Some(make_idempotency_key(KeyOrigin::Forward(ForwardKey {
             incarnation: 7,
-            boot: 1,
+            series_id: 1,
             sequence: 2,
             issued_at: 3,
         }))),
-        read: Some(Read {
+        read: Some(ReadConsistency {
             level: 2,
             min_index: 5,
             wait_us: 1,
@@ -414,8 +433,8 @@ fn operations() -> impl Iterator<Item = Operation> {
         timings: true,
         application_tables: true,
     };
-    let load = operation::Load {
-        load: 5,
+    let load = operation::FinishLoadRequest {
+        load_id: 5,
         bytes: 9,
         form: 1,
         key: None,
@@ -425,132 +444,132 @@ fn operations() -> impl Iterator<Item = Operation> {
         Operation::Execute(sql.clone()),
         Operation::Query(sql.clone()),
         Operation::Request(sql),
-        Operation::Remove(Remove {
+        Operation::Remove(RemoveNodeRequest {
             name: "n2".to_owned(),
             force: true,
         }),
-        Operation::StepDown(StepDown {
+        Operation::StepDown(StepDownRequest {
             name: "n2".to_owned(),
             wait: true,
         }),
-        Operation::Backup(Backup {
+        Operation::Backup(BackupRequest {
             form: 3,
             tables: vec!["pet".to_owned()],
             compress: true,
         }),
-        Operation::Gather(LoadChunk {
-            load: 5,
+        Operation::LoadChunk(LoadChunkRequest {
+            load_id: 5,
             offset: 0,
             bytes: "piece".into(),
         }),
         Operation::Load(load),
-        Operation::Skip(operation::Skip { index: 4, force: false }),
-        Operation::Change(change()),
+        Operation::Skip(operation::SkipRequest { index: 4, force: false }),
+        Operation::ChangeSettings(sample_settings_change()),
     ]
     .into_iter()
 }
 
-fn tells() -> impl Iterator<Item = Tell> {
-    let description = Description {
-        peer: Some(peer()),
+fn sample_peer_responses() -> impl Iterator<Item = PeerResponseKind> {
+    let description = NodeDescription {
+        peer: Some(sample_peer()),
         api_url: "http://h:4001".to_owned(),
         version: "v1".to_owned(),
         commit_index: 9,
         is_leader: true,
-        leader: Some(peer()),
+        leader: Some(sample_peer()),
         initialized: true,
         quarantine: String::new(),
         applied_index: 8,
         members: vec![7, 8],
         cluster: 5,
     };
-    let piece = Piece {
+    let chunk = Fragment {
         bytes: "chunk".into(),
         continues: true,
     };
     [
-        Tell::refused("no"),
-        Tell::Redirect(peer()),
-        Tell::Description(description),
-        Tell::Answer(Answer {
-            content: Content::Body.into(),
-            piece: Some(piece.clone()),
+        PeerResponseKind::rejected("no"),
+        PeerResponseKind::Redirect(sample_peer()),
+        PeerResponseKind::Description(description),
+        PeerResponseKind::Head(ResponseHead {
+            payload_kind: PayloadKind::Body.into(),
+            fragment: Some(chunk.clone()),
             is_complete: false,
         }),
-        Tell::Piece(piece),
-        Tell::Failed(service::Error::new(service::FailureKind::Busy, "later")),
-        Tell::NotLeader(peer()),
-        Tell::Broken("broke".to_owned()),
-        Tell::Admitted(secret()),
+        PeerResponseKind::Fragment(chunk),
+        PeerResponseKind::Failed(service::Error::new(service::FailureKind::Busy, "later")),
+        PeerResponseKind::NotLeader(sample_peer()),
+        PeerResponseKind::Aborted("broke".to_owned()),
+        PeerResponseKind::Admitted(sample_secret()),
     ]
     .into_iter()
 }
 
-fn secret() -> SecretRecord {
+fn sample_secret() -> SecretRecord {
     SecretRecord { bytes: vec![7; 32] }
 }
 
-fn commands() -> impl Iterator<Item = Command> {
+fn sample_commands() -> impl Iterator<Item = Command> {
     let write = WriteRequest {
-        statements: statements(),
+        statements: sample_statements(),
         atomic: true,
-        kind: Kind::Request.into(),
+        kind: RequestKind::Request.into(),
         clock_us: -1,
         seed: 5,
         steps_max: 100,
-        key: Some(key(KeyOrigin::Client(ClientKey {
+        key: Some(make_idempotency_key(KeyOrigin::Client(ClientKey {
             key: "k".to_owned(),
             body_hash: 3,
             ..ClientKey::default()
         }))),
         application_tables: false,
     };
-    let load = Load {
-        load: 5,
+    let load = LoadEntry {
+        load_id: 5,
         bytes: 9,
-        form: Form::Text.into(),
+        form: LoadFormat::Sql.into(),
         clock_us: 1,
         seed: 2,
         key: None,
     };
     let actions = [
         None,
-        Some(Action::Write(write)),
-        Some(Action::Skip(Skip { index: 4 })),
-        Some(Action::Settings(settings())),
-        Some(Action::Chunk(Chunk {
-            load: 5,
+        Some(CommandAction::Write(write)),
+        Some(CommandAction::Skip(SkipEntry { index: 4 })),
+        Some(CommandAction::Settings(sample_settings())),
+        Some(CommandAction::Chunk(LoadChunk {
+            load_id: 5,
             offset: 0,
             bytes: "piece".into(),
         })),
-        Some(Action::Load(load)),
-        Some(Action::Change(change())),
-        Some(Action::Transaction(transaction())),
-        Some(Action::Abort(AbortTransaction { key: None })),
+        Some(CommandAction::Load(load)),
+        Some(CommandAction::ChangeSettings(sample_settings_change())),
+        Some(CommandAction::Transaction(sample_transaction())),
+        Some(CommandAction::Abort(AbortTransaction { key: None })),
     ];
     actions.into_iter().map(Command::new)
 }
 
-fn transaction() -> Transaction {
+fn sample_transaction() -> TransactionCommit {
     let statement = TransactionStatement {
-        statement: statements().pop(),
-        kind: Kind::Request.into(),
+        statement: sample_statements().pop(),
+        kind: RequestKind::Request.into(),
         clock_us: 5,
         seed: 6,
         can_skip: true,
         digest: vec![9; 16].into(),
     };
-    Transaction {
+    TransactionCommit {
         statements: vec![statement],
         base: 3,
-        is_once: true,
+        requires_unchanged_base: true,
         last_insert_rowid: -1,
         clock_us: 7,
-        ..Transaction::default()
+        ..TransactionCommit::default()
     }
 }
 
-fn reply() -> command::request::WriteReply {
+fn sample_write_reply() -> command::request::WriteReply {
     let cell = |value| Cell { value };
     let row = Row {
         cells: vec![
@@ -559,7 +578,7 @@ fn reply() -> command::request::WriteReply {
             cell(Some(Value::Integer(-1))),
         ],
     };
-    let rows = Rows {
+    let rows = ResultSet {
         names: vec!["a".to_owned()],
         types: vec!["text".to_owned()],
         rows: vec![row],
@@ -567,7 +586,7 @@ fn reply() -> command::request::WriteReply {
     };
     let mut reply = command::request::WriteReply::failed("failed", "key_reused");
     reply.outcomes = vec![
-        StatementResult::new(OutcomeKind::Changes(Changes {
+        StatementResult::new(OutcomeKind::Changes(WriteCounters {
             last_insert_id: 1,
             rows_affected: -2,
         })),
@@ -577,7 +596,7 @@ fn reply() -> command::request::WriteReply {
     reply
 }
 
-fn statements() -> Vec<Statement> {
+fn sample_statements() -> Vec<Statement> {
     let mut statement = Statement::new("SELECT ?, :a");
     statement.parameters = vec![
         Parameter::positional(Value::Text("t".to_owned())),
@@ -587,21 +606,21 @@ fn statements() -> Vec<Statement> {
     vec![statement, Statement::new("")]
 }
 
-fn key(origin: KeyOrigin) -> Key {
-    Key { origin: Some(origin) }
+fn make_idempotency_key(origin: KeyOrigin) -> IdempotencyKey {
+    IdempotencyKey { origin: Some(origin) }
 }
 
-fn change() -> SettingsChange {
+fn sample_settings_change() -> SettingsChange {
     SettingsChange {
         foreign_keys: Some(false),
         ..SettingsChange::default()
     }
 }
 
-fn settings() -> Settings {
-    Settings {
+fn sample_settings() -> ClusterSettings {
+    ClusterSettings {
         foreign_keys: true,
-        extensions: vec![Extension {
+        extensions: vec![ExtensionId {
             name: "rot13.so".to_owned(),
             hashes: BTreeMap::from([("x86_64-linux".to_owned(), "0f".to_owned())]),
         }],
@@ -611,7 +630,7 @@ fn settings() -> Settings {
     }
 }
 
-fn peer() -> PeerRecord {
+fn sample_peer() -> PeerRecord {
     PeerRecord {
         id: 7,
         name: "n1".to_owned(),
@@ -619,23 +638,23 @@ fn peer() -> PeerRecord {
     }
 }
 
-/// Fields as protobuf has them.
-fn varint(tag: u8, value: u64) -> Vec<u8> {
+/// Encodes a protobuf varint field.
+fn varint_field(tag: u8, value: u64) -> Vec<u8> {
     let mut bytes = vec![tag << 3];
     prost::encoding::encode_varint(value, &mut bytes);
     bytes
 }
 
-fn fixed(tag: u8, value: u64) -> Vec<u8> {
+fn fixed64_field(tag: u8, value: u64) -> Vec<u8> {
     [&[tag << 3 | 1], &value.to_le_bytes()[..]].concat()
 }
 
-fn nested(tag: u8, bytes: &[u8]) -> Vec<u8> {
+fn bytes_field(tag: u8, bytes: &[u8]) -> Vec<u8> {
     let mut field = vec![tag << 3 | 2];
     prost::encoding::encode_varint(bytes.len() as u64, &mut field);
     [&field, bytes].concat()
 }
 
-fn texts(texts: &[&str]) -> Vec<Vec<u8>> {
+fn to_byte_strings(texts: &[&str]) -> Vec<Vec<u8>> {
     texts.iter().map(|text| text.as_bytes().to_vec()).collect()
 }

@@ -1,22 +1,23 @@
-//! Connects to a port that speaks TLS without a key that it believes: as bytes of any kind, and with any certificate.
+//! Fuzzes the TLS acceptor with arbitrary bytes and arbitrary client certificates. Without a trusted key, the handshake
+//! must always fail.
 
 use std::pin::pin;
 use std::sync::LazyLock;
 use std::task::{Context, Poll, Waker};
 
-use net::tls::{Acceptor, Options};
+use net::tls::{Acceptor, TlsOptions};
 use tokio::io::{join, sink};
 
-use crate::{Meter, bounded};
+use crate::{Meter, with_memory_limit};
 
-/// A port that demands certificates of its clients.
-static PORT: LazyLock<Acceptor> = LazyLock::new(|| match open() {
+/// An acceptor that requires client certificates.
+static ACCEPTOR: LazyLock<Acceptor> = LazyLock::new(|| match create_acceptor() {
     Ok(acceptor) => acceptor,
-    Err(error) => panic!("set up a port: {error}"),
+    Err(error) => panic!("could not create TLS acceptor: {error}"),
 });
 
-/// A client's first message in TLS 1.2, in which certificates are not encrypted.
-const HELLO: &[u8] = b"\x16\x03\x01\x00\x4e\x01\x00\x00\x4a\x03\x03\
+/// A ClientHello for TLS 1.2. That version sends certificates unencrypted, so the fuzzer can mutate them directly.
+const CLIENT_HELLO: &[u8] = b"\x16\x03\x01\x00\x4e\x01\x00\x00\x4a\x03\x03\
     0123456789abcdef0123456789abcdef\x00\
     \x00\x02\xc0\x2b\x01\x00\x00\x1f\
     \x00\x0a\x00\x04\x00\x02\x00\x17\
@@ -24,8 +25,8 @@ const HELLO: &[u8] = b"\x16\x03\x01\x00\x4e\x01\x00\x00\x4a\x03\x03\
     \x00\x0d\x00\x04\x00\x02\x04\x03\
     \x00\x17\x00\x00\xff\x01\x00\x01\x00";
 
-/// Pieces of records and of certificates.
-pub const WORDS: &[&str] = &[
+/// Dictionary tokens for TLS records and certificates.
+pub const DICTIONARY: &[&str] = &[
     "\\x16\\x03\\x01",
     "\\x16\\x03\\x03",
     "\\x17\\x03\\x03",
@@ -40,77 +41,89 @@ pub const WORDS: &[&str] = &[
     "\\xa0\\x03\\x02\\x01\\x02",
 ];
 
-fn open() -> Result<Acceptor, Box<dyn std::error::Error>> {
-    let folder = tempfile::tempdir()?;
-    let file = |name: &str| folder.path().join(name);
-    quorlited::commands::cert::make(folder.path(), &["node".to_owned()])?;
-    let options = Options {
+fn create_acceptor() -> Result<Acceptor, Box<dyn std::error::Error>> {
+    let dir = tempfile::tempdir()?;
+    let file = |name: &str| dir.path().join(name);
+    quorlited::commands::cert::generate_certificates(dir.path(), &["node".to_owned()])?;
+    let options = TlsOptions {
         cert: file("node.pem"),
         key: file("node.key"),
         ca: Some(file("ca.pem")),
         verifies_clients: true,
         common_name: Some("node".to_owned()),
     };
-    Ok(options.acceptor(&["h2", "http/1.1"])?)
+    Ok(options.create_acceptor(&["h2", "http/1.1"])?)
 }
 
-/// Sends `data`: as it is after a 0, otherwise as the certificate in a proper handshake.
+/// Feeds `data` to the TLS acceptor. If the first byte is 0, the remaining bytes are sent unchanged. Otherwise they are
+/// sent as the client certificate in an otherwise valid handshake.
 pub fn run(data: &[u8], meter: &dyn Meter) {
-    let Some((which, data)) = data.split_first() else {
+    let Some((selector, data)) = data.split_first() else {
         return;
     };
-    let sent = if *which == 0 { data.to_vec() } else { presenting(data) };
-    let port = &*PORT;
-    bounded(meter, sent.len(), || {
-        let accepted = pin!(port.accept(join(sent.as_slice(), sink())));
+    let sent = if *selector == 0 {
+        data.to_vec()
+    } else {
+        make_handshake_with_certificate(data)
+    };
+    let acceptor = &*ACCEPTOR;
+    with_memory_limit(meter, sent.len(), || {
+        let accepted = pin!(acceptor.accept(join(sent.as_slice(), sink())));
         match accepted.poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(Err(_)) => {}
-            Poll::Ready(Ok(_)) => panic!("somebody without a key got in"),
-            Poll::Pending => panic!("the port waits for more than there is"),
+            Poll::Ready(Ok(_)) => panic!("accepted a client without a trusted key"),
+            Poll::Pending => panic!("acceptor is still waiting after the end of the input"),
         }
     });
 }
 
-/// A handshake up to the client's certificate.
-fn presenting(certificate: &[u8]) -> Vec<u8> {
-    let list = counted(&counted(certificate));
+/// Builds a handshake up to and including the client's certificate.
+fn make_handshake_with_certificate(certificate: &[u8]) -> Vec<u8> {
+    let list = add_length_prefix(&add_length_prefix(certificate));
     let message = [&[11], &list[..]].concat();
     let records = message.chunks(16 * 1024).flat_map(|chunk| {
         let length = (chunk.len() as u16).to_be_bytes();
         [b"\x16\x03\x03", &length[..], chunk].concat()
     });
-    HELLO.iter().copied().chain(records).collect()
+    CLIENT_HELLO.iter().copied().chain(records).collect()
 }
 
-/// Bytes after their number, in three bytes.
-fn counted(bytes: &[u8]) -> Vec<u8> {
+/// Prefixes `bytes` with a 24-bit length.
+fn add_length_prefix(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u32).to_be_bytes()[1..], bytes].concat()
 }
 
-/// Returns messages of clients for other ports, and certificates that no authority signed.
+/// Returns the seeds: raw client messages, some of which are not TLS, and certificates that no CA has signed.
 pub fn seeds() -> Vec<Vec<u8>> {
     let name = b"\x30\x0f\x31\x0d\x30\x0b\x06\x03\x55\x04\x03\x0c\x04node";
     let algorithm = b"\x30\x0a\x06\x08\x2a\x86\x48\xce\x3d\x04\x03\x02";
-    let dates = b"\x30\x1e\x17\x0d250101000000Z\x17\x0d400101000000Z";
+    let validity = b"\x30\x1e\x17\x0d250101000000Z\x17\x0d400101000000Z";
     let point = [&b"\x03\x42\x00\x04"[..], &[7; 64]].concat();
-    let kind = b"\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07";
-    let key = sequence(&[kind, &point]);
-    let body = sequence(&[b"\xa0\x03\x02\x01\x02\x02\x01\x05", algorithm, name, dates, name, &key]);
+    let key_algorithm = b"\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07";
+    let key = encode_der_sequence(&[key_algorithm, &point]);
+    let body = encode_der_sequence(&[
+        b"\xa0\x03\x02\x01\x02\x02\x01\x05",
+        algorithm,
+        name,
+        validity,
+        name,
+        &key,
+    ]);
     let signature = b"\x03\x09\x00\x30\x06\x02\x01\x01\x02\x01\x01";
-    let certificate = sequence(&[&body, algorithm, signature]);
-    let plain = [
-        HELLO,
+    let certificate = encode_der_sequence(&[&body, algorithm, signature]);
+    let raw_messages = [
+        CLIENT_HELLO,
         b"GET / HTTP/1.1\r\n\r\n",
         b"\x15\x03\x03\x00\x02\x02\x28",
         b"\x16\x03\x01\xff\xff\x01\x00\xff\xff",
     ];
-    let mut seeds: Vec<Vec<u8>> = plain.iter().map(|bytes| [&[0], *bytes].concat()).collect();
+    let mut seeds: Vec<Vec<u8>> = raw_messages.iter().map(|bytes| [&[0], *bytes].concat()).collect();
     seeds.extend([certificate, name.to_vec(), Vec::new()].map(|bytes| [&[1], &bytes[..]].concat()));
     seeds
 }
 
-/// DER's sequence, of up to 65,535 bytes.
-fn sequence(parts: &[&[u8]]) -> Vec<u8> {
+/// Encodes a DER sequence of up to 65,535 bytes.
+fn encode_der_sequence(parts: &[&[u8]]) -> Vec<u8> {
     let content = parts.concat();
     let length = (content.len() as u16).to_be_bytes();
     [b"\x30\x82", &length[..], &content].concat()

@@ -1,19 +1,20 @@
-//! Reads files of users, and asks as everybody whom a second reader finds in them.
+//! Fuzzes the users file parser, and authenticates as every user that a reference parser finds in the file.
 
 use std::collections::HashMap;
 
-use auth::users::{self, Found, Users, node_credentials};
+use auth::users::{self, CredentialLookup, Users, find_node_credentials};
 use auth::{Credentials, Permissions};
 use ring::hmac::{HMAC_SHA256, Key};
 use serde_json::Value;
 
-use crate::{Meter, bounded};
+use crate::{Meter, with_memory_limit};
 
-/// A program's token, whose hash is among the words.
+/// An API token whose hash is in [`DICTIONARY`], so that the fuzzer can generate users file entries that match the
+/// token.
 const TOKEN: &str = "t0ken";
 
-/// Pieces of the file; the long one is the hash of [`TOKEN`].
-pub const WORDS: &[&str] = &[
+/// Dictionary tokens for the users file. The hexadecimal string is the hash of [`TOKEN`].
+pub const DICTIONARY: &[&str] = &[
     "{\"username\":\"ada\",",
     "\"password\":\"s3cret-12345\",",
     "\"password_hash\":\"$argon2id$v=19$m=19456,t=2,p=1$c29tZXNhbHQ$",
@@ -30,92 +31,105 @@ pub const WORDS: &[&str] = &[
     "},{",
 ];
 
-/// Reads `data` as a file.
+/// Parses `data` as a users file.
 pub fn run(data: &[u8], meter: &dyn Meter) {
     let key = Key::new(HMAC_SHA256, b"fuzz");
-    let read = bounded(meter, data.len(), || Users::read(data, key));
+    let parsed = with_memory_limit(meter, data.len(), || Users::parse(data, key));
     let mut lists = serde_json::Deserializer::from_slice(data).into_iter::<Value>();
     let Some(Ok(Value::Array(entries))) = lists.next() else {
-        assert!(read.is_err(), "what is no list was read");
+        assert!(parsed.is_err(), "accepted a file that is not a JSON array");
         return;
     };
-    match read {
-        // An entry may be written as a list too; the second reader does not know that form.
-        Ok(users) if entries.iter().all(Value::is_object) => agrees(&users, &entries, data),
+    match parsed {
+        // The production parser also accepts an entry that is written as a JSON array. The reference parser does not,
+        // so such files are not compared.
+        Ok(users) if entries.iter().all(Value::is_object) => check_against_model(&users, &entries, data),
         Ok(_) => {}
-        Err(text) => keeps_secrets(&text, &entries),
+        Err(text) => check_no_secrets_leaked(&text, &entries),
     }
 }
 
-/// Each name gets in with its last password, and may do what stands beside it.
-fn agrees(users: &Users, entries: &[Value], data: &[u8]) {
-    let (mut named, mut everybody) = (HashMap::new(), Permissions::default());
+/// Checks that each user authenticates with the password of their last entry, and gets that entry's permissions.
+fn check_against_model(users: &Users, entries: &[Value], data: &[u8]) {
+    let (mut named, mut anonymous) = (HashMap::new(), Permissions::default());
     for entry in entries {
-        match text(entry, "username") {
-            "*" => everybody = permissions(entry),
+        match string_field(entry, "username") {
+            "*" => anonymous = entry_permissions(entry),
             _ if entry["token_hash"].is_string() => {}
             name => _ = named.insert(name, entry),
         }
     }
-    assert_eq!(users.everybody(), everybody);
+    assert_eq!(users.public_permissions(), anonymous);
     for (name, entry) in named {
-        let password = text(entry, "password");
-        let right = Credentials::user(name, password);
-        assert!(matches!(users.find(&right), Found::Unproved), "{entry}");
-        let node = node_credentials(data, name);
-        // No node acts as somebody without a name.
+        let password = string_field(entry, "password");
+        let valid = Credentials::user(name, password);
+        assert!(matches!(users.look_up(&valid), CredentialLookup::Unverified), "{entry}");
+        let node_login = find_node_credentials(data, name);
+        // A node never takes its own credentials from an entry that has no username.
         let is_nameless = entry["username"].is_null();
         if entry["password_hash"].is_string() {
-            assert!(node.is_err() || is_nameless, "a hash was taken for a password");
+            assert!(
+                node_login.is_err() || is_nameless,
+                "a password hash was used as a password"
+            );
             continue;
         }
-        assert!(node == Ok(Some(right.clone())) || is_nameless, "{entry}");
-        // A hash for each try would take most of the time.
-        if users.is_slow() {
+        assert!(node_login == Ok(Some(valid.clone())) || is_nameless, "{entry}");
+        // Skip verification if the file uses slow password hashes, which would dominate the fuzzing time.
+        if users.uses_slow_hashes() {
             continue;
         }
-        let granted = users.check(&right);
+        let granted = users.verify_password(&valid);
         assert!(
-            granted.is_some_and(|grant| grant.holds == permissions(entry)),
+            granted.is_some_and(|grant| grant.permissions == entry_permissions(entry)),
             "{entry}"
         );
-        assert!(matches!(users.find(&right), Found::Right(_)), "{entry}");
-        let wrong = Credentials::user(name, format!("{password}."));
-        assert!(matches!(users.find(&wrong), Found::Unproved), "{entry}");
-        assert!(users.check(&wrong).is_none(), "{entry}");
+        assert!(matches!(users.look_up(&valid), CredentialLookup::Valid(_)), "{entry}");
+        let invalid = Credentials::user(name, format!("{password}."));
+        assert!(
+            matches!(users.look_up(&invalid), CredentialLookup::Unverified),
+            "{entry}"
+        );
+        assert!(users.verify_password(&invalid).is_none(), "{entry}");
     }
     let hash = users::hash_token(TOKEN);
-    let is_listed =
-        |entry: &Value| text(entry, "token_hash").eq_ignore_ascii_case(&hash) && text(entry, "username") != "*";
+    let is_listed = |entry: &Value| {
+        string_field(entry, "token_hash").eq_ignore_ascii_case(&hash) && string_field(entry, "username") != "*"
+    };
     if !entries.iter().any(is_listed) {
-        assert!(matches!(users.find(&Credentials::token(TOKEN)), Found::Wrong));
+        assert!(matches!(
+            users.look_up(&Credentials::token(TOKEN)),
+            CredentialLookup::Invalid
+        ));
     }
 }
 
-fn text<'e>(entry: &'e Value, member: &str) -> &'e str {
-    entry[member].as_str().unwrap_or_default()
+fn string_field<'e>(entry: &'e Value, field: &str) -> &'e str {
+    entry[field].as_str().unwrap_or_default()
 }
 
-fn permissions(entry: &Value) -> Permissions {
+fn entry_permissions(entry: &Value) -> Permissions {
     let names = entry["perms"].as_array().into_iter().flatten();
     names
-        .filter_map(|name| Permissions::named(name.as_str()?))
-        .fold(Permissions::default(), Permissions::and)
+        .filter_map(|name| Permissions::from_name(name.as_str()?))
+        .fold(Permissions::default(), Permissions::union)
 }
 
-/// An error does not quote what it is about. Only what is unlike our own words can be told from them.
-fn keeps_secrets(error: &str, entries: &[Value]) {
-    let names: Vec<&str> = entries.iter().map(|entry| text(entry, "username")).collect();
-    for member in ["password", "password_hash", "token_hash"] {
-        for secret in entries.iter().map(|entry| text(entry, member)) {
-            let is_distinct = secret.bytes().filter(u8::is_ascii_digit).count() > 4 && !secret.contains("2030-12-31");
-            let is_secret = is_distinct && !names.iter().any(|name| name.contains(secret));
+/// Checks that an error message does not contain a password or hash from the file. Short or ordinary strings could
+/// appear in the message by coincidence, so only secrets with at least five digits are checked.
+fn check_no_secrets_leaked(error: &str, entries: &[Value]) {
+    let names: Vec<&str> = entries.iter().map(|entry| string_field(entry, "username")).collect();
+    for field in ["password", "password_hash", "token_hash"] {
+        for secret in entries.iter().map(|entry| string_field(entry, field)) {
+            let is_distinctive =
+                secret.bytes().filter(u8::is_ascii_digit).count() > 4 && !secret.contains("2030-12-31");
+            let is_secret = is_distinctive && !names.iter().any(|name| name.contains(secret));
             assert!(!is_secret || !error.contains(secret), "{error}");
         }
     }
 }
 
-/// The documented entries, and mistakes.
+/// Returns the seeds: the users files from the documentation, and some invalid files.
 pub fn seeds() -> Vec<Vec<u8>> {
     let token = format!(
         r#"[{{"username":"reports","token_hash":"{}","expires":"2090-12-31","perms":["query"]}}]"#,

@@ -1,6 +1,6 @@
-//! Tests every input that fuzzing kept, and every seed, once more.
+//! Replays the saved corpus and the seeds of every fuzz target.
 //!
-//! One test, since memory is counted for the whole process.
+//! This is a single test because memory use is measured for the whole process.
 
 use std::cell::Cell;
 use std::fs;
@@ -12,42 +12,46 @@ use peak_alloc::PeakAlloc;
 use targets::{Meter, TARGETS, Target};
 
 #[global_allocator]
-static MEMORY: PeakAlloc = PeakAlloc;
+static ALLOCATOR: PeakAlloc = PeakAlloc;
 
-/// Room for what the test harness does beside the test.
-const SLACK_BYTES: usize = 64 * 1024;
+/// Bytes subtracted from each measurement to allow for concurrent allocations by the test harness.
+const HARNESS_ALLOWANCE_BYTES: usize = 64 * 1024;
 
 #[derive(Default)]
-struct Heap {
-    held: Cell<usize>,
+struct HeapMeter {
+    baseline: Cell<usize>,
 }
 
-impl Meter for Heap {
+impl Meter for HeapMeter {
     fn start(&self) {
-        MEMORY.reset_peak_usage();
-        self.held.set(MEMORY.current_usage() + SLACK_BYTES);
+        ALLOCATOR.reset_peak_usage();
+        self.baseline.set(ALLOCATOR.current_usage() + HARNESS_ALLOWANCE_BYTES);
     }
 
     fn peak(&self) -> usize {
-        MEMORY.peak_usage().saturating_sub(self.held.get())
+        ALLOCATOR.peak_usage().saturating_sub(self.baseline.get())
     }
 }
 
 #[test]
-fn every_kept_input_passes() {
+fn all_targets_pass_on_their_corpus_and_seeds() {
     for target in TARGETS {
-        let kept = corpus(&target);
-        assert!(kept.len() > 100, "{target:?} has a corpus of {}", kept.len());
-        for input in kept.into_iter().chain((target.seeds)()) {
-            // Shown only when what follows panics.
+        let inputs = load_corpus(&target);
+        assert!(
+            inputs.len() > 100,
+            "the corpus of {target:?} has only {} inputs",
+            inputs.len()
+        );
+        for input in inputs.into_iter().chain((target.seeds)()) {
+            // The harness shows this output only if the target panics.
             eprintln!("{target:?} {}", input.escape_ascii());
-            (target.run)(&input, &Heap::default());
+            (target.run)(&input, &HeapMeter::default());
         }
     }
 }
 
-/// A line for each input, in base64.
-fn corpus(target: &Target) -> Vec<Vec<u8>> {
+/// Loads a corpus file, which has one base64-encoded input per line.
+fn load_corpus(target: &Target) -> Vec<Vec<u8>> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../../fuzz/corpus")
         .join(target.name);

@@ -1,11 +1,14 @@
-//! Switches one guard off for a run, to show that the simulator's checkers notice.
+//! Mutation testing for the simulator: disables one safeguard, to confirm that the checkers detect the resulting bug.
 //!
-//! Nothing of it is in a build without debug assertions, as released servers are (`scripts/nomutations`). Elsewhere every guard
-//! stands until the simulator takes one away.
+//! For example, `quorlite-sim --mutate no-log-flush` skips the log's fsyncs. If no seed then reports a lost write, the
+//! simulator has a blind spot.
 //!
 //! ```text
-//!  quorlite-sim --mutate NAME ─► set ─► is(…) at the guard: skip it
+//!  quorlite-sim --mutate NAME ─► activate ─► production code checks is_active(…) and skips the safeguard
 //! ```
+//!
+//! Builds without debug assertions, including released servers, contain none of this code (`scripts/nomutations`
+//! verifies that). In other builds, every safeguard is enabled until the simulator disables one.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -14,63 +17,65 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 
-/// A guard that is missing.
+/// A deliberate bug that disables one safeguard. The comment on each variant describes the bug, and names the invariant
+/// in ARCHITECTURE.md that it violates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mutation {
-    /// Flushes of the log's files do nothing and say that they did (D1).
+    /// Fsyncs of log files do nothing but report success (D1).
     NoLogFlush,
-    /// Flushes of SQLite's WAL do nothing and say that they did, so a purge goes ahead of what is durable (D6).
+    /// Fsyncs of SQLite's WAL do nothing but report success, so the log is purged beyond the durable state (D6).
     NoSqliteSync,
-    /// Flushes of what is gathered of a load do nothing and say that they did (D6).
+    /// Fsyncs of the data staged for a load do nothing but report success (D6).
     NoLoadFlush,
-    /// A write is acknowledged a moment after it was proposed, whoever has it (D1).
+    /// A write is acknowledged shortly after it is proposed, without waiting for a quorum (D1).
     AckBeforeMajority,
-    /// The log is purged though SQLite was never flushed (D6).
+    /// The Raft log is purged without first fsyncing the SQLite database (D6).
     PurgeBeforeDurable,
-    /// After a start the last applied entry is applied again (D2).
+    /// The last applied entry is applied again after a restart (D2).
     ApplyTwice,
-    /// A vote is flushed only with the next entry (D1).
+    /// A Raft vote is not fsynced until the next log entry is fsynced (D1).
     LoseVote,
-    /// A linearizable read asks nobody (D8).
+    /// A linearizable read does not confirm leadership with a quorum (D8).
     ReadWithoutIndex,
-    /// A read goes on in the transaction of the read before it (D8).
+    /// A read reuses the previous read's SQLite transaction, and therefore sees a stale snapshot (D8).
     OldTransaction,
-    /// A request that fails half-way keeps its first half (D4).
+    /// A request that fails partway keeps its earlier changes (D4).
     NoSavepoint,
-    /// A deferred foreign key is found out by the commit of the whole batch, which fails with it (D3).
+    /// A deferred foreign key violation is detected only when the whole batch commits, which fails the batch (D3).
     DeferredForeignKey,
-    /// A failed flush of the log is taken for one that succeeded (D5).
+    /// A failed fsync of the log is treated as a success (D5).
     IgnoreFailedFlush,
-    /// Apply draws randomness of its own (D3).
+    /// Nodes apply entries with their own random numbers instead of the replicated seed (D3).
     LocalRandom,
-    /// Apply asks a clock of its own (D3).
+    /// Nodes apply entries with their own clock instead of the replicated timestamp (D3).
     LocalClock,
-    /// A node that receives a database forgets the keys in it (D2).
+    /// A node that receives a copy of the database from another node discards the idempotency keys in that copy (D2).
     ForgetKey,
-    /// A database is opened whatever its WAL has lost (D7).
+    /// A database is opened even if its WAL has lost durable frames (D7).
     NoWalFloor,
-    /// Nodes compare nothing: those that differ go on (D3, D7).
+    /// Consistency checks are disabled, so diverged nodes keep serving (D3, D7).
     NoComparison,
-    /// A node's identity follows from its name: one whose disk was lost comes back as who it was (D1).
+    /// A node's identity is derived from its name, so a node that lost its disk rejoins with its old identity (D1).
     ReuseNodeId,
-    /// A process keeps the identity in its directory, whatever its address: a copy is taken for the node itself (D1).
+    /// A process keeps the node identity that is stored in its data directory even when it starts at a different
+    /// address. A process on a copied directory therefore impersonates the original node (D1).
     KeepIdentity,
-    /// Apply does not look at the keys that nodes give to the writes they forward (D9).
+    /// When entries are applied, the idempotency keys that nodes attach to forwarded writes are ignored (D9).
     IgnoreForwardKey,
-    /// A node enforces foreign keys as its own flag says, whatever the cluster has set (D3).
+    /// A node enforces foreign keys according to its own flag instead of the cluster setting (D3).
     OwnForeignKeys,
-    /// A node loads the extensions that it was started with, whatever the cluster has set (D3).
+    /// A node loads the extensions that it was started with instead of the cluster's enabled extensions (D3).
     OwnExtensions,
-    /// Clients' keys grow as old as clocks say, however far those jump (D9).
+    /// Idempotency keys expire by wall-clock time, so a forward jump of the clock expires them early (D9).
     AgeByClock,
-    /// A transaction commits whatever its statements show when they run again (D3).
+    /// A transaction commits even if its statements return different results when they are replayed (D3).
     NoResultComparison,
-    /// The row changes of statements that were undone stay in the stream of changes (D4).
-    KeepUndoneChanges,
+    /// Row changes of rolled-back statements remain in the change feed (D4).
+    KeepRolledBackChanges,
 }
 
-/// Each by the name that `--mutate` knows.
-pub const NAMES: &[(&str, Mutation)] = &[
+/// The `--mutate` name of each mutation.
+pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("no-log-flush", Mutation::NoLogFlush),
     ("no-sqlite-sync", Mutation::NoSqliteSync),
     ("no-load-flush", Mutation::NoLoadFlush),
@@ -95,102 +100,102 @@ pub const NAMES: &[(&str, Mutation)] = &[
     ("own-foreign-keys", Mutation::OwnForeignKeys),
     ("own-extensions", Mutation::OwnExtensions),
     ("no-result-comparison", Mutation::NoResultComparison),
-    ("keep-undone-changes", Mutation::KeepUndoneChanges),
+    ("keep-rolled-back-changes", Mutation::KeepRolledBackChanges),
 ];
 
-/// The one of this process.
-static ACTIVE: OnceLock<Mutation> = OnceLock::new();
+/// The mutation that is active in this process.
+static ACTIVE_MUTATION: OnceLock<Mutation> = OnceLock::new();
 
 impl Mutation {
-    /// The mutation called `name`.
-    pub fn named(name: &str) -> Option<Mutation> {
-        let known = NAMES.iter().find(|(known, _)| *known == name);
+    /// Looks up a mutation by its `--mutate` name.
+    pub fn from_name(name: &str) -> Option<Mutation> {
+        let known = MUTATION_NAMES.iter().find(|(known, _)| *known == name);
         known.map(|(_, mutation)| *mutation)
     }
 
-    /// Returns the name on the command line.
+    /// Returns the `--mutate` name.
     pub fn name(self) -> &'static str {
-        let known = NAMES.iter().find(|(_, mutation)| *mutation == self);
+        let known = MUTATION_NAMES.iter().find(|(_, mutation)| *mutation == self);
         known.map_or("", |(name, _)| name)
     }
 }
 
-/// Takes a guard away for the rest of this process; the first one counts.
-pub fn set(mutation: Mutation) {
-    ACTIVE.get_or_init(|| mutation);
+/// Disables a safeguard for the rest of this process. Only the first call has an effect.
+pub fn activate(mutation: Mutation) {
+    ACTIVE_MUTATION.get_or_init(|| mutation);
 }
 
-/// Whether this guard is missing.
-pub fn is(mutation: Mutation) -> bool {
-    ACTIVE.get() == Some(&mutation)
+/// Returns whether `mutation` is active, which means that the caller must skip the corresponding safeguard.
+pub fn is_active(mutation: Mutation) -> bool {
+    ACTIVE_MUTATION.get() == Some(&mutation)
 }
 
-/// Folders of nodes that apply otherwise than the others: no guard of all that is missing, but a fault of one.
-static ASTRAY: Folders = Folders::new();
+/// Directories of nodes that apply entries nondeterministically. A mutation affects all nodes in the process, whereas
+/// this fault affects only the listed nodes.
+static DIVERGING_DIRS: DirSet = DirSet::new();
 
-/// Folders of nodes that run the next release.
-static NEXT: Folders = Folders::new();
+/// Directories of nodes that simulate the next release.
+static UPGRADED_DIRS: DirSet = DirSet::new();
 
-/// A field of protobuf messages that this release does not know: number 1000, with the value 1.
+/// An encoded protobuf field that this release does not recognize: field number 1000, value 1.
 pub const UNKNOWN_FIELD: [u8; 3] = [0xc0, 0x3e, 0x01];
 
-/// From now on, what is applied to databases below `folder` draws randomness of its own (D3).
-pub fn lead_astray(folder: PathBuf) {
-    ASTRAY.add(folder);
+/// Makes the databases below `dir` diverge, by applying entries with node-local random numbers (D3).
+pub fn start_diverging(dir: PathBuf) {
+    DIVERGING_DIRS.add(dir);
 }
 
-/// Ends what [`lead_astray`] began.
-pub fn bring_back(folder: &Path) {
-    ASTRAY.remove(folder);
+/// Reverts [`start_diverging`].
+pub fn stop_diverging(dir: &Path) {
+    DIVERGING_DIRS.remove(dir);
 }
 
-/// Whether the database at `path` is applied to otherwise than on other nodes.
-pub fn is_astray(path: &Path) -> bool {
-    ASTRAY.hold(path)
+/// Returns whether the database at `path` is set to diverge.
+pub fn is_diverging(path: &Path) -> bool {
+    DIVERGING_DIRS.contains_ancestor_of(path)
 }
 
-/// From now on, nodes below `folder` run the next release, as far as others can tell: what they propose carries
-/// [`UNKNOWN_FIELD`] (D11).
-pub fn upgrade(folder: PathBuf) {
-    NEXT.add(folder);
+/// Makes the nodes below `dir` simulate the next release by adding [`UNKNOWN_FIELD`] to their proposals (D11).
+pub fn start_simulating_upgrade(dir: PathBuf) {
+    UPGRADED_DIRS.add(dir);
 }
 
-/// Ends what [`upgrade`] began.
-pub fn downgrade(folder: &Path) {
-    NEXT.remove(folder);
+/// Reverts [`start_simulating_upgrade`].
+pub fn stop_simulating_upgrade(dir: &Path) {
+    UPGRADED_DIRS.remove(dir);
 }
 
-/// Whether the node at `path` runs the next release.
-pub fn is_next(path: &Path) -> bool {
-    NEXT.hold(path)
+/// Returns whether the node at `path` simulates the next release.
+pub fn is_upgraded(path: &Path) -> bool {
+    UPGRADED_DIRS.contains_ancestor_of(path)
 }
 
-/// Folders of which something is true.
-struct Folders {
-    all: Mutex<BTreeSet<PathBuf>>,
-    /// Spares runs in which there never was one the lock.
+/// A global set of directories.
+struct DirSet {
+    dirs: Mutex<BTreeSet<PathBuf>>,
+    /// Avoids taking the lock in runs that never add a directory.
     is_used: AtomicBool,
 }
 
-impl Folders {
-    const fn new() -> Folders {
-        Folders {
-            all: Mutex::new(BTreeSet::new()),
+impl DirSet {
+    const fn new() -> DirSet {
+        DirSet {
+            dirs: Mutex::new(BTreeSet::new()),
             is_used: AtomicBool::new(false),
         }
     }
 
-    fn add(&self, folder: PathBuf) {
-        self.all.lock().insert(folder);
+    fn add(&self, dir: PathBuf) {
+        self.dirs.lock().insert(dir);
         self.is_used.store(true, Ordering::Relaxed);
     }
 
-    fn remove(&self, folder: &Path) {
-        self.all.lock().remove(folder);
+    fn remove(&self, dir: &Path) {
+        self.dirs.lock().remove(dir);
     }
 
-    /// Whether `path` is below one of the folders.
-    fn hold(&self, path: &Path) -> bool {
-        self.is_used.load(Ordering::Relaxed) && self.all.lock().iter().any(|folder| path.starts_with(folder))
+    /// Returns whether `path` is below one of the directories.
+    fn contains_ancestor_of(&self, path: &Path) -> bool {
+        self.is_used.load(Ordering::Relaxed) && self.dirs.lock().iter().any(|dir| path.starts_with(dir))
     }
 }

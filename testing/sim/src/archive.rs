@@ -1,220 +1,242 @@
-//! Archives the log of whoever leads, and builds past states from it, while everything goes wrong.
+//! Checks point-in-time recovery (PITR): archives the leader's log while faults are injected, and restores the archive
+//! to earlier log indexes and times.
 //!
 //! ```text
-//!  leader ──► a copy, and the log after it ──► replayed up to an entry, or a time ──► holds what a node held there?
-//!         └─► what it holds now and then ────────────────────────────────────────────┘
+//!  leader ──► base backup + log segments ──► replay to an index or a time ──► same content hash?
+//!         └─► sampled content hashes ────────────────────────────────────────┘
 //! ```
 //!
-//! Leaders die and follow each other, but what one of them gave out must be sound for ever. The bucket itself has its tests in
-//! `backup`. Where a database was ever wrong, nobody could say which of them the archive should have.
+//! The archive must stay valid across leader crashes and failovers. Object storage is tested separately, in the
+//! `backup` crate. The check stops once corruption or divergence has been injected, because the expected content is
+//! then ambiguous.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use sqlite::Cancel;
+use sqlite::QueryCancelToken;
 use store::Node;
 use store::environment::Runner;
-use store::node::archive::{ArchivedEntry, Following, Reached, Replay, Segment, StepBack, Stretch, Until};
-use store::node::backup::Form;
+use store::node::archive::{
+    ArchiveReplay, ArchiveSegment, ArchivedEntry, ClockRegression, MonotonicRange, NextSegment, RecoveryTarget,
+    ReplayStop,
+};
+use store::node::backup::BackupKind;
 
-use crate::chance::Chance;
-use crate::clock::right_time_us;
-use crate::machine::Running;
-use crate::plan::Workload;
+use crate::clock::true_time_us;
+use crate::machine::RunningNode;
+use crate::plan::SimWorkload;
+use crate::rng::SeededRng;
 use crate::world::World;
 
-/// Bytes of a segment: several to a second.
+/// Target size of an archive segment. The size is small enough to produce several segments per second.
 const SEGMENT_BYTES: usize = 8 * 1024;
 
-/// About one look in this many builds a past state, since each build runs all of the log again.
-const BUILT_ONE_IN: u64 = 12;
+/// About one poll in this many runs a point-in-time recovery. Recoveries are kept rare because each one replays the
+/// archive from its base backup.
+const RESTORE_ONE_IN: u64 = 12;
 
-/// The archive of one cluster: a copy of its database, and the log after it.
+/// An in-memory log archive: a base backup and the log entries that follow it.
 struct Archive {
-    cluster: u64,
-    /// A database, and its last entry.
-    copy: (u64, Vec<u8>),
-    /// The latest time of a write since time last went back.
+    cluster_id: u64,
+    /// The index of the base backup's last entry, and the database file.
+    base_backup: (u64, Vec<u8>),
+    /// The highest write timestamp since the last clock regression, in microseconds since the Unix epoch.
     latest_us: i64,
-    segments: Vec<Segment>,
-    /// Entries, and the content hash that a node had after each.
-    known: Vec<(u64, u64)>,
+    segments: Vec<ArchiveSegment>,
+    /// Sampled pairs of a log index and a node's content hash at that index.
+    samples: Vec<(u64, u64)>,
 }
 
-/// Keeps an archive for as long as the task lives.
+/// Maintains and checks a log archive until the task is aborted.
 pub async fn run(world: Arc<World>) {
-    // Where a guard is missing, the checkers alone must see it; and the oracle runs everything again already.
-    if !world.plan.is_mended || world.plan.workload == Workload::Oracle {
+    // Skip mutation runs, in which the history checkers must detect the bug without this check. Also skip oracle runs,
+    // because the oracle already replays the whole log.
+    if !world.plan.has_all_safeguards || world.plan.workload == SimWorkload::Oracle {
         return;
     }
-    let mut chance = Chance::new(world.plan.seed, "archive");
+    let mut rng = SeededRng::new(world.plan.seed, "archive");
     let mut archive = None;
     let mut is_first_archive = true;
     loop {
-        tokio::time::sleep(chance.millis(100, 1_500)).await;
-        if world.was_damaged() {
+        tokio::time::sleep(rng.millis(100, 1_500)).await;
+        if world.was_corrupted() {
             return;
         }
         let Some((_, leader)) = world.leader() else { continue };
-        let kept = match archive.take() {
-            Some(kept) => Some(kept),
+        let current = match archive.take() {
+            Some(current) => Some(current),
             None if std::mem::take(&mut is_first_archive) => start_from_initial_backup(&world, &leader).await,
-            None => copy(&leader),
+            None => start_from_backup(&leader),
         };
-        archive = match kept {
-            Some(kept) => follow(kept, &leader).await,
+        archive = match current {
+            Some(current) => archive_new_entries(current, &leader).await,
             None => None,
         };
         if let Some(archive) = &archive
-            && chance.one_in(BUILT_ONE_IN)
-            && !archive.known.is_empty()
-            && !world.was_damaged()
+            && rng.one_in(RESTORE_ONE_IN)
+            && !archive.samples.is_empty()
+            && !world.was_corrupted()
         {
-            let (index, hash) = *chance.pick(&archive.known);
-            match archive.build(&world, Until::Index(index)) {
-                Ok(built) if built == (index, hash) => world.counts.add("past states"),
-                Ok(built) => world.fail(format!(
-                    "the archive comes to {built:x?} at entry {index}, not to {hash:x}"
+            let (index, hash) = *rng.pick(&archive.samples);
+            match archive.restore(&world, RecoveryTarget::Index(index)) {
+                Ok(restored) if restored == (index, hash) => world.counts.add("point-in-time restores by index"),
+                Ok(restored) => world.fail(format!(
+                    "restoring the archive to entry {index} produced (index, hash) {restored:x?} in hex, but the \
+                     expected hash is {hash:x}"
                 )),
-                Err(error) => world.fail(format!("no state {index} can be built from the archive: {error}")),
+                Err(error) => world.fail(format!("could not restore the archive to entry {index}: {error}")),
             }
-            archive.check_time(&world, index, hash);
+            archive.check_restore_to_time(&world, index, hash);
         }
     }
 }
 
 /// Starts an archive at entry 0, as the archiver of a new cluster does, so that replays cover the entire log. Returns
 /// `None` if the log has been compacted or the node is crashing.
-async fn start_from_initial_backup(world: &World, leader: &Running) -> Option<Archive> {
+async fn start_from_initial_backup(world: &World, leader: &RunningNode) -> Option<Archive> {
     let scratch = world.scratch.join("initial-backup");
     std::fs::create_dir_all(&scratch).ok()?;
-    let cluster = leader.node.status().cluster;
+    let cluster_id = leader.node.status().cluster_id;
     let database = leader.node.build_initial_backup(scratch).await.ok()??;
-    leader.life.is_alive().then_some(Archive {
-        cluster,
-        copy: (0, database),
+    leader.process.is_alive().then_some(Archive {
+        cluster_id,
+        base_backup: (0, database),
         latest_us: 0,
         segments: Vec::new(),
-        known: Vec::new(),
+        samples: Vec::new(),
     })
 }
 
-/// Begins with a copy; `None` while there can be none: a load is under way, or the node is about to die.
-fn copy(leader: &Running) -> Option<Archive> {
-    let (mut bytes, cancel) = (Vec::new(), Cancel::new());
-    let cluster = leader.node.status().cluster;
-    let begun = leader.node.begin_backup(&Form::Archive, &cancel).ok()?;
+/// Starts an archive from a new base backup. Returns `None` if a load is in progress or the node is crashing.
+fn start_from_backup(leader: &RunningNode) -> Option<Archive> {
+    let (mut bytes, cancel) = (Vec::new(), QueryCancelToken::new());
+    let cluster_id = leader.node.status().cluster_id;
+    let begun = leader.node.begin_backup(&BackupKind::Archive, &cancel).ok()?;
     let (index, latest_us) = (begun.revision.index, begun.revision.clock_us);
-    let written = begun.write(&mut |piece| {
-        bytes.extend_from_slice(piece.as_ref());
+    let written = begun.write(&mut |chunk| {
+        bytes.extend_from_slice(chunk.as_ref());
         ControlFlow::Continue(())
     });
-    written.ok().filter(|()| leader.life.is_alive())?;
+    written.ok().filter(|()| leader.process.is_alive())?;
     Some(Archive {
-        cluster,
-        copy: (index, bytes),
+        cluster_id,
+        base_backup: (index, bytes),
         latest_us,
         segments: Vec::new(),
-        known: Vec::new(),
+        samples: Vec::new(),
     })
 }
 
-/// Adds what the leader has applied since; `None` when its log does not lead on from there.
-async fn follow(mut archive: Archive, leader: &Running) -> Option<Archive> {
+/// Archives the leader's newly applied entries. Returns `None` if the leader's log does not continue the archive.
+async fn archive_new_entries(mut archive: Archive, leader: &RunningNode) -> Option<Archive> {
     let node: &Node = &leader.node;
-    if node.status().cluster != archive.cluster {
+    if node.status().cluster_id != archive.cluster_id {
         return None;
     }
     loop {
         let last = archive
             .segments
             .last()
-            .map_or(archive.copy.0, |segment| segment.range().1);
-        let following = node.segment_after(last, SEGMENT_BYTES).await;
-        if !leader.life.is_alive() {
+            .map_or(archive.base_backup.0, |segment| segment.range().1);
+        let following = node.read_segment_after(last, SEGMENT_BYTES).await;
+        if !leader.process.is_alive() {
             return Some(archive);
         }
         match following {
-            Ok(Following::Segment(mut segment)) => {
-                archive.latest_us = segment.note_steps(archive.steps(), archive.latest_us).ok()?;
+            Ok(NextSegment::Segment(mut segment)) => {
+                archive.latest_us = segment
+                    .record_clock_regressions(archive.clock_regressions(), archive.latest_us)
+                    .ok()?;
                 archive.segments.push(segment);
             }
-            Ok(Following::Gap) => return None,
-            // It is behind, or fails: another one follows.
-            Ok(Following::Nothing) | Err(_) => break,
+            Ok(NextSegment::Gap) => return None,
+            // This leader is behind or failing. A later poll continues from the same point.
+            Ok(NextSegment::UpToDate) | Err(_) => break,
         }
     }
     let last = archive
         .segments
         .last()
-        .map_or(archive.copy.0, |segment| segment.range().1);
+        .map_or(archive.base_backup.0, |segment| segment.range().1);
     if let Ok(content) = node.content_hash().await
-        && leader.life.is_alive()
-        && (archive.copy.0..=last).contains(&content.index)
+        && leader.process.is_alive()
+        && (archive.base_backup.0..=last).contains(&content.index)
     {
-        archive.known.push((content.index, content.hash));
+        archive.samples.push((content.index, content.hash));
     }
     Some(archive)
 }
 
 impl Archive {
-    /// Where the time of writes goes back.
-    fn steps(&self) -> &[StepBack] {
-        self.segments.last().map_or(&[], |segment| &segment.steps)
+    /// Returns the clock regressions: the log positions at which write timestamps jump backward.
+    fn clock_regressions(&self) -> &[ClockRegression] {
+        self.segments.last().map_or(&[], |segment| &segment.clock_regressions)
     }
 
-    /// Builds the state of the moment in which the entry at `index` was the last one, and a node held `hash`: whatever clocks were wrong
-    /// before and after.
-    fn check_time(&self, world: &World, index: u64, hash: u64) {
-        let Some(time_us) = self.time_of(index) else { return };
-        let now_us = right_time_us(&world.trace);
-        let is_meant = |stretch: &Stretch| (stretch.first..stretch.end).contains(&index);
-        let found = Stretch::all_at(time_us, self.steps(), now_us);
-        let Some(stretch) = found.iter().find(|stretch| is_meant(stretch)) else {
-            // Its clock went wrong a moment later, and the next leader's was behind.
-            if !Stretch::all_at(time_us, self.steps(), i64::MAX).iter().any(is_meant) {
-                world.fail(format!("nothing is found at {time_us}, when entry {index} was written"));
+    /// Picks a time at which `index` was the last entry, restores the archive to that time, and checks that the content
+    /// hash is `hash`. The restore must work even if a leader's clock was wrong before or after that time.
+    fn check_restore_to_time(&self, world: &World, index: u64, hash: u64) {
+        let Some(time_us) = self.recovery_time_for_index(index) else {
+            return;
+        };
+        let now_us = true_time_us(&world.trace);
+        let contains_index = |range: &MonotonicRange| (range.first..range.end).contains(&index);
+        let found = MonotonicRange::all_containing(time_us, self.clock_regressions(), now_us);
+        let Some(range) = found.iter().find(|range| contains_index(range)) else {
+            // `all_containing` omits ranges that appear to lie in the future. A valid range can look that way if the
+            // leader's clock went wrong just after the write and the next leader's clock was behind. Fail only if the
+            // range is still missing when the search ignores the current time.
+            if !MonotonicRange::all_containing(time_us, self.clock_regressions(), i64::MAX)
+                .iter()
+                .any(contains_index)
+            {
+                world.fail(format!(
+                    "the archive has no state for Unix time {time_us} (microseconds), at which entry {index} was \
+                     written"
+                ));
             }
             return;
         };
-        match self.build(world, Until::TimeIn(time_us, *stretch)) {
-            Ok((last, built)) if last >= index && built == hash => world.counts.add("past moments"),
-            Ok(built) => world.fail(format!(
-                "the archive comes to {built:x?} at {time_us}, not to {hash:x} of entry {index}"
+        match self.restore(world, RecoveryTarget::TimeIn(time_us, *range)) {
+            Ok((last, restored)) if last >= index && restored == hash => {
+                world.counts.add("point-in-time restores by time")
+            }
+            Ok(restored) => world.fail(format!(
+                "restoring the archive to time {time_us} produced {restored:x?}, expected {hash:x} from entry {index}"
             )),
-            Err(error) => world.fail(format!("no state of {time_us} can be built from the archive: {error}")),
+            Err(error) => world.fail(format!("could not restore the archive to time {time_us}: {error}")),
         }
     }
 
-    /// A time at which the entry at `index` was the last one, by the clocks of the leaders since time last went back; `None` when the
-    /// write behind it has no later time.
-    fn time_of(&self, index: u64) -> Option<i64> {
-        let steps = self.steps();
-        let first = steps.iter().map(|step| step.index).rfind(|first| *first <= index);
+    /// Returns a time at which `index` was the last entry: the highest write timestamp between the preceding clock
+    /// regression and `index`. Returns `None` if there is no such write, or if that time also covers the next write.
+    fn recovery_time_for_index(&self, index: u64) -> Option<i64> {
+        let regressions = self.clock_regressions();
+        let first = regressions.iter().map(|step| step.index).rfind(|first| *first <= index);
         let proposed = |entry: &ArchivedEntry| Some((entry.index, entry.describe().ok()?.time_us?));
         let entries = self.segments.iter().flat_map(|segment| &segment.entries);
-        let (before, behind): (Vec<_>, Vec<_>) = entries.filter_map(proposed).partition(|(at, _)| *at <= index);
+        let (before, after): (Vec<_>, Vec<_>) = entries.filter_map(proposed).partition(|(at, _)| *at <= index);
         let since = before.iter().filter(|(at, _)| Some(*at) >= first);
         let time_us = since.map(|(_, time_us)| *time_us).max()?;
-        let is_last = behind
+        let is_last = after
             .first()
-            .is_none_or(|(next, next_us)| *next_us > time_us || steps.iter().any(|step| step.index == *next));
+            .is_none_or(|(next, next_us)| *next_us > time_us || regressions.iter().any(|step| step.index == *next));
         is_last.then_some(time_us)
     }
 
-    /// Builds the state of `until`; answers its last entry and its content hash.
-    fn build(&self, world: &World, until: Until) -> Result<(u64, u64), store::Error> {
-        let folder = world.scratch.join("archive");
-        // Of the one before; mostly there is none.
-        std::fs::remove_dir_all(&folder).ok();
-        let made = std::fs::create_dir_all(&folder);
+    /// Restores the archive up to `until`, and returns the last applied index and the content hash.
+    fn restore(&self, world: &World, until: RecoveryTarget) -> Result<(u64, u64), store::Error> {
+        let dir = world.scratch.join("archive");
+        // Remove the files of the previous restore, if any.
+        std::fs::remove_dir_all(&dir).ok();
+        let made = std::fs::create_dir_all(&dir);
         made.map_err(|source| store::Error::Io {
-            what: "create a folder".to_owned(),
+            what: "create a directory".to_owned(),
             source,
         })?;
-        let mut replay = Replay::begin(&folder, Vec::new(), Runner::Inline, &mut self.copy.1.as_slice())?;
+        let mut replay = ArchiveReplay::begin(&dir, Vec::new(), Runner::Inline, &mut self.base_backup.1.as_slice())?;
         for segment in &self.segments {
-            if replay.apply(segment, until)? == Reached::Wanted {
+            if replay.apply(segment, until)? == ReplayStop::TargetReached {
                 break;
             }
         }

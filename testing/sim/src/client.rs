@@ -1,25 +1,27 @@
-//! Runs clients: each sends one request after the other, to any node, and records the answers.
+//! Runs the mixed workload: each client sends requests in sequence, to any node, and records the outcomes in the
+//! history that the checkers validate.
 //!
-//! A client never hears a dead process: what was in flight when its node died has an unknown outcome. A write that was
-//! refused for certain is sent again, so that a refusal that lied shows as a row that is there twice.
+//! A client never receives a response from a crashed process, so a request that was in flight during a crash has an
+//! unknown outcome. A write that was reported as definitely rejected is sent again. If the write had actually been
+//! applied, its row is inserted twice and the checkers report the duplicate (D9).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use command::request::ReadLevel;
-use command::request::{ClientKey, Key, KeyOrigin, Kind, OutcomeKind, Statement, Value, WriteReply};
+use command::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, Value, WriteReply};
 use store::Error;
 use store::node::ReadRequest;
 use tokio::task::JoinHandle;
 
-use crate::chance::Chance;
-use crate::history::{Effect, Moment, Outcome, Read, Write, WriteId};
-use crate::machine::Running;
+use crate::history::{Effect, LogicalTime, Outcome, RecordedRead, RecordedWrite, WriteId};
+use crate::machine::RunningNode;
 use crate::network::MachineId;
-use crate::workload::{self, Base};
+use crate::rng::SeededRng;
+use crate::workload::{self, IdBase};
 use crate::world::World;
-use crate::{exotic, sql};
+use crate::{edge_cases, sql};
 
 mod api;
 mod interactive;
@@ -27,107 +29,105 @@ mod lists;
 mod queue;
 mod registers;
 
-/// Maximum time that a client waits for an answer.
-const PATIENCE: Duration = Duration::from_secs(4);
+/// Maximum time that a client waits for a response.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Attempts of one write before its client gives up.
+/// Maximum number of attempts per write.
 const ATTEMPTS_MAX: u64 = 12;
 
-/// The kind of most writes, and whether they are atomic.
-const ATOMIC: (Kind, bool) = (Kind::Execute, true);
+/// The `(kind, is_atomic)` pair that most writes use: an atomic `/db/execute` request.
+const ATOMIC_EXECUTE_MODE: (RequestKind, bool) = (RequestKind::Execute, true);
 
-/// A client.
-pub struct Client {
+/// A client of the mixed workload. It uses a separate RNG per feature, so that adding a feature does not change the
+/// other choices of a seed.
+pub struct SimClient {
     world: Arc<World>,
-    chance: Chance,
-    /// For what it does over HTTP.
-    api: Chance,
-    /// For the writes that it queues.
-    queue: Chance,
-    /// For its transactions over several requests.
-    sessions: Chance,
-    /// Number of those that it began.
-    begun: u64,
-    /// The writes that it has queued.
-    queued: Vec<JoinHandle<()>>,
+    rng: SeededRng,
+    http_rng: SeededRng,
+    queue_rng: SeededRng,
+    interactive_rng: SeededRng,
+    /// Number of interactive transactions started.
+    interactive_transactions_started: u64,
+    /// The tasks that wait for this client's queued writes.
+    queued_write_tasks: Vec<JoinHandle<()>>,
     id: u64,
     sequence: u64,
     /// The machine where the client last found the leader.
-    favourite: MachineId,
-    /// The highest index that it was told.
-    seen: u64,
-    /// Writes that were sent with a key and acknowledged.
-    kept: Vec<Write>,
+    leader_hint: MachineId,
+    /// The highest log index that this client has observed.
+    seen_index: u64,
+    /// Acknowledged writes that had an idempotency key. The client resends some of them later.
+    keyed_writes: Vec<RecordedWrite>,
     /// The value that the client last saw in each register.
-    known: BTreeMap<u64, i64>,
-    /// Transactions on lists so far.
-    transactions: u64,
-    /// The database of the leader that answered last may be damaged.
-    is_doubtful: bool,
+    register_values: BTreeMap<u64, i64>,
+    /// Number of list-append transactions so far.
+    list_transaction_count: u64,
+    /// Whether the last response came from a leader whose database may be corrupt.
+    is_reply_untrusted: bool,
 }
 
 /// The result of one attempt to send a write.
-enum Attempt {
+enum AttemptResult {
     Done(WriteReply),
-    /// In the log for certain; but the leader that answered may have a damaged database, and so may its reply be wrong.
-    Doubtful(WriteReply),
-    Refused,
+    /// The write is committed, but the reply may be wrong because the leader's database may be corrupt.
+    Untrusted(WriteReply),
+    Rejected,
     Unknown,
 }
 
 /// The result of all attempts to send one write.
-enum Settled {
-    /// The write was answered; `is_certain` if no attempt before that had an unknown outcome.
+enum RetryResult {
+    /// The write received a reply. `is_certain` is true if no earlier attempt had an unknown outcome.
     Done {
         reply: WriteReply,
         is_certain: bool,
     },
-    /// See [`Attempt::Doubtful`].
-    Doubtful(WriteReply),
-    Refused,
+    /// See [`AttemptResult::Untrusted`].
+    Untrusted(WriteReply),
+    Rejected,
     Unknown,
 }
 
-impl Client {
-    /// The client numbered `id`.
-    pub fn new(world: Arc<World>, id: u64) -> Client {
-        let chance = Chance::new(world.plan.seed, &format!("client {id}"));
-        let api = Chance::new(world.plan.seed, &format!("client {id} over HTTP"));
-        let queue = Chance::new(world.plan.seed, &format!("client {id} queues"));
-        let sessions = Chance::new(world.plan.seed, &format!("client {id} in sessions"));
-        let seen = world.formed_at();
-        Client {
+impl SimClient {
+    /// Creates client number `id`.
+    pub fn new(world: Arc<World>, id: u64) -> SimClient {
+        let rng = SeededRng::new(world.plan.seed, &format!("client {id}"));
+        let http_rng = SeededRng::new(world.plan.seed, &format!("client {id} over HTTP"));
+        let queue_rng = SeededRng::new(world.plan.seed, &format!("client {id} queues"));
+        let interactive_rng = SeededRng::new(world.plan.seed, &format!("client {id} in sessions"));
+        let seen_index = world.schema_index();
+        SimClient {
             world,
-            chance,
-            api,
-            queue,
-            sessions,
-            begun: 0,
-            queued: Vec::new(),
+            rng,
+            http_rng,
+            queue_rng,
+            interactive_rng,
+            interactive_transactions_started: 0,
+            queued_write_tasks: Vec::new(),
             id,
             sequence: 0,
-            favourite: 0,
-            seen,
-            kept: Vec::new(),
-            known: BTreeMap::new(),
-            transactions: 0,
-            is_doubtful: false,
+            leader_hint: 0,
+            seen_index,
+            keyed_writes: Vec::new(),
+            register_values: BTreeMap::new(),
+            list_transaction_count: 0,
+            is_reply_untrusted: false,
         }
     }
 
-    /// Works until the world is no longer chaotic, and waits for what it has queued.
+    /// Runs operations until the fault phase ends, then waits for the client's queued writes.
     pub async fn run(mut self) {
-        while let Some(at_work) = self.world.at_work().await {
-            if self.is_to_queue() {
-                self.queue(at_work);
+        while let Some(permit) = self.world.client_permit().await {
+            if self.should_queue_write() {
+                self.queue_write(permit);
                 continue;
             }
-            if self.is_to_interact() {
-                self.interact().await;
-                drop(at_work);
+            if self.should_run_interactive() {
+                self.run_interactive().await;
+                drop(permit);
                 continue;
             }
-            match self.chance.weighted(&[
+            match self.rng.weighted(&[
                 (50, 0),
                 (22, 1),
                 (10, 2),
@@ -138,219 +138,243 @@ impl Client {
                 (30, 7),
                 (20, 8),
             ]) {
-                0 => self.write().await,
-                1 => self.read(true).await,
-                2 => self.read(false).await,
-                3 => self.bulk().await,
-                4 => self.vacuum().await,
-                6 => self.write_again().await,
-                7 => self.register().await,
-                8 => self.transact().await,
-                _ => self.exotic().await,
+                0 => self.run_write().await,
+                1 => self.run_read(true).await,
+                2 => self.run_read(false).await,
+                3 => self.grow_database().await,
+                4 => self.run_vacuum().await,
+                6 => self.resend_keyed_write().await,
+                7 => self.run_register_operation().await,
+                8 => self.run_list_transaction().await,
+                _ => self.send_edge_case_request().await,
             }
-            drop(at_work);
-            let pause = self.chance.millis(1, self.world.plan.think_ms);
-            self.world.rest(pause).await;
+            drop(permit);
+            let pause = self.rng.millis(1, self.world.plan.think_time_max_ms);
+            self.world.sleep_scaled(pause).await;
         }
-        for queued in self.queued {
+        for queued in self.queued_write_tasks {
             if let Err(error) = queued.await {
-                self.world.fail(format!("a queued write was cut short: {error}"));
+                self.world.fail(format!("a queued write task failed: {error}"));
             }
         }
     }
 
-    async fn write(&mut self) {
+    async fn run_write(&mut self) {
         self.sequence += 1;
         let id = WriteId {
             client: self.id,
             sequence: self.sequence,
         };
-        let effect = Base::default().effect(&mut self.chance);
-        let key = self.chance.one_in(3).then(|| key(id));
+        let effect = IdBase::default().random_effect(&mut self.rng);
+        let key = self.rng.one_in(3).then(|| make_idempotency_key(id));
         let is_keyed = key.is_some();
-        let begin = self.world.trace.tick();
-        let outcome = self.attempts(workload::statements(id, effect), key, effect).await;
-        let end = self.world.trace.tick();
+        let begin = self.world.trace.next_logical_time();
+        let outcome = self
+            .send_write(workload::write_statements(id, effect), key, effect)
+            .await;
+        let end = self.world.trace.next_logical_time();
         if let Outcome::Acknowledged { index, .. } = outcome {
-            self.seen = self.seen.max(index);
+            self.seen_index = self.seen_index.max(index);
             self.world.counts.add("acknowledged");
         }
-        let told = match outcome {
+        let summary = match outcome {
             Outcome::Acknowledged {
                 index,
                 value: Some(value),
             } => format!("acknowledged at {index}, value {value}"),
             Outcome::Acknowledged { index, value: None } => format!("acknowledged at {index}"),
-            Outcome::Refused => "refused".to_owned(),
+            Outcome::Rejected => "rejected".to_owned(),
             Outcome::Unknown => "unknown".to_owned(),
         };
         let keyed = if is_keyed { " with key" } else { "" };
-        let line = format!("write {}-{} {effect:?}{keyed}: {told}", id.client, id.sequence);
-        self.world.trace.line(&format!("c{}", self.id), line);
-        let write = Write {
+        let line = format!("write {}-{} {effect:?}{keyed}: {summary}", id.client, id.sequence);
+        self.world.trace.record_line(&format!("c{}", self.id), line);
+        let write = RecordedWrite {
             id,
             effect,
             begin,
             end,
             outcome,
         };
-        if is_keyed && matches!(outcome, Outcome::Acknowledged { .. }) && !self.is_doubtful {
-            self.kept.push(write.clone());
+        if is_keyed && matches!(outcome, Outcome::Acknowledged { .. }) && !self.is_reply_untrusted {
+            self.keyed_writes.push(write.clone());
         }
-        self.world.history.write(write);
+        self.world.history.record_write(write);
     }
 
-    /// Sends once more what was acknowledged long ago under a key: it is answered as it was then, and not done.
-    async fn write_again(&mut self) {
-        if self.kept.is_empty() {
+    /// Resends an acknowledged write with its idempotency key. The node must return the original reply and must not
+    /// apply the write again.
+    async fn resend_keyed_write(&mut self) {
+        if self.keyed_writes.is_empty() {
             return;
         }
-        let Write {
+        let RecordedWrite {
             id, effect, outcome, ..
-        } = self.chance.pick(&self.kept).clone();
-        let again = self.attempt(self.favourite, workload::statements(id, effect), ATOMIC, Some(key(id)));
-        let Attempt::Done(reply) = again.await else { return };
-        self.world.counts.add("keys used again");
+        } = self.rng.pick(&self.keyed_writes).clone();
+        let again = self.attempt_write(
+            self.leader_hint,
+            workload::write_statements(id, effect),
+            ATOMIC_EXECUTE_MODE,
+            Some(make_idempotency_key(id)),
+        );
+        let AttemptResult::Done(reply) = again.await else {
+            return;
+        };
+        self.world.counts.add("idempotency keys replayed");
         let value = |outcome| match outcome {
             Outcome::Acknowledged { value, .. } => Some(value),
-            Outcome::Refused | Outcome::Unknown => None,
+            Outcome::Rejected | Outcome::Unknown => None,
         };
-        let answered = self::outcome(&reply, effect, true);
-        if value(answered) != value(outcome) {
+        let retried = self::outcome_from_reply(&reply, effect, true);
+        if value(retried) != value(outcome) {
             self.world.fail(format!(
-                "write {}-{} was answered {outcome:?}, and under the same key {answered:?}",
+                "write {}-{} returned {outcome:?}, but a retry with the same key returned {retried:?}",
                 id.client, id.sequence
             ));
         }
     }
 
-    /// Sends a write until its outcome is certain, or nobody can know it.
-    async fn attempts(&mut self, statements: Vec<Statement>, key: Option<Key>, effect: Effect) -> Outcome {
-        match self.settle(statements, Kind::Execute, key).await {
-            Settled::Done { reply, is_certain } => outcome(&reply, effect, is_certain),
-            Settled::Doubtful(reply) => doubtful(&reply, effect),
-            Settled::Refused => Outcome::Refused,
-            Settled::Unknown => Outcome::Unknown,
+    /// Sends a write with retries, and returns its outcome for the history.
+    async fn send_write(&mut self, statements: Vec<Statement>, key: Option<IdempotencyKey>, effect: Effect) -> Outcome {
+        match self.send_with_retries(statements, RequestKind::Execute, key).await {
+            RetryResult::Done { reply, is_certain } => outcome_from_reply(&reply, effect, is_certain),
+            RetryResult::Untrusted(reply) => untrusted_outcome(&reply, effect),
+            RetryResult::Rejected => Outcome::Rejected,
+            RetryResult::Unknown => Outcome::Unknown,
         }
     }
 
-    async fn settle(&mut self, statements: Vec<Statement>, kind: Kind, key: Option<Key>) -> Settled {
+    /// Retries a write until its outcome is known or the attempts run out. An unknown outcome is retried only with an
+    /// idempotency key.
+    async fn send_with_retries(
+        &mut self,
+        statements: Vec<Statement>,
+        kind: RequestKind,
+        key: Option<IdempotencyKey>,
+    ) -> RetryResult {
         let mut is_certain = true;
-        self.is_doubtful = false;
+        self.is_reply_untrusted = false;
         for attempt in 0..ATTEMPTS_MAX {
-            let machine = if attempt == 0 && !self.chance.one_in(10) {
-                self.favourite
+            let machine = if attempt == 0 && !self.rng.one_in(10) {
+                self.leader_hint
             } else {
-                self.anywhere()
+                self.pick_machine()
             };
-            let sent = self.attempt(machine, statements.clone(), (kind, true), key.clone());
+            let sent = self.attempt_write(machine, statements.clone(), (kind, true), key.clone());
             match sent.await {
-                Attempt::Done(reply) => return Settled::Done { reply, is_certain },
-                Attempt::Doubtful(reply) => {
-                    self.is_doubtful = true;
-                    return Settled::Doubtful(reply);
+                AttemptResult::Done(reply) => return RetryResult::Done { reply, is_certain },
+                AttemptResult::Untrusted(reply) => {
+                    self.is_reply_untrusted = true;
+                    return RetryResult::Untrusted(reply);
                 }
-                Attempt::Refused => {
-                    let pause = self.chance.millis(5, 150);
+                AttemptResult::Rejected => {
+                    let pause = self.rng.millis(5, 150);
                     tokio::time::sleep(pause).await;
                 }
-                Attempt::Unknown if key.is_none() => return Settled::Unknown,
-                // The key makes another attempt harmless, whatever became of this one.
-                Attempt::Unknown => is_certain = false,
+                AttemptResult::Unknown if key.is_none() => return RetryResult::Unknown,
+                // The idempotency key makes a retry safe, whether or not this attempt took effect.
+                AttemptResult::Unknown => is_certain = false,
             }
         }
-        if is_certain { Settled::Refused } else { Settled::Unknown }
+        if is_certain {
+            RetryResult::Rejected
+        } else {
+            RetryResult::Unknown
+        }
     }
 
-    async fn attempt(
+    async fn attempt_write(
         &mut self,
         machine: MachineId,
         statements: Vec<Statement>,
-        (kind, is_atomic): (Kind, bool),
-        key: Option<Key>,
-    ) -> Attempt {
-        let key = key.map(|key| api::for_body(key, &statements));
-        if self.api.one_in(3) {
+        (kind, is_atomic): (RequestKind, bool),
+        key: Option<IdempotencyKey>,
+    ) -> AttemptResult {
+        let key = key.map(|key| api::with_body_hash(key, &statements));
+        if self.http_rng.one_in(3) {
             return self.attempt_over_http(&statements, (kind, is_atomic), key).await;
         }
         let Some(running) = self.world.machines[machine].running() else {
-            return Attempt::Refused;
+            return AttemptResult::Rejected;
         };
-        let Running { life, node, .. } = running;
-        self.world.machines[machine].moving().await;
-        let may_lie = self.world.machines[machine].may_lie();
+        let RunningNode { process, node, .. } = running;
+        self.world.machines[machine].wait_unpaused().await;
+        let may_be_corrupt = self.world.machines[machine].may_be_corrupt();
         let mut write = node.stamp(statements, kind, is_atomic);
         write.key = key;
         let result = tokio::select! {
             biased;
-            _ = life.died() => return Attempt::Unknown,
-            result = node.write(write, PATIENCE) => result,
+            _ = process.crashed() => return AttemptResult::Unknown,
+            result = node.write(write, REQUEST_TIMEOUT) => result,
         };
-        self.world.machines[machine].moving().await;
-        if !life.is_alive() {
-            return Attempt::Unknown;
+        self.world.machines[machine].wait_unpaused().await;
+        if !process.is_alive() {
+            return AttemptResult::Unknown;
         }
         match result {
             Ok(reply) => {
-                self.favourite = machine;
-                if may_lie || self.world.machines[machine].may_lie() {
-                    self.world.counts.add("doubtful answers");
-                    Attempt::Doubtful(reply)
+                self.leader_hint = machine;
+                if may_be_corrupt || self.world.machines[machine].may_be_corrupt() {
+                    self.world.counts.add("responses from suspect nodes");
+                    AttemptResult::Untrusted(reply)
                 } else {
-                    Attempt::Done(reply)
+                    AttemptResult::Done(reply)
                 }
             }
             Err(Error::NotLeader { leader }) => {
                 if let Some(leader) = leader {
-                    self.favourite = self.world.machine_at(&leader.address).unwrap_or(self.favourite);
+                    self.leader_hint = self.world.machine_at(&leader.address).unwrap_or(self.leader_hint);
                 }
-                Attempt::Refused
+                AttemptResult::Rejected
             }
-            Err(error) if is_refusal(&error) => Attempt::Refused,
-            Err(_) => Attempt::Unknown,
+            Err(error) if is_rejection(&error) => AttemptResult::Rejected,
+            Err(_) => AttemptResult::Unknown,
         }
     }
 
-    fn anywhere(&mut self) -> MachineId {
-        if self.chance.one_in(2) {
-            self.favourite
+    fn pick_machine(&mut self) -> MachineId {
+        if self.rng.one_in(2) {
+            self.leader_hint
         } else {
-            self.chance.index(self.world.machines.len())
+            self.rng.index(self.world.machines.len())
         }
     }
 
-    /// Reads some client's rows; a session read is of its own rows, at any node.
-    async fn read(&mut self, is_linearizable: bool) {
-        let machine = self.chance.index(self.world.machines.len());
+    /// Reads one client's rows from a random node. A linearizable read picks any client. Otherwise, this client reads
+    /// its own rows and sets `min_index`, so that it must see its own writes (a session read).
+    async fn run_read(&mut self, is_linearizable: bool) {
+        let machine = self.rng.index(self.world.machines.len());
         let client = if is_linearizable {
-            self.chance.between(1, self.world.plan.clients + 1)
+            self.rng.between(1, self.world.plan.clients + 1)
         } else {
             self.id
         };
-        let level = match (is_linearizable, self.chance.one_in(5)) {
+        let level = match (is_linearizable, self.rng.one_in(5)) {
             (true, true) => ReadLevel::Strong,
             (true, false) => ReadLevel::Linearizable,
             (false, _) => ReadLevel::None,
         };
-        if self.api.one_in(3) {
-            return self.view_over_http(client, level).await;
+        if self.http_rng.one_in(3) {
+            return self.read_view_over_http(client, level).await;
         }
-        let min_index = if is_linearizable { 0 } else { self.seen };
-        let begin: Moment = self.world.trace.tick();
-        let Some(running) = self.confirmed(machine, level, min_index).await else {
+        let min_index = if is_linearizable { 0 } else { self.seen_index };
+        let begin: LogicalTime = self.world.trace.next_logical_time();
+        let Some(running) = self.wait_until_readable(machine, level, min_index).await else {
             return;
         };
-        match sql::view(&running.node, client) {
-            Ok(_) if self.world.machines[machine].may_lie() => self.world.counts.add("doubtful answers"),
+        match sql::read_client_view(&running.node, client) {
+            Ok(_) if self.world.machines[machine].may_be_corrupt() => {
+                self.world.counts.add("responses from suspect nodes")
+            }
             Ok((rows, counters, sum)) => {
-                let end = self.world.trace.tick();
+                let end = self.world.trace.next_logical_time();
                 self.world.counts.add(if is_linearizable {
                     "linearizable reads"
                 } else {
                     "session reads"
                 });
-                let node = running.life.name.clone();
-                self.world.history.read(Read {
+                let node = running.process.name.clone();
+                self.world.history.record_read(RecordedRead {
                     node,
                     is_linearizable,
                     client,
@@ -358,128 +382,135 @@ impl Client {
                     end,
                     rows,
                     counters,
-                    sum,
+                    balance_sum: sum,
                 });
             }
-            Err(error) => self.read_failed(&running, error),
+            Err(error) => self.report_read_error(&running, error),
         }
     }
 
-    /// The process on `machine`, once it has confirmed a read.
-    async fn confirmed(&self, machine: MachineId, level: ReadLevel, min_index: u64) -> Option<Running> {
+    /// Waits until the node on `machine` can serve a read at `level`, and returns that node. Returns `None` if the node
+    /// is down, crashes or rejects the read.
+    async fn wait_until_readable(&self, machine: MachineId, level: ReadLevel, min_index: u64) -> Option<RunningNode> {
         let running = self.world.machines[machine].running()?;
         let request = ReadRequest {
             level,
             freshness: None,
             freshness_strict: false,
             min_index,
-            timeout: PATIENCE,
+            timeout: REQUEST_TIMEOUT,
         };
-        let confirmed = tokio::select! {
+        let confirmation = tokio::select! {
             biased;
-            _ = running.life.died() => return None,
-            confirmed = running.node.confirm(request) => confirmed,
+            _ = running.process.crashed() => return None,
+            confirmation = running.node.confirm_read(request) => confirmation,
         };
-        // What was confirmed must still hold when the process goes on after standing still.
-        self.world.machines[machine].moving().await;
-        let is_confirmed = confirmed.is_ok() && running.life.is_alive();
+        // A process may be paused between confirming the consistency level and executing the read. The read must still
+        // be correct afterward.
+        self.world.machines[machine].wait_unpaused().await;
+        let is_confirmed = confirmation.is_ok() && running.process.is_alive();
         if is_confirmed && level == ReadLevel::Linearizable && !running.node.status().voter {
             self.world.counts.add("linearizable reads on learners");
         }
         is_confirmed.then_some(running)
     }
 
-    /// The database of this process may be damaged.
-    fn may_lie(&self, running: &Running) -> bool {
+    /// Returns whether the database of `running` may be corrupt.
+    fn may_be_corrupt(&self, running: &RunningNode) -> bool {
         let name = &running.node.peer().name;
         let mut machines = self.world.machines.iter();
-        machines.any(|machine| machine.name == *name && machine.may_lie())
+        machines.any(|machine| machine.name == *name && machine.may_be_corrupt())
     }
 
-    fn read_failed(&self, running: &Running, error: String) {
+    fn report_read_error(&self, running: &RunningNode, error: String) {
         match error {
-            _ if !running.life.is_alive() => {}
-            error if self.may_lie(running) => self.world.trace.line("read", error),
-            error if running.life.may_stop() => self.world.trace.line("read", error),
+            _ if !running.process.is_alive() => {}
+            error if self.may_be_corrupt(running) => self.world.trace.record_line("read", error),
+            error if running.process.may_stop() => self.world.trace.record_line("read", error),
             error => self
                 .world
-                .fail(format!("a read on {} failed: {error}", running.life.name)),
+                .fail(format!("a read on {} failed: {error}", running.process.name)),
         }
     }
 
-    /// Makes the database larger, so that a stream of all of it takes a while.
-    async fn bulk(&mut self) {
-        let statements = workload::bulk(self.chance.between(1_000, 60_000), self.chance.one_in(2));
-        self.uncounted(statements).await;
+    /// Grows the database, so that snapshot transfers and backups take a while.
+    async fn grow_database(&mut self) {
+        let statements = workload::bulk_statements(self.rng.between(1_000, 60_000), self.rng.one_in(2));
+        self.write_unrecorded(statements).await;
     }
 
-    async fn vacuum(&mut self) {
-        self.uncounted(vec![Statement::new("VACUUM")]).await;
+    async fn run_vacuum(&mut self) {
+        self.write_unrecorded(vec![Statement::new("VACUUM")]).await;
     }
 
-    /// Something that must come out the same everywhere, whatever that is; a failure is as good as a success.
-    async fn exotic(&mut self) {
-        let (statements, is_atomic) = exotic::request(&mut self.chance);
+    /// Sends SQL that is hard to replicate deterministically. The request may succeed or fail, as long as all replicas
+    /// agree.
+    async fn send_edge_case_request(&mut self) {
+        let (statements, is_atomic) = edge_cases::random_request(&mut self.rng);
         let text: Vec<String> = statements.iter().map(|statement| statement.sql.clone()).collect();
-        if let Attempt::Done(reply) = self
-            .attempt(self.favourite, statements, (Kind::Execute, is_atomic), None)
+        if let AttemptResult::Done(reply) = self
+            .attempt_write(self.leader_hint, statements, (RequestKind::Execute, is_atomic), None)
             .await
         {
-            self.world.counts.add("exotic requests");
-            let told = problem(&reply).unwrap_or_else(|| "done".to_owned());
-            let line = format!("exotic {text:?} at {}: {told}", reply.index);
-            self.world.trace.line(&format!("c{}", self.id), line);
+            self.world.counts.add("edge case requests");
+            let summary = first_error(&reply).unwrap_or_else(|| "done".to_owned());
+            let line = format!("edge case {text:?} at {}: {summary}", reply.index);
+            self.world.trace.record_line(&format!("c{}", self.id), line);
         }
     }
 
-    async fn uncounted(&mut self, statements: Vec<Statement>) {
-        let machine = self.favourite;
-        if let Attempt::Done(reply) = self.attempt(machine, statements.clone(), ATOMIC, None).await
-            && let Some(problem) = problem(&reply)
+    /// Sends a write that must not produce a SQL error, without recording it in the history.
+    async fn write_unrecorded(&mut self, statements: Vec<Statement>) {
+        let machine = self.leader_hint;
+        if let AttemptResult::Done(reply) = self
+            .attempt_write(machine, statements.clone(), ATOMIC_EXECUTE_MODE, None)
+            .await
+            && let Some(error) = first_error(&reply)
         {
-            self.world.fail(format!("{:?} failed: {problem}", statements[0].sql));
+            self.world.fail(format!("{:?} failed: {error}", statements[0].sql));
         }
     }
 }
 
-/// Whether some database may be damaged, and with it the answers of whoever leads.
-fn is_doubted(world: &World) -> bool {
-    world.machines.iter().any(|machine| machine.may_lie())
+/// Returns whether any database may be corrupt, in which case the leader's responses cannot be trusted.
+fn is_any_database_corrupt(world: &World) -> bool {
+    world.machines.iter().any(|machine| machine.may_be_corrupt())
 }
 
-/// Nothing was appended, says this error.
-pub fn is_refusal(error: &Error) -> bool {
+/// Returns whether `error` guarantees that nothing was appended to the log.
+pub fn is_rejection(error: &Error) -> bool {
     matches!(
         error,
         Error::NotLeader { .. }
-            | Error::Enqueue
-            | Error::Transferring
+            | Error::EnqueueTimeout
+            | Error::TransferInProgress
             | Error::Overloaded(_)
             | Error::DiskFull { .. }
-            | Error::Waiting(_)
+            | Error::ApplyPaused(_)
             | Error::NotOpen
             | Error::NotReady
             | Error::TooLarge { .. }
     )
 }
 
-fn key(id: WriteId) -> Key {
+fn make_idempotency_key(id: WriteId) -> IdempotencyKey {
     let key = ClientKey {
         key: format!("{}-{}", id.client, id.sequence),
         body_hash: id.sequence,
         ..ClientKey::default()
     };
-    Key {
+    IdempotencyKey {
         origin: Some(KeyOrigin::Client(key)),
     }
 }
 
-/// Returns the outcome of the write, according to its reply.
-fn outcome(reply: &WriteReply, effect: Effect, is_certain: bool) -> Outcome {
-    if problem(reply).is_some() {
-        // A failure is an answer about this attempt and, by its key, about those before it.
+/// Converts a reply to an outcome for the history. `is_certain` is true if no earlier attempt had an unknown outcome.
+fn outcome_from_reply(reply: &WriteReply, effect: Effect, is_certain: bool) -> Outcome {
+    if first_error(reply).is_some() {
+        // An error in the reply proves that this attempt had no effect. An earlier attempt with an unknown outcome is
+        // ruled out only if the write can never succeed.
         return if is_certain || effect == Effect::Failing {
-            Outcome::Refused
+            Outcome::Rejected
         } else {
             Outcome::Unknown
         };
@@ -498,10 +529,10 @@ fn outcome(reply: &WriteReply, effect: Effect, is_certain: bool) -> Outcome {
     }
 }
 
-/// Returns the part of the outcome that is certain if the leader that replied may have a damaged database: the entry is
-/// committed, and changes that cannot fail have taken effect on the other nodes.
-fn doubtful(reply: &WriteReply, effect: Effect) -> Outcome {
-    if problem(reply).is_some() || effect == Effect::Failing {
+/// Returns what can be inferred from the reply of a leader whose database may be corrupt. The entry is committed, so a
+/// write that cannot fail has taken effect on the other nodes. The returned value is not trusted.
+fn untrusted_outcome(reply: &WriteReply, effect: Effect) -> Outcome {
+    if first_error(reply).is_some() || effect == Effect::Failing {
         return Outcome::Unknown;
     }
     Outcome::Acknowledged {
@@ -511,7 +542,7 @@ fn doubtful(reply: &WriteReply, effect: Effect) -> Outcome {
 }
 
 /// Returns the first error in a reply, if there is one.
-pub fn problem(reply: &WriteReply) -> Option<String> {
+pub fn first_error(reply: &WriteReply) -> Option<String> {
     if let Some(error) = &reply.error {
         return Some(error.message.clone());
     }

@@ -1,4 +1,4 @@
-//! Gives a node its clock and its randomness: virtual time with its machine's own error, and a seeded stream.
+//! Simulated clocks and randomness: virtual time with per-machine skew and drift, and a seeded RNG per process.
 
 use std::sync::atomic::{AtomicI64, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
@@ -6,68 +6,69 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use store::environment::{Clock, Random};
 
-use crate::chance::Chance;
+use crate::rng::SeededRng;
 use crate::trace::Trace;
 
-/// 2026-01-01T00:00:00Z: where virtual time starts.
-const EPOCH_US: i64 = 1_767_225_600_000_000;
+/// The wall-clock time at which every run starts, 2026-01-01T00:00:00Z, in microseconds since the Unix epoch.
+const RUN_START_TIME_US: i64 = 1_767_225_600_000_000;
 
-/// A machine's wall clock: off by some seconds, and by others after a jump.
+/// A machine's wall clock, with skew, drift and jumps. It also provides the simulated fsync and apply latencies.
 pub struct MachineClock {
     trace: Trace,
     error_us: AtomicI64,
-    /// Microseconds that the clock gains in a million microseconds.
-    drift_us: AtomicI64,
-    /// Virtual time until which no flush ends.
-    stands_until_us: AtomicU64,
-    flush_slowness: AtomicU32,
+    /// Clock drift in parts per million.
+    drift_ppm: AtomicI64,
+    /// No fsync completes before this time, in virtual microseconds since the start of the run.
+    stalled_until_us: AtomicU64,
+    sync_slowdown: AtomicU32,
     apply_time: Duration,
 }
 
 impl MachineClock {
-    /// Creates a clock that is off by `error_us`, for a machine on which apply takes `apply_time`.
+    /// Creates a clock that is `error_us` microseconds ahead of the true time. `apply_time` is the machine's simulated
+    /// apply latency.
     pub fn new(trace: Trace, error_us: i64, apply_time: Duration) -> MachineClock {
         MachineClock {
             trace,
             error_us: AtomicI64::new(error_us),
-            drift_us: AtomicI64::new(0),
-            stands_until_us: AtomicU64::new(0),
-            flush_slowness: AtomicU32::new(1),
+            drift_ppm: AtomicI64::new(0),
+            stalled_until_us: AtomicU64::new(0),
+            sync_slowdown: AtomicU32::new(1),
             apply_time,
         }
     }
 
-    /// Flushes take so many times longer from now on.
-    pub fn slow_flushes(&self, slowness: u32) {
-        self.flush_slowness.store(slowness, Ordering::Relaxed);
+    /// Multiplies the latency of later fsyncs by `slowdown`.
+    pub fn set_sync_slowdown(&self, slowdown: u32) {
+        self.sync_slowdown.store(slowdown, Ordering::Relaxed);
     }
 
-    /// Makes the clock gain `drift_us` in a million microseconds from now on. The time that it has gained so far stays
-    /// as its error.
-    pub fn drift(&self, drift_us: i64) {
-        let error = self.error();
-        let elapsed = self.elapsed();
-        self.drift_us.store(drift_us, Ordering::Relaxed);
+    /// Sets the drift in parts per million. The error that has accumulated so far is kept.
+    pub fn set_drift(&self, drift_ppm: i64) {
+        let error = self.current_error_us();
+        let elapsed = self.elapsed_us();
+        self.drift_ppm.store(drift_ppm, Ordering::Relaxed);
         self.error_us
-            .store(error - gained(elapsed, drift_us), Ordering::Relaxed);
+            .store(error - drift_error_us(elapsed, drift_ppm), Ordering::Relaxed);
     }
 
-    /// No flush ends for the next `pause`.
-    pub fn stand_still(&self, pause: Duration) {
+    /// Prevents any fsync from completing for the duration of `pause`.
+    pub fn stall_syncs(&self, pause: Duration) {
         let pause = u64::try_from(pause.as_micros()).unwrap_or(u64::MAX);
         let until = self.trace.now_us().saturating_add(pause);
-        self.stands_until_us.fetch_max(until, Ordering::Relaxed);
+        self.stalled_until_us.fetch_max(until, Ordering::Relaxed);
     }
 
-    fn elapsed(&self) -> i64 {
+    fn elapsed_us(&self) -> i64 {
         i64::try_from(self.trace.now_us()).unwrap_or(i64::MAX)
     }
 
-    fn error(&self) -> i64 {
-        self.error_us.load(Ordering::Relaxed) + gained(self.elapsed(), self.drift_us.load(Ordering::Relaxed))
+    fn current_error_us(&self) -> i64 {
+        self.error_us.load(Ordering::Relaxed)
+            + drift_error_us(self.elapsed_us(), self.drift_ppm.load(Ordering::Relaxed))
     }
 
-    /// The clock jumps to another error.
+    /// Makes the clock jump, so that it is `error_us` microseconds ahead of the true time, not counting drift.
     pub fn jump(&self, error_us: i64) {
         self.error_us.store(error_us, Ordering::Relaxed);
     }
@@ -75,45 +76,45 @@ impl MachineClock {
 
 impl Clock for MachineClock {
     fn now_us(&self) -> i64 {
-        EPOCH_US + self.elapsed() + self.error()
+        RUN_START_TIME_US + self.elapsed_us() + self.current_error_us()
     }
 
-    fn flush_time(&self, draw: u64) -> Duration {
-        let stands = self
-            .stands_until_us
+    fn simulated_flush_delay(&self, random: u64) -> Duration {
+        let stall_us = self
+            .stalled_until_us
             .load(Ordering::Relaxed)
             .saturating_sub(self.trace.now_us());
-        let flush = Duration::from_micros(100 + draw % 2_000) * self.flush_slowness.load(Ordering::Relaxed);
-        Duration::from_micros(stands) + flush
+        let flush = Duration::from_micros(100 + random % 2_000) * self.sync_slowdown.load(Ordering::Relaxed);
+        Duration::from_micros(stall_us) + flush
     }
 
-    fn apply_time(&self) -> Duration {
+    fn simulated_apply_delay(&self) -> Duration {
         self.apply_time
     }
 }
 
-/// Returns what a clock shows that is right, in microseconds since 1970 UTC.
-pub fn right_time_us(trace: &Trace) -> i64 {
-    EPOCH_US.saturating_add_unsigned(trace.now_us())
+/// Returns the time on a perfect clock, in microseconds since the Unix epoch.
+pub fn true_time_us(trace: &Trace) -> i64 {
+    RUN_START_TIME_US.saturating_add_unsigned(trace.now_us())
 }
 
-/// Returns the microseconds that a clock gains in `elapsed` if it gains `drift_us` in a million microseconds.
-fn gained(elapsed: i64, drift_us: i64) -> i64 {
-    elapsed / 1000 * drift_us / 1000
+/// Returns the microseconds that a clock gains in `elapsed` microseconds at the given drift.
+fn drift_error_us(elapsed: i64, drift_ppm: i64) -> i64 {
+    elapsed / 1000 * drift_ppm / 1000
 }
 
 /// A process's source of random numbers.
-pub struct ProcessRandom(Mutex<Chance>);
+pub struct ProcessRandom(Mutex<SeededRng>);
 
 impl ProcessRandom {
-    /// Numbers from this stream.
-    pub fn new(chance: Chance) -> ProcessRandom {
-        ProcessRandom(Mutex::new(chance))
+    /// Wraps a seeded RNG.
+    pub fn new(rng: SeededRng) -> ProcessRandom {
+        ProcessRandom(Mutex::new(rng))
     }
 }
 
 impl Random for ProcessRandom {
     fn next(&self) -> u64 {
-        self.0.lock().number()
+        self.0.lock().next_u64()
     }
 }

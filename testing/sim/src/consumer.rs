@@ -1,13 +1,15 @@
-//! Keeps a copy of the database by the stream of row changes, while everything goes wrong.
+//! Checks the change feed by using it to maintain an in-memory copy of the database (the mirror) while faults are
+//! injected.
 //!
 //! ```text
-//!  what some node holds ──► copy ◄── the changes after its entry, from any node
-//!                            │ └───► is it what that node holds at the same entry?
-//!                            └─ the consumer is killed: it goes on from what it had saved
+//!  a node's content ──► mirror ◄── later changes, from any node
+//!                         │ └───► equal to that node's content at the same index?
+//!                         └─ consumer crash: resume from the saved state
 //! ```
 //!
-//! A change must fit the copy: a row that is changed or deleted is there as it was. So a change that is missing, comes twice
-//! or is out of order is found at once. After a gap or a reset the consumer begins anew, as the stream demands.
+//! An update or delete must find its old row in the mirror, so a missing, duplicated or reordered change is detected
+//! immediately. After a gap or a reset in the feed, the consumer copies a node's content again, as the feed's protocol
+//! requires.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,219 +17,226 @@ use std::time::Duration;
 
 use command::changes::{Change, ChangeGroup, ChangeKind};
 use command::entry::SettingsChange;
-use command::request::{Cell, Kind, OutcomeKind, Statement, Value};
-use http::json::changes::View;
+use command::request::{Cell, OutcomeKind, RequestKind, Statement, Value};
+use http::json::changes::ChangeView;
 use mutation::Mutation;
-use service::HeldMemory;
+use service::MemoryReservation;
 use store::Node;
-use store::apply::changes::reader::Kept;
+use store::apply::changes::reader::ChangeItem;
 
-use crate::chance::Chance;
-use crate::machine::Running;
-use crate::plan::Workload;
+use crate::machine::RunningNode;
+use crate::plan::SimWorkload;
+use crate::rng::SeededRng;
 use crate::sql;
 use crate::world::World;
 
-/// The tables of the copy.
-const TABLES: [&str; 8] = [
+/// The mirrored tables.
+const MIRRORED_TABLES: [&str; 8] = [
     "log", "counter", "account", "register", "list", "counted", "loaded", "bulk",
 ];
 
-/// About one look in this many finds the consumer killed since the last one.
-const KILLED_ONE_IN: u64 = 5;
+/// About one poll in this many simulates a consumer crash.
+const CRASH_ONE_IN: u64 = 5;
 
-/// About one look in this many switches off that changes are captured, until the next look.
-const UNCAPTURED_ONE_IN: u64 = 40;
+/// About one poll in this many disables change capture until the next poll.
+const CAPTURE_OFF_ONE_IN: u64 = 40;
 
-/// Maximum time for the entry that switches it.
-const SWITCH_MAX: Duration = Duration::from_secs(2);
+/// Timeout for enabling or disabling change capture, and for the writes that test the new setting.
+const CAPTURE_TOGGLE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Fills a table that [`DELETE_STEPS`] can empty at once, and not row by row as SQLite does while changes are captured.
-const FILL: [&str; 2] = [
+/// Statements that create and fill a table. Its size is chosen so that `DELETE FROM` fits in [`DELETE_STEP_BUDGET`] if
+/// SQLite truncates the table, but not if SQLite deletes row by row, as it does while changes are captured.
+const FILL_TABLE_SQL: [&str; 2] = [
     "CREATE TABLE IF NOT EXISTS emptied(a INTEGER PRIMARY KEY)",
     "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<3000) INSERT OR IGNORE INTO emptied SELECT i FROM n",
 ];
 
-/// The budget of the DELETE.
-const DELETE_STEPS: u64 = 4096;
+/// The budget, in SQLite VM steps, for the DELETE that empties the table that [`FILL_TABLE_SQL`] creates.
+const DELETE_STEP_BUDGET: u64 = 4096;
 
-/// Rows as text, by table, each with its number.
-type Rows = BTreeMap<(String, String), u64>;
+/// A multiset of rows: maps a table name and a formatted row to the number of occurrences.
+type RowCounts = BTreeMap<(String, String), u64>;
 
-/// The state of the consumer.
+/// The consumer's copy of the database.
 #[derive(Clone)]
-struct Copy {
-    /// The last entry whose changes are in it.
+struct Mirror {
+    /// The index of the last entry whose changes are included.
     index: u64,
-    rows: Rows,
+    rows: RowCounts,
 }
 
-/// A consumer of the stream.
-pub struct Consumer {
+/// A change feed consumer.
+pub struct FeedConsumer {
     world: Arc<World>,
-    chance: Chance,
-    /// The cluster that it follows: one that was recovered may have lost what others never knew.
-    cluster: u64,
-    copy: Option<Copy>,
-    /// The state that survives the end of the process.
-    saved: Option<Copy>,
+    rng: SeededRng,
+    /// The ID of the cluster that the mirror follows. Disaster recovery creates a cluster with a new ID, which may be
+    /// missing entries that the surviving nodes never received, so the mirror is then discarded.
+    cluster_id: u64,
+    mirror: Option<Mirror>,
+    /// The state that survives a consumer crash.
+    saved: Option<Mirror>,
 }
 
-/// The reason why a copy cannot follow a node.
-enum Stop {
-    /// The consumer has to begin anew.
-    Anew,
-    /// The node has less than the copy, or cannot be read.
-    NotNow,
-    /// The stream is wrong.
-    Wrong(String),
+/// Why the mirror could not catch up with a node.
+enum CatchUpError {
+    /// The feed has a gap or a reset, so the consumer must copy a node's content again.
+    MustRestart,
+    /// The node is behind the mirror.
+    NodeBehind,
+    /// The feed is incorrect or unreadable.
+    InvalidFeed(String),
 }
 
-impl Consumer {
-    /// The consumer of a world.
-    pub fn new(world: Arc<World>) -> Consumer {
-        let chance = Chance::new(world.plan.seed, "consumer");
-        Consumer {
+impl FeedConsumer {
+    /// Creates a consumer with no state.
+    pub fn new(world: Arc<World>) -> FeedConsumer {
+        let rng = SeededRng::new(world.plan.seed, "consumer");
+        FeedConsumer {
             world,
-            chance,
-            cluster: 0,
-            copy: None,
+            rng,
+            cluster_id: 0,
+            mirror: None,
             saved: None,
         }
     }
 
-    /// Follows one node after the other until the chaos ends.
-    pub async fn run(mut self) -> Consumer {
-        // Where another guard is missing, its own checker must see it.
-        let is_wanted = self.world.plan.is_mended || mutation::is(Mutation::KeepUndoneChanges);
-        while is_wanted && self.world.plan.workload == Workload::Mixed && self.world.is_chaotic() {
-            let pause = self.chance.millis(50, 700);
+    /// Polls random nodes until the fault phase ends.
+    pub async fn run(mut self) -> FeedConsumer {
+        // In a mutation run, the consumer runs only if the mutation targets the change feed. Other mutations must be
+        // detected by the checkers that are responsible for them.
+        let is_enabled = self.world.plan.has_all_safeguards || mutation::is_active(Mutation::KeepRolledBackChanges);
+        while is_enabled && self.world.plan.workload == SimWorkload::Mixed && self.world.is_fault_phase() {
+            let pause = self.rng.millis(50, 700);
             tokio::time::sleep(pause).await;
-            self.switch().await;
-            let machine = self.chance.index(self.world.machines.len());
+            self.toggle_capture().await;
+            let machine = self.rng.index(self.world.machines.len());
             if let Some(running) = self.world.machines[machine].running() {
-                self.look(&running);
+                self.update_and_check_mirror(&running);
             }
         }
         self
     }
 
-    /// Follows every node once more, after all is healed.
+    /// Polls every node one last time, after all faults are healed.
     pub fn finish(mut self) {
-        if self.copy.is_none() {
+        if self.mirror.is_none() {
             return;
         }
         for machine in 0..self.world.machines.len() {
             if let Some(running) = self.world.machines[machine].running() {
-                self.look(&running);
+                self.update_and_check_mirror(&running);
             }
         }
     }
 
-    /// Has changes captured, or for a while not.
-    async fn switch(&mut self) {
+    /// Keeps change capture enabled, but occasionally disables it until the next poll.
+    async fn toggle_capture(&mut self) {
         let Some((_, leader)) = self.world.leader() else { return };
-        let is_on = !self.chance.one_in(UNCAPTURED_ONE_IN);
+        let is_on = !self.rng.one_in(CAPTURE_OFF_ONE_IN);
         if leader.node.captures_changes() != is_on {
             let change = SettingsChange {
                 captures_changes: Some(is_on),
                 ..SettingsChange::default()
             };
-            // It is tried again.
-            let _ = leader.node.change_settings(change, SWITCH_MAX).await;
+            // A failure is retried at the next poll.
+            let _ = leader.node.change_settings(change, CAPTURE_TOGGLE_TIMEOUT).await;
             self.delete_near_budget(&leader.node).await;
         }
     }
 
-    /// Empties a table, which succeeds only while no changes are captured. Replicas differ unless all switch at the same entry.
+    /// Runs a DELETE that fits its budget only while change capture is off. Replicas diverge unless they all toggle
+    /// capture at the same entry.
     async fn delete_near_budget(&self, leader: &Node) {
-        let fill = leader.stamp(FILL.map(Statement::new).to_vec(), Kind::Execute, true);
-        if leader.write(fill, SWITCH_MAX).await.is_err() {
+        let fill = leader.stamp(FILL_TABLE_SQL.map(Statement::new).to_vec(), RequestKind::Execute, true);
+        if leader.write(fill, CAPTURE_TOGGLE_TIMEOUT).await.is_err() {
             return;
         }
-        let mut delete = leader.stamp(vec![Statement::new("DELETE FROM emptied")], Kind::Execute, true);
-        delete.steps_max = DELETE_STEPS;
-        let Ok(reply) = leader.write(delete, SWITCH_MAX).await else {
+        let mut delete = leader.stamp(vec![Statement::new("DELETE FROM emptied")], RequestKind::Execute, true);
+        delete.steps_max = DELETE_STEP_BUDGET;
+        let Ok(reply) = leader.write(delete, CAPTURE_TOGGLE_TIMEOUT).await else {
             return;
         };
         match reply.outcomes.first().and_then(|outcome| outcome.kind.as_ref()) {
-            Some(OutcomeKind::Changes(_)) => self.world.counts.add("deletes within their budget"),
+            Some(OutcomeKind::Changes(_)) => self.world.counts.add("deletes within step budget"),
             Some(OutcomeKind::Error(text)) if text == "execute timeout" => {
-                self.world.counts.add("deletes beyond their budget")
+                self.world.counts.add("deletes exceeding step budget")
             }
             _ => {}
         }
     }
 
-    fn look(&mut self, running: &Running) {
+    fn update_and_check_mirror(&mut self, running: &RunningNode) {
         let status = running.node.status();
-        // Nobody could say what a copy of a wrong database should hold.
-        if self.world.was_damaged() || status.soundness.quarantine.is_some() || !running.node.captures_changes() {
-            (self.copy, self.saved) = (None, None);
+        // The expected content is undefined if a database is corrupt or diverged.
+        if self.world.was_corrupted() || status.health.quarantine.is_some() || !running.node.captures_changes() {
+            (self.mirror, self.saved) = (None, None);
             return;
         }
-        if status.cluster != self.cluster {
-            (self.cluster, self.copy, self.saved) = (status.cluster, None, None);
+        if status.cluster_id != self.cluster_id {
+            (self.cluster_id, self.mirror, self.saved) = (status.cluster_id, None, None);
         }
-        if self.chance.one_in(KILLED_ONE_IN) {
-            self.copy = self.saved.clone();
+        if self.rng.one_in(CRASH_ONE_IN) {
+            self.mirror = self.saved.clone();
         }
-        let held = hold(&running.node);
-        let Ok(held) = held.map_err(|error| self.world.trace.line("copy", error)) else {
-            return;
-        };
-        let Some(mut copy) = self.copy.take() else {
-            self.copy = Some(held);
+        let actual = read_mirror(&running.node);
+        let Ok(actual) = actual.map_err(|error| self.world.trace.record_line("mirror", error)) else {
             return;
         };
-        match copy.follow(&running.node, held.index) {
-            Ok(()) if copy.rows == held.rows => self.world.counts.add("followed copies"),
+        let Some(mut mirror) = self.mirror.take() else {
+            self.mirror = Some(actual);
+            return;
+        };
+        match mirror.catch_up(&running.node, actual.index) {
+            Ok(()) if mirror.rows == actual.rows => self.world.counts.add("change feed mirrors compared"),
             Ok(()) => {
-                let differs = |(row, count): &(&(String, String), &u64)| held.rows.get(*row) != Some(*count);
-                let more = copy.rows.iter().find(differs);
-                let lacks = held.rows.keys().find(|row| !copy.rows.contains_key(*row));
+                let differs = |(row, count): &(&(String, String), &u64)| actual.rows.get(*row) != Some(*count);
+                let extra = mirror.rows.iter().find(differs);
+                let missing = actual.rows.keys().find(|row| !mirror.rows.contains_key(*row));
                 self.world.fail(format!(
-                    "a copy that follows {} differs at entry {}: {more:?}, {lacks:?}",
-                    running.life.name, held.index
+                    "the mirror built from the change feed of {} differs from its database at entry {}: extra row \
+                     {extra:?}, missing row {missing:?}",
+                    running.process.name, actual.index
                 ));
             }
-            Err(Stop::Anew) => {
-                self.world.counts.add("copies begun anew");
-                copy = held;
+            Err(CatchUpError::MustRestart) => {
+                self.world.counts.add("change feed mirrors rebuilt");
+                mirror = actual;
             }
-            Err(Stop::NotNow) => {}
-            Err(Stop::Wrong(why)) => {
-                let name = &running.life.name;
-                self.world.fail(format!("the row changes of {name} are wrong: {why}"));
-                copy = held;
+            Err(CatchUpError::NodeBehind) => {}
+            Err(CatchUpError::InvalidFeed(reason)) => {
+                let name = &running.process.name;
+                self.world
+                    .fail(format!("the row changes of {name} are invalid: {reason}"));
+                mirror = actual;
             }
         }
-        if self.chance.one_in(2) {
-            self.saved = Some(copy.clone());
+        if self.rng.one_in(2) {
+            self.saved = Some(mirror.clone());
         }
-        self.copy = Some(copy);
+        self.mirror = Some(mirror);
     }
 }
 
-impl Copy {
-    /// Applies the changes that `node` keeps, through entry `through`, which it has applied.
-    fn follow(&mut self, node: &Node, through: u64) -> Result<(), Stop> {
+impl Mirror {
+    /// Applies the change feed of `node` to the mirror, up to and including entry `through`. The node must have applied
+    /// that entry.
+    fn catch_up(&mut self, node: &Node, through: u64) -> Result<(), CatchUpError> {
         if through < self.index {
-            return Err(Stop::NotNow);
+            return Err(CatchUpError::NodeBehind);
         }
         let mut reader = node.changes().read_after(self.index);
-        let (view, mut memory) = (View::all(), HeldMemory::default());
-        let unreadable = |error: std::io::Error| Stop::Wrong(error.to_string());
-        while let Some(kept) = reader.read_next(&view, &mut memory).map_err(unreadable)? {
-            match kept {
-                Kept::Gap { .. } => return Err(Stop::Anew),
-                Kept::Group(group) if group.is_reset => return Err(Stop::Anew),
-                Kept::Group(group) => self.apply(&group).map_err(Stop::Wrong)?,
+        let (view, mut memory) = (ChangeView::all(), MemoryReservation::default());
+        let unreadable = |error: std::io::Error| CatchUpError::InvalidFeed(error.to_string());
+        while let Some(item) = reader.read_next(&view, &mut memory).map_err(unreadable)? {
+            match item {
+                ChangeItem::Gap { .. } => return Err(CatchUpError::MustRestart),
+                ChangeItem::Group(group) if group.is_reset => return Err(CatchUpError::MustRestart),
+                ChangeItem::Group(group) => self.apply_group(&group).map_err(CatchUpError::InvalidFeed)?,
             }
         }
         if reader.position() != through {
-            return Err(Stop::Wrong(format!(
-                "they end at entry {}, and the database at {through}",
+            return Err(CatchUpError::InvalidFeed(format!(
+                "the feed ends at entry {}, but the database is at entry {through}",
                 reader.position()
             )));
         }
@@ -235,14 +244,14 @@ impl Copy {
         Ok(())
     }
 
-    fn apply(&mut self, group: &ChangeGroup) -> Result<(), String> {
+    fn apply_group(&mut self, group: &ChangeGroup) -> Result<(), String> {
         let index = group.index;
         if index <= self.index {
-            return Err(format!("entry {index} comes after {}", self.index));
+            return Err(format!("entry {index} arrived after entry {}", self.index));
         }
         for change in &group.changes {
-            self.change(group, change)
-                .map_err(|why| format!("entry {index}: {why}"))?;
+            self.apply_change(group, change)
+                .map_err(|reason| format!("entry {index}: {reason}"))?;
         }
         if !group.has_more {
             self.index = index;
@@ -250,19 +259,19 @@ impl Copy {
         Ok(())
     }
 
-    fn change(&mut self, group: &ChangeGroup, change: &Change) -> Result<(), String> {
+    fn apply_change(&mut self, group: &ChangeGroup, change: &Change) -> Result<(), String> {
         let table = group.tables.get(change.table as usize);
-        let Some(table) = table.filter(|table| TABLES.contains(&table.name.as_str())) else {
+        let Some(table) = table.filter(|table| MIRRORED_TABLES.contains(&table.name.as_str())) else {
             return Ok(());
         };
         let row = |cells: &[Cell]| {
             let values = cells.iter().map(|cell| cell.value.as_ref());
-            (table.name.clone(), row_text(values))
+            (table.name.clone(), format_row(values))
         };
         if change.kind() != ChangeKind::Insert {
             let before = row(&change.before);
             match self.rows.get_mut(&before) {
-                None => return Err(format!("{before:?} is not there")),
+                None => return Err(format!("row {before:?} does not exist")),
                 Some(1) => drop(self.rows.remove(&before)),
                 Some(count) => *count -= 1,
             }
@@ -274,27 +283,27 @@ impl Copy {
     }
 }
 
-fn row_text<'v>(values: impl Iterator<Item = Option<&'v Value>>) -> String {
+fn format_row<'v>(values: impl Iterator<Item = Option<&'v Value>>) -> String {
     let null = Value::Text("NULL".to_owned());
     let texts: Vec<String> = values.map(|value| format!("{:?}", value.unwrap_or(&null))).collect();
     texts.join(", ")
 }
 
-/// Reads what `node` holds, with the entry that this shows.
-fn hold(node: &Node) -> Result<Copy, String> {
+/// Reads the mirrored tables and the applied index from one snapshot of `node`.
+fn read_mirror(node: &Node) -> Result<Mirror, String> {
     let mut statements = vec![Statement::new("SELECT idx FROM sqlite_quorlite")];
-    statements.extend(TABLES.map(|table| Statement::new(format!("SELECT * FROM {table}"))));
-    let mut results = sql::read(node, &statements)?.into_iter();
+    statements.extend(MIRRORED_TABLES.map(|table| Statement::new(format!("SELECT * FROM {table}"))));
+    let mut results = sql::run_queries(node, &statements)?.into_iter();
     let index = match results.next().unwrap_or_default().first().and_then(|row| row.first()) {
         Some(Value::Integer(index)) => index.unsigned_abs(),
-        other => return Err(format!("no index but {other:?}")),
+        other => return Err(format!("expected an applied index, got {other:?}")),
     };
-    let mut rows = Rows::new();
-    for (table, found) in TABLES.iter().zip(results) {
+    let mut rows = RowCounts::new();
+    for (table, found) in MIRRORED_TABLES.iter().zip(results) {
         for row in found {
-            let text = row_text(row.iter().map(Some));
+            let text = format_row(row.iter().map(Some));
             *rows.entry(((*table).to_owned(), text)).or_default() += 1;
         }
     }
-    Ok(Copy { index, rows })
+    Ok(Mirror { index, rows })
 }

@@ -1,121 +1,127 @@
-//! Gives a process its log's disk: a [`MemDisk`] that stops answering when the process dies.
+//! The simulated disk for the Raft log: a [`MemDisk`] wrapper that fails every operation once its process has crashed.
 //!
-//! The bytes live in the machine's [`MemDisk`], which outlives the process and knows what was flushed. Every write and
-//! every flush is a moment at which the process may die ([`Life::operate`]).
+//! The data is stored in the machine's [`MemDisk`], which outlives the process and tracks what has been synced. Every
+//! write and every fsync is a possible crash point ([`SimProcess::begin_io`]).
 
 use std::io;
 use std::sync::Arc;
 
 use log::testing::MemDisk;
-use log::{Disk, File};
+use log::{LogDisk, LogFile};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::life::{Fate, Life};
+use crate::process::{IoOutcome, SimProcess};
 use crate::trace::Trace;
 
 /// A process's view of its machine's disk.
 pub struct ProcessDisk {
     disk: MemDisk,
-    life: Arc<Life>,
+    process: Arc<SimProcess>,
     trace: Trace,
 }
 
 struct ProcessFile {
-    file: Box<dyn File>,
-    life: Arc<Life>,
+    file: Box<dyn LogFile>,
+    process: Arc<SimProcess>,
     trace: Trace,
 }
 
 impl ProcessDisk {
-    /// The view that `life` has of `disk`.
-    pub fn new(disk: MemDisk, life: Arc<Life>, trace: Trace) -> ProcessDisk {
-        ProcessDisk { disk, life, trace }
+    /// Creates the view of `disk` for `process`.
+    pub fn new(disk: MemDisk, process: Arc<SimProcess>, trace: Trace) -> ProcessDisk {
+        ProcessDisk { disk, process, trace }
     }
 
-    fn file(&self, file: Box<dyn File>) -> Box<dyn File> {
+    fn wrap_file(&self, file: Box<dyn LogFile>) -> Box<dyn LogFile> {
         Box::new(ProcessFile {
             file,
-            life: self.life.clone(),
+            process: self.process.clone(),
             trace: self.trace.clone(),
         })
     }
 }
 
-/// Runs `operation` as far as the fate of its process lets it.
-fn fated<T>(life: &Life, bytes: u64, operation: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-    match life.operate(bytes) {
-        Fate::Done => operation(),
-        Fate::Last => operation().and_then(|_| Err(dead())),
-        Fate::Dead => Err(dead()),
+/// Runs `operation` unless the process is dead, and fails if the process crashes during it.
+fn run_io<T>(process: &SimProcess, bytes: u64, operation: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+    match process.begin_io(bytes) {
+        IoOutcome::Completed => operation(),
+        IoOutcome::Interrupted => operation().and_then(|_| Err(dead_process_error())),
+        IoOutcome::Dead => Err(dead_process_error()),
     }
 }
 
-fn alive(life: &Life) -> io::Result<()> {
-    if life.is_alive() { Ok(()) } else { Err(dead()) }
+fn check_alive(process: &SimProcess) -> io::Result<()> {
+    if process.is_alive() {
+        Ok(())
+    } else {
+        Err(dead_process_error())
+    }
 }
 
-/// Returns the error for the operations of a dead process. Nobody sees this error.
-pub fn dead() -> io::Error {
+/// Returns the error for I/O by a process that has crashed. Clients never see this error, because a crashed process
+/// sends no responses.
+pub fn dead_process_error() -> io::Error {
     io::Error::other("this process is dead")
 }
 
-impl Disk for ProcessDisk {
+impl LogDisk for ProcessDisk {
     fn list(&self) -> io::Result<Vec<String>> {
-        alive(&self.life)?;
+        check_alive(&self.process)?;
         self.disk.list()
     }
 
-    fn open(&self, name: &str) -> io::Result<Box<dyn File>> {
-        alive(&self.life)?;
-        self.disk.open(name).map(|file| self.file(file))
+    fn open(&self, name: &str) -> io::Result<Box<dyn LogFile>> {
+        check_alive(&self.process)?;
+        self.disk.open(name).map(|file| self.wrap_file(file))
     }
 
-    fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn File>> {
-        self.trace.fold("create", &[bytes], name.as_bytes());
-        fated(&self.life, bytes, || self.disk.create(name, bytes)).map(|file| self.file(file))
+    fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn LogFile>> {
+        self.trace.hash_event("create", &[bytes], name.as_bytes());
+        run_io(&self.process, bytes, || self.disk.create(name, bytes)).map(|file| self.wrap_file(file))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.trace.fold("rename", &[], to.as_bytes());
-        fated(&self.life, 0, || self.disk.rename(from, to))
+        self.trace.hash_event("rename", &[], to.as_bytes());
+        run_io(&self.process, 0, || self.disk.rename(from, to))
     }
 
     fn delete(&self, name: &str) -> io::Result<()> {
-        self.trace.fold("delete", &[], name.as_bytes());
-        fated(&self.life, 0, || self.disk.delete(name))
+        self.trace.hash_event("delete", &[], name.as_bytes());
+        run_io(&self.process, 0, || self.disk.delete(name))
     }
 
     fn sync_dir(&self) -> io::Result<()> {
-        fated(&self.life, 0, || self.disk.sync_dir())
+        run_io(&self.process, 0, || self.disk.sync_dir())
     }
 
     fn describe(&self, name: &str) -> String {
-        format!("{}/log/{name}", self.life.name)
+        format!("{}/log/{name}", self.process.name)
     }
 }
 
-impl File for ProcessFile {
+impl LogFile for ProcessFile {
     fn read_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        alive(&self.life)?;
+        check_alive(&self.process)?;
         self.file.read_at(bytes, offset)
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.trace.fold("write", &[offset], &xxh3_64(bytes).to_le_bytes());
-        fated(&self.life, bytes.len() as u64, || self.file.write_at(bytes, offset))
+        self.trace.hash_event("write", &[offset], &xxh3_64(bytes).to_le_bytes());
+        run_io(&self.process, bytes.len() as u64, || self.file.write_at(bytes, offset))
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.trace.fold("flush", &[], self.life.name.as_bytes());
-        match self.life.operate(0) {
-            Fate::Done => self.file.sync(),
-            // Power fails while it runs: what was written is torn, and nobody is told that it was flushed.
-            Fate::Last | Fate::Dead => Err(dead()),
+        self.trace.hash_event("flush", &[], self.process.name.as_bytes());
+        match self.process.begin_io(0) {
+            IoOutcome::Completed => self.file.sync(),
+            // A crash during the fsync leaves the data unsynced, so a power loss can tear it. The fsync is reported as
+            // failed.
+            IoOutcome::Interrupted | IoOutcome::Dead => Err(dead_process_error()),
         }
     }
 
     fn size(&self) -> io::Result<u64> {
-        alive(&self.life)?;
+        check_alive(&self.process)?;
         self.file.size()
     }
 }

@@ -1,11 +1,13 @@
-//! Replaces the process's entropy: after [`seed`], every byte that the operating system would draw comes from the seed.
+//! Makes operating system entropy deterministic: after [`seed`], every `getrandom(2)` call returns bytes from a seeded
+//! RNG.
 //!
-//! tokio's `select!` and `watch`, the keys of hash maps and openraft's election timers all draw their randomness from
-//! `getrandom(2)`, each in its own way. The executable's own definition of that one function stands before the C
-//! library's, so that a run is a function of its seed without patching any of them. This is why a seed has a process
-//! of its own, and why the simulation runs on a thread that was started after [`seed`]: keys are kept per thread.
+//! Tokio's `select!` and `watch`, the keys of `HashMap`'s hasher and openraft's election timers all get their
+//! randomness from `getrandom`. This module defines that function, and the definition takes precedence over the C
+//! library's. A run therefore depends only on its seed, without patching any dependency. The RNG is global, so each
+//! seed needs its own process. The simulation must also run on a thread that starts after [`seed`], because hasher keys
+//! are cached per thread.
 //!
-//! Owns nothing else; before [`seed`] the kernel answers as always.
+//! Before [`seed`], calls go to the kernel as usual.
 #![allow(unsafe_code)]
 
 use std::ffi::{c_uint, c_void};
@@ -14,25 +16,26 @@ use std::sync::{Mutex, PoisonError};
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
 
-/// The standard library's lock: an allocator may ask for entropy, and `parking_lot`'s must not be used there.
-static SEEDED: Mutex<Option<ChaCha8Rng>> = Mutex::new(None);
+/// The seeded RNG, or `None` before [`seed`] is called. This is a standard library mutex because `getrandom` may be
+/// called from inside the memory allocator, where `parking_lot` must not be used.
+static SEEDED_RNG: Mutex<Option<ChaCha8Rng>> = Mutex::new(None);
 
-/// From now on entropy is a function of `seed`.
+/// Derives all later entropy from `seed`.
 pub fn seed(seed: u64) {
-    *SEEDED.lock().unwrap_or_else(PoisonError::into_inner) = Some(ChaCha8Rng::seed_from_u64(seed));
+    *SEEDED_RNG.lock().unwrap_or_else(PoisonError::into_inner) = Some(ChaCha8Rng::seed_from_u64(seed));
 }
 
-/// Stands in for the C library's function of this name.
+/// Overrides the C library's `getrandom`.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn getrandom(buffer: *mut c_void, length: usize, flags: c_uint) -> isize {
-    let mut seeded = SEEDED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut seeded = SEEDED_RNG.lock().unwrap_or_else(PoisonError::into_inner);
     let Some(generator) = seeded.as_mut() else {
-        // SAFETY: the system call takes exactly these three arguments, which the caller vouches for.
-        let drawn = unsafe { libc::syscall(libc::SYS_getrandom, buffer, length, flags) };
-        return isize::try_from(drawn).unwrap_or(-1);
+        // SAFETY: the system call takes exactly these three arguments, and the caller guarantees that they are valid.
+        let filled = unsafe { libc::syscall(libc::SYS_getrandom, buffer, length, flags) };
+        return isize::try_from(filled).unwrap_or(-1);
     };
     if length > 0 {
-        // SAFETY: the caller gives `length` writable bytes at `buffer`.
+        // SAFETY: the caller provides `length` writable bytes at `buffer`.
         let bytes = unsafe { std::slice::from_raw_parts_mut(buffer.cast::<u8>(), length) };
         generator.fill_bytes(bytes);
     }

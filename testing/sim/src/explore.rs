@@ -1,4 +1,7 @@
-//! Runs many seeds: a process for each, a few at a time, and a summary.
+//! Runs a range of seeds in parallel, one child process per seed, and prints a summary.
+//!
+//! This module also checks that the seeds cover every expected fault and operation. For example, if 40 seeds pass
+//! without a single power loss, the simulator itself is broken and the run fails.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -8,18 +11,19 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use mutation::Mutation;
 
-use crate::oracle::grammar::KINDS;
-use crate::plan::Workload;
+use crate::oracle::grammar::STATEMENT_KINDS;
+use crate::plan::SimWorkload;
 use crate::run;
 
-/// Time after which a seed counts as stuck: of this process's own, so that one that is suspended with it does not.
-const SEED_MAX: Duration = Duration::from_secs(300);
+/// A seed that runs longer than this is considered stuck. Time during which the parent process is suspended does not
+/// count.
+const SEED_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// So many seeds together know every kind of fault and of work; where one of these did not come once, the run fails.
-const SEEDS_OF_ALL_KINDS: usize = 40;
+/// A range of at least this many seeds must cover every expected fault and operation.
+const COVERAGE_SEEDS_MIN: usize = 40;
 
-/// Events that must have happened in [`SEEDS_OF_ALL_KINDS`] seeds.
-const EXPECTED: &[&str] = &[
+/// Events that must occur at least once in a range of [`COVERAGE_SEEDS_MIN`] or more seeds of the mixed workload.
+const EXPECTED_EVENTS: &[&str] = &[
     "acknowledged",
     "backup",
     "bit rot",
@@ -27,14 +31,14 @@ const EXPECTED: &[&str] = &[
     "change of release",
     "clock drift",
     "clock jump",
-    "coup",
-    "deletes beyond their budget",
-    "deletes within their budget",
+    "disrupted election",
+    "deletes exceeding step budget",
+    "deletes within step budget",
     "disk error",
     "divergence",
-    "exotic requests",
+    "edge case requests",
     "isolation",
-    "keys used again",
+    "idempotency keys replayed",
     "kill",
     "linearizable reads",
     "linearizable reads on learners",
@@ -45,37 +49,37 @@ const EXPECTED: &[&str] = &[
     "one-way cut",
     "orderly restart",
     "page rot",
-    "past moments",
-    "past states",
+    "point-in-time restores by time",
+    "point-in-time restores by index",
     "pause",
     "power loss",
     "quarantines",
     "queued writes done",
-    "re-seedings",
+    "resyncs",
     "reads over HTTP",
     "register operations",
     "replacement",
     "requests forwarded",
-    "solitude",
+    "replacement of all followers",
     "reset",
-    "restores of one process",
+    "max snapshot restores per process",
     "session reads",
     "slow disk",
     "slow route",
     "snapshot",
-    "snapshots of one process",
+    "max snapshots per process",
     "transfer",
     "verifications",
     "wrong clock",
 ];
 
-/// Events that must have happened in twice as many seeds.
-const EXPECTED_OF_MANY: &[&str] = &["boot", "disk loss", "downgrades", "lost WAL", "refused downgrades"];
+/// Rare events that must occur at least once in a range of twice [`COVERAGE_SEEDS_MIN`] or more seeds.
+const EXPECTED_RARE_EVENTS: &[&str] = &["boot", "disk loss", "downgrades", "lost WAL", "rejected downgrades"];
 
-/// The same for the oracle, besides the kinds of its statements.
-const EXPECTED_OF_ORACLE: &[&str] = &[
+/// Events that the oracle workload must produce, in addition to every statement kind.
+const EXPECTED_ORACLE_EVENTS: &[&str] = &[
     "acknowledged",
-    "batches of several",
+    "multi-entry batches",
     "blackout",
     "contents compared",
     "failed statements",
@@ -86,96 +90,96 @@ const EXPECTED_OF_ORACLE: &[&str] = &[
     "replies compared",
     "requests with a key",
     "restarts",
-    "restores of one process",
-    "snapshots of one process",
+    "max snapshot restores per process",
+    "max snapshots per process",
     "transfer",
 ];
 
-/// Interval at which the child processes are checked.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Options for running seeds.
 #[derive(Debug, Clone, Copy)]
-pub struct Options {
-    /// Number of seeds that run at a time.
+pub struct ExploreOptions {
+    /// Number of seeds to run in parallel.
     pub jobs: usize,
-    /// The workload of the clients.
-    pub workload: Workload,
-    /// A guard to take away.
+    /// The client workload.
+    pub workload: SimWorkload,
+    /// The safeguard to disable.
     pub mutation: Option<Mutation>,
-    /// End with the first that fails.
-    pub is_first: bool,
-    /// Run each twice and compare the traces.
-    pub is_twice: bool,
+    /// Whether to stop at the first failing seed.
+    pub stops_on_failure: bool,
+    /// Whether to run each seed twice and compare the traces.
+    pub runs_twice: bool,
 }
 
-/// A seed that runs.
-struct Job {
+/// The child process for one seed.
+struct SeedJob {
     seed: u64,
     child: Child,
-    /// Time that the seed has run, as the sum of the pauses between two checks.
-    watched: Duration,
+    /// The seed's running time, measured as the sum of the poll intervals.
+    elapsed: Duration,
     output: tempfile::NamedTempFile,
-    /// The last line that the same seed printed when it ran before.
-    before: Option<String>,
-    /// The child's files: removed here, also when the child was killed.
+    /// The summary line from the first run of this seed, if this is the second run.
+    first_summary: Option<String>,
+    /// The child's scratch directory. The parent process owns the directory, so that it is removed even if the child is
+    /// killed.
     _scratch: tempfile::TempDir,
 }
 
 /// The results of all seeds.
 #[derive(Default)]
-struct Tally {
+struct SeedResults {
     ok: u64,
     failed: Vec<u64>,
     counts: BTreeMap<String, u64>,
 }
 
-/// Runs every seed of `seeds`; fails when one of them does.
-///
-/// # Errors
-///
-/// When a process cannot be started.
-pub fn explore(seeds: Range<u64>, options: Options) -> Result<ExitCode> {
+/// Runs all `seeds`, and returns a failure exit code if any seed fails or an expected event never occurs.
+pub fn run_seeds(seeds: Range<u64>, options: ExploreOptions) -> Result<ExitCode> {
     let started = Instant::now();
     let mut waiting = seeds.clone();
-    let mut running: Vec<Job> = Vec::new();
-    let mut tally = Tally::default();
+    let mut running: Vec<SeedJob> = Vec::new();
+    let mut tally = SeedResults::default();
     loop {
-        let is_over = options.is_first && !tally.failed.is_empty();
-        while running.len() < options.jobs.max(1) && !is_over {
+        let should_stop = options.stops_on_failure && !tally.failed.is_empty();
+        while running.len() < options.jobs.max(1) && !should_stop {
             let Some(seed) = waiting.next() else { break };
-            running.push(start(seed, options, None)?);
+            running.push(spawn_job(seed, options, None)?);
         }
         if running.is_empty() {
             break;
         }
-        std::thread::sleep(LOOK);
+        std::thread::sleep(POLL_INTERVAL);
         for mut job in std::mem::take(&mut running) {
-            match job.child.try_wait().context("wait for a seed")? {
+            match job.child.try_wait().context("could not wait for the seed's process")? {
                 Some(status) => {
-                    let output = job.told()?;
-                    if options.is_twice && status.success() && job.before.is_none() {
-                        let verdict = verdict(&output).to_owned();
-                        running.push(start(job.seed, options, Some(verdict))?);
+                    let output = job.read_output()?;
+                    if options.runs_twice && status.success() && job.first_summary.is_none() {
+                        let summary = summary_line(&output).to_owned();
+                        running.push(spawn_job(job.seed, options, Some(summary))?);
                     } else {
-                        tally.add(&job, status.success(), &output);
+                        tally.record_result(&job, status.success(), &output);
                     }
                 }
-                None if job.watched > SEED_MAX => {
-                    job.child.kill().context("end a stuck seed")?;
-                    job.child.wait().context("end a stuck seed")?;
-                    tally.stuck(&job);
+                None if job.elapsed > SEED_TIMEOUT => {
+                    job.child
+                        .kill()
+                        .context("could not kill the process of a seed that timed out")?;
+                    job.child
+                        .wait()
+                        .context("could not wait for the killed process of a seed that timed out")?;
+                    tally.record_timeout(&job);
                 }
                 None => {
-                    job.watched += LOOK;
+                    job.elapsed += POLL_INTERVAL;
                     running.push(job);
                 }
             }
         }
     }
-    tally.report(&seeds, started.elapsed());
-    let missing = if options.mutation.is_none() && !options.is_first {
-        tally.missing(options.workload)
+    tally.print_summary(&seeds, started.elapsed());
+    let missing = if options.mutation.is_none() && !options.stops_on_failure {
+        tally.report_missing_events(options.workload)
     } else {
         Vec::new()
     };
@@ -186,95 +190,113 @@ pub fn explore(seeds: Range<u64>, options: Options) -> Result<ExitCode> {
     })
 }
 
-/// The line with which a seed ends.
-fn verdict(output: &str) -> &str {
+/// Returns the last line of a seed's output.
+fn summary_line(output: &str) -> &str {
     output.lines().last().unwrap_or_default()
 }
 
-fn start(seed: u64, options: Options, before: Option<String>) -> Result<Job> {
-    let program = std::env::current_exe().context("find this program")?;
-    let output = tempfile::NamedTempFile::new().context("make a file for a seed's output")?;
-    let scratch = run::scratch().context("make a folder for a seed's files")?;
+fn spawn_job(seed: u64, options: ExploreOptions, first_summary: Option<String>) -> Result<SeedJob> {
+    let program = std::env::current_exe().context("could not locate the simulator executable")?;
+    let output = tempfile::NamedTempFile::new().context("could not create the seed's output file")?;
+    let scratch = run::create_scratch_dir().context("could not create the seed's scratch directory")?;
     let mut command = Command::new(program);
     command.arg("--scratch").arg(scratch.path());
     command.arg("--seed").arg(seed.to_string());
-    if options.workload == Workload::Oracle {
+    if options.workload == SimWorkload::Oracle {
         command.arg("--oracle");
     }
     if let Some(mutation) = options.mutation {
         command.arg("--mutate").arg(mutation.name());
     }
-    let stdout = output.reopen().context("open a seed's output")?;
-    let stderr = output.reopen().context("open a seed's output")?;
+    let stdout = output.reopen().context("could not open the seed's output file")?;
+    let stderr = output.reopen().context("could not open the seed's output file")?;
     let child = command
         .stdin(Stdio::null())
         .stdout(stdout)
         .stderr(stderr)
         .spawn()
-        .context("start a seed")?;
-    Ok(Job {
+        .context("could not start the seed's process")?;
+    Ok(SeedJob {
         seed,
         child,
-        watched: Duration::ZERO,
+        elapsed: Duration::ZERO,
         output,
-        before,
+        first_summary,
         _scratch: scratch,
     })
 }
 
-impl Job {
-    fn told(&self) -> Result<String> {
-        let output = std::fs::read(self.output.path()).context("read a seed's output")?;
+impl SeedJob {
+    fn read_output(&self) -> Result<String> {
+        let output = std::fs::read(self.output.path()).context("could not read the seed's output")?;
         Ok(String::from_utf8_lossy(&output).into_owned())
     }
 }
 
-impl Tally {
-    #[expect(clippy::print_stdout, reason = "each seed's verdict is this program's output")]
-    fn add(&mut self, job: &Job, is_ok: bool, output: &str) {
-        let is_same = job.before.as_deref().is_none_or(|before| before == verdict(output));
+impl SeedResults {
+    #[expect(clippy::print_stdout, reason = "each seed's result is this program's output")]
+    fn record_result(&mut self, job: &SeedJob, is_ok: bool, output: &str) {
+        let is_same = job
+            .first_summary
+            .as_deref()
+            .is_none_or(|first_summary| first_summary == summary_line(output));
         if !is_same {
             self.failed.push(job.seed);
-            println!("{}\n{}", job.before.as_deref().unwrap_or_default(), verdict(output));
-            println!("seed {} FAILED: it does not repeat itself", job.seed);
+            println!(
+                "{}\n{}",
+                job.first_summary.as_deref().unwrap_or_default(),
+                summary_line(output)
+            );
+            println!(
+                "seed {} FAILED: the two runs differ, so the simulation is not deterministic",
+                job.seed
+            );
         } else if is_ok {
             self.ok += 1;
-            self.count(output);
+            self.add_counts(output);
         } else {
             self.failed.push(job.seed);
             println!("{output}");
-            println!("seed {} failed; it replays with --seed {}", job.seed, job.seed);
+            println!("seed {} failed; reproduce with --seed {}", job.seed, job.seed);
         }
     }
 
-    /// Returns the events that should have happened in this many seeds and did not, and prints them.
+    /// Prints and returns the expected events that never occurred.
     #[expect(clippy::print_stdout, reason = "the summary is this program's output")]
-    fn missing(&self, workload: Workload) -> Vec<&'static str> {
-        if usize::try_from(self.ok).is_ok_and(|ok| ok < SEEDS_OF_ALL_KINDS) {
+    fn report_missing_events(&self, workload: SimWorkload) -> Vec<&'static str> {
+        if usize::try_from(self.ok).is_ok_and(|ok| ok < COVERAGE_SEEDS_MIN) {
             return Vec::new();
         }
         let is_missing = |name: &&&str| self.counts.get(**name).is_none_or(|count| *count == 0);
         let expected = match workload {
-            Workload::Mixed if self.ok >= 2 * SEEDS_OF_ALL_KINDS as u64 => [EXPECTED, EXPECTED_OF_MANY].concat(),
-            Workload::Mixed => EXPECTED.to_vec(),
-            Workload::Oracle => [EXPECTED_OF_ORACLE, KINDS].concat(),
+            SimWorkload::Mixed if self.ok >= 2 * COVERAGE_SEEDS_MIN as u64 => {
+                [EXPECTED_EVENTS, EXPECTED_RARE_EVENTS].concat()
+            }
+            SimWorkload::Mixed => EXPECTED_EVENTS.to_vec(),
+            SimWorkload::Oracle => [EXPECTED_ORACLE_EVENTS, STATEMENT_KINDS].concat(),
         };
         let missing: Vec<&str> = expected.iter().filter(is_missing).copied().collect();
         for name in &missing {
-            println!("FAILED: {name} did not happen once in {} seeds", self.ok);
+            println!(
+                "FAILED: the expected event \"{name}\" never occurred in {} seeds",
+                self.ok
+            );
         }
         missing
     }
 
-    #[expect(clippy::print_stdout, reason = "each seed's verdict is this program's output")]
-    fn stuck(&mut self, job: &Job) {
+    #[expect(clippy::print_stdout, reason = "each seed's result is this program's output")]
+    fn record_timeout(&mut self, job: &SeedJob) {
         self.failed.push(job.seed);
-        println!("seed {} FAILED: stuck for {SEED_MAX:?}", job.seed);
+        println!(
+            "seed {} FAILED: the simulation did not finish within {SEED_TIMEOUT:?}",
+            job.seed
+        );
     }
 
-    /// Adds the counts of a seed's last line, `seed 1 ok trace …: 2 kill, 3 reset`.
-    fn count(&mut self, output: &str) {
-        let Some((_, counts)) = verdict(output).split_once(": ") else {
+    /// Adds the event counts from a summary line such as `seed 1 ok trace …: 2 kill, 3 reset`.
+    fn add_counts(&mut self, output: &str) {
+        let Some((_, counts)) = summary_line(output).split_once(": ") else {
             return;
         };
         for (count, name) in counts.split(", ").filter_map(|item| item.split_once(' ')) {
@@ -283,7 +305,7 @@ impl Tally {
     }
 
     #[expect(clippy::print_stdout, reason = "the summary is this program's output")]
-    fn report(&self, seeds: &Range<u64>, elapsed: Duration) {
+    fn print_summary(&self, seeds: &Range<u64>, elapsed: Duration) {
         for (name, count) in &self.counts {
             println!("{count:>10} {name}");
         }
@@ -293,7 +315,7 @@ impl Tally {
             elapsed.as_secs_f64()
         );
         if failed > 0 {
-            println!("failed: {:?}", self.failed);
+            println!("failed seeds: {:?}", self.failed);
         }
     }
 }

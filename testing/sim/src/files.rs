@@ -1,14 +1,16 @@
-//! Simulates the disk under SQLite's files on one machine: what is flushed of each, and what a power loss leaves.
+//! The simulated disk for SQLite's files: tracks what has been synced, and what survives a power loss.
 //!
-//! Each process of a machine works in a folder of its own on the real file system, so that the process before it, which
-//! nothing kills, disturbs nobody. [`MachineFiles::move_to`] carries the survivors over.
+//! SQLite uses real files, and VFS hooks mirror every change into an in-memory [`FileImage`]. Each process of a machine
+//! gets its own directory, because the tasks of a crashed process keep running and must not interfere with the next
+//! process. [`MachineFiles::move_to`] copies the surviving data to the next directory.
 //!
 //! ```text
-//!  process 1: folder i1 ──VFS──► images (by relative path) ──death──► folder i2 ──► process 2
+//!  process 1: directory 1 ──VFS──► images (by relative path) ──crash──► directory 2 ──► process 2
 //! ```
 //!
-//! Files of loads are here too, though SQLite opens them only in the end. What else is not opened through the VFS (identity, the
-//! pointer to the current database) is flushed by its owner before it counts, and is carried over as it stands.
+//! The files in which a `/db/load` upload is staged are tracked too, although SQLite opens them only at the end of the
+//! load. Other files that bypass the VFS (the node identity and the pointer to the current database) are synced by
+//! their owner before use, and are copied unchanged.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,178 +19,168 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::{fs, io};
 
-use image::Image;
+use image::FileImage;
 use mutation::Mutation;
 use parking_lot::Mutex;
-use sqlite::disk::{Action, FileFaults};
+use sqlite::disk::{FaultAction, FileFaults};
 use sqlite::transfer::load;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::chance::Chance;
-use crate::life::{Death, Fate, Life};
+use crate::bit_rot::CorruptionKind;
 use crate::poison::Poison;
-use crate::rot::Blow;
+use crate::process::{CrashKind, IoOutcome, SimProcess};
+use crate::rng::SeededRng;
 use crate::trace::Trace;
 
-/// Before the first frame of a WAL.
-const WAL_HEAD_BYTES: usize = 32;
+/// Size of the WAL header.
+const WAL_HEADER_BYTES: usize = 32;
 
-/// A page of the default size, and what stands before it.
+/// Size of a WAL frame: a default-sized page and the frame header.
 const WAL_FRAME_BYTES: usize = 4096 + 24;
 
 mod image;
 
-/// The images of one machine's files, by path below the data directory.
+/// The images of one machine's files, keyed by path relative to the data directory.
 #[derive(Clone, Default)]
-pub struct MachineFiles(Arc<Mutex<BTreeMap<PathBuf, Image>>>);
+pub struct MachineFiles(Arc<Mutex<BTreeMap<PathBuf, FileImage>>>);
 
-/// The files as one process sees them.
+/// One process's view of the machine's files, with its pending faults.
 pub struct ProcessFiles {
     files: MachineFiles,
-    folder: PathBuf,
-    life: Arc<Life>,
+    dir: PathBuf,
+    process: Arc<SimProcess>,
     trace: Trace,
     poison: Arc<Poison>,
-    /// The next read of a page ends the process.
-    is_read_deadly: AtomicBool,
-    /// Flushes that still succeed.
-    flushes_left: Mutex<Option<u64>>,
-    /// The process dies so many operations after the next floor is written, which a checkpoint begins with.
-    fuse: Mutex<Option<(u64, Death)>>,
-    /// Number of times that SQLite ran out of room or had some again; odd while there is none.
-    room_changes: AtomicU64,
+    /// Whether the next page read crashes the process.
+    crashes_on_read: AtomicBool,
+    /// Number of further fsyncs that succeed before the injected failure, or `None` if no failure is scheduled.
+    syncs_left: Mutex<Option<u64>>,
+    /// A crash that is scheduled for the next checkpoint: the number of disk operations that still complete, and the
+    /// kind of crash. The countdown starts at the next write of the WAL floor, which marks the start of a checkpoint.
+    checkpoint_crash: Mutex<Option<(u64, CrashKind)>>,
+    /// Incremented whenever a disk-full fault starts or ends, so the value is odd while the disk is full.
+    space_epoch: AtomicU64,
 }
 
 impl MachineFiles {
-    /// Fills the empty folder `to` with what a death leaves of `from`.
-    ///
-    /// # Errors
-    ///
-    /// When the real file system refuses.
-    pub fn move_to(&self, from: &Path, to: &Path, death: Death, chance: &mut Chance) -> io::Result<()> {
+    /// Copies the data that survives the crash from `from` into the empty directory `to`.
+    pub fn move_to(&self, from: &Path, to: &Path, crash: CrashKind, rng: &mut SeededRng) -> io::Result<()> {
         let mut images = self.0.lock();
-        if death == Death::Wipe {
+        if crash == CrashKind::Wipe {
             images.clear();
             return Ok(());
         }
         images.retain(|path, _| from.join(path).exists());
-        if death == Death::PowerLoss {
+        if crash == CrashKind::PowerLoss {
             for image in images.values_mut() {
-                image.lose_power(chance);
+                image.lose_power(rng);
             }
         }
-        copy(from, to, Path::new(""), &images)
+        copy_dir(from, to, Path::new(""), &images)
     }
 
-    /// Whether anything was gathered to be loaded since the process started.
-    pub fn has_loads(&self) -> bool {
-        self.0.lock().keys().any(|path| is_load(path))
+    /// Returns whether the machine has any file in which a `/db/load` upload is staged.
+    pub fn has_staged_loads(&self) -> bool {
+        self.0.lock().keys().any(|path| is_staged_load(path))
     }
 
-    /// Damages a WAL that stands in `folder`, which no process has open; false when there is none, or too little of it.
-    ///
-    /// # Errors
-    ///
-    /// When the real file system refuses.
-    pub fn strike_wal(&self, folder: &Path, blow: Blow, chance: &mut Chance) -> io::Result<bool> {
-        self.strike(folder, blow, chance, b"-wal")
+    /// Corrupts a WAL in `dir`, which no process may have open. Returns false if there is no WAL or it is too short.
+    pub fn corrupt_wal(&self, dir: &Path, kind: CorruptionKind, rng: &mut SeededRng) -> io::Result<bool> {
+        self.corrupt_file_with_suffix(dir, kind, rng, b"-wal")
     }
 
-    /// The same in the file of a database.
-    ///
-    /// # Errors
-    ///
-    /// When the real file system refuses.
-    pub fn strike_pages(&self, folder: &Path, blow: Blow, chance: &mut Chance) -> io::Result<bool> {
-        self.strike(folder, blow, chance, b"/db.sqlite")
+    /// Like [`Self::corrupt_wal`], but corrupts the database file.
+    pub fn corrupt_pages(&self, dir: &Path, kind: CorruptionKind, rng: &mut SeededRng) -> io::Result<bool> {
+        self.corrupt_file_with_suffix(dir, kind, rng, b"/db.sqlite")
     }
 
-    /// The file of a database in `folder` has damage that nothing was written over.
-    pub fn has_scar(&self, folder: &Path) -> bool {
+    /// Returns whether a database file in `dir` contains injected corruption that has not been overwritten.
+    pub fn has_corruption(&self, dir: &Path) -> bool {
         let images = self.0.lock();
-        let mut databases = images.iter().filter(|(path, _)| ends_with(path, b"/db.sqlite"));
-        databases.any(|(path, image)| image.is_scarred() && folder.join(path).exists())
+        let mut databases = images.iter().filter(|(path, _)| path_ends_with(path, b"/db.sqlite"));
+        databases.any(|(path, image)| image.is_corrupt() && dir.join(path).exists())
     }
 
-    fn strike(&self, folder: &Path, blow: Blow, chance: &mut Chance, suffix: &[u8]) -> io::Result<bool> {
+    fn corrupt_file_with_suffix(
+        &self,
+        dir: &Path,
+        kind: CorruptionKind,
+        rng: &mut SeededRng,
+        suffix: &[u8],
+    ) -> io::Result<bool> {
         let mut images = self.0.lock();
-        let mut meant = images.iter_mut().filter(|(path, _)| ends_with(path, suffix));
-        let Some((path, image)) = meant.find(|(path, image)| !image.current().is_empty() && folder.join(path).exists())
+        let mut matching = images.iter_mut().filter(|(path, _)| path_ends_with(path, suffix));
+        let Some((path, image)) = matching.find(|(path, image)| !image.current().is_empty() && dir.join(path).exists())
         else {
             return Ok(false);
         };
-        let is_damaged = image.strike(blow, chance);
-        fs::write(folder.join(path), image.current())?;
-        Ok(is_damaged)
+        let is_corrupted = image.corrupt(kind, rng);
+        fs::write(dir.join(path), image.current())?;
+        Ok(is_corrupted)
     }
 
-    /// Loses the end of a WAL, from somewhere within what a checkpoint copies of it; false when there is none.
-    ///
-    /// # Errors
-    ///
-    /// When the real file system refuses.
-    pub fn cut_wal(&self, folder: &Path, chance: &mut Chance) -> io::Result<bool> {
+    /// Truncates a WAL in `dir` at a random point below its WAL floor, i.e. within the frames that a checkpoint copies
+    /// to the database file. Returns false if no WAL has such frames.
+    pub fn truncate_wal(&self, dir: &Path, rng: &mut SeededRng) -> io::Result<bool> {
         let mut images = self.0.lock();
         let floors: Vec<(PathBuf, usize)> = images
             .iter()
-            .filter(|(path, _)| ends_with(path, b"-floor") && folder.join(path).exists())
-            .map(|(path, image)| (path.clone(), copied_bytes(image.current())))
+            .filter(|(path, _)| path_ends_with(path, b"-floor") && dir.join(path).exists())
+            .map(|(path, image)| (path.clone(), checkpointed_bytes(image.current())))
             .collect();
         for (floor, copied) in floors {
             let wal = PathBuf::from(floor.to_string_lossy().replace("-floor", "-wal"));
-            let Some(image) = images.get_mut(&wal).filter(|_| folder.join(&wal).exists()) else {
+            let Some(image) = images.get_mut(&wal).filter(|_| dir.join(&wal).exists()) else {
                 continue;
             };
             let end = copied.min(image.current().len());
-            if end > WAL_HEAD_BYTES {
-                let kept = WAL_HEAD_BYTES + chance.index(end - WAL_HEAD_BYTES);
-                image.cut(kept);
-                fs::write(folder.join(wal), image.current())?;
+            if end > WAL_HEADER_BYTES {
+                let kept = WAL_HEADER_BYTES + rng.index(end - WAL_HEADER_BYTES);
+                image.truncate_durably(kept);
+                fs::write(dir.join(wal), image.current())?;
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    /// Forgets files that are not in `folder` any more: they were removed without SQLite.
-    pub fn prune(&self, folder: &Path) {
-        self.0.lock().retain(|path, _| folder.join(path).exists());
+    /// Drops the images of files that were removed from `dir` without going through SQLite.
+    pub fn prune_deleted_files(&self, dir: &Path) {
+        self.0.lock().retain(|path, _| dir.join(path).exists());
     }
 }
 
-/// A file that is gathered to be loaded.
-fn is_load(path: &Path) -> bool {
+/// Returns whether `path` is a file in which a `/db/load` upload is staged.
+fn is_staged_load(path: &Path) -> bool {
     let name = path.file_name().and_then(|name| name.to_str());
-    name.and_then(load::number).is_some()
+    name.and_then(load::parse_load_id).is_some()
 }
 
-fn ends_with(path: &Path, suffix: &[u8]) -> bool {
+fn path_ends_with(path: &Path, suffix: &[u8]) -> bool {
     path.as_os_str().as_encoded_bytes().ends_with(suffix)
 }
 
-/// Bytes of a WAL that its floor covers (docs/internals/formats.md), with pages of the default size.
-fn copied_bytes(floor: &[u8]) -> usize {
+/// Returns the number of WAL bytes that the WAL floor covers, given the content of the floor file
+/// (docs/internals/formats.md). Assumes the default page size.
+fn checkpointed_bytes(floor: &[u8]) -> usize {
     let frames = floor.get(24..32).and_then(|bytes| bytes.try_into().ok());
     let frames = frames.map_or(0, u64::from_le_bytes);
-    WAL_HEAD_BYTES + usize::try_from(frames).unwrap_or(0) * WAL_FRAME_BYTES
+    WAL_HEADER_BYTES + usize::try_from(frames).unwrap_or(0) * WAL_FRAME_BYTES
 }
 
-/// Copies a folder; files that have an image are written from it.
-///
-/// # Errors
-///
-/// When the real file system refuses.
-pub fn copy(from: &Path, to: &Path, below: &Path, images: &BTreeMap<PathBuf, Image>) -> io::Result<()> {
-    fs::create_dir_all(to.join(below))?;
-    for entry in fs::read_dir(from.join(below))? {
+/// Recursively copies the subdirectory `relative` of `from` to the same place in `to`. If a file has an entry in
+/// `images`, the content of that image is written instead of the file's content.
+pub fn copy_dir(from: &Path, to: &Path, relative: &Path, images: &BTreeMap<PathBuf, FileImage>) -> io::Result<()> {
+    fs::create_dir_all(to.join(relative))?;
+    for entry in fs::read_dir(from.join(relative))? {
         let entry = entry?;
-        let path = below.join(entry.file_name());
+        let path = relative.join(entry.file_name());
         if entry.file_type()?.is_dir() {
-            copy(from, to, &path, images)?;
+            copy_dir(from, to, &path, images)?;
         } else if let Some(image) = images.get(&path) {
             fs::write(to.join(&path), image.current())?;
         } else if !entry.file_name().to_string_lossy().ends_with("-shm") {
-            // The WAL's index lives in memory and is rebuilt by the first who opens the database.
+            // Skip the WAL index, which is shared memory and is rebuilt when the database is next opened.
             fs::copy(entry.path(), to.join(&path))?;
         }
     }
@@ -196,89 +188,97 @@ pub fn copy(from: &Path, to: &Path, below: &Path, images: &BTreeMap<PathBuf, Ima
 }
 
 impl ProcessFiles {
-    /// The view that `life` has of `files`, which stand in `folder`.
+    /// Creates the view of `files`, located in `dir`, for `process`.
     pub fn new(
         files: MachineFiles,
-        folder: PathBuf,
-        life: Arc<Life>,
+        dir: PathBuf,
+        process: Arc<SimProcess>,
         (trace, poison): (Trace, Arc<Poison>),
     ) -> ProcessFiles {
         ProcessFiles {
             files,
-            folder,
-            life,
+            dir,
+            process,
             trace,
             poison,
-            is_read_deadly: AtomicBool::new(false),
-            flushes_left: Mutex::new(None),
-            fuse: Mutex::new(None),
-            room_changes: AtomicU64::new(0),
+            crashes_on_read: AtomicBool::new(false),
+            syncs_left: Mutex::new(None),
+            checkpoint_crash: Mutex::new(None),
+            space_epoch: AtomicU64::new(0),
         }
     }
 
-    /// After `count` more flushes every flush fails.
-    pub fn fail_flushes_after(&self, count: u64) {
-        *self.flushes_left.lock() = Some(count);
+    /// Makes every fsync fail after `count` more have succeeded.
+    pub fn fail_syncs_after(&self, count: u64) {
+        *self.syncs_left.lock() = Some(count);
     }
 
-    /// Ends the process by the next read of a page, whatever it applies meanwhile.
-    pub fn die_in_read(&self) {
-        self.is_read_deadly.store(true, Relaxed);
+    /// Crashes the process on its next page read, regardless of which entry it is applying.
+    pub fn crash_on_read(&self) {
+        self.crashes_on_read.store(true, Relaxed);
     }
 
-    /// From now on there is no room for what SQLite writes.
-    pub fn fill(&self) {
+    /// Makes SQLite's writes fail because the disk is full.
+    pub fn fill_disk(&self) {
         if !self.is_full() {
-            self.room_changes.fetch_add(1, Relaxed);
+            self.space_epoch.fetch_add(1, Relaxed);
         }
     }
 
-    /// Now there is again.
-    pub fn make_room(&self) {
+    /// Ends the disk-full fault.
+    pub fn free_disk(&self) {
         if self.is_full() {
-            self.room_changes.fetch_add(1, Relaxed);
+            self.space_epoch.fetch_add(1, Relaxed);
         }
     }
 
-    /// There is no room now.
+    /// Returns whether the disk is currently full.
     pub fn is_full(&self) -> bool {
-        self.room_changes() % 2 == 1
+        self.space_epoch() % 2 == 1
     }
 
-    /// To be given to [`Self::was_full_since`] later.
-    pub fn room_changes(&self) -> u64 {
-        self.room_changes.load(Relaxed)
+    /// Returns a token to pass to [`Self::was_full_since`].
+    pub fn space_epoch(&self) -> u64 {
+        self.space_epoch.load(Relaxed)
     }
 
-    /// There was no room at some moment since [`Self::room_changes`] answered `room_changes`.
-    pub fn was_full_since(&self, room_changes: u64) -> bool {
-        room_changes % 2 == 1 || self.room_changes() != room_changes
+    /// Returns whether the disk was full at any time since [`Self::space_epoch`] returned `space_epoch`.
+    pub fn was_full_since(&self, space_epoch: u64) -> bool {
+        space_epoch % 2 == 1 || self.space_epoch() != space_epoch
     }
 
-    /// Ends the process `operations` operations after it has begun its next checkpoint.
-    pub fn die_in_checkpoint(&self, operations: u64, death: Death) {
-        *self.fuse.lock() = Some((operations, death));
+    /// Schedules a crash during the next checkpoint, after `operations` disk operations have completed.
+    pub fn crash_in_checkpoint(&self, operations: u64, crash: CrashKind) {
+        *self.checkpoint_crash.lock() = Some((operations, crash));
     }
 
-    /// Changes the image of `path`, unless the process is dead.
-    fn change(&self, what: &'static str, bytes: usize, path: &Path, change: impl FnOnce(&mut Image)) -> Action {
-        let Ok(below) = path.strip_prefix(&self.folder) else {
-            return Action::Proceed;
+    /// Simulates one disk operation: records it in the trace, and applies `change` to the image of `path` unless the
+    /// process is already dead. Returns whether the real operation should proceed or fail.
+    fn update_image(
+        &self,
+        what: &'static str,
+        bytes: usize,
+        path: &Path,
+        change: impl FnOnce(&mut FileImage),
+    ) -> FaultAction {
+        let Ok(relative) = path.strip_prefix(&self.dir) else {
+            return FaultAction::Proceed;
         };
-        self.trace.fold(what, &[], below.as_os_str().as_encoded_bytes());
-        let fate = self.life.operate(bytes as u64);
-        if fate != Fate::Dead {
-            change(self.files.0.lock().entry(below.to_owned()).or_default());
+        self.trace
+            .hash_event(what, &[], relative.as_os_str().as_encoded_bytes());
+        let outcome = self.process.begin_io(bytes as u64);
+        if outcome != IoOutcome::Dead {
+            change(self.files.0.lock().entry(relative.to_owned()).or_default());
         }
-        if fate == Fate::Done {
-            Action::Proceed
+        if outcome == IoOutcome::Completed {
+            FaultAction::Proceed
         } else {
-            Action::Fail
+            FaultAction::Fail
         }
     }
 
-    fn is_flush_refused(&self) -> bool {
-        match &mut *self.flushes_left.lock() {
+    fn should_fail_sync(&self) -> bool {
+        match &mut *self.syncs_left.lock() {
             None => false,
             Some(0) => true,
             Some(left) => {
@@ -288,111 +288,112 @@ impl ProcessFiles {
         }
     }
 
-    fn is_lie(&self, path: &Path) -> bool {
-        mutation::is(Mutation::NoSqliteSync) && ends_with(path, b"-wal")
-            || mutation::is(Mutation::NoLoadFlush) && is_load(path)
+    fn should_skip_sync(&self, path: &Path) -> bool {
+        mutation::is_active(Mutation::NoSqliteSync) && path_ends_with(path, b"-wal")
+            || mutation::is_active(Mutation::NoLoadFlush) && is_staged_load(path)
     }
 }
 
 impl FileFaults for ProcessFiles {
-    fn on_open(&self, path: &Path) -> Action {
-        let Ok(below) = path.strip_prefix(&self.folder) else {
-            return Action::Proceed;
+    fn on_open(&self, path: &Path) -> FaultAction {
+        let Ok(relative) = path.strip_prefix(&self.dir) else {
+            return FaultAction::Proceed;
         };
-        if !self.life.is_alive() {
-            return Action::Fail;
+        if !self.process.is_alive() {
+            return FaultAction::Fail;
         }
         let mut images = self.files.0.lock();
-        if !images.contains_key(below) {
-            // Read before SQLite has it open: to close it afterwards would drop SQLite's locks.
+        if !images.contains_key(relative) {
+            // Read the file before SQLite opens it. Closing our descriptor later would release SQLite's POSIX locks.
             let Ok(bytes) = fs::read(path) else {
-                return Action::Proceed;
+                return FaultAction::Proceed;
             };
-            images.insert(below.to_owned(), Image::flushed(bytes));
+            images.insert(relative.to_owned(), FileImage::synced(bytes));
         }
-        Action::Proceed
+        FaultAction::Proceed
     }
 
-    fn on_read(&self, _path: &Path, _offset: u64, _length: usize) -> Action {
-        if self.is_read_deadly.swap(false, Relaxed) {
-            self.life.die(Death::Kill);
+    fn on_read(&self, _path: &Path, _offset: u64, _length: usize) -> FaultAction {
+        if self.crashes_on_read.swap(false, Relaxed) {
+            self.process.crash_now(CrashKind::Kill);
         }
-        if self.life.is_alive() {
-            Action::Proceed
+        if self.process.is_alive() {
+            FaultAction::Proceed
         } else {
-            Action::Fail
+            FaultAction::Fail
         }
     }
 
-    fn on_temporary(&self, _folder: &Path) -> Action {
+    fn on_create_temporary_file(&self, _dir: &Path) -> FaultAction {
         if self.is_full() {
-            return Action::Full;
+            return FaultAction::Full;
         }
-        Action::Proceed
+        FaultAction::Proceed
     }
 
-    fn on_write(&self, path: &Path, offset: u64, data: &[u8]) -> Action {
-        if self.is_full() && self.life.is_alive() && !is_load(path) {
-            self.trace.fold("no room", &[offset], &[]);
-            return Action::Full;
+    fn on_write(&self, path: &Path, offset: u64, data: &[u8]) -> FaultAction {
+        if self.is_full() && self.process.is_alive() && !is_staged_load(path) {
+            self.trace.hash_event("no room", &[offset], &[]);
+            return FaultAction::Full;
         }
-        if ends_with(path, b"-wal") && self.poison.is_in(data) {
-            self.life.die(Death::Kill);
+        if path_ends_with(path, b"-wal") && self.poison.is_triggered_by(data) {
+            self.process.crash_now(CrashKind::Kill);
         }
-        self.trace.fold("data", &[offset], &xxh3_64(data).to_le_bytes());
+        self.trace.hash_event("data", &[offset], &xxh3_64(data).to_le_bytes());
         let offset = usize::try_from(offset).unwrap_or(usize::MAX);
-        if ends_with(path, b"-floor")
-            && let Some((operations, death)) = self.fuse.lock().take()
+        if path_ends_with(path, b"-floor")
+            && let Some((operations, crash)) = self.checkpoint_crash.lock().take()
         {
-            self.life.die_after(operations, death);
+            self.process.crash_after(operations, crash);
         }
-        self.change("write", data.len(), path, |image| image.write(offset, data))
+        self.update_image("write", data.len(), path, |image| image.write(offset, data))
     }
 
-    fn on_truncate(&self, path: &Path, size: u64) -> Action {
+    fn on_truncate(&self, path: &Path, size: u64) -> FaultAction {
         let size = usize::try_from(size).unwrap_or(usize::MAX);
-        self.change("resize", 0, path, |image| image.resize(size))
+        self.update_image("resize", 0, path, |image| image.resize(size))
     }
 
-    fn on_sync(&self, path: &Path) -> Action {
-        if self.is_flush_refused() {
-            self.change("failed flush", 0, path, Image::abandon);
-            return Action::Fail;
+    fn on_sync(&self, path: &Path) -> FaultAction {
+        if self.should_fail_sync() {
+            self.update_image("failed flush", 0, path, FileImage::fail_sync);
+            return FaultAction::Fail;
         }
-        if self.is_lie(path) {
-            return self.change("lie", 0, path, |_| {});
+        if self.should_skip_sync(path) {
+            return self.update_image("lie", 0, path, |_| {});
         }
-        // A process that dies in a flush dies before it: what was written is torn.
-        let is_alive = self.life.is_alive();
-        let action = self.change("flush", 0, path, |_| {});
-        if is_alive && action == Action::Proceed {
-            self.flush(path);
+        // A crash during an fsync happens before the data is durable, so the image is synced only if the process
+        // survives.
+        let is_alive = self.process.is_alive();
+        let action = self.update_image("flush", 0, path, |_| {});
+        if is_alive && action == FaultAction::Proceed {
+            self.sync_image(path);
         }
         action
     }
 
-    fn on_sync_folder(&self, _folder: &Path) -> Action {
-        // Names are durable at once here: what is left to try is that the flush fails.
-        if !self.is_flush_refused() {
-            return Action::Pretend;
+    fn on_sync_dir(&self, _dir: &Path) -> FaultAction {
+        // Directory entries are immediately durable in this model, so the only fault to inject is a failed fsync.
+        if !self.should_fail_sync() {
+            return FaultAction::Pretend;
         }
-        self.trace.fold("failed folder flush", &[], &[]);
-        Action::Fail
+        self.trace.hash_event("failed directory fsync", &[], &[]);
+        FaultAction::Fail
     }
 
-    fn on_delete(&self, path: &Path) -> Action {
-        let action = self.change("delete", 0, path, |_| {});
-        if let Ok(below) = path.strip_prefix(&self.folder)
-            && action == Action::Proceed
+    fn on_delete(&self, path: &Path) -> FaultAction {
+        let action = self.update_image("delete", 0, path, |_| {});
+        if let Ok(relative) = path.strip_prefix(&self.dir)
+            && action == FaultAction::Proceed
         {
-            self.files.0.lock().remove(below);
+            self.files.0.lock().remove(relative);
         }
         action
     }
 
-    fn linked(&self, path: &Path, to: &Path) {
-        let below = |path: &Path| path.strip_prefix(&self.folder).map(Path::to_owned);
-        if let (Ok(path), Ok(to)) = (below(path), below(to)) {
+    fn after_link(&self, path: &Path, to: &Path) {
+        let relative = |path: &Path| path.strip_prefix(&self.dir).map(Path::to_owned);
+        if let (Ok(path), Ok(to)) = (relative(path), relative(to)) {
             let mut images = self.files.0.lock();
             if let Some(image) = images.get(&path).cloned() {
                 images.insert(to, image);
@@ -402,11 +403,11 @@ impl FileFaults for ProcessFiles {
 }
 
 impl ProcessFiles {
-    fn flush(&self, path: &Path) {
-        if let Ok(below) = path.strip_prefix(&self.folder)
-            && let Some(image) = self.files.0.lock().get_mut(below)
+    fn sync_image(&self, path: &Path) {
+        if let Ok(relative) = path.strip_prefix(&self.dir)
+            && let Some(image) = self.files.0.lock().get_mut(relative)
         {
-            image.flush();
+            image.sync();
         }
     }
 }

@@ -1,23 +1,22 @@
-//! Runs what a server has above its store, all of it production code: the HTTP API, the service, and requests between
-//! nodes.
+//! Runs the production layers above the store: the HTTP API, the service and inter-node requests.
 //!
 //! ```text
-//!  client ══HTTP, in memory══► http ─► service ──it leads──► store
-//!                                         └──► cluster ══simulated network══► cluster ─► service ─► the leader's store
+//!  client ══in-memory HTTP══► http ─► service ──on the leader──► store
+//!                                        └──► cluster ══simulated network══► cluster ─► service ─► leader's store
 //! ```
 //!
-//! Only two things differ from a server: no byte passes through a socket, and reads run on the thread that asks
-//! ([`Runner::Inline`]), since one of their own would make the trace depend on the machine.
+//! This differs from a real server in only two ways: there are no sockets, and reads run on the calling thread
+//! ([`Runner::Inline`]), because reader threads would make the trace nondeterministic.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::http::server::{self, Stop, Stopper};
-use ::http::{ApiState, Options};
-use cluster::join::{self, Attempts};
+use ::http::server::{self, ShutdownHandle, ShutdownSignal};
+use ::http::{ApiOptions, ApiState};
+use cluster::join::{self, JoinOptions};
 use cluster::secret::SecretRecord;
-use cluster::{Bootstrap, Client, SecretFile, Server};
+use cluster::{Bootstrap, PeerClient, PeerServer, SecretFile};
 use net::{Channel, Duplex};
 use service::{Service, queue, read};
 use store::Node;
@@ -29,40 +28,40 @@ use crate::network::ProcessTransport;
 
 pub mod http;
 
-/// The caller's address for all connections; nothing depends on it.
-const CALLER: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
+/// The remote address that is reported for every connection. The value is arbitrary.
+const REMOTE_ADDRESS: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
 
-/// The way into one process; clones are the same one.
+/// The entry point for requests to one process. Clones share the same state.
 #[derive(Clone)]
-pub struct Front(Arc<Inner>);
+pub struct Frontend(Arc<Inner>);
 
 struct Inner {
     node: Node,
-    server: Server,
-    client: Client,
+    server: PeerServer,
+    client: PeerClient,
     bootstrap: Arc<Bootstrap>,
     api: Arc<ApiState>,
-    stop: Stop,
-    /// Connections end with it.
-    _stopper: Stopper,
+    stop: ShutdownSignal,
+    /// Dropping this handle closes the HTTP connections.
+    _stopper: ShutdownHandle,
 }
 
-impl Front {
-    /// Creates the parts of a server in front of `node`. The node runs with `config`, knows `secret`, and reaches its
-    /// peers through `transport`; `boot` is a random number.
+impl Frontend {
+    /// Builds the server layers for `node`, which reaches its peers through `transport`. `boot_id` is a random number
+    /// that identifies this process start.
     ///
     /// # Errors
     ///
-    /// When the promises that the node has made to others cannot be read.
+    /// Fails if the node's persisted bootstrap state cannot be read.
     pub fn new(
         node: &Node,
         config: &Config,
         (transport, secret): (ProcessTransport, SecretFile),
-        boot: u64,
-    ) -> Result<Front, cluster::Error> {
+        boot_id: u64,
+    ) -> Result<Frontend, cluster::Error> {
         let service = Service::new(service_options(config));
-        let counters = Arc::new(cluster::Counters::new(Arc::new(net::Counters::default())));
-        let client = Client::new(transport, counters);
+        let counters = Arc::new(cluster::RpcCounters::new(Arc::new(net::ListenerCounters::default())));
+        let client = PeerClient::new(transport, counters);
         let bootstrap = Arc::new(Bootstrap::open(
             &config.dir,
             node.peer().clone(),
@@ -70,11 +69,11 @@ impl Front {
             client.clone(),
             secret,
         )?);
-        service.open(node.clone(), Arc::new(client.clone()), boot);
-        let (stopper, stop) = server::stop();
-        Ok(Front(Arc::new(Inner {
+        service.open(node.clone(), Arc::new(client.clone()), boot_id);
+        let (stopper, stop) = server::shutdown_channel();
+        Ok(Frontend(Arc::new(Inner {
             node: node.clone(),
-            server: Server::new(node.clone(), service.clone(), bootstrap.clone(), client.clone()),
+            server: PeerServer::new(node.clone(), service.clone(), bootstrap.clone(), client.clone()),
             client,
             bootstrap,
             api: Arc::new(ApiState::new(api_options(config), service)),
@@ -83,33 +82,25 @@ impl Front {
         })))
     }
 
-    /// Serves a stream of another node, as the server's inter-node port does.
+    /// Serves a stream from another node, as the server's inter-node port does.
     pub async fn accept(&self, channel: Channel, duplex: Duplex) {
         match channel {
-            Channel::Service | Channel::Admission => self.0.server.serve(channel, duplex, CALLER).await,
-            Channel::Control | Channel::Append | Channel::Bulk => self.0.node.accept(channel, duplex).await,
+            Channel::Service | Channel::Admission => self.0.server.serve(channel, duplex, REMOTE_ADDRESS).await,
+            Channel::Control | Channel::Append | Channel::Bulk => self.0.node.serve_peer_stream(channel, duplex).await,
         }
     }
 
-    /// The secret of its cluster, if it knows one.
+    /// Returns the cluster secret, if this node has one.
     pub fn secret(&self) -> Option<SecretRecord> {
         self.0.bootstrap.secret()
     }
 
-    /// Learns the secret of a cluster that it is about to belong to.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot be written down.
-    pub fn keep_secret(&self, secret: &SecretRecord) -> Result<(), cluster::Error> {
-        self.0.bootstrap.keep_secret(&self.0.node, secret)
+    /// Persists the secret of the cluster that this node is about to join.
+    pub fn store_secret(&self, secret: &SecretRecord) -> Result<(), cluster::Error> {
+        self.0.bootstrap.store_secret(&self.0.node, secret)
     }
 
-    /// Asks to be taken in as a voter, as a server with `-join` does.
-    ///
-    /// # Errors
-    ///
-    /// Why nobody did.
+    /// Joins the cluster as a voter, like a server started with `-join`.
     pub async fn join(&self, targets: Vec<String>) -> Result<(), cluster::Error> {
         let Inner {
             node,
@@ -117,33 +108,33 @@ impl Front {
             client,
             ..
         } = &*self.0;
-        let attempts = Attempts {
+        let options = JoinOptions {
             targets,
             passes: 3,
             interval: Duration::from_secs(1),
         };
-        join::join(node, bootstrap, client, true, &attempts).await
+        join::join(node, bootstrap, client, true, &options).await
     }
 
-    /// Opens a connection of a client's.
-    fn call(&self) -> DuplexStream {
+    /// Opens an in-memory HTTP connection.
+    fn connect(&self) -> DuplexStream {
         let (near, far) = tokio::io::duplex(http::BUFFER_BYTES);
         let (api, stop) = (self.0.api.clone(), self.0.stop.clone());
-        tokio::spawn(server::serve_connection(api, far, Some(CALLER), stop));
+        tokio::spawn(server::serve_connection(api, far, Some(REMOTE_ADDRESS), stop));
         near
     }
 }
 
-/// The address of its API: no other node asks for it.
-fn api(config: &Config) -> String {
+/// Returns the address of the node's HTTP API. The address is only reported, and nothing listens on it.
+fn api_address(config: &Config) -> String {
     format!("{}:4001", config.name)
 }
 
-fn api_options(config: &Config) -> Options {
-    Options {
-        bind: api(config),
+fn api_options(config: &Config) -> ApiOptions {
+    ApiOptions {
+        bind: api_address(config),
         is_loopback: false,
-        advertised: api(config),
+        advertised: api_address(config),
         inter_node_bind: config.address.clone(),
         tls: None,
         is_inter_node_tls: false,
@@ -154,28 +145,28 @@ fn api_options(config: &Config) -> Options {
         connect_timeout: Duration::from_secs(30),
         log_level: "WARN".to_owned(),
         is_in_kubernetes: false,
-        command: Vec::new(),
+        command_line: Vec::new(),
     }
 }
 
-fn service_options(config: &Config) -> service::Options {
-    service::Options {
-        api_url: format!("http://{}", api(config)),
-        queue: queue::Options {
+fn service_options(config: &Config) -> service::ServiceOptions {
+    service::ServiceOptions {
+        api_url: format!("http://{}", api_address(config)),
+        queue: queue::QueueOptions {
             capacity: 1024,
             batch_size: 128,
             timeout: Duration::from_millis(50),
             transaction: false,
         },
-        reads: read::Limits {
+        reads: read::ReadLimits {
             result_bytes_max: 0,
             count_max: 4096,
             readers_max: 0,
-            stall_max: Duration::from_secs(30),
+            stall_timeout: Duration::from_secs(30),
             runner: Runner::Inline,
         },
-        // What is slow is judged by the machine's own clock.
-        transaction_idle_max: Duration::from_secs(600),
-        slow: Duration::ZERO,
+        transaction_idle_timeout: Duration::from_secs(600),
+        // Disable the slow query log, because it uses the real clock, which is not deterministic.
+        slow_query_threshold: Duration::ZERO,
     }
 }

@@ -1,12 +1,13 @@
-//! Simulates a machine: its disk, its files, its clock, and the loop that starts its process again.
+//! Simulates a machine: its disk, files and clock, and the supervisor loop that restarts its process.
 //!
 //! ```text
-//!  boot ──► process runs ──► dies (killed, power lost, wiped, stopped by itself)
-//!   ▲                          │ streams break, what is in flight is lost
-//!   └── what the disk kept ◄───┘ after a while
+//!  boot ──► process runs ──► crash (kill, power loss, wipe, or the node stops)
+//!   ▲                          │ streams break, in-flight data is lost
+//!   └── surviving disk data ◄──┘ after a random downtime
 //! ```
 //!
-//! A process that stops by itself is a bug, unless a disk fault was injected.
+//! Corruption is injected after one process has crashed and before the next one starts, while no file is open. If a
+//! node stops although no disk fault was injected, the run fails.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,609 +21,668 @@ use store::Node;
 use store::config::Config;
 use store::environment::crash_guard::CrashGuard;
 use store::environment::{Environment, Runner};
-use store::member::{NamedMember, Peer};
-use store::node::status::Status;
+use store::member::{Peer, RecoveryMember};
+use store::node::status::NodeStatus;
 use tokio::sync::watch;
 
-use crate::chance::Chance;
+use crate::bit_rot::{self, CorruptionKind};
 use crate::clock::{MachineClock, ProcessRandom};
-use crate::copies::Copying;
-use crate::damage::{self, Damage};
+use crate::clones::CloneRequest;
+use crate::corruption::{self, Corruption};
 use crate::disk::ProcessDisk;
 use crate::files::{MachineFiles, ProcessFiles};
-use crate::front::Front;
-use crate::life::{Death, Life};
+use crate::front::Frontend;
 use crate::network::MachineId;
-use crate::release::{self, Installed};
-use crate::rot::{self, Blow};
-use crate::space::STARTS_MAX;
+use crate::process::{CrashKind, SimProcess};
+use crate::release::{self, InstalledRelease};
+use crate::rng::SeededRng;
 use crate::world::World;
+use crate::write_budget::STARTS_MAX;
 
-/// Maximum virtual time for the shutdown of a process that is already dead.
-const BURIAL: Duration = Duration::from_secs(20);
+/// Maximum virtual time for shutting down the tasks of a crashed process.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Maximum virtual time from the start of a process to its first answer.
-const BOOT_MAX: Duration = Duration::from_secs(60);
+/// Maximum virtual time for a node to open.
+const BOOT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A simulated machine.
 pub struct Machine {
     /// The machine's number.
     pub id: MachineId,
-    /// The node id that its user gave it.
+    /// The user-assigned node name.
     pub name: String,
     /// The machine's address.
     pub address: String,
     /// The machine's clock.
     pub clock: Arc<MachineClock>,
-    /// The copy of the machine's directory, requested or made.
-    pub copying: Mutex<Copying>,
-    /// The members that its next process is to recover the cluster with.
-    pub recovery: Mutex<Option<Vec<NamedMember>>>,
-    folder: PathBuf,
+    /// The pending or completed clone of the data directory.
+    pub clone_request: Mutex<CloneRequest>,
+    /// If set, the next process performs disaster recovery with this new membership.
+    pub recovery: Mutex<Option<Vec<RecoveryMember>>>,
+    dir: PathBuf,
     files: MachineFiles,
     state: Mutex<State>,
-    running: watch::Sender<Option<Running>>,
-    /// Pauses that have not ended.
+    running: watch::Sender<Option<RunningNode>>,
+    /// Number of active pauses.
     pauses: watch::Sender<u64>,
 }
 
 struct State {
-    /// Damage to the machine's log or WAL, done or still to come.
-    rot: Rot,
-    /// Damage that the database's pages suffer when the machine is down next.
-    pages_due: Option<Blow>,
-    /// Damage to the machine's database; `None` unless the database may be wrong.
-    damage: Option<Damage>,
-    /// Whether a process of the machine has died while a load was gathered.
-    may_have_torn_load: bool,
-    chance: Chance,
+    /// Pending or injected corruption of the log or WAL.
+    log_corruption: LogCorruption,
+    /// Page corruption to inject the next time the machine is down.
+    pending_page_corruption: Option<CorruptionKind>,
+    /// Set while the database may be corrupt or diverged.
+    corruption: Option<Corruption>,
+    /// Whether a process ever crashed while a `/db/load` upload was staged on this machine.
+    may_have_incomplete_load: bool,
+    rng: SeededRng,
     disk: MemDisk,
+    /// Number of processes started on this machine so far.
     starts: u64,
-    /// Number of times that the machine's power came back.
+    /// Number of reboots after a power loss or a wipe. Processes see this number as the kernel's boot ID.
     boots: u64,
-    /// Number of the machine's processes that died in the middle of an operation.
-    cuts: u64,
-    /// Whether the machine leaves the cluster for good, and is wiped then.
-    retires: bool,
-    /// Which release runs on it.
-    installed: Installed,
+    /// Number of processes that crashed during a disk operation.
+    io_crashes: u64,
+    /// Whether the machine's node is being removed from the cluster. The machine is wiped after the removal.
+    is_retiring: bool,
+    installed: InstalledRelease,
 }
 
-/// The state on which a process starts.
-struct Inheritance {
-    life: Arc<Life>,
+/// The state that a new process starts with.
+struct StartState {
+    process: Arc<SimProcess>,
     disk: MemDisk,
-    folder: PathBuf,
-    chance: Chance,
+    dir: PathBuf,
+    rng: SeededRng,
     boots: u64,
-    /// Files that a newer release has left, and that this release must refuse.
-    too_new: Option<release::Bumped>,
+    /// Files that were marked as written by a newer release. The current release must reject them.
+    newer_files: Option<release::NewerFiles>,
 }
 
-/// Damage to the log or to SQLite's WAL.
+/// The corruption state of the Raft log and SQLite's WAL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Rot {
-    /// All are as they were written.
+enum LogCorruption {
+    /// Both are intact.
     None,
-    /// The log or the WAL will be damaged when the machine is down next.
-    Due(Blow),
-    /// The end of the WAL will be lost then.
-    WalDue,
-    /// The log is damaged.
+    /// The log or the WAL will be corrupted the next time the machine is down.
+    Pending(CorruptionKind),
+    /// The WAL will be truncated the next time the machine is down.
+    PendingWalTruncation,
+    /// The log is corrupt.
     Log,
-    /// The WAL is damaged, until another database takes the place of its own.
+    /// The WAL is corrupt, until the database is replaced.
     Wal,
 }
 
-/// A process that answers.
+/// A process whose node is open and serving requests.
 #[derive(Clone)]
-pub struct Running {
-    /// The life of the process.
-    pub life: Arc<Life>,
+pub struct RunningNode {
+    /// The process's crash state.
+    pub process: Arc<SimProcess>,
     /// The node that the process runs.
     pub node: Node,
-    /// The parts of a server in front of the node.
-    pub front: Front,
+    /// The server layers above the node.
+    pub front: Frontend,
     /// The process's view of SQLite's files.
     pub files: Arc<ProcessFiles>,
-    /// The disk of the machine.
+    /// The disk that stores the Raft log.
     pub disk: MemDisk,
-    /// Is told when it is to end.
-    pub guard: Arc<CrashGuard>,
+    /// The process's crash guard. Call `expect_exit` on it before a graceful shutdown, so that the exit does not count
+    /// as a crash.
+    pub crash_guard: Arc<CrashGuard>,
 }
 
 impl Machine {
-    /// A machine that is switched off; its files stand below `folder`.
-    pub fn new(id: MachineId, folder: PathBuf, clock: MachineClock, chance: Chance) -> Machine {
+    /// Creates a powered-off machine that stores its files under `dir`.
+    pub fn new(id: MachineId, dir: PathBuf, clock: MachineClock, rng: SeededRng) -> Machine {
         let name = format!("n{}", id + 1);
         Machine {
             id,
             address: address(id),
             clock: Arc::new(clock),
-            folder: folder.join(&name),
+            dir: dir.join(&name),
             name,
             files: MachineFiles::default(),
             state: Mutex::new(State {
-                chance,
+                rng,
                 disk: MemDisk::new(),
                 starts: 0,
                 boots: 0,
-                cuts: 0,
-                rot: Rot::None,
-                retires: false,
-                pages_due: None,
-                damage: None,
-                may_have_torn_load: false,
-                installed: Installed::default(),
+                io_crashes: 0,
+                log_corruption: LogCorruption::None,
+                is_retiring: false,
+                pending_page_corruption: None,
+                corruption: None,
+                may_have_incomplete_load: false,
+                installed: InstalledRelease::default(),
             }),
-            copying: Mutex::default(),
+            clone_request: Mutex::default(),
             recovery: Mutex::default(),
             running: watch::Sender::new(None),
             pauses: watch::Sender::new(0),
         }
     }
 
-    /// The process, if one answers.
-    pub fn running(&self) -> Option<Running> {
-        self.running.borrow().clone().filter(|running| running.life.is_alive())
+    /// Returns the current process, if it is serving requests.
+    pub fn running(&self) -> Option<RunningNode> {
+        self.running
+            .borrow()
+            .clone()
+            .filter(|running| running.process.is_alive())
     }
 
-    /// Waits for a process that answers.
-    pub async fn until_running(&self) -> Running {
+    /// Waits until a process is serving requests.
+    pub async fn wait_running(&self) -> RunningNode {
         let mut running = self.running.subscribe();
         loop {
             if let Some(running) = self.running() {
                 return running;
             }
-            // The sender lives as long as `self`, so this cannot fail for good.
+            // The sender lives as long as `self`, so this cannot fail.
             let _ = running.changed().await;
         }
     }
 
-    /// Pauses the machine's process until [`Self::resume`]. Incoming data is kept, and nothing is sent.
+    /// Pauses the machine's process until [`Self::resume`]. Incoming data waits, and nothing is sent. Pauses can
+    /// overlap.
     pub fn pause(&self) {
         self.pauses.send_modify(|pauses| *pauses += 1);
     }
 
-    /// A pause ends.
+    /// Ends one pause. The process continues once all overlapping pauses have ended.
     pub fn resume(&self) {
         self.pauses.send_modify(|pauses| *pauses = pauses.saturating_sub(1));
     }
 
-    /// Waits until its process does not stand still.
-    pub async fn moving(&self) {
+    /// Waits until the process is not paused.
+    pub async fn wait_unpaused(&self) {
         // The sender lives as long as `self`.
         let _ = self.pauses.subscribe().wait_for(|pauses| *pauses == 0).await.map(drop);
     }
 
-    /// Makes the machine's next process run the neighbouring release.
-    pub fn change_release(&self) {
-        self.state.lock().installed.change();
+    /// Makes the machine's next process run the other release: an upgrade from the current release, or a downgrade from
+    /// the simulated next release.
+    pub fn schedule_release_change(&self) {
+        self.state.lock().installed.schedule_change();
     }
 
-    /// Sets whether the machine leaves the cluster. If it does, it must not be added again before it is wiped.
-    pub fn retire(&self, retires: bool) {
-        self.state.lock().retires = retires;
+    /// Sets whether the machine is being removed. A retiring machine must not be added again until it is wiped.
+    pub fn set_retiring(&self, is_retiring: bool) {
+        self.state.lock().is_retiring = is_retiring;
     }
 
-    /// Returns whether the machine leaves the cluster for good.
+    /// Returns whether the machine is being removed from the cluster.
     pub fn is_retiring(&self) -> bool {
-        self.state.lock().retires
+        self.state.lock().is_retiring
     }
 
-    /// Damages the machine's log or WAL when the machine is down next.
-    pub fn let_rot(&self, blow: Blow) {
-        self.state.lock().rot = Rot::Due(blow);
+    /// Corrupts the log or the WAL the next time the machine is down.
+    pub fn schedule_log_corruption(&self, kind: CorruptionKind) {
+        self.state.lock().log_corruption = LogCorruption::Pending(kind);
     }
 
-    /// The end of its WAL is lost when it is down next.
-    pub fn let_wal_shrink(&self) {
-        self.state.lock().rot = Rot::WalDue;
+    /// Truncates the WAL the next time the machine is down.
+    pub fn schedule_wal_truncation(&self) {
+        self.state.lock().log_corruption = LogCorruption::PendingWalTruncation;
     }
 
-    /// Returns whether the machine's log or WAL is damaged, or will be.
-    fn is_rotten(&self) -> bool {
-        self.state.lock().rot != Rot::None
+    /// Returns whether the log or the WAL is corrupt, or is about to be.
+    fn is_log_corrupt(&self) -> bool {
+        self.state.lock().log_corruption != LogCorruption::None
     }
 
-    /// Another database has taken the place of its own; answers whether that had a damaged WAL.
-    pub fn mend_wal(&self) -> bool {
-        let rot = &mut self.state.lock().rot;
-        let is_damaged = *rot == Rot::Wal;
-        if is_damaged {
-            *rot = Rot::None;
+    /// Records that the database was replaced. Returns whether the old database had a corrupt WAL.
+    pub fn clear_wal_corruption(&self) -> bool {
+        let log_corruption = &mut self.state.lock().log_corruption;
+        let was_corrupt = *log_corruption == LogCorruption::Wal;
+        if was_corrupt {
+            *log_corruption = LogCorruption::None;
         }
-        is_damaged
+        was_corrupt
     }
 
-    /// Returns whether the machine's log or WAL is damaged, and `problem` reports this.
-    pub fn tells_of_rot(&self, problem: &str) -> bool {
-        self.is_rotten() && tells_of_damage(problem)
+    /// Returns whether `message` reports corruption and the simulator did corrupt the log or the WAL.
+    pub fn explains_corruption(&self, message: &str) -> bool {
+        self.is_log_corrupt() && reports_corruption(message)
     }
 
-    /// Damages the pages of the machine's database when the machine is down next.
-    pub fn let_pages_rot(&self, blow: Blow) {
-        self.state.lock().pages_due = Some(blow);
+    /// Corrupts database pages the next time the machine is down.
+    pub fn schedule_page_corruption(&self, kind: CorruptionKind) {
+        self.state.lock().pending_page_corruption = Some(kind);
     }
 
-    /// Makes the machine apply entries differently than other machines, until [`Self::bring_back`].
-    pub fn lead_astray(&self, running: &Running) {
-        mutation::lead_astray(self.folder.clone());
-        self.state.lock().damage = Some(Damage {
-            lies: false,
-            goes_on: true,
-            generation: damage::generation(&running.node.status()),
-            through: u64::MAX,
+    /// Makes this machine apply entries differently from the others, until [`Self::stop_diverging`].
+    pub fn start_diverging(&self, running: &RunningNode) {
+        mutation::start_diverging(self.dir.clone());
+        self.state.lock().corruption = Some(Corruption {
+            affects_results: false,
+            is_diverging: true,
+            generation: corruption::active_generation(&running.node.status()),
+            through_index: u64::MAX,
         });
     }
 
-    /// Ends what [`Self::lead_astray`] began.
-    pub fn bring_back(&self) {
-        mutation::bring_back(&self.folder);
-        if let Some(damage) = self.state.lock().damage.as_mut().filter(|damage| damage.goes_on) {
-            // One may have taken the place of another meanwhile, and be wrong as well.
-            damage.generation = None;
-            damage.goes_on = false;
+    /// Stops the divergence that [`Self::start_diverging`] injected.
+    pub fn stop_diverging(&self) {
+        mutation::stop_diverging(&self.dir);
+        if let Some(corruption) = self
+            .state
+            .lock()
+            .corruption
+            .as_mut()
+            .filter(|corruption| corruption.is_diverging)
+        {
+            // The database may have been replaced in the meantime, and the replacement may have diverged too.
+            corruption.generation = None;
+            corruption.is_diverging = false;
         }
     }
 
-    /// Something of it is damaged, or will be.
-    pub fn is_damaged(&self) -> bool {
+    /// Returns whether any corruption or divergence is pending or present.
+    pub fn has_any_corruption(&self) -> bool {
         let state = self.state.lock();
-        state.rot != Rot::None || state.pages_due.is_some() || state.damage.is_some()
+        state.log_corruption != LogCorruption::None
+            || state.pending_page_corruption.is_some()
+            || state.corruption.is_some()
     }
 
-    /// Returns whether the machine's database may be wrong.
-    pub fn is_wrong(&self) -> bool {
-        self.state.lock().damage.is_some()
+    /// Returns whether the database may be corrupt or diverged.
+    pub fn is_suspect(&self) -> bool {
+        self.state.lock().corruption.is_some()
     }
 
-    /// Returns whether the machine's database is wrong, or will be when the machine is down next.
-    pub fn may_become_wrong(&self) -> bool {
+    /// Returns whether the database is suspect, or will be corrupted the next time the machine is down.
+    pub fn may_become_suspect(&self) -> bool {
         let state = self.state.lock();
-        state.pages_due.is_some() || state.damage.is_some()
+        state.pending_page_corruption.is_some() || state.corruption.is_some()
     }
 
-    /// A death may have taken a part of a load from it; a start cannot tell whether the power failed, too.
-    pub fn may_have_torn_load(&self) -> bool {
-        self.state.lock().may_have_torn_load
+    /// Returns whether a crash may have left a staged `/db/load` upload incomplete on disk. Any kind of crash counts,
+    /// because a starting node cannot distinguish a killed process from a power loss.
+    pub fn may_have_incomplete_load(&self) -> bool {
+        self.state.lock().may_have_incomplete_load
     }
 
-    /// Returns how many of its processes died in the middle of an operation.
-    pub fn cuts(&self) -> u64 {
-        self.state.lock().cuts
+    /// Returns the number of processes that crashed during a disk operation.
+    pub fn io_crashes(&self) -> u64 {
+        self.state.lock().io_crashes
     }
 
-    /// Returns whether the machine's answers may be wrong.
-    pub fn may_lie(&self) -> bool {
-        self.state.lock().damage.as_ref().is_some_and(|damage| damage.lies)
+    /// Returns whether page corruption may make this machine return wrong results.
+    pub fn may_be_corrupt(&self) -> bool {
+        self.state
+            .lock()
+            .corruption
+            .as_ref()
+            .is_some_and(|corruption| corruption.affects_results)
     }
 
-    /// Notes that the machine's database came from the machine `from`, whose own database may be wrong.
-    pub fn inherit_damage(&self, from: &Machine, status: &Status) {
-        let theirs = from.state.lock().damage.clone();
-        let own = &mut self.state.lock().damage;
-        // What leads it astray does so in any database.
-        let goes_on = own.as_ref().is_some_and(|damage| damage.goes_on);
-        *own = theirs.map(|damage| Damage {
-            goes_on,
-            generation: damage::generation(status),
-            through: if goes_on { u64::MAX } else { damage.through },
-            ..damage
+    /// Records that this machine received its database from `from`, whose database may be suspect.
+    pub fn inherit_corruption(&self, from: &Machine, status: &NodeStatus) {
+        let theirs = from.state.lock().corruption.clone();
+        let own = &mut self.state.lock().corruption;
+        // Injected divergence belongs to the machine, so it also affects the new database.
+        let is_diverging = own.as_ref().is_some_and(|corruption| corruption.is_diverging);
+        *own = theirs.map(|corruption| Corruption {
+            is_diverging,
+            generation: corruption::active_generation(status),
+            through_index: if is_diverging {
+                u64::MAX
+            } else {
+                corruption.through_index
+            },
+            ..corruption
         });
     }
 
-    /// Forgets the damage if it is gone; `sound` is one that was never wrong.
-    pub fn settle(&self, status: &Status, sound: Option<&Status>) {
-        let damage = &mut self.state.lock().damage;
-        if damage.as_mut().is_some_and(|damage| damage.is_over(status, sound)) {
-            *damage = None;
+    /// Clears the corruption state if the database has been repaired. `healthy` is the status of an unaffected node.
+    pub fn clear_if_repaired(&self, status: &NodeStatus, healthy: Option<&NodeStatus>) {
+        let corruption = &mut self.state.lock().corruption;
+        if corruption
+            .as_mut()
+            .is_some_and(|corruption| corruption.is_repaired(status, healthy))
+        {
+            *corruption = None;
         }
     }
 
-    /// Damage that was taken for gone is still on its disk: readers had found a newer version of the page in the WAL, which has
-    /// started over since. False when there is none.
-    pub fn uncover_damage(&self) -> bool {
+    /// Checks whether injected page corruption is still on disk. If so, marks the database as suspect again and returns
+    /// true. Corruption can seem repaired while a newer version of the page is in the WAL, and reappear when the WAL is
+    /// reset.
+    pub fn rediscover_corruption(&self) -> bool {
         let state = &mut self.state.lock();
-        let folder = self.folder.join(state.starts.to_string());
-        let is_there = self.files.has_scar(&folder);
-        if is_there {
-            state.damage = Some(Damage::of_pages(&folder));
+        let dir = self.dir.join(state.starts.to_string());
+        let is_corrupt = self.files.has_corruption(&dir);
+        if is_corrupt {
+            state.corruption = Some(Corruption::of_pages(&dir));
         }
-        is_there
+        is_corrupt
     }
 
-    /// The node tells of its damage, as it must: the machine is replaced by one with an empty disk.
-    fn give_up(&self, world: &World, life: &Life, problem: &str) {
-        world.counts.add("damage refused");
-        world.trace.line(&self.name, format_args!("is given up: {problem}"));
-        life.die(Death::Wipe);
+    /// Wipes the machine, as an operator would replace its disk, after its node has correctly reported corruption.
+    fn replace_disk(&self, world: &World, process: &SimProcess, message: &str) {
+        world.counts.add("corruption reported");
+        world.trace.record_line(
+            &self.name,
+            format_args!("is wiped after reporting corruption: {message}"),
+        );
+        process.crash_now(CrashKind::Wipe);
     }
 
-    /// Starts its process again and again, until the world ends.
+    /// Starts the machine's process and restarts it after every crash, until the run ends.
     pub async fn supervise(&self, world: &Arc<World>) {
-        let mut death = None;
+        let mut crash = None;
         loop {
-            let (life, opened) = self.boot(world, death).await;
+            let (process, opened) = self.start_process(world, crash).await;
             let node = match opened {
                 Ok(running) => self.run(world, running).await,
-                Err(problem) if life.is_alive() && (self.may_lie() || self.tells_of_rot(&problem)) => {
-                    self.give_up(world, &life, &problem);
+                Err(message) if process.is_alive() && (self.may_be_corrupt() || self.explains_corruption(&message)) => {
+                    self.replace_disk(world, &process, &message);
                     None
                 }
-                Err(problem) if life.is_alive() => {
-                    world.doom(format!("{} does not start: {problem}", life.name));
-                    life.die(Death::Kill);
+                Err(message) if process.is_alive() => {
+                    world.abort(format!("{} does not start: {message}", process.name));
+                    process.crash_now(CrashKind::Kill);
                     None
                 }
                 Err(_) => None,
             };
-            death = Some(self.bury(world, &life, node).await);
+            crash = Some(self.clean_up_crash(world, &process, node).await);
         }
     }
 
-    /// Starts a process on what the last one left.
-    async fn boot(&self, world: &Arc<World>, death: Option<Death>) -> (Arc<Life>, Result<Running, String>) {
-        let Inheritance {
-            life,
+    /// Starts a process on the data that survived the previous process. `crash` is how that process ended, or `None`
+    /// for the first start.
+    async fn start_process(
+        &self,
+        world: &Arc<World>,
+        crash: Option<CrashKind>,
+    ) -> (Arc<SimProcess>, Result<RunningNode, String>) {
+        let StartState {
+            process,
             disk,
-            folder,
-            chance,
+            dir,
+            rng,
             boots,
-            too_new,
-        } = match self.succeed(world, death) {
-            Ok(inheritance) => inheritance,
-            Err((life, problem)) => return (life, Err(problem)),
+            newer_files,
+        } = match self.prepare_start(world, crash) {
+            Ok(start_state) => start_state,
+            Err((process, message)) => return (process, Err(message)),
         };
-        world.trace.line(&self.name, format_args!("starts as {}", life.name));
-        if death.is_some() {
+        let trace = &world.trace;
+        trace.record_line(&self.name, format_args!("starts as {}", process.name));
+        if crash.is_some() {
             world.counts.add("restarts");
         }
-        let files = Arc::new(ProcessFiles::new(
-            self.files.clone(),
-            folder.clone(),
-            life.clone(),
-            (world.trace.clone(), world.poison.clone()),
-        ));
-        sqlite::disk::install(folder.clone(), files.clone());
-        world.network.listen(self.id, life.clone(), None);
-        let transport = world.network.transport(self.id, life.clone());
+        let shared = (trace.clone(), world.poison.clone());
+        let files = ProcessFiles::new(self.files.clone(), dir.clone(), process.clone(), shared);
+        let files = Arc::new(files);
+        sqlite::disk::install_faults(dir.clone(), files.clone());
+        world.network.listen(self.id, process.clone(), None);
+        let transport = world.network.transport(self.id, process.clone());
         let guard = Arc::<CrashGuard>::default();
         let environment = Environment {
             transport: Arc::new(transport.clone()),
-            disk: Arc::new(ProcessDisk::new(disk.clone(), life.clone(), world.trace.clone())),
+            disk: Arc::new(ProcessDisk::new(disk.clone(), process.clone(), world.trace.clone())),
             clock: self.clock.clone(),
-            random: Arc::new(ProcessRandom::new(chance)),
+            random: Arc::new(ProcessRandom::new(rng)),
             runner: Runner::Inline,
-            machine: store::environment::Machine {
-                boot: boots.to_string(),
-                memory: 0,
+            machine: store::environment::HostMachine {
+                boot_id: boots.to_string(),
+                memory_bytes: 0,
             },
-            guard: guard.clone(),
+            crash_guard: guard.clone(),
         };
-        let config = self.config(world, folder.clone());
-        let secret = match SecretFile::open(&folder, life.secrets().clone()) {
+        let config = self.config(world, dir.clone());
+        let secret = match SecretFile::open(&dir, process.secrets().clone()) {
             Ok(secret) => secret,
-            Err(error) => return (life, Err(with_causes(&error))),
+            Err(error) => return (process, Err(format_error_chain(&error))),
         };
-        if let Some(too_new) = too_new {
-            release::refuse(world, &life, too_new, (&config, &environment)).await;
+        if let Some(newer_files) = newer_files {
+            release::check_downgrade_rejected(world, &process, newer_files, (&config, &environment)).await;
         }
         let opened = tokio::select! {
             biased;
-            death = life.died() => Err(format!("{death:?} while it started")),
-            opened = tokio::time::timeout(BOOT_MAX, Node::open(config.clone(), environment)) => match opened {
+            crash = process.crashed() => Err(format!("{crash:?} during startup")),
+            opened = tokio::time::timeout(BOOT_TIMEOUT, Node::open(config.clone(), environment)) => match opened {
                 Ok(Ok(node)) => Ok(node),
-                Ok(Err(error)) => Err(with_causes(&error)),
-                Err(_) => Err("it hangs".to_owned()),
+                Ok(Err(error)) => Err(format_error_chain(&error)),
+                Err(_) => Err("startup timed out".to_owned()),
             },
         };
-        self.files.prune(&folder);
-        let boot = Chance::new(world.plan.seed, &life.name).number();
+        self.files.prune_deleted_files(&dir);
+        let boot_id = SeededRng::new(world.plan.seed, &process.name).next_u64();
         let running = opened.and_then(|node| {
-            let front = Front::new(&node, &config, (transport, secret), boot).map_err(|error| with_causes(&error))?;
-            Ok(Running {
-                life: life.clone(),
+            let front = Frontend::new(&node, &config, (transport, secret), boot_id)
+                .map_err(|error| format_error_chain(&error))?;
+            Ok(RunningNode {
+                process: process.clone(),
                 node,
                 front,
                 files,
                 disk,
-                guard,
+                crash_guard: guard,
             })
         });
-        (life, running)
+        (process, running)
     }
 
-    /// Makes ready what the next process starts on; or its life, and why it cannot begin.
-    fn succeed(&self, world: &Arc<World>, death: Option<Death>) -> Result<Inheritance, (Arc<Life>, String)> {
+    /// Prepares the state for the next process. On failure, returns the process together with the error message.
+    fn prepare_start(
+        &self,
+        world: &Arc<World>,
+        crash: Option<CrashKind>,
+    ) -> Result<StartState, (Arc<SimProcess>, String)> {
         let mut state = self.state.lock();
         state.starts += 1;
         let starts = state.starts;
-        let life = Arc::new(Life::new(format!("{}.{starts}", self.name), world.allowance.clone()));
+        let process = Arc::new(SimProcess::new(
+            format!("{}.{starts}", self.name),
+            world.write_budget.clone(),
+        ));
         if starts > STARTS_MAX {
-            return Err((life, format!("more than {STARTS_MAX} starts")));
+            return Err((
+                process,
+                format!("the machine exceeded the limit of {STARTS_MAX} process starts"),
+            ));
         }
-        let folder = self.folder.join(starts.to_string());
-        if let Err(problem) = self.inherit(&mut state, &folder, death) {
-            return Err((life, format!("simulator: {problem}")));
+        let dir = self.dir.join(starts.to_string());
+        if let Err(message) = self.recover_disk(&mut state, &dir, crash) {
+            return Err((process, format!("simulator: {message}")));
         }
         let State {
             installed,
             disk: log,
-            chance: draws,
-            rot,
+            rng: machine_rng,
+            log_corruption,
             ..
         } = &mut *state;
-        let files = (&*log, folder.as_path(), self.folder.as_path());
-        // Of damage it would tell first.
-        let too_new = match installed.start(world, files, *rot == Rot::None, draws) {
-            Ok(too_new) => too_new,
-            Err(problem) => return Err((life, format!("simulator: {problem}"))),
-        };
-        life.be(installed.release);
-        if world.is_chaotic() && death.is_some() && state.chance.one_in(world.plan.unlucky_starts) {
-            let death = *state.chance.pick(&[Death::Kill, Death::PowerLoss]);
-            let operations = state.chance.below(80);
-            life.die_after(operations, death);
+        let files = (&*log, dir.as_path(), self.dir.as_path());
+        // A corruption error would hide the expected version error, so test a rejected downgrade only if the log and
+        // the WAL are intact.
+        let newer_files =
+            match installed.apply_pending_change(world, files, *log_corruption == LogCorruption::None, machine_rng) {
+                Ok(newer_files) => newer_files,
+                Err(message) => return Err((process, format!("simulator: {message}"))),
+            };
+        process.set_release(installed.release);
+        if world.is_fault_phase() && crash.is_some() && state.rng.one_in(world.plan.startup_crash_one_in) {
+            let crash = *state.rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]);
+            let operations = state.rng.below(80);
+            process.crash_after(operations, crash);
         }
         let disk = state.disk.clone();
-        disk.lie(mutation::is(Mutation::NoLogFlush));
-        let chance = Chance::new(state.chance.number(), &life.name);
-        Ok(Inheritance {
-            life,
+        disk.set_ignore_syncs(mutation::is_active(Mutation::NoLogFlush));
+        let rng = SeededRng::new(state.rng.next_u64(), &process.name);
+        Ok(StartState {
+            process,
             disk,
-            folder,
-            chance,
+            dir,
+            rng,
             boots: state.boots,
-            too_new,
+            newer_files,
         })
     }
 
-    /// Fills `folder` and the disk with what a death left.
-    fn inherit(&self, state: &mut State, folder: &Path, death: Option<Death>) -> std::io::Result<()> {
-        std::fs::create_dir_all(folder)?;
-        let Some(death) = death else { return Ok(()) };
-        state.boots += u64::from(death != Death::Kill);
-        let last = self.folder.join((state.starts - 1).to_string());
-        state.may_have_torn_load |= self.files.has_loads();
-        self.files.move_to(&last, folder, death, &mut state.chance)?;
-        self.remove_old(state.starts)?;
-        match death {
-            Death::Kill => state.disk.restart(),
-            Death::PowerLoss => {
-                let State { chance, disk, .. } = state;
-                disk.crash(&mut |bound| chance.below(bound));
+    /// Fills `dir` and the log's disk with the data that survived the crash, then injects any pending corruption.
+    fn recover_disk(&self, state: &mut State, dir: &Path, crash: Option<CrashKind>) -> std::io::Result<()> {
+        std::fs::create_dir_all(dir)?;
+        let Some(crash) = crash else { return Ok(()) };
+        state.boots += u64::from(crash != CrashKind::Kill);
+        let last = self.dir.join((state.starts - 1).to_string());
+        state.may_have_incomplete_load |= self.files.has_staged_loads();
+        self.files.move_to(&last, dir, crash, &mut state.rng)?;
+        self.remove_old_process_dir(state.starts)?;
+        match crash {
+            CrashKind::Kill => state.disk.restart(),
+            CrashKind::PowerLoss => {
+                let State { rng, disk, .. } = state;
+                disk.crash(&mut |bound| rng.below(bound));
             }
-            Death::Wipe => {
+            CrashKind::Wipe => {
                 state.disk = MemDisk::new();
-                state.rot = Rot::None;
-                state.retires = false;
-                state.pages_due = None;
-                state.damage = None;
-                mutation::bring_back(&self.folder);
+                state.log_corruption = LogCorruption::None;
+                state.is_retiring = false;
+                state.pending_page_corruption = None;
+                state.corruption = None;
+                mutation::stop_diverging(&self.dir);
             }
         }
-        self.copying.lock().copy(folder, &state.disk, state.installed.release)?;
-        let is_struck = match state.pages_due.take() {
-            Some(blow) => self.files.strike_pages(folder, blow, &mut state.chance)?,
+        self.clone_request
+            .lock()
+            .clone_if_pending(dir, &state.disk, state.installed.release)?;
+        let is_corrupted = match state.pending_page_corruption.take() {
+            Some(kind) => self.files.corrupt_pages(dir, kind, &mut state.rng)?,
             None => false,
         };
-        // Readers find a newer version of a damaged page in the WAL, until the power fails before that was flushed.
-        let is_uncovered = death == Death::PowerLoss && self.files.has_scar(folder);
-        if is_struck || is_uncovered {
-            state.damage = Some(Damage::of_pages(folder));
+        // A newer version of a corrupt page in the WAL hides the corruption. A power loss can drop that version if it
+        // was not synced, which exposes the corruption again.
+        let is_uncovered = crash == CrashKind::PowerLoss && self.files.has_corruption(dir);
+        if is_corrupted || is_uncovered {
+            state.corruption = Some(Corruption::of_pages(dir));
         }
-        let State { chance, disk, rot, .. } = state;
-        let (is_rotten, place) = match rot {
-            Rot::None | Rot::Log | Rot::Wal => return Ok(()),
-            Rot::Due(blow) if chance.one_in(2) => (rot::strike(disk, *blow, chance), Rot::Log),
-            Rot::Due(blow) => (self.files.strike_wal(folder, *blow, chance)?, Rot::Wal),
-            Rot::WalDue => (self.files.cut_wal(folder, chance)?, Rot::Wal),
+        let State {
+            rng,
+            disk,
+            log_corruption,
+            ..
+        } = state;
+        let (is_log_corrupt, place) = match log_corruption {
+            LogCorruption::None | LogCorruption::Log | LogCorruption::Wal => return Ok(()),
+            LogCorruption::Pending(kind) if rng.one_in(2) => {
+                (bit_rot::corrupt_log(disk, *kind, rng), LogCorruption::Log)
+            }
+            LogCorruption::Pending(kind) => (self.files.corrupt_wal(dir, *kind, rng)?, LogCorruption::Wal),
+            LogCorruption::PendingWalTruncation => (self.files.truncate_wal(dir, rng)?, LogCorruption::Wal),
         };
-        *rot = if is_rotten { place } else { Rot::None };
+        *log_corruption = if is_log_corrupt { place } else { LogCorruption::None };
         Ok(())
     }
 
-    /// Removes the folder of the process before the last, which has long been buried.
-    fn remove_old(&self, starts: u64) -> std::io::Result<()> {
-        match std::fs::remove_dir_all(self.folder.join(starts.saturating_sub(2).to_string())) {
+    /// Removes the data directory that was used two processes ago. The tasks of that process have stopped by now.
+    fn remove_old_process_dir(&self, starts: u64) -> std::io::Result<()> {
+        match std::fs::remove_dir_all(self.dir.join(starts.saturating_sub(2).to_string())) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
             Ok(()) | Err(_) => Ok(()),
         }
     }
 
-    /// Returns the configuration with which a node in `folder` starts.
-    pub fn config(&self, world: &World, folder: PathBuf) -> Config {
-        let mut config = Config::new(folder, self.name.clone(), self.address.clone());
-        config.voter = world.plan.votes(self.id);
-        config.foreign_keys = world.plan.foreign_keys_flag(&config.dir, world.formed_at() > 0);
-        config.extensions = world.plan.extensions(world.chaotic_for());
+    /// Returns the configuration for a node in `dir`.
+    pub fn config(&self, world: &World, dir: PathBuf) -> Config {
+        let mut config = Config::new(dir, self.name.clone(), self.address.clone());
+        config.voter = world.plan.is_voter(self.id);
+        config.foreign_keys = world.plan.foreign_keys_flag(&config.dir, world.schema_index() > 0);
+        config.extensions = world.plan.extensions(world.fault_phase_elapsed());
         config.snapshot_entries = world.plan.snapshot_entries;
         config.snapshot_wal_bytes = world.plan.wal_bytes;
-        config.mark_entries = world.plan.mark_entries;
-        config.compare_interval = Duration::from_millis(world.plan.compare_ms);
-        config.verify_interval = Duration::from_millis(world.plan.verify_ms);
-        config.transactions.has_turns = world.plan.has_turns;
+        config.effect_hash_entries = world.plan.effect_hash_entries;
+        config.compare_interval = Duration::from_millis(world.plan.compare_interval_ms);
+        config.verify_interval = Duration::from_millis(world.plan.verify_interval_ms);
+        config.transactions.uses_write_lock = world.plan.uses_write_lock;
         config.log.segment_bytes = world.plan.segment_bytes;
-        config.disk_watermark = 0; // The real disk under the simulated one is nobody's business.
+        config.disk_watermark = 0; // Ignore the free space on the real disk.
         config.recovery = self.recovery.lock().clone();
         config
     }
 
-    /// Lets a process answer until it dies.
-    async fn run(&self, world: &Arc<World>, running: Running) -> Option<Node> {
-        let Running { life, node, front, .. } = running.clone();
-        world.network.listen(self.id, life.clone(), Some(front));
-        let answers = format!("answers as node {}", node.peer().id);
-        world.trace.line(&self.name, answers);
+    /// Serves requests until the process crashes or the node stops.
+    async fn run(&self, world: &Arc<World>, running: RunningNode) -> Option<Node> {
+        let RunningNode {
+            process, node, front, ..
+        } = running.clone();
+        world.network.listen(self.id, process.clone(), Some(front));
+        let line = format!("is serving as node {}", node.peer().id);
+        world.trace.record_line(&self.name, line);
         self.running.send_replace(Some(running));
         tokio::select! {
             biased;
-            _ = life.died() => {}
-            reason = node.stopped() => if life.is_alive() {
-                if self.tells_of_rot(&reason) {
-                    self.give_up(world, &life, &reason);
-                } else if life.may_stop() {
-                    world.trace.line(&self.name, format_args!("stopped by itself: {reason}"));
-                    life.die(Death::PowerLoss);
+            _ = process.crashed() => {}
+            reason = node.wait_stopped() => if process.is_alive() {
+                if self.explains_corruption(&reason) {
+                    self.replace_disk(world, &process, &reason);
+                } else if process.may_stop() {
+                    world.trace.record_line(&self.name, format_args!("stopped by itself: {reason}"));
+                    process.crash_now(CrashKind::PowerLoss);
                 } else {
-                    world.doom(format!("{} stopped by itself, without a fault: {reason}", life.name));
-                    life.die(Death::Kill);
+                    world.abort(format!("{} stopped by itself without an injected fault: {reason}", process.name));
+                    process.crash_now(CrashKind::Kill);
                 }
             },
         }
         Some(node)
     }
 
-    /// Takes a dead process out of the world, and waits as long as the machine stays down.
-    async fn bury(&self, world: &Arc<World>, life: &Arc<Life>, node: Option<Node>) -> Death {
-        let death = life.died().await;
-        self.state.lock().cuts += u64::from(life.is_cut());
-        world.network.hang_up(self.id, death);
+    /// Disconnects and shuts down a crashed process, then waits out the machine's downtime.
+    async fn clean_up_crash(&self, world: &Arc<World>, process: &Arc<SimProcess>, node: Option<Node>) -> CrashKind {
+        let crash = process.crashed().await;
+        self.state.lock().io_crashes += u64::from(process.crashed_during_io());
+        world.network.disconnect(self.id, crash);
         self.running.send_replace(None);
-        let folder = self.folder.join(self.state.lock().starts.to_string());
-        world.trace.line(&self.name, format_args!("is down: {death:?}"));
+        let dir = self.dir.join(self.state.lock().starts.to_string());
+        world.trace.record_line(&self.name, format_args!("is down: {crash:?}"));
         tokio::spawn(async move {
             if let Some(node) = node {
-                // What it still tries is refused; a hang of a dead process is of no interest.
-                let _ = tokio::time::timeout(BURIAL, node.shutdown()).await;
+                // The process is dead, so its I/O fails and a hang does not matter.
+                let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, node.shutdown()).await;
             }
-            sqlite::disk::remove(&folder);
+            sqlite::disk::remove_faults(&dir);
         });
-        let pause = if world.is_chaotic() {
-            self.state.lock().chance.millis(20, 2500)
+        let pause = if world.is_fault_phase() {
+            self.state.lock().rng.millis(20, 2500)
         } else {
             Duration::from_millis(20)
         };
         tokio::time::sleep(pause).await;
-        death
+        crash
     }
 }
 
-/// A message says what is wrong with the files. A bit in the head of a segment may make it one of a later release; a WAL
-/// that lost what was not copied yet may end before what the log was purged through.
-fn tells_of_damage(problem: &str) -> bool {
-    const WORDS: [&str; 4] = [
-        "is damaged at offset",
+/// Returns whether the error `message` reports corrupt files. Some of the patterns do not mention corruption: a bit
+/// flip in a segment header can look like an unknown format, and a database whose WAL lost frames can be older than the
+/// first entry in the log.
+fn reports_corruption(message: &str) -> bool {
+    const PATTERNS: [&str; 4] = [
+        "is corrupt at offset",
         "has the unknown version",
         "has the unknown magic",
         "a log that starts after entry",
     ];
-    WORDS.iter().any(|words| problem.contains(words))
+    PATTERNS.iter().any(|pattern| message.contains(pattern))
 }
 
-/// The address of a machine.
+/// Returns the address of a machine.
 pub fn address(id: MachineId) -> String {
     format!("n{}:4002", id + 1)
 }
 
-/// A peer's name in the trace.
-pub fn label(peer: &Peer) -> String {
+/// Formats a peer's name and node ID for the trace.
+pub fn peer_label(peer: &Peer) -> String {
     format!("{} ({})", peer.name, peer.id)
 }
 
-/// An error with all its causes.
-pub fn with_causes(error: &dyn std::error::Error) -> String {
+/// Formats an error with its chain of causes.
+pub fn format_error_chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {

@@ -1,104 +1,119 @@
-//! Simulates whole clusters of production code in one thread, under one seed, in virtual time.
+//! Deterministic simulation testing: runs a whole cluster of production code on one thread, in virtual time.
+//!
+//! A single seed determines the workload, the faults and all timing, so any failure can be reproduced exactly. For
+//! example, if `--seeds 1..500` reports that seed 7 lost a write, `--seed 7 --trace` replays the same run and prints
+//! every event.
 //!
 //! ```text
-//!  seed ─► plan ─► world ─┬─ machines: node + disk + files + clock, killed and started again
-//!                         ├─ network: streams that are slow, stall and break
-//!                         ├─ nemesis: what goes wrong, and when
-//!                         └─ clients ─► history ─► checker ─► verdict
+//!  seed ─► plan ─► world ─┬─ machines: node + disk + files + clock, crashed and restarted
+//!                         ├─ network: streams that are delayed, stalled and reset
+//!                         ├─ nemesis: injects faults
+//!                         └─ clients ─► history ─► checker ─► invariant violations
 //! ```
 //!
-//! Faults enter where the store takes the world as an argument (`store::environment`) and at SQLite's VFS
-//! (`sqlite::faults`); nothing of the production code knows that it is simulated.
+//! Faults are injected through the store's environment (`store::environment`) and SQLite's VFS (`sqlite::disk`), so the
+//! simulator runs the same code as a real server.
+//!
+//! Two kinds of run differ from the default. A *mutation run* (`--mutate`) disables one safeguard in the production
+//! code, to confirm that the checkers detect the resulting bug. An *oracle run* (`--oracle`) sends random SQL and
+//! compares the results with plain SQLite.
 
 mod archive;
 mod arguments;
+mod bit_rot;
+mod bursts;
 mod client;
 mod clock;
+mod clones;
 mod consumer;
-mod copies;
-mod damage;
+mod corruption;
 mod disk;
 mod entropy;
 mod explore;
 mod files;
 mod front;
-mod life;
 mod machine;
+mod maintenance;
 mod nemesis;
 mod network;
 mod operations;
 mod oracle;
 mod plan;
 mod poison;
+mod process;
 mod recovery;
 mod release;
-mod rot;
 mod run;
-mod space;
 mod sql;
 mod trace;
-mod upkeep;
-mod weather;
 mod world;
+mod write_budget;
 
 use std::process::ExitCode;
 
 use anyhow::Result;
-use checkers::{chance, checker, counts, exotic, history, linearizability, lists, workload};
+use checkers::{checker, counts, edge_cases, history, linearizability, lists, rng, workload};
 
-use arguments::{Arguments, USAGE};
-use explore::Options;
-use plan::{Plan, Workload};
-use run::Show;
+use arguments::{SimArguments, USAGE};
+use explore::ExploreOptions;
+use plan::{SimPlan, SimWorkload};
+use run::OutputOptions;
 
 fn main() -> ExitCode {
-    match start() {
+    match run_command() {
         Ok(code) => code,
-        Err(error) => complain(&error),
+        Err(error) => print_error(&error),
     }
 }
 
-fn start() -> Result<ExitCode> {
-    let arguments = Arguments::parse(std::env::args().skip(1))?;
-    let Arguments {
+fn run_command() -> Result<ExitCode> {
+    let arguments = SimArguments::parse(std::env::args().skip(1))?;
+    let SimArguments {
         seed,
         seeds,
         jobs,
-        is_loud,
+        prints_trace: should_print_trace,
         log,
         mutation,
         scratch,
-        is_first,
-        is_twice,
+        stops_on_failure: should_stop_on_failure,
+        runs_twice: should_run_twice,
         is_oracle,
     } = arguments;
     if (is_oracle || mutation.is_some()) && !cfg!(debug_assertions) {
-        anyhow::bail!("--oracle and --mutate need a build without --release: servers have nothing of what they use");
+        anyhow::bail!("--oracle and --mutate require a debug build; release builds omit the hooks that they use");
     }
-    let workload = if is_oracle { Workload::Oracle } else { Workload::Mixed };
+    let workload = if is_oracle {
+        SimWorkload::Oracle
+    } else {
+        SimWorkload::Mixed
+    };
     match (seed, seeds) {
         (Some(seed), None) => run::run(
-            Plan::new(seed, workload, mutation),
+            SimPlan::new(seed, workload, mutation),
             mutation,
-            Show { is_loud, log },
+            OutputOptions {
+                prints_trace: should_print_trace,
+                log,
+            },
             scratch,
         ),
-        (None, Some(seeds)) => explore::explore(
+        (None, Some(seeds)) => explore::run_seeds(
             seeds,
-            Options {
+            ExploreOptions {
                 jobs: jobs.unwrap_or(1),
                 workload,
                 mutation,
-                is_first,
-                is_twice,
+                stops_on_failure: should_stop_on_failure,
+                runs_twice: should_run_twice,
             },
         ),
-        (Some(_), Some(_)) | (None, None) => anyhow::bail!("give --seed or --seeds\n{USAGE}"),
+        (Some(_), Some(_)) | (None, None) => anyhow::bail!("specify either --seed or --seeds\n{USAGE}"),
     }
 }
 
-#[expect(clippy::print_stderr, reason = "the one place where a failed command says why")]
-fn complain(error: &anyhow::Error) -> ExitCode {
+#[expect(clippy::print_stderr, reason = "the only place that reports a failed command")]
+fn print_error(error: &anyhow::Error) -> ExitCode {
     eprintln!("quorlite-sim: {error:#}");
     ExitCode::from(2)
 }

@@ -1,533 +1,573 @@
-//! Injects faults drawn from the seed, several at a time.
+//! The nemesis injects random faults, chosen according to the seed's fault profile.
+//!
+//! Most faults are healed later by a background task, so faults can overlap. For example, a node can lose power while
+//! the leader is isolated. Faults that destroy data are injected only when the whole cluster is healthy, because losing
+//! two of three copies would legitimately lose acknowledged writes.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use store::member::Majority;
+use store::member::RemovalPolicy;
 
-use crate::chance::Chance;
-use crate::copies;
-use crate::life::Death;
-use crate::machine::Running;
+use crate::bit_rot::CorruptionKind;
+use crate::clones;
+use crate::machine::RunningNode;
 use crate::network::MachineId;
 use crate::operations::load;
-use crate::plan::{Fault, Workload};
+use crate::plan::{SimFault, SimWorkload};
 use crate::poison;
+use crate::process::CrashKind;
 use crate::recovery;
 use crate::release::Release;
-use crate::rot::Blow;
+use crate::rng::SeededRng;
 use crate::world::World;
 
-/// Maximum time for an operation on the cluster before it is tried elsewhere.
-const OPERATION_MAX: Duration = Duration::from_secs(5);
+/// Timeout for an operation that the nemesis triggers or waits for, such as a snapshot, a leadership transfer or an
+/// election.
+const OPERATION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Maximum time for a process to shut down when it is told to. The process may be paused meanwhile.
-const CLOSING_MAX: Duration = Duration::from_secs(30);
+/// Timeout for a graceful shutdown. The timeout is long because the process may be paused during the shutdown.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Interval at which an election is checked.
-const GLANCE: Duration = Duration::from_micros(500);
+/// Poll interval while waiting for an election.
+const ELECTION_POLL_INTERVAL: Duration = Duration::from_micros(500);
 
-/// Microseconds by which the clock of a leader is ahead if it is badly wrong: half a minute, or a year.
-const WRONG_CLOCK_US: [i64; 2] = [30_000_000, 365 * 24 * 3600 * 1_000_000];
+/// The offsets by which [`SimFault::WrongClock`] sets the leader's clock ahead, in microseconds: 30 seconds or one
+/// year.
+const WRONG_CLOCK_OFFSETS_US: [i64; 2] = [30_000_000, 365 * 24 * 3600 * 1_000_000];
 
-/// Draws faults until the chaos ends.
+/// Injects faults until the fault phase ends.
 pub struct Nemesis {
     world: Arc<World>,
-    chance: Chance,
-    /// For what it does as an administrator.
-    administrator: Chance,
+    rng: SeededRng,
+    /// The RNG for `/boot` imports.
+    boot_rng: SeededRng,
 }
 
 impl Nemesis {
-    /// The nemesis of a world.
+    /// Creates the nemesis for `world`.
     pub fn new(world: Arc<World>) -> Nemesis {
-        let chance = Chance::new(world.plan.seed, "nemesis");
-        let administrator = Chance::new(world.plan.seed, "boots");
-        Nemesis {
-            world,
-            chance,
-            administrator,
-        }
+        let rng = SeededRng::new(world.plan.seed, "nemesis");
+        let boot_rng = SeededRng::new(world.plan.seed, "boots");
+        Nemesis { world, rng, boot_rng }
     }
 
-    /// Strikes until the chaos ends.
+    /// Injects faults until the fault phase ends.
     pub async fn run(mut self) {
-        while self.world.is_chaotic() {
-            let pause = self.chance.millis(10, self.world.plan.calm_ms);
-            self.world.rest(pause).await;
-            let fault = self.chance.weighted(&self.world.plan.faults);
-            self.strike(fault).await;
+        while self.world.is_fault_phase() {
+            let pause = self.rng.millis(10, self.world.plan.fault_interval_max_ms);
+            self.world.sleep_scaled(pause).await;
+            let fault = self.rng.weighted(&self.world.plan.faults);
+            self.inject_fault(fault).await;
         }
     }
 
-    async fn strike(&mut self, fault: Fault) {
-        let machine = self.chance.index(self.world.machines.len());
+    async fn inject_fault(&mut self, fault: SimFault) {
+        let machine = self.rng.index(self.world.machines.len());
         match fault {
-            Fault::Kill => self.end(machine, Death::Kill, "kill"),
-            Fault::Restart => self.restart(machine),
-            Fault::PowerLoss => self.end(machine, Death::PowerLoss, "power loss"),
-            Fault::Blackout => self.blackout(),
-            Fault::Isolation => self.cut(machine, true),
-            Fault::OneWayCut => self.cut(machine, false),
-            Fault::SlowRoute => self.slow(machine),
-            Fault::Reset => {
-                self.note("reset", machine);
-                let other = self.other(machine);
-                self.world.network.reset(machine, other);
+            SimFault::Kill => self.crash_process(machine, CrashKind::Kill, "kill"),
+            SimFault::Restart => self.restart_gracefully(machine),
+            SimFault::PowerLoss => self.crash_process(machine, CrashKind::PowerLoss, "power loss"),
+            SimFault::Blackout => self.cut_all_power(),
+            SimFault::Isolation => self.partition_machine(machine, true),
+            SimFault::OneWayPartition => self.partition_machine(machine, false),
+            SimFault::SlowRoute => self.slow_down_route(machine),
+            SimFault::ConnectionReset => {
+                self.record_fault("reset", machine);
+                let other = self.pick_other_machine(machine);
+                self.world.network.reset_streams(machine, other);
             }
-            Fault::ClockJump => self.jump(machine),
-            Fault::ClockDrift => self.drift(machine),
-            Fault::Pause => self.pause(machine),
-            Fault::BitRot => self.rot(machine, Blow::Bits).await,
-            Fault::DiskError => self.disk_error(machine),
-            Fault::SlowDisk => self.slow_disk(machine),
-            Fault::Snapshot => self.snapshot(machine).await,
-            Fault::Transfer => self.transfer().await,
-            Fault::Replacement => self.replace(&[machine]).await,
-            Fault::Solitude => self.leave_alone().await,
-            Fault::Coup => self.coup().await,
-            Fault::DiskLoss => self.lose_disk(machine).await,
-            Fault::WalLoss => self.lose_wal(machine).await,
-            Fault::PageRot => self.rot_pages(machine, Blow::Bits).await,
-            Fault::Divergence => self.diverge(machine).await,
-            Fault::Release => self.change_release(machine),
-            Fault::Misdirection => self.rot(machine, Blow::Block).await,
-            Fault::PageMisdirection => self.rot_pages(machine, Blow::Block).await,
-            Fault::Copy => self.copy(machine).await,
-            Fault::WrongClock => self.mislead(),
-            Fault::FullDisk => self.fill(machine),
-            Fault::Recovery => self.recover(machine).await,
-            Fault::Poison => self.poison(machine).await,
+            SimFault::ClockJump => self.jump_clock(machine),
+            SimFault::ClockDrift => self.drift_clock(machine),
+            SimFault::Pause => self.pause_process(machine),
+            SimFault::BitRot => self.corrupt_log(machine, CorruptionKind::BitFlips).await,
+            SimFault::DiskError => self.inject_disk_error(machine),
+            SimFault::SlowDisk => self.slow_down_disk(machine),
+            SimFault::Snapshot => self.trigger_snapshot(machine).await,
+            SimFault::LeadershipTransfer => self.transfer_leadership().await,
+            SimFault::Replacement => self.replace_nodes(&[machine]).await,
+            SimFault::ShrinkToLeader => self.shrink_to_leader().await,
+            SimFault::DisruptedElection => self.disrupt_election().await,
+            SimFault::DiskLoss => self.wipe_disk(machine).await,
+            SimFault::WalLoss => self.truncate_wal(machine).await,
+            SimFault::PageBitRot => self.corrupt_pages(machine, CorruptionKind::BitFlips).await,
+            SimFault::Divergence => self.inject_divergence(machine).await,
+            SimFault::ReleaseChange => self.change_release(machine),
+            SimFault::MisdirectedWrite => self.corrupt_log(machine, CorruptionKind::MisdirectedWrite).await,
+            SimFault::MisdirectedPageWrite => self.corrupt_pages(machine, CorruptionKind::MisdirectedWrite).await,
+            SimFault::ClonedDirectory => self.clone_directory(machine).await,
+            SimFault::WrongClock => self.skew_leader_clock(),
+            SimFault::FullDisk => self.fill_disk(machine),
+            SimFault::Recovery => self.force_disaster_recovery(machine).await,
+            SimFault::Poison => self.inject_poison(machine).await,
         }
     }
 
-    fn note(&self, kind: &'static str, machine: MachineId) {
+    fn record_fault(&self, kind: &'static str, machine: MachineId) {
         self.world.counts.add(kind);
         self.world
             .trace
-            .line(&self.world.machines[machine].name, format_args!("fault: {kind}"));
+            .record_line(&self.world.machines[machine].name, format_args!("fault: {kind}"));
     }
 
-    /// Ends a process now, or in the middle of one of its next operations on the disk.
-    fn end(&mut self, machine: MachineId, death: Death, kind: &'static str) {
+    /// Crashes a process immediately, or during one of its next disk operations.
+    fn crash_process(&mut self, machine: MachineId, crash: CrashKind, kind: &'static str) {
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };
-        self.note(kind, machine);
-        if self.chance.one_in(3) {
-            running.life.die(death);
+        self.record_fault(kind, machine);
+        if self.rng.one_in(3) {
+            running.process.crash_now(crash);
         } else {
-            running.life.die_after(self.chance.below(40), death);
+            running.process.crash_after(self.rng.below(40), crash);
         }
     }
 
-    /// A machine's process ends, and the next one is of the neighbouring release; half the time it is to go back, if one can.
+    /// Restarts a machine on the other release. Half the time, an already upgraded machine is chosen instead of
+    /// `machine`, if there is one, to force a downgrade.
     fn change_release(&mut self, machine: MachineId) {
         let is_next = |machine: &MachineId| {
             let running = self.world.machines[*machine].running();
-            running.is_some_and(|running| running.life.release() == Release::Next)
+            running.is_some_and(|running| running.process.release() == Release::Next)
         };
         let upgraded = (0..self.world.machines.len()).find(is_next);
-        let machine = upgraded.filter(|_| self.chance.one_in(2)).unwrap_or(machine);
+        let machine = upgraded.filter(|_| self.rng.one_in(2)).unwrap_or(machine);
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };
-        self.note("change of release", machine);
-        self.world.machines[machine].change_release();
-        running.life.die(*self.chance.pick(&[Death::Kill, Death::PowerLoss]));
+        self.record_fault("change of release", machine);
+        self.world.machines[machine].schedule_release_change();
+        running
+            .process
+            .crash_now(*self.rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]));
     }
 
-    /// Has a process end as a signal does: it hands leadership over, closes everything, and is gone.
-    fn restart(&mut self, machine: MachineId) {
+    /// Shuts a process down gracefully, as on SIGTERM: the node transfers leadership and closes, and the process exits.
+    fn restart_gracefully(&mut self, machine: MachineId) {
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };
-        self.note("orderly restart", machine);
-        let death = *self.chance.pick(&[Death::Kill, Death::PowerLoss]);
+        self.record_fault("orderly restart", machine);
+        let crash = *self.rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]);
         let world = self.world.clone();
         tokio::spawn(async move {
-            let Running { life, node, guard, .. } = running;
-            guard.expect_end();
+            let RunningNode {
+                process,
+                node,
+                crash_guard: guard,
+                ..
+            } = running;
+            guard.expect_exit();
             if node.is_leader() {
-                // Who is alone, or cut off, ends all the same.
-                let _ = tokio::time::timeout(OPERATION_MAX, node.transfer(None, OPERATION_MAX)).await;
+                // Ignore a failed transfer. A node that is the only voter or is partitioned must still shut down.
+                let _ =
+                    tokio::time::timeout(OPERATION_TIMEOUT, node.transfer_leadership(None, OPERATION_TIMEOUT)).await;
             }
-            let is_closed = tokio::time::timeout(CLOSING_MAX, node.shutdown()).await.is_ok();
-            if !is_closed && life.is_alive() {
-                world.fail(format!("{} does not end when it is told to", life.name));
+            let is_closed = tokio::time::timeout(SHUTDOWN_TIMEOUT, node.shutdown()).await.is_ok();
+            if !is_closed && process.is_alive() {
+                world.fail(format!("{} did not shut down gracefully in time", process.name));
             }
-            life.die(death);
+            process.crash_now(crash);
         });
     }
 
-    /// All machines at once, each at some operation of its own.
-    fn blackout(&mut self) {
-        self.note("blackout", 0);
-        let is_prompt = self.chance.one_in(2);
+    /// Cuts the power to all machines, either immediately or each within its next few disk operations.
+    fn cut_all_power(&mut self) {
+        self.record_fault("blackout", 0);
+        let is_immediate = self.rng.one_in(2);
         for machine in &self.world.machines {
             let Some(running) = machine.running() else { continue };
-            if is_prompt {
-                running.life.die(Death::PowerLoss);
+            if is_immediate {
+                running.process.crash_now(CrashKind::PowerLoss);
             } else {
-                running.life.die_after(self.chance.below(4), Death::PowerLoss);
+                running.process.crash_after(self.rng.below(4), CrashKind::PowerLoss);
             }
         }
     }
 
-    fn other(&mut self, machine: MachineId) -> MachineId {
+    fn pick_other_machine(&mut self, machine: MachineId) -> MachineId {
         let machines = self.world.machines.len();
-        (machine + 1 + self.chance.index(machines - 1)) % machines
+        (machine + 1 + self.rng.index(machines - 1)) % machines
     }
 
-    /// Cuts a machine off for a while: from everybody, or from one peer in one direction.
-    fn cut(&mut self, machine: MachineId, is_full: bool) {
-        self.note(if is_full { "isolation" } else { "one-way cut" }, machine);
+    /// Temporarily partitions a machine: from all peers if `is_full`, otherwise from one peer in one direction.
+    fn partition_machine(&mut self, machine: MachineId, is_full: bool) {
+        self.record_fault(if is_full { "isolation" } else { "one-way cut" }, machine);
         let mut routes = Vec::new();
         if is_full {
             for other in (0..self.world.machines.len()).filter(|other| *other != machine) {
                 routes.extend([(machine, other), (other, machine)]);
             }
         } else {
-            let other = self.other(machine);
+            let other = self.pick_other_machine(machine);
             routes.push((machine, other));
         }
         for (from, to) in &routes {
-            self.world.network.change(*from, *to, |route| route.is_cut = true);
+            self.world
+                .network
+                .update_route(*from, *to, |route| route.is_partitioned = true);
         }
-        let pause = self.chance.millis(100, 4000);
+        let pause = self.rng.millis(100, 4000);
         let world = self.world.clone();
         tokio::spawn(async move {
             tokio::time::sleep(pause).await;
             for (from, to) in routes {
-                world.network.change(from, to, |route| route.is_cut = false);
+                world
+                    .network
+                    .update_route(from, to, |route| route.is_partitioned = false);
             }
         });
     }
 
-    fn slow(&mut self, machine: MachineId) {
-        self.note("slow route", machine);
-        let other = self.other(machine);
-        let slowness = u32::try_from(self.chance.between(5, 60)).unwrap_or(5);
+    fn slow_down_route(&mut self, machine: MachineId) {
+        self.record_fault("slow route", machine);
+        let other = self.pick_other_machine(machine);
+        let slowdown = u32::try_from(self.rng.between(5, 60)).unwrap_or(5);
         self.world
             .network
-            .change(machine, other, |route| route.slowness = slowness);
-        let pause = self.chance.millis(200, 4000);
+            .update_route(machine, other, |route| route.slowdown = slowdown);
+        let pause = self.rng.millis(200, 4000);
         let world = self.world.clone();
         tokio::spawn(async move {
             tokio::time::sleep(pause).await;
-            world.network.change(machine, other, |route| route.slowness = 1);
+            world.network.update_route(machine, other, |route| route.slowdown = 1);
         });
     }
 
-    fn jump(&mut self, machine: MachineId) {
-        self.note("clock jump", machine);
-        let error = i64::try_from(self.chance.below(20_000_000)).unwrap_or(0) - 10_000_000;
+    fn jump_clock(&mut self, machine: MachineId) {
+        self.record_fault("clock jump", machine);
+        let error = i64::try_from(self.rng.below(20_000_000)).unwrap_or(0) - 10_000_000;
         self.world.machines[machine].clock.jump(error);
     }
 
-    /// The leader's clock is ahead by half a minute or a year; after a while it is right again, or another node leads.
-    fn mislead(&mut self) {
+    /// Sets the leader's clock far ahead, and corrects it after a while. In half of the cases, the leader is killed
+    /// before its clock is corrected.
+    fn skew_leader_clock(&mut self) {
         let Some((machine, running)) = self.world.leader() else {
             return;
         };
-        self.note("wrong clock", machine);
-        let (ahead, fails_over) = (*self.chance.pick(&WRONG_CLOCK_US), self.chance.one_in(2));
-        let (first, then) = (self.chance.millis(300, 4000), self.chance.millis(300, 4000));
+        self.record_fault("wrong clock", machine);
+        let (ahead, fails_over) = (*self.rng.pick(&WRONG_CLOCK_OFFSETS_US), self.rng.one_in(2));
+        let (first, then) = (self.rng.millis(300, 4000), self.rng.millis(300, 4000));
         self.world.machines[machine].clock.jump(ahead);
         let world = self.world.clone();
         tokio::spawn(async move {
             tokio::time::sleep(first).await;
             if fails_over {
-                running.life.die(Death::Kill);
+                running.process.crash_now(CrashKind::Kill);
                 tokio::time::sleep(then).await;
             }
             world.machines[machine].clock.jump(0);
         });
     }
 
-    /// A clock runs up to a twentieth too fast or too slow.
-    fn drift(&mut self, machine: MachineId) {
-        self.note("clock drift", machine);
-        let drift = i64::try_from(self.chance.below(100_000)).unwrap_or(0) - 50_000;
-        self.world.machines[machine].clock.drift(drift);
+    /// Makes a clock run up to 5% fast or slow.
+    fn drift_clock(&mut self, machine: MachineId) {
+        self.record_fault("clock drift", machine);
+        let drift = i64::try_from(self.rng.below(100_000)).unwrap_or(0) - 50_000;
+        self.world.machines[machine].clock.set_drift(drift);
     }
 
-    /// A process stands still: what reaches it waits, its flushes do not end, nobody hears it.
-    fn pause(&mut self, machine: MachineId) {
-        self.note("pause", machine);
+    /// Pauses a process: incoming data waits, fsyncs do not complete, and nothing is sent.
+    fn pause_process(&mut self, machine: MachineId) {
+        self.record_fault("pause", machine);
         let mut routes = Vec::new();
         for other in (0..self.world.machines.len()).filter(|other| *other != machine) {
             routes.extend([(machine, other), (other, machine)]);
         }
         for (from, to) in &routes {
-            self.world.network.change(*from, *to, |route| route.is_held = true);
+            self.world
+                .network
+                .update_route(*from, *to, |route| route.is_paused = true);
         }
-        let pause = self.chance.millis(50, 4000);
+        let pause = self.rng.millis(50, 4000);
         self.world.machines[machine].pause();
-        self.world.machines[machine].clock.stand_still(pause);
+        self.world.machines[machine].clock.stall_syncs(pause);
         let world = self.world.clone();
         tokio::spawn(async move {
             tokio::time::sleep(pause).await;
             world.machines[machine].resume();
             for (from, to) in routes {
-                world.network.change(from, to, |route| route.is_held = false);
+                world.network.update_route(from, to, |route| route.is_paused = false);
             }
         });
     }
 
-    /// A log or a WAL is damaged; its node must notice, and is replaced then, or not need what is damaged. One at a time: two
-    /// are a majority.
-    async fn rot(&mut self, machine: MachineId, blow: Blow) {
-        if !self.may_damage().await {
+    /// Crashes a process, and corrupts its Raft log or SQLite's WAL before the next start. The node must either report
+    /// the corruption, in which case its data is replaced, or not need the corrupt data.
+    ///
+    /// Only one machine is affected at a time. An acknowledged write may be stored on only two of the three voters, so
+    /// corrupting two machines could legitimately lose the write.
+    async fn corrupt_log(&mut self, machine: MachineId, corruption: CorruptionKind) {
+        if !self.can_lose_one_node().await {
             return;
         }
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };
-        let kind = match blow {
-            Blow::Bits => "bit rot",
-            Blow::Block => "misdirected write",
+        let kind = match corruption {
+            CorruptionKind::BitFlips => "bit rot",
+            CorruptionKind::MisdirectedWrite => "misdirected write",
         };
-        self.note(kind, machine);
-        self.world.machines[machine].let_rot(blow);
-        running.life.die(*self.chance.pick(&[Death::Kill, Death::PowerLoss]));
+        self.record_fault(kind, machine);
+        self.world.machines[machine].schedule_log_corruption(corruption);
+        running
+            .process
+            .crash_now(*self.rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]));
     }
 
-    /// A process dies in its next checkpoint, and the end of what that copied is lost from the WAL: its node must notice,
-    /// or not need it.
-    async fn lose_wal(&mut self, machine: MachineId) {
-        if !self.may_damage().await {
+    /// Crashes a process during its next checkpoint, and truncates the WAL within the frames that the checkpoint
+    /// copies. The node must either detect the truncation or not need the lost frames.
+    async fn truncate_wal(&mut self, machine: MachineId) {
+        if !self.can_lose_one_node().await {
             return;
         }
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };
-        self.note("lost WAL", machine);
-        self.world.machines[machine].let_wal_shrink();
-        let death = *self.chance.pick(&[Death::Kill, Death::PowerLoss]);
-        running.files.die_in_checkpoint(self.chance.below(30), death);
-        if tokio::time::timeout(OPERATION_MAX, running.life.died()).await.is_err() {
-            running.life.die(death);
+        self.record_fault("lost WAL", machine);
+        self.world.machines[machine].schedule_wal_truncation();
+        let crash = *self.rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]);
+        running.files.crash_in_checkpoint(self.rng.below(30), crash);
+        if tokio::time::timeout(OPERATION_TIMEOUT, running.process.crashed())
+            .await
+            .is_err()
+        {
+            running.process.crash_now(crash);
         }
     }
 
-    /// No node is damaged, and all are there: one may be.
-    async fn may_damage(&self) -> bool {
-        let is_any_damaged = self.world.machines.iter().any(|machine| machine.is_damaged());
-        // A copy may be a member for a while, and hand on what it holds.
-        !is_any_damaged && !self.world.is_copied() && self.world.is_settled().await
+    /// Returns whether the cluster can tolerate losing one node's data: all members are present and none is corrupt.
+    async fn can_lose_one_node(&self) -> bool {
+        let is_any_corrupt = self.world.machines.iter().any(|machine| machine.has_any_corruption());
+        // A process on a cloned data directory may temporarily be a member, and could send its database to other nodes.
+        !is_any_corrupt && !self.world.has_clone() && self.world.wait_for_full_membership().await
     }
 
-    /// A database's pages are damaged; its node must notice, or not need them.
-    async fn rot_pages(&mut self, machine: MachineId, blow: Blow) {
-        if !self.may_damage().await || !self.world.may_differ() {
-            return;
-        }
-        let Some(running) = self.world.machines[machine].running() else {
-            return;
-        };
-        let kind = match blow {
-            Blow::Bits => "page rot",
-            Blow::Block => "misdirected page",
-        };
-        self.note(kind, machine);
-        self.world.note_damage();
-        self.world.machines[machine].let_pages_rot(blow);
-        running.life.die(*self.chance.pick(&[Death::Kill, Death::PowerLoss]));
-    }
-
-    /// A node applies what comes otherwise than the others, for a while, also through restarts.
-    async fn diverge(&mut self, machine: MachineId) {
-        if !self.may_damage().await || !self.world.may_differ() {
+    /// Crashes a process, and corrupts pages of its database file before the next start. The node must either detect
+    /// the corruption or not need the pages.
+    async fn corrupt_pages(&mut self, machine: MachineId, corruption: CorruptionKind) {
+        if !self.can_lose_one_node().await || !self.world.can_corrupt_database() {
             return;
         }
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };
-        self.note("divergence", machine);
-        self.world.note_damage();
-        self.world.machines[machine].lead_astray(&running);
-        let pause = self.chance.millis(200, 3000);
+        let kind = match corruption {
+            CorruptionKind::BitFlips => "page rot",
+            CorruptionKind::MisdirectedWrite => "misdirected page",
+        };
+        self.record_fault(kind, machine);
+        self.world.record_corruption();
+        self.world.machines[machine].schedule_page_corruption(corruption);
+        running
+            .process
+            .crash_now(*self.rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]));
+    }
+
+    /// Makes a node apply entries differently from the others for a while, even across restarts.
+    async fn inject_divergence(&mut self, machine: MachineId) {
+        if !self.can_lose_one_node().await || !self.world.can_corrupt_database() {
+            return;
+        }
+        let Some(running) = self.world.machines[machine].running() else {
+            return;
+        };
+        self.record_fault("divergence", machine);
+        self.world.record_corruption();
+        self.world.machines[machine].start_diverging(&running);
+        let pause = self.rng.millis(200, 3000);
         let world = self.world.clone();
         tokio::spawn(async move {
             tokio::time::sleep(pause).await;
-            world.machines[machine].bring_back();
+            world.machines[machine].stop_diverging();
         });
     }
 
-    /// Makes one of the next writes or flushes fail. The process must stop, and its machine is switched off.
-    fn disk_error(&mut self, machine: MachineId) {
+    /// Makes an upcoming write, fsync or file creation fail. The node is then allowed to stop, and its machine loses
+    /// power when the node stops.
+    fn inject_disk_error(&mut self, machine: MachineId) {
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };
-        self.note("disk error", machine);
-        running.life.allow_stop();
-        let count = self.chance.below(20);
-        match self.chance.below(4) {
+        self.record_fault("disk error", machine);
+        running.process.allow_stop();
+        let count = self.rng.below(20);
+        match self.rng.below(4) {
             0 => running.disk.fail_writes_after(count),
             1 => running.disk.fail_syncs_after(count),
-            2 => running.disk.fail_creates_after(self.chance.below(2)),
-            _ => running.files.fail_flushes_after(self.chance.below(3)),
+            2 => running.disk.fail_creates_after(self.rng.below(2)),
+            _ => running.files.fail_syncs_after(self.rng.below(3)),
         }
     }
 
-    /// SQLite has no room for what it writes, for a while. Its node waits, and nothing comes of it.
-    fn fill(&mut self, machine: MachineId) {
+    /// Temporarily fills the disk that stores SQLite's files. The node must wait for free space, and results must be
+    /// unaffected.
+    fn fill_disk(&mut self, machine: MachineId) {
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };
-        self.note("full disk", machine);
-        running.files.fill();
-        let pause = self.chance.millis(100, 4000);
+        self.record_fault("full disk", machine);
+        running.files.fill_disk();
+        let pause = self.rng.millis(100, 4000);
         tokio::spawn(async move {
             tokio::time::sleep(pause).await;
-            running.files.make_room();
+            running.files.free_disk();
         });
     }
 
-    /// Flushes of the log take up to a second, for a while.
-    fn slow_disk(&mut self, machine: MachineId) {
-        self.note("slow disk", machine);
-        let slowness = u32::try_from(self.chance.between(10, 400)).unwrap_or(10);
-        self.world.machines[machine].clock.slow_flushes(slowness);
-        let pause = self.chance.millis(200, 4000);
+    /// Temporarily makes log fsyncs take up to a second.
+    fn slow_down_disk(&mut self, machine: MachineId) {
+        self.record_fault("slow disk", machine);
+        let slowdown = u32::try_from(self.rng.between(10, 400)).unwrap_or(10);
+        self.world.machines[machine].clock.set_sync_slowdown(slowdown);
+        let pause = self.rng.millis(200, 4000);
         let world = self.world.clone();
         tokio::spawn(async move {
             tokio::time::sleep(pause).await;
-            world.machines[machine].clock.slow_flushes(1);
+            world.machines[machine].clock.set_sync_slowdown(1);
         });
     }
 
-    async fn snapshot(&mut self, machine: MachineId) {
+    async fn trigger_snapshot(&mut self, machine: MachineId) {
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };
-        self.note("snapshot", machine);
-        let trailing = Some(self.chance.below(10));
-        let made = tokio::time::timeout(OPERATION_MAX, running.node.snapshot(trailing)).await;
-        match self.chance.below(6) {
-            // The log is cut, and now the power fails: what SQLite holds had better be durable.
-            0 => self.end(machine, Death::PowerLoss, "power loss"),
-            1 => self.blackout(),
+        self.record_fault("snapshot", machine);
+        let trailing = Some(self.rng.below(10));
+        let made = tokio::time::timeout(OPERATION_TIMEOUT, running.node.take_snapshot(trailing)).await;
+        match self.rng.below(6) {
+            // Lose power right after the log was purged, to check that SQLite's data was durable first (D6).
+            0 => self.crash_process(machine, CrashKind::PowerLoss, "power loss"),
+            1 => self.cut_all_power(),
             _ => {}
         }
         if let Ok(Err(error)) = made
-            && running.life.is_alive()
-            && !running.life.may_stop()
+            && running.process.is_alive()
+            && !running.process.may_stop()
         {
-            self.world
-                .trace
-                .line(&self.world.machines[machine].name, format_args!("no snapshot: {error}"));
+            self.world.trace.record_line(
+                &self.world.machines[machine].name,
+                format_args!("snapshot failed: {error}"),
+            );
         }
     }
 
-    async fn transfer(&mut self) {
+    async fn transfer_leadership(&mut self) {
         let Some((machine, running)) = self.world.leader() else {
             return;
         };
-        self.note("transfer", machine);
-        let target = if self.chance.one_in(2) {
-            Some(self.other(machine))
+        self.record_fault("transfer", machine);
+        let target = if self.rng.one_in(2) {
+            Some(self.pick_other_machine(machine))
         } else {
             None
         };
         let target = target.map(|target| self.world.machines[target].name.clone());
-        let transfer = running.node.transfer(target.as_deref(), OPERATION_MAX);
-        if let Ok(result) = tokio::time::timeout(OPERATION_MAX, transfer).await {
-            let told = result.map_or_else(|error| error.to_string(), |()| "done".to_owned());
+        let transfer = running.node.transfer_leadership(target.as_deref(), OPERATION_TIMEOUT);
+        if let Ok(result) = tokio::time::timeout(OPERATION_TIMEOUT, transfer).await {
+            let summary = result.map_or_else(|error| error.to_string(), |()| "done".to_owned());
             self.world
                 .trace
-                .line("ops", format_args!("transfer to {target:?}: {told}"));
+                .record_line("ops", format_args!("transfer to {target:?}: {summary}"));
         }
     }
 
-    /// A process dies, and before it comes back its directory is copied: another starts on the copy, at once or much later.
-    async fn copy(&mut self, machine: MachineId) {
-        if !self.may_damage().await {
+    /// Crashes a process and clones its data directory before it restarts. A second process starts on the clone,
+    /// immediately or much later.
+    async fn clone_directory(&mut self, machine: MachineId) {
+        if !self.can_lose_one_node().await {
             return;
         }
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };
-        self.note("copied directory", machine);
-        self.world.machines[machine].copying.lock().is_due = true;
-        running.life.die(Death::Kill);
-        let chance = Chance::new(self.chance.number(), "copy");
-        tokio::spawn(copies::live(self.world.clone(), machine, chance));
+        self.record_fault("copied directory", machine);
+        self.world.machines[machine].clone_request.lock().is_pending = true;
+        running.process.crash_now(CrashKind::Kill);
+        let rng = SeededRng::new(self.rng.next_u64(), "copy");
+        tokio::spawn(clones::run_clone(self.world.clone(), machine, rng));
     }
 
-    /// A machine is lost for good while the others are down, and those go on without it.
-    async fn recover(&mut self, machine: MachineId) {
-        if self.may_damage().await {
-            self.note("recovery", machine);
-            recovery::begin(&self.world, machine, &mut self.chance);
+    /// Crashes all processes and wipes `machine`. The other machines then perform disaster recovery without it.
+    async fn force_disaster_recovery(&mut self, machine: MachineId) {
+        if self.can_lose_one_node().await {
+            self.record_fault("recovery", machine);
+            recovery::start_disaster_recovery(&self.world, machine, &mut self.rng);
         }
     }
 
-    /// An entry ends every process that applies it; or a read ends one, which is no entry's fault.
-    async fn poison(&mut self, machine: MachineId) {
-        if self.chance.one_in(3) {
+    /// Injects one of two faults: a poisoned entry, which crashes every process that applies it, or a one-time crash on
+    /// a page read. The node must not treat the one-time crash as a poisoned entry.
+    async fn inject_poison(&mut self, machine: MachineId) {
+        if self.rng.one_in(3) {
             if let Some(running) = self.world.machines[machine].running() {
-                self.note("deadly read", machine);
-                running.files.die_in_read();
+                self.record_fault("crash during a read", machine);
+                running.files.crash_on_read();
             }
-        } else if self.may_damage().await {
-            self.note("poisoned entry", machine);
-            let chance = Chance::new(self.chance.number(), "poison");
-            tokio::spawn(poison::give(self.world.clone(), chance));
+        } else if self.can_lose_one_node().await {
+            self.record_fault("poisoned entry", machine);
+            let rng = SeededRng::new(self.rng.next_u64(), "poison");
+            tokio::spawn(poison::inject_poisoned_entry(self.world.clone(), rng));
         }
     }
 
-    /// The leader dies; the next one is cut off as soon as it is elected, and whoever voted for it dies: what a vote is
-    /// worth that was not flushed.
-    async fn coup(&mut self) {
+    /// Crashes the leader, isolates the new leader as soon as it is elected, and crashes the third node, which voted
+    /// for the new leader. This exposes votes that were not fsynced.
+    async fn disrupt_election(&mut self) {
         let Some((old, running)) = self.world.leader() else {
             return;
         };
-        self.note("coup", old);
-        running.life.die(*self.chance.pick(&[Death::Kill, Death::PowerLoss]));
-        let elected = tokio::time::timeout(OPERATION_MAX, async {
+        self.record_fault("disrupted election", old);
+        running
+            .process
+            .crash_now(*self.rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]));
+        let elected = tokio::time::timeout(OPERATION_TIMEOUT, async {
             loop {
                 if let Some((leader, _)) = self.world.leader() {
                     return leader;
                 }
-                tokio::time::sleep(GLANCE).await;
+                tokio::time::sleep(ELECTION_POLL_INTERVAL).await;
             }
         });
         let Ok(leader) = elected.await else { return };
-        self.cut(leader, true);
+        self.partition_machine(leader, true);
         let voters = (0..self.world.machines.len()).filter(|voter| ![leader, old].contains(voter));
         for voter in voters.collect::<Vec<_>>() {
             if let Some(running) = self.world.machines[voter].running() {
-                running.life.die(*self.chance.pick(&[Death::Kill, Death::PowerLoss]));
+                running
+                    .process
+                    .crash_now(*self.rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]));
             }
         }
     }
 
-    /// Removes all machines but one from the cluster, until the repairs have added them again.
-    async fn leave_alone(&mut self) {
-        // Nobody can remove it but itself.
+    /// Removes all nodes except the leader from the cluster. The simulated operator adds their machines again later.
+    async fn shrink_to_leader(&mut self) {
+        // Keep the leader, because it is the node that performs the removals.
         let Some((leader, _)) = self.world.leader() else { return };
         let others = (0..self.world.machines.len()).filter(|other| *other != leader);
-        self.replace(&others.collect::<Vec<_>>()).await;
+        self.replace_nodes(&others.collect::<Vec<_>>()).await;
     }
 
-    /// A machine comes back with an empty disk, while the cluster still knows its node.
-    async fn lose_disk(&mut self, machine: MachineId) {
-        if !self.may_damage().await {
+    /// Wipes a machine's disk while its node is still a cluster member.
+    async fn wipe_disk(&mut self, machine: MachineId) {
+        if !self.can_lose_one_node().await {
             return;
         }
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };
-        self.note("disk loss", machine);
-        running.life.die(Death::Wipe);
+        self.record_fault("disk loss", machine);
+        running.process.crash_now(CrashKind::Wipe);
     }
 
-    /// Removes nodes for certain, wipes their machines, and leaves it to the repairs to add what comes back.
-    async fn replace(&mut self, machines: &[MachineId]) {
-        // Two replacements at once could ask for more than a minority.
-        if !self.may_damage().await {
+    /// Removes the nodes on `machines` from the cluster, and wipes each machine whose removal is confirmed. The
+    /// simulated operator later adds the wiped machines as new nodes. If only the leader remains, a `/boot` import may
+    /// run on the leader in between.
+    async fn replace_nodes(&mut self, machines: &[MachineId]) {
+        // Two overlapping replacements could wipe two of the three voters, which may have the only copies of a write.
+        if !self.can_lose_one_node().await {
             return;
         }
         let Some((leader, running)) = self.world.leader() else {
@@ -536,39 +576,48 @@ impl Nemesis {
         if machines.contains(&leader) {
             return;
         }
-        let kind = if machines.len() > 1 { "solitude" } else { "replacement" };
-        self.note(kind, machines[0]);
+        let kind = if machines.len() > 1 {
+            "replacement of all followers"
+        } else {
+            "replacement"
+        };
+        self.record_fault(kind, machines[0]);
         for machine in machines {
-            self.world.machines[*machine].retire(true);
+            self.world.machines[*machine].set_retiring(true);
         }
         let mut removed = 0;
         for machine in machines {
             let name = &self.world.machines[*machine].name;
-            let answer = tokio::time::timeout(OPERATION_MAX, running.node.remove(name, Majority::Keep)).await;
-            if !matches!(answer, Ok(Ok(()))) || !running.life.is_alive() {
+            let result = tokio::time::timeout(
+                OPERATION_TIMEOUT,
+                running.node.remove_member(name, RemovalPolicy::PreserveQuorum),
+            )
+            .await;
+            if !matches!(result, Ok(Ok(()))) || !running.process.is_alive() {
                 self.world
                     .trace
-                    .line("ops", format_args!("{name} may or may not be removed"));
+                    .record_line("ops", format_args!("removal of {name} has an unknown outcome"));
                 break;
             }
-            self.world.trace.line("ops", format_args!("{name} is removed"));
+            self.world.trace.record_line("ops", format_args!("{name} is removed"));
             removed += 1;
         }
         let (removed, kept) = machines.split_at(removed);
         for machine in kept {
-            self.world.machines[*machine].retire(false);
+            self.world.machines[*machine].set_retiring(false);
         }
         if machines.len() > 1 {
-            // Who is alone goes on for a while.
-            tokio::time::sleep(self.chance.millis(0, 1000)).await;
-            if kept.is_empty() && self.world.plan.workload == Workload::Mixed {
-                load::boot(&self.world, leader, &mut self.administrator).await;
+            // Run as a single-node cluster for a while.
+            tokio::time::sleep(self.rng.millis(0, 1000)).await;
+            if kept.is_empty() && self.world.plan.workload == SimWorkload::Mixed {
+                load::run_boot_import(&self.world, leader, &mut self.boot_rng).await;
             }
         }
         for machine in removed {
-            // It may be down, with a process that will come back; it must not come back with its old disk.
-            let running = self.world.machines[*machine].until_running().await;
-            running.life.die(Death::Wipe);
+            // If the machine is down, wait for it to restart, because only a running process can be crashed with a
+            // wipe.
+            let running = self.world.machines[*machine].wait_running().await;
+            running.process.crash_now(CrashKind::Wipe);
         }
     }
 }

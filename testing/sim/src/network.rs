@@ -1,27 +1,27 @@
-//! Simulates the network between the machines: ordered streams that are slow, stall, and break, as TCP's do.
+//! Simulates the network as ordered, TCP-like streams that can be delayed, stalled and broken.
 //!
 //! ```text
 //!  connect ──► Link ─┬─ Flow a→b: frames wait for their delay, then for the route ──► peer's Duplex
 //!                    └─ Flow b→a
 //! ```
 //!
-//! A cut route stalls what is under way. If it heals in time the stream goes on; otherwise it breaks after a patience of
-//! its own, and what was under way is lost. A process that is killed breaks its streams at once; a machine that loses
-//! power leaves them silent.
+//! A partition stalls the frames in flight. If the partition heals in time, the stream continues. Otherwise, the stream
+//! breaks after a random timeout and the frames are lost. Killing a process resets its streams immediately, while a
+//! power loss leaves them silent until they time out.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use net::{BoxFuture, Broken, Channel, Dial, Duplex, FRAMES_MAX};
+use net::{BoxFuture, Channel, ConnectionError, Dial, Duplex, QUEUED_FRAMES_MAX};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, watch};
 
-use crate::chance::Chance;
-use crate::front::Front;
-use crate::life::{Death, Life};
+use crate::front::Frontend;
+use crate::process::{CrashKind, SimProcess};
 use crate::release;
+use crate::rng::SeededRng;
 use crate::trace::Trace;
 
 mod flow;
@@ -30,66 +30,66 @@ mod route;
 use flow::{Flow, Link};
 pub use route::Route;
 
-/// A machine's number, from 0.
+/// A zero-based machine number.
 pub type MachineId = usize;
 
-/// The network; clones are the same one.
+/// The simulated network. Clones share the same state.
 #[derive(Clone)]
 pub struct Network(Arc<Inner>);
 
 struct Inner {
     trace: Trace,
-    state: Mutex<Inside>,
-    /// Tells flows that wait for a route that some route has changed.
+    state: Mutex<NetworkState>,
+    /// Wakes the flows that are waiting for a route to change.
     changed: watch::Sender<u64>,
 }
 
-struct Inside {
-    chance: Chance,
+struct NetworkState {
+    rng: SeededRng,
     routes: BTreeMap<(MachineId, MachineId), Route>,
-    /// The process that runs on a machine, and the way into it once it answers.
-    processes: BTreeMap<MachineId, Process>,
+    /// Each machine's process, and its frontend once it is serving requests.
+    listeners: BTreeMap<MachineId, Listener>,
     addresses: BTreeMap<String, MachineId>,
     links: Vec<Weak<Link>>,
-    frames: u64,
-    breaks: u64,
+    delivered_frames: u64,
+    broken_streams: u64,
 }
 
 #[derive(Clone)]
-struct Process {
-    life: Arc<Life>,
-    front: Option<Front>,
+struct Listener {
+    process: Arc<SimProcess>,
+    front: Option<Frontend>,
 }
 
-/// The result of an attempt to reach a machine.
-enum Reached {
-    Process(Process),
-    Refused,
-    Silence,
+/// The result of a connection attempt.
+enum ConnectResult {
+    Listener(Listener),
+    ConnectionRefused,
+    Unreachable,
 }
 
 impl Network {
-    /// A network of machines at `addresses`.
-    pub fn new(addresses: Vec<String>, trace: Trace, mut chance: Chance) -> Network {
+    /// Creates a network of machines at `addresses`.
+    pub fn new(addresses: Vec<String>, trace: Trace, mut rng: SeededRng) -> Network {
         let machines = addresses.len();
         let mut routes = BTreeMap::new();
         for from in 0..machines {
             for to in (0..machines).filter(|to| *to != from) {
-                routes.insert((from, to), Route::new(&mut chance));
+                routes.insert((from, to), Route::new(&mut rng));
             }
         }
-        let state = Inside {
-            chance,
+        let state = NetworkState {
+            rng,
             routes,
-            processes: BTreeMap::new(),
+            listeners: BTreeMap::new(),
             addresses: addresses
                 .into_iter()
                 .enumerate()
                 .map(|(id, address)| (address, id))
                 .collect(),
             links: Vec::new(),
-            frames: 0,
-            breaks: 0,
+            delivered_frames: 0,
+            broken_streams: 0,
         };
         Network(Arc::new(Inner {
             trace,
@@ -98,138 +98,151 @@ impl Network {
         }))
     }
 
-    /// Adds a machine whose routes are always good.
-    pub fn add(&self, machine: MachineId, address: &str) {
-        self.inside().addresses.insert(address.to_owned(), machine);
+    /// Registers the address of an extra machine, such as the machine that runs clones. No faults are injected into
+    /// that machine's routes.
+    pub fn add_machine(&self, machine: MachineId, address: &str) {
+        self.state().addresses.insert(address.to_owned(), machine);
     }
 
-    /// Returns the transport that the process `life` on `machine` uses to reach its peers.
-    pub fn transport(&self, machine: MachineId, life: Arc<Life>) -> ProcessTransport {
+    /// Returns the transport that `process` on `machine` uses to reach its peers.
+    pub fn transport(&self, machine: MachineId, process: Arc<SimProcess>) -> ProcessTransport {
         ProcessTransport {
             network: self.clone(),
             machine,
-            life,
+            process,
         }
     }
 
-    /// A process starts on `machine`; it refuses streams until there is a way into it.
-    pub fn listen(&self, machine: MachineId, life: Arc<Life>, front: Option<Front>) {
-        self.inside().processes.insert(machine, Process { life, front });
+    /// Registers the process on `machine`. Connection attempts fail while `front` is `None`.
+    pub fn listen(&self, machine: MachineId, process: Arc<SimProcess>, front: Option<Frontend>) {
+        self.state().listeners.insert(machine, Listener { process, front });
     }
 
-    /// The process on `machine` has died.
-    pub fn hang_up(&self, machine: MachineId, death: Death) {
-        let mut inside = self.inside();
-        if death == Death::Kill {
-            // The operating system lives, and refuses who calls.
-            if let Some(process) = inside.processes.get_mut(&machine) {
-                process.front = None;
+    /// Breaks the streams of the crashed process on `machine`.
+    pub fn disconnect(&self, machine: MachineId, crash: CrashKind) {
+        let mut state = self.state();
+        if crash == CrashKind::Kill {
+            // The operating system is still up, so new connections fail with `ECONNREFUSED` instead of timing out.
+            if let Some(listener) = state.listeners.get_mut(&machine) {
+                listener.front = None;
             }
         } else {
-            inside.processes.remove(&machine);
+            state.listeners.remove(&machine);
         }
-        let links: Vec<Arc<Link>> = inside.links.iter().filter_map(Weak::upgrade).collect();
-        for link in links.into_iter().filter(|link| link.touches(machine)) {
-            inside.breaks += 1;
-            let patience = inside.chance.millis(50, 4000);
-            link.end(if death == Death::Kill { Duration::ZERO } else { patience });
+        let links: Vec<Arc<Link>> = state.links.iter().filter_map(Weak::upgrade).collect();
+        for link in links.into_iter().filter(|link| link.has_endpoint(machine)) {
+            state.broken_streams += 1;
+            let timeout = state.rng.millis(50, 4000);
+            link.close_after(if crash == CrashKind::Kill {
+                Duration::ZERO
+            } else {
+                timeout
+            });
         }
     }
 
     /// Changes the route from one machine to another.
-    pub fn change(&self, from: MachineId, to: MachineId, change: impl FnOnce(&mut Route)) {
-        if let Some(route) = self.inside().routes.get_mut(&(from, to)) {
+    pub fn update_route(&self, from: MachineId, to: MachineId, change: impl FnOnce(&mut Route)) {
+        if let Some(route) = self.state().routes.get_mut(&(from, to)) {
             change(route);
         }
         self.0.changed.send_modify(|version| *version += 1);
     }
 
     /// Breaks every stream between two machines.
-    pub fn reset(&self, one: MachineId, other: MachineId) {
-        let mut inside = self.inside();
-        let links: Vec<Arc<Link>> = inside.links.iter().filter_map(Weak::upgrade).collect();
+    pub fn reset_streams(&self, one: MachineId, other: MachineId) {
+        let mut state = self.state();
+        let links: Vec<Arc<Link>> = state.links.iter().filter_map(Weak::upgrade).collect();
         for link in links
             .into_iter()
-            .filter(|link| link.touches(one) && link.touches(other))
+            .filter(|link| link.has_endpoint(one) && link.has_endpoint(other))
         {
-            inside.breaks += 1;
-            link.end(Duration::ZERO);
+            state.broken_streams += 1;
+            link.close_after(Duration::ZERO);
         }
     }
 
-    /// Frames delivered and streams broken so far.
+    /// Returns two totals: the number of delivered frames and the number of broken streams.
     pub fn counts(&self) -> (u64, u64) {
-        let inside = self.inside();
-        (inside.frames, inside.breaks)
+        let state = self.state();
+        (state.delivered_frames, state.broken_streams)
     }
 
-    fn inside(&self) -> MutexGuard<'_, Inside> {
+    fn state(&self) -> MutexGuard<'_, NetworkState> {
         self.0.state.lock()
     }
 
     fn route(&self, from: MachineId, to: MachineId) -> Route {
-        self.inside().routes.get(&(from, to)).cloned().unwrap_or_default()
+        self.state().routes.get(&(from, to)).cloned().unwrap_or_default()
     }
 
-    fn draw<T>(&self, draw: impl FnOnce(&mut Chance) -> T) -> T {
-        draw(&mut self.inside().chance)
+    fn with_rng<T>(&self, generate: impl FnOnce(&mut SeededRng) -> T) -> T {
+        generate(&mut self.state().rng)
     }
 
-    fn reach(&self, from: MachineId, to: MachineId) -> Reached {
-        let inside = self.inside();
-        let is_shut = |route: &Route| route.is_cut || route.is_held;
-        let is_cut = |pair| inside.routes.get(&pair).is_some_and(is_shut);
+    fn check_reachability(&self, from: MachineId, to: MachineId) -> ConnectResult {
+        let state = self.state();
+        let is_blocked = |route: &Route| route.is_partitioned || route.is_paused;
+        let is_cut = |pair| state.routes.get(&pair).is_some_and(is_blocked);
         if is_cut((from, to)) || is_cut((to, from)) {
-            return Reached::Silence;
+            return ConnectResult::Unreachable;
         }
-        match inside.processes.get(&to) {
-            None => Reached::Silence,
-            Some(process) if process.life.is_alive() && process.front.is_some() => Reached::Process(process.clone()),
-            Some(_) => Reached::Refused,
+        match state.listeners.get(&to) {
+            None => ConnectResult::Unreachable,
+            Some(listener) if listener.process.is_alive() && listener.front.is_some() => {
+                ConnectResult::Listener(listener.clone())
+            }
+            Some(_) => ConnectResult::ConnectionRefused,
         }
     }
 
-    async fn connect(self, from: MachineId, life: Arc<Life>, address: String, channel: Channel) -> io::Result<Duplex> {
-        let to = self.inside().addresses.get(&address).copied();
+    async fn connect(
+        self,
+        from: MachineId,
+        process: Arc<SimProcess>,
+        address: String,
+        channel: Channel,
+    ) -> io::Result<Duplex> {
+        let to = self.state().addresses.get(&address).copied();
         let to = to.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no such address"))?;
-        let round_trip = self.delay(from, to, 0) + self.delay(to, from, 0);
+        let round_trip = self.pick_delay(from, to, 0) + self.pick_delay(to, from, 0);
         tokio::time::sleep(round_trip).await;
-        if !life.is_alive() {
+        if !process.is_alive() {
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
-        match self.reach(from, to) {
-            Reached::Process(process) => {
-                release::greet([life.release(), process.life.release()], channel)?;
-                if channel != Channel::Admission && !life.secrets().shares(process.life.secrets()) {
-                    return Err(Broken::Stranger.into());
+        match self.check_reachability(from, to) {
+            ConnectResult::Listener(listener) => {
+                release::negotiate_version([process.release(), listener.process.release()], channel)?;
+                if channel != Channel::Admission && !process.secrets().shares_secret_with(listener.process.secrets()) {
+                    return Err(ConnectionError::Unauthenticated.into());
                 }
-                Ok(self.open((from, life), (to, process), channel))
+                Ok(self.open_stream((from, process), (to, listener), channel))
             }
-            Reached::Refused => Err(io::ErrorKind::ConnectionRefused.into()),
-            Reached::Silence => {
-                let patience = self.draw(|chance| chance.millis(200, 2000));
-                tokio::time::sleep(patience).await;
+            ConnectResult::ConnectionRefused => Err(io::ErrorKind::ConnectionRefused.into()),
+            ConnectResult::Unreachable => {
+                let timeout = self.with_rng(|rng| rng.millis(200, 2000));
+                tokio::time::sleep(timeout).await;
                 Err(io::ErrorKind::TimedOut.into())
             }
         }
     }
 
-    /// Makes a stream and hands its far end to the process there.
-    fn open(&self, near: (MachineId, Arc<Life>), far: (MachineId, Process), channel: Channel) -> Duplex {
-        let ((from, dialler), (to, process)) = (near, far);
+    /// Creates a stream, passes one end to the listening process, and returns the other end.
+    fn open_stream(&self, near: (MachineId, Arc<SimProcess>), far: (MachineId, Listener), channel: Channel) -> Duplex {
+        let ((from, dialer), (to, listener)) = (near, far);
         let link = Arc::new(Link::new(from, to, channel));
-        let mut inside = self.inside();
-        inside.links.retain(|link| link.strong_count() > 0);
-        inside.links.push(Arc::downgrade(&link));
-        drop(inside);
-        let (near_tx, out) = mpsc::channel(FRAMES_MAX);
-        let (into_far, far_rx) = mpsc::channel(FRAMES_MAX);
-        let (far_tx, back) = mpsc::channel(FRAMES_MAX);
-        let (into_near, near_rx) = mpsc::channel(FRAMES_MAX);
-        let lives = [dialler, process.life];
-        tokio::spawn(Flow::new(self.clone(), link.clone(), (from, to), lives.clone()).run(out, into_far));
-        tokio::spawn(Flow::new(self.clone(), link, (to, from), lives).run(back, into_near));
-        if let Some(front) = process.front {
+        let mut state = self.state();
+        state.links.retain(|link| link.strong_count() > 0);
+        state.links.push(Arc::downgrade(&link));
+        drop(state);
+        let (near_tx, out) = mpsc::channel(QUEUED_FRAMES_MAX);
+        let (into_far, far_rx) = mpsc::channel(QUEUED_FRAMES_MAX);
+        let (far_tx, back) = mpsc::channel(QUEUED_FRAMES_MAX);
+        let (into_near, near_rx) = mpsc::channel(QUEUED_FRAMES_MAX);
+        let processes = [dialer, listener.process];
+        tokio::spawn(Flow::new(self.clone(), link.clone(), (from, to), processes.clone()).run(out, into_far));
+        tokio::spawn(Flow::new(self.clone(), link, (to, from), processes).run(back, into_near));
+        if let Some(front) = listener.front {
             tokio::spawn(async move { front.accept(channel, Duplex { tx: far_tx, rx: far_rx }).await });
         }
         Duplex {
@@ -238,20 +251,20 @@ impl Network {
         }
     }
 
-    /// Returns the time that a frame of `bytes` takes now.
-    fn delay(&self, from: MachineId, to: MachineId, bytes: usize) -> Duration {
-        let mut inside = self.inside();
-        let route = inside.routes.get(&(from, to)).cloned().unwrap_or_default();
-        route.delay(&mut inside.chance, bytes)
+    /// Picks the delay for a frame of `bytes` bytes.
+    fn pick_delay(&self, from: MachineId, to: MachineId, bytes: usize) -> Duration {
+        let mut state = self.state();
+        let route = state.routes.get(&(from, to)).cloned().unwrap_or_default();
+        route.pick_delay(&mut state.rng, bytes)
     }
 
-    fn delivered(&self, from: MachineId, to: MachineId, channel: Channel, frame: &[u8]) {
-        self.inside().frames += 1;
+    fn record_delivery(&self, from: MachineId, to: MachineId, channel: Channel, frame: &[u8]) {
+        self.state().delivered_frames += 1;
         let hash = match channel {
-            Channel::Control | Channel::Service | Channel::Admission => self.0.trace.hash_of(frame),
+            Channel::Control | Channel::Service | Channel::Admission => self.0.trace.hash_message(frame),
             Channel::Append | Channel::Bulk => xxhash_rust::xxh3::xxh3_64(frame),
         };
-        self.0.trace.fold(
+        self.0.trace.hash_event(
             "frame",
             &[from as u64, to as u64, channel as u64, frame.len() as u64, hash],
             &[],
@@ -259,24 +272,24 @@ impl Network {
     }
 }
 
-/// The transport of one process; clones are the same one.
+/// The transport of one process.
 #[derive(Clone)]
 pub struct ProcessTransport {
     network: Network,
     machine: MachineId,
-    life: Arc<Life>,
+    process: Arc<SimProcess>,
 }
 
 impl Dial for ProcessTransport {
     fn dial(&self, address: &str, channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
-        let (network, life) = (self.network.clone(), self.life.clone());
-        Box::pin(network.connect(self.machine, life, address.to_owned(), channel))
+        let (network, process) = (self.network.clone(), self.process.clone());
+        Box::pin(network.connect(self.machine, process, address.to_owned(), channel))
     }
 }
 
 impl std::fmt::Debug for ProcessTransport {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "the transport of {}", self.life.name)
+        write!(f, "the transport of {}", self.process.name)
     }
 }
 

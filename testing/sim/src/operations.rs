@@ -1,9 +1,9 @@
-//! Runs what an administrator does, under faults: backups, and loads of text and of whole databases.
+//! Runs administrative operations under faults: backups, SQL loads and database file loads.
 //!
 //! ```text
-//!  backup ─► what it holds, as a read of everything between its begin and its end ─► checkers
-//!  load   ─► a backup, marked, takes the place of the database ──┬─ the mark is there in the end, or not
-//!  text   ─► rows of its own ────────────────────────────────────┘
+//!  backup    ─► recorded as a linearizable read of the whole database ─► checkers
+//!  file load ─► a backup with a marker row replaces the database ──┬─ the final check looks for the rows
+//!  SQL load  ─► inserts rows with a unique load number ────────────┘
 //! ```
 
 use std::future::Future;
@@ -15,114 +15,112 @@ use command::request::WriteReply;
 use store::Error;
 use store::node::ReadRequest;
 
-use crate::chance::Chance;
-use crate::machine::Running;
+use crate::machine::RunningNode;
 use crate::network::MachineId;
+use crate::rng::SeededRng;
 use crate::world::World;
 
 pub mod backup;
 pub mod load;
 
-/// Maximum time to wait for an answer.
-pub const PATIENCE: Duration = Duration::from_secs(4);
+/// Maximum time to wait for a response.
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// A kind of operation.
+/// A kind of administrative operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Operation {
-    /// A copy of the database leaves some node.
+pub enum AdminOperation {
+    /// Takes a backup from a random node.
     Backup,
-    /// Text runs as one unit, everywhere.
+    /// Loads SQL text atomically on every node.
     LoadText,
-    /// A file takes the place of every node's database.
+    /// Replaces every node's database with a file.
     LoadFile,
 }
 
-/// Relative frequency of each kind of operation, before the seed changes it.
-pub const WEIGHTS: &[(u64, Operation)] = &[
-    (4, Operation::Backup),
-    (3, Operation::LoadText),
-    (3, Operation::LoadFile),
+/// The base weight of each operation, before the seed adjusts it.
+pub const WEIGHTS: &[(u64, AdminOperation)] = &[
+    (4, AdminOperation::Backup),
+    (3, AdminOperation::LoadText),
+    (3, AdminOperation::LoadFile),
 ];
 
-/// Operates the cluster.
+/// Runs administrative operations against the cluster.
 pub struct Administrator {
     world: Arc<World>,
-    chance: Chance,
-    /// Backups so far.
+    rng: SeededRng,
+    /// Number of backups so far.
     backups: u64,
 }
 
 impl Administrator {
-    /// The administrator of a world.
+    /// Creates the administrator for `world`.
     pub fn new(world: Arc<World>) -> Administrator {
-        let chance = Chance::new(world.plan.seed, "administrator");
-        Administrator {
-            world,
-            chance,
-            backups: 0,
-        }
+        let rng = SeededRng::new(world.plan.seed, "administrator");
+        Administrator { world, rng, backups: 0 }
     }
 
-    /// Works until the chaos ends, and then until what was begun has ended.
+    /// Runs operations until the fault phase ends. An operation in progress is allowed to finish.
     pub async fn run(mut self) {
-        while self.world.is_chaotic() && !self.world.plan.operations.is_empty() {
-            let pause = self.chance.millis(50, 2_500);
-            self.world.rest(pause).await;
-            match self.chance.weighted(&self.world.plan.operations) {
-                Operation::Backup => {
-                    let Some(_at_work) = self.world.at_work().await else {
+        while self.world.is_fault_phase() && !self.world.plan.operations.is_empty() {
+            let pause = self.rng.millis(50, 2_500);
+            self.world.sleep_scaled(pause).await;
+            match self.rng.weighted(&self.world.plan.operations) {
+                AdminOperation::Backup => {
+                    let Some(_permit) = self.world.client_permit().await else {
                         break;
                     };
-                    self.back_up().await;
+                    self.take_and_check_backup().await;
                 }
-                Operation::LoadText => {
-                    let Some(_at_work) = self.world.at_work().await else {
+                AdminOperation::LoadText => {
+                    let Some(_permit) = self.world.client_permit().await else {
                         break;
                     };
-                    load::text(&self.world, &mut self.chance).await;
+                    load::load_text(&self.world, &mut self.rng).await;
                 }
-                Operation::LoadFile => load::file(&self.world, &mut self.chance).await,
+                AdminOperation::LoadFile => load::load_file(&self.world, &mut self.rng).await,
             }
         }
     }
 }
 
-/// Returns the answer of `running`; `None` if the process dies before the answer is received.
-pub async fn heard<T>(
+/// Waits for `response` from `running`, and also waits out any pause of its process. Returns `None` if the process
+/// crashes before the response is received.
+pub async fn await_response<T>(
     world: &World,
     machine: MachineId,
-    running: &Running,
-    answer: impl Future<Output = T>,
+    running: &RunningNode,
+    response: impl Future<Output = T>,
 ) -> Option<T> {
-    world.machines[machine].moving().await;
-    let answer = tokio::select! {
+    world.machines[machine].wait_unpaused().await;
+    let response = tokio::select! {
         biased;
-        _ = running.life.died() => return None,
-        answer = answer => answer,
+        _ = running.process.crashed() => return None,
+        response = response => response,
     };
-    world.machines[machine].moving().await;
-    running.life.is_alive().then_some(answer)
+    world.machines[machine].wait_unpaused().await;
+    running.process.is_alive().then_some(response)
 }
 
-/// The process on `machine`, once it has confirmed a read that must show the latest state.
-async fn confirmed(world: &World, machine: MachineId) -> Option<Running> {
+/// Waits until the node on `machine` can serve a linearizable read, and returns that node. Returns `None` if the node
+/// is down, crashes or rejects the read.
+async fn wait_until_readable(world: &World, machine: MachineId) -> Option<RunningNode> {
     let running = world.machines[machine].running()?;
     let request = ReadRequest {
         level: ReadLevel::Linearizable,
         freshness: None,
         freshness_strict: false,
         min_index: 0,
-        timeout: PATIENCE,
+        timeout: REQUEST_TIMEOUT,
     };
-    let answer = heard(world, machine, &running, running.node.confirm(request)).await?;
-    answer.is_ok().then_some(running)
+    let response = await_response(world, machine, &running, running.node.confirm_read(request)).await?;
+    response.is_ok().then_some(running)
 }
 
-/// Returns a description of the answer to a load.
-fn told(answer: &Option<Result<WriteReply, Error>>) -> String {
-    match answer {
-        None => "nobody hears".to_owned(),
+/// Describes the response to a load, for the trace.
+fn describe_response(response: &Option<Result<WriteReply, Error>>) -> String {
+    match response {
+        None => "no response".to_owned(),
         Some(Err(error)) => error.to_string(),
-        Some(Ok(reply)) => crate::client::problem(reply).unwrap_or_else(|| "done".to_owned()),
+        Some(Ok(reply)) => crate::client::first_error(reply).unwrap_or_else(|| "done".to_owned()),
     }
 }

@@ -1,34 +1,39 @@
-//! Runs what the cluster did again in plain SQLite, entry by entry, and compares.
+//! The SQL oracle: replays the cluster's log on plain SQLite, entry by entry, and compares the results.
+//!
+//! Identical replicas can still all be wrong. For example, if apply kept the first half of a failed atomic request,
+//! every node would agree, but plain SQLite would not.
 //!
 //! ```text
 //!  clients ─ random requests ─► cluster, under faults ─┬─ replies ──────────────────┐
-//!                                                      ├─ contents, now and in the  │
-//!                                                      │  end, by SELECT ─────────┐ │
+//!                                                      ├─ contents, sampled and     │
+//!                                                      │  final, by SELECT ───────┐ │
 //!                                                      └─ entries, in log order   ▼ ▼
-//!                                                             └──► plain SQLite ──► the same?
+//!                                                             └──► plain SQLite ──► equal?
 //! ```
 //!
 //! Invariants:
-//! * The oracle runs what the log holds, in its order, with its clocks and seeds; not what clients believe to have sent.
-//! * It shares SQLite and its clock's VFS with production, and nothing else: no writer, no apply, no content hash.
+//! * The oracle replays the logged entries in order, with their timestamps and seeds. It does not rely on what clients
+//!   sent.
+//! * It shares only SQLite and the clock VFS with production code. It does not use the writer, apply or the content
+//!   hash.
 
-mod ask;
 mod changes;
 pub mod client;
+mod compare;
 mod contents;
 mod definitions;
 mod expression;
 pub mod grammar;
 mod model;
-mod plain;
+mod node_query;
 mod queries;
 mod record;
+mod reference;
+mod rng;
 mod shrink;
-mod stream;
-mod verdict;
 
-pub use contents::Contents;
-pub use record::{Oracle, Sight};
+pub use contents::DatabaseContents;
+pub use record::{ContentSample, Oracle};
 
 #[cfg(test)]
 mod tests;

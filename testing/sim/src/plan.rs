@@ -1,266 +1,279 @@
-//! Draws the plan of a run from its seed: how long, how busy, which faults.
+//! Derives the plan for a run from its seed: the duration, the workload, the node configuration and the fault profile.
 //!
-//! Each seed has a temper of its own: some kinds of fault it does not know, others it is full of. Seeds that do
-//! everything at once look all the same.
+//! Each seed enables a random subset of fault types and weights them differently (swarm testing). For example, one seed
+//! may have no partitions but four times the usual rate of power losses. If every seed enabled every fault, all runs
+//! would look alike.
 
 use std::path::Path;
 use std::time::Duration;
 
 use mutation::Mutation;
-use store::{BuiltIn, Extension};
+use store::{BuiltIn, LocalExtension};
 
-use crate::chance::Chance;
+use crate::bursts::BurstSchedule;
 use crate::network::MachineId;
-use crate::operations::{Operation, WEIGHTS as WEIGHTS_OF_OPERATIONS};
-use crate::weather::Weather;
+use crate::operations::{AdminOperation, WEIGHTS as WEIGHTS_OF_OPERATIONS};
+use crate::rng::SeededRng;
 
-/// A kind of fault, or of operation that is worth a fault.
+/// A kind of fault, or a cluster operation that the nemesis triggers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Fault {
+pub enum SimFault {
     /// A process is killed.
     Kill,
-    /// A process is told to end, shuts down in order, and is started again.
+    /// A process shuts down gracefully and restarts.
     Restart,
     /// A machine loses power.
     PowerLoss,
-    /// All machines lose power at once.
+    /// All machines lose power together.
     Blackout,
-    /// A machine is cut off.
+    /// A machine is partitioned from all others.
     Isolation,
-    /// Frames go one way only.
-    OneWayCut,
+    /// One direction between two machines is partitioned.
+    OneWayPartition,
     /// A route is slow.
     SlowRoute,
     /// The streams between two machines break.
-    Reset,
+    ConnectionReset,
     /// A machine's clock jumps.
     ClockJump,
     /// A machine's clock runs fast or slow from now on.
     ClockDrift,
-    /// A process stands still for a while.
+    /// A process is paused for a while.
     Pause,
     /// Bits flip in the log or in SQLite's WAL while their machine is down.
     BitRot,
-    /// A disk fails a write or a flush.
+    /// A write or an fsync fails.
     DiskError,
-    /// A disk takes long to flush.
+    /// Fsyncs are slow for a while.
     SlowDisk,
-    /// A node makes a snapshot and keeps no tail of the log.
+    /// A node takes a snapshot and purges nearly all of its log.
     Snapshot,
-    /// The leader hands over.
-    Transfer,
+    /// The leader transfers leadership.
+    LeadershipTransfer,
     /// A node is removed and comes back with an empty disk.
     Replacement,
-    Solitude,
-    /// The leader dies, and when another is elected that one is cut off and its voter dies.
-    Coup,
-    /// A machine's disk is lost, and nobody removed its node before.
+    /// All nodes except the leader are removed and come back with empty disks.
+    ShrinkToLeader,
+    /// The leader crashes, its successor is isolated, and the node that voted for the successor crashes.
+    DisruptedElection,
+    /// A machine's disk is wiped while its node is still a member.
     DiskLoss,
-    /// A process dies in a checkpoint, and of the WAL that it copied the end is lost.
+    /// A process crashes during a checkpoint, and the WAL loses some of the frames that the checkpoint copies.
     WalLoss,
     /// Bits flip in a database's pages while its machine is down.
-    PageRot,
-    /// A node applies otherwise than the others, for a while.
+    PageBitRot,
+    /// A node applies entries differently from the others for a while.
     Divergence,
-    /// A machine's process makes room for one of the neighbouring release.
-    Release,
-    /// A block of the log or of SQLite's WAL is overwritten by one that belongs elsewhere, while their machine is down.
-    Misdirection,
-    /// The same in a database's pages.
-    PageMisdirection,
-    /// A machine's directory is copied, and a process starts on the copy at another address.
-    Copy,
-    /// The leader's clock is ahead by half a minute or a year for a while; then it is set right, or another node leads.
+    /// A machine is upgraded or downgraded to the adjacent release.
+    ReleaseChange,
+    /// A block of the log or of SQLite's WAL is overwritten by another block while the machine is down.
+    MisdirectedWrite,
+    /// A block of the database file is overwritten by another block while the machine is down.
+    MisdirectedPageWrite,
+    /// A data directory is cloned, and a process starts on the clone at another address.
+    ClonedDirectory,
+    /// The leader's clock is 30 seconds or a year ahead, until it is corrected or the leader crashes.
     WrongClock,
-    /// SQLite has no room on a machine, for a while.
+    /// SQLite's disk is full for a while.
     FullDisk,
-    /// All processes end, one machine is lost, and the other two recover the cluster without it.
+    /// All processes crash, one machine is lost, and the other two recover the cluster without it.
     Recovery,
-    /// An entry ends every process that applies it.
+    /// An entry crashes every process that applies it.
     Poison,
 }
 
-/// Relative frequency of each kind of fault, before the seed changes it.
-const WEIGHTS: &[(u64, Fault)] = &[
-    (10, Fault::Kill),
-    (10, Fault::PowerLoss),
-    (5, Fault::Blackout),
-    (10, Fault::Isolation),
-    (5, Fault::OneWayCut),
-    (4, Fault::SlowRoute),
-    (4, Fault::Reset),
-    (3, Fault::ClockJump),
-    (2, Fault::ClockDrift),
-    (5, Fault::Pause),
-    (5, Fault::BitRot),
-    (3, Fault::DiskError),
-    (3, Fault::SlowDisk),
-    (6, Fault::Snapshot),
-    (4, Fault::Transfer),
-    (4, Fault::Replacement),
-    (8, Fault::Solitude),
-    (3, Fault::Coup),
-    (5, Fault::PageRot),
-    (4, Fault::Divergence),
-    (5, Fault::DiskLoss),
-    (8, Fault::WalLoss),
-    (12, Fault::Release),
-    (5, Fault::Misdirection),
-    (5, Fault::PageMisdirection),
-    (4, Fault::Restart),
-    (6, Fault::Copy),
-    (6, Fault::FullDisk),
-    (4, Fault::WrongClock),
+/// The base weight of each fault, before the seed adjusts it.
+const FAULT_WEIGHTS: &[(u64, SimFault)] = &[
+    (10, SimFault::Kill),
+    (10, SimFault::PowerLoss),
+    (5, SimFault::Blackout),
+    (10, SimFault::Isolation),
+    (5, SimFault::OneWayPartition),
+    (4, SimFault::SlowRoute),
+    (4, SimFault::ConnectionReset),
+    (3, SimFault::ClockJump),
+    (2, SimFault::ClockDrift),
+    (5, SimFault::Pause),
+    (5, SimFault::BitRot),
+    (3, SimFault::DiskError),
+    (3, SimFault::SlowDisk),
+    (6, SimFault::Snapshot),
+    (4, SimFault::LeadershipTransfer),
+    (4, SimFault::Replacement),
+    (8, SimFault::ShrinkToLeader),
+    (3, SimFault::DisruptedElection),
+    (5, SimFault::PageBitRot),
+    (4, SimFault::Divergence),
+    (5, SimFault::DiskLoss),
+    (8, SimFault::WalLoss),
+    (12, SimFault::ReleaseChange),
+    (5, SimFault::MisdirectedWrite),
+    (5, SimFault::MisdirectedPageWrite),
+    (4, SimFault::Restart),
+    (6, SimFault::ClonedDirectory),
+    (6, SimFault::FullDisk),
+    (4, SimFault::WrongClock),
 ];
 
-/// About one fault in this many is a recovery, in the seeds that have any.
-const RECOVERY_SHARE: u64 = 12;
+/// In the seeds that enable disaster recovery, about one fault in this many is a [`SimFault::Recovery`].
+const RECOVERY_ONE_IN: u64 = 12;
 
-/// Machines that vote in most seeds: all.
+/// The number of voters in most seeds: every machine.
 const VOTERS_MAX: usize = 3;
-/// The same of poisoned entries: each costs every machine some deaths.
-const POISON_SHARE: u64 = 12;
+/// About one fault in this many is a poisoned entry, in the seeds that enable them. Each poisoned entry crashes every
+/// machine several times.
+const POISON_ONE_IN: u64 = 12;
 
 /// The kind of requests that clients send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Workload {
-    /// Operations that the checkers of histories know: rows, counters, registers, reads.
+pub enum SimWorkload {
+    /// Operations that the history checkers understand: inserts, counters, registers and reads.
     Mixed,
     /// Random statements, for the oracle.
     Oracle,
 }
 
-/// Duration of the faults in a run whose history is judged.
-const CHAOS: Duration = Duration::from_secs(60);
+/// Duration of the fault phase for the mixed workload.
+const FAULT_PHASE: Duration = Duration::from_secs(60);
 
-/// Time during which nodes are started with the same extensions. Long enough for most of them to be started again.
-const EXTENSIONS_FOR: Duration = Duration::from_secs(15);
+/// The interval at which the set of configured SQLite extensions changes. It is long enough for most nodes to restart
+/// and pick up the new set.
+const EXTENSION_CHANGE_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Longer than any run.
-const NEVER_MS: u64 = 3_600_000;
+/// An interval that is longer than any run, used to disable a periodic task.
+const DISABLED_INTERVAL_MS: u64 = 3_600_000;
 
-/// A run, as its seed has it.
+/// The parameters of a run, all derived from its seed.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub struct SimPlan {
     /// The seed.
     pub seed: u64,
     /// The kind of requests that clients send.
-    pub workload: Workload,
-    /// Duration of the faults.
-    pub chaos: Duration,
-    /// When many of them come.
-    pub weather: Weather,
-    /// Most time between two faults, in milliseconds.
-    pub calm_ms: u64,
-    /// The kinds of faults, and how likely each is.
-    pub faults: Vec<(u64, Fault)>,
-    /// Operations of the administrator, with the relative frequency of each; empty if there are none.
-    pub operations: Vec<(u64, Operation)>,
-    /// Machines that vote, from the first; the others are read replicas.
+    pub workload: SimWorkload,
+    /// Duration of the fault phase.
+    pub fault_phase: Duration,
+    /// The periods of the fault phase in which faults and requests are frequent.
+    pub bursts: BurstSchedule,
+    /// Maximum time between two faults during a burst, in milliseconds.
+    pub fault_interval_max_ms: u64,
+    /// The fault profile: the weight of each kind of fault.
+    pub faults: Vec<(u64, SimFault)>,
+    /// The weight of each administrative operation. Empty if this seed runs none.
+    pub operations: Vec<(u64, AdminOperation)>,
+    /// Number of voters. The first machines are voters, and the rest are read replicas.
     pub voters: usize,
-    /// Time from the last reply of apply until consensus learns of it.
+    /// The simulated apply latency: the delay before Raft is notified that a batch of entries has been applied.
     pub apply_time: Duration,
-    /// Clients that work at once.
+    /// Number of concurrent clients.
     pub clients: u64,
-    /// Most time that a client thinks, in milliseconds.
-    pub think_ms: u64,
-    /// Entries between two snapshots.
+    /// Maximum client think time, in milliseconds.
+    pub think_time_max_ms: u64,
+    /// Number of log entries between two snapshots.
     pub snapshot_entries: u64,
-    /// WAL bytes that ask for a checkpoint.
+    /// The WAL size that triggers a checkpoint.
     pub wal_bytes: u64,
     /// Size of a log segment.
     pub segment_bytes: u64,
-    /// About one process in this many dies while it starts.
-    pub unlucky_starts: u64,
-    /// Foreign keys are enforced.
+    /// About one process in this many crashes during startup.
+    pub startup_crash_one_in: u64,
+    /// Whether foreign keys are enforced.
     pub foreign_keys: bool,
-    /// Entries between two effect hashes that nodes compare.
-    pub mark_entries: u64,
-    /// Transactions take turns to write. The comparison of their results must suffice without.
-    pub has_turns: bool,
-    /// Nodes that differ are found and mended: whoever does must agree in the end. Where a guard is missing, the checkers
-    /// alone must see it.
-    pub is_mended: bool,
-    /// Milliseconds between two comparisons.
-    pub compare_ms: u64,
-    /// Milliseconds between two verifications that the leader asks for by itself; 0 = none.
-    pub verify_ms: u64,
+    /// Number of log entries between two effect hashes. An effect hash summarizes what the applied entries did, and
+    /// nodes compare these hashes to detect divergence.
+    pub effect_hash_entries: u64,
+    /// Whether interactive transactions use the write lock. Without the lock, their correctness depends only on the
+    /// check at commit that their statements still return the same results.
+    pub uses_write_lock: bool,
+    /// True unless a mutation has disabled a safeguard. If true, diverged nodes must be detected and resynced, and all
+    /// nodes must agree in the end. In a mutation run, the final check does not wait for such repairs, because a repair
+    /// could hide the bug.
+    pub has_all_safeguards: bool,
+    /// Interval between consistency checks, in milliseconds.
+    pub compare_interval_ms: u64,
+    /// Interval between automatic verifications by the leader, in milliseconds. Zero disables them.
+    pub verify_interval_ms: u64,
 }
 
-impl Plan {
-    /// The plan of `seed`.
+impl SimPlan {
+    /// Derives the plan for `seed`.
     ///
-    /// Where a guard is missing, half of all faults are of the kind that it is there for.
-    pub fn new(seed: u64, workload: Workload, mutation: Option<Mutation>) -> Plan {
-        let mut chance = Chance::new(seed, "plan");
-        // What came later draws for itself: the seeds before it stay as they were.
-        let mut later = Chance::new(seed, "later");
-        let mut faults = draw_faults(seed, &mut chance, &mut later);
-        // The seeds that show a missing guard stay as they were, and the oracle's cluster has three voters.
-        let (voters, apply_time) = if mutation.is_none() && workload == Workload::Mixed {
-            (draw_voters(seed), draw_apply_time(seed))
+    /// If `mutation` needs a specific fault to be detected, that fault makes up half of all faults.
+    pub fn new(seed: u64, workload: SimWorkload, mutation: Option<Mutation>) -> SimPlan {
+        let mut rng = SeededRng::new(seed, "plan");
+        // Features that were added later have their own RNGs, so that existing seeds keep their behavior.
+        let mut later_rng = SeededRng::new(seed, "later");
+        let mut faults = pick_fault_weights(seed, &mut rng, &mut later_rng);
+        // Oracle runs and mutation runs always use three voters and no apply delay. Varying these would change which
+        // seeds detect each mutation.
+        let (voters, apply_time) = if mutation.is_none() && workload == SimWorkload::Mixed {
+            (pick_voters(seed), pick_apply_time(seed))
         } else {
             (VOTERS_MAX, Duration::ZERO)
         };
-        // The oracle knows what is right, and a missing guard is for the checkers to find: no database is wrong for a while.
+        // Do not corrupt databases in oracle runs, which expect exact content, or in mutation runs, where the checkers
+        // must find the mutation.
         let is_compared = mutation.is_none_or(|mutation| mutation == Mutation::NoComparison);
-        let is_known = |fault: &(u64, Fault)| {
-            let may_damage = workload != Workload::Oracle && is_compared;
-            (may_damage || !is_damage(fault.1)) && (voters == VOTERS_MAX || !needs_majority(fault.1))
+        let is_allowed = |fault: &(u64, SimFault)| {
+            let may_corrupt = workload != SimWorkload::Oracle && is_compared;
+            (may_corrupt || !corrupts_database(fault.1)) && (voters == VOTERS_MAX || !destroys_data(fault.1))
         };
-        faults.retain(is_known);
+        faults.retain(is_allowed);
         if faults.iter().all(|(weight, _)| *weight == 0) {
-            faults = WEIGHTS.iter().copied().filter(is_known).collect();
+            faults = FAULT_WEIGHTS.iter().copied().filter(is_allowed).collect();
         }
-        // Drawn last, and by itself.
-        if mutation.is_none() && voters == VOTERS_MAX && Chance::new(seed, "recovery").one_in(3) {
+        // These faults were added later and have their own RNGs, so that they do not change the other choices of a
+        // seed.
+        if mutation.is_none() && voters == VOTERS_MAX && SeededRng::new(seed, "recovery").one_in(3) {
             let all: u64 = faults.iter().map(|(weight, _)| weight).sum();
-            faults.push((all / RECOVERY_SHARE + 1, Fault::Recovery));
+            faults.push((all / RECOVERY_ONE_IN + 1, SimFault::Recovery));
         }
-        if mutation.is_none() && workload == Workload::Mixed && Chance::new(seed, "poison").one_in(3) {
+        if mutation.is_none() && workload == SimWorkload::Mixed && SeededRng::new(seed, "poison").one_in(3) {
             let all: u64 = faults.iter().map(|(weight, _)| weight).sum();
-            faults.push((all / POISON_SHARE + 1, Fault::Poison));
+            faults.push((all / POISON_ONE_IN + 1, SimFault::Poison));
         }
-        if let Some(fault) = mutation.and_then(provoking) {
+        if let Some(fault) = mutation.and_then(fault_that_exposes) {
             faults.push((faults.iter().map(|(weight, _)| weight).sum(), fault));
         }
-        let stormy = chance.millis(6_000, 15_000);
-        // The oracle runs everything again: what it costs is work, and a lull has none.
-        let (chaos, weather) = match workload {
-            Workload::Mixed => (CHAOS, Weather::mixed(CHAOS, stormy, &mut Chance::new(seed, "weather"))),
-            Workload::Oracle => (stormy, Weather::bad(stormy)),
+        let burst_total = rng.millis(6_000, 15_000);
+        // The oracle checks the SQL that clients send, and quiet periods add few requests, so an oracle run is a single
+        // burst.
+        let (fault_phase, bursts) = match workload {
+            SimWorkload::Mixed => (
+                FAULT_PHASE,
+                BurstSchedule::random(FAULT_PHASE, burst_total, &mut SeededRng::new(seed, "weather")),
+            ),
+            SimWorkload::Oracle => (burst_total, BurstSchedule::single(burst_total)),
         };
-        Plan {
+        SimPlan {
             seed,
             workload,
-            chaos,
-            weather,
-            calm_ms: *chance.pick(&[300, 800, 1500]),
+            fault_phase,
+            bursts,
+            fault_interval_max_ms: *rng.pick(&[300, 800, 1500]),
             faults,
-            operations: if workload == Workload::Oracle {
-                Vec::new()
-            } else {
-                operations(seed)
+            operations: match workload {
+                SimWorkload::Mixed => pick_operation_weights(seed),
+                SimWorkload::Oracle => Vec::new(),
             },
             voters,
             apply_time,
-            clients: chance.between(3, 9),
-            think_ms: *chance.pick(&[20, 60, 150]),
-            snapshot_entries: *chance.pick(&[25, 60, 150, 400]),
-            wal_bytes: *chance.pick(&[64 * 1024, 256 * 1024, 4 * 1024 * 1024]),
-            segment_bytes: *chance.pick(&[16 * 1024, 32 * 1024, 128 * 1024, 1024 * 1024]),
-            unlucky_starts: *chance.pick(&[4, 12, 1_000_000]),
-            foreign_keys: chance.one_in(2),
-            mark_entries: *later.pick(&[4, 16, 64, 256]),
-            has_turns: !Chance::new(seed, "turns").one_in(3),
-            is_mended: mutation.is_none(),
-            compare_ms: if is_compared {
-                *later.pick(&[50, 200, 700])
+            clients: rng.between(3, 9),
+            think_time_max_ms: *rng.pick(&[20, 60, 150]),
+            snapshot_entries: *rng.pick(&[25, 60, 150, 400]),
+            wal_bytes: *rng.pick(&[64 * 1024, 256 * 1024, 4 * 1024 * 1024]),
+            segment_bytes: *rng.pick(&[16 * 1024, 32 * 1024, 128 * 1024, 1024 * 1024]),
+            startup_crash_one_in: *rng.pick(&[4, 12, 1_000_000]),
+            foreign_keys: rng.one_in(2),
+            effect_hash_entries: *later_rng.pick(&[4, 16, 64, 256]),
+            uses_write_lock: !SeededRng::new(seed, "turns").one_in(3),
+            has_all_safeguards: mutation.is_none(),
+            compare_interval_ms: if is_compared {
+                *later_rng.pick(&[50, 200, 700])
             } else {
-                NEVER_MS
+                DISABLED_INTERVAL_MS
             },
-            verify_ms: if is_compared {
-                *later.pick(&[2_000, 5_000, 12_000])
+            verify_interval_ms: if is_compared {
+                *later_rng.pick(&[2_000, 5_000, 12_000])
             } else {
                 0
             },
@@ -268,106 +281,122 @@ impl Plan {
     }
 }
 
-impl Plan {
-    /// The extensions of a process that starts when the chaos has lasted for `elapsed`: the operator gives others now and then.
-    pub fn extensions(&self, elapsed: Duration) -> Vec<Extension> {
-        let period = elapsed.as_micros() / EXTENSIONS_FOR.as_micros();
-        let mut chance = Chance::new(self.seed, &format!("extensions {period}"));
-        let all = BuiltIn::ALL.iter().filter(|_| chance.one_in(2));
+impl SimPlan {
+    /// Returns the SQLite extensions for a process that starts `elapsed` after the start of the fault phase. The set
+    /// changes periodically, as if an operator reconfigured it.
+    pub fn extensions(&self, elapsed: Duration) -> Vec<LocalExtension> {
+        let period = elapsed.as_micros() / EXTENSION_CHANGE_INTERVAL.as_micros();
+        let mut rng = SeededRng::new(self.seed, &format!("extensions {period}"));
+        let all = BuiltIn::ALL.iter().filter(|_| rng.one_in(2));
         match self.workload {
-            Workload::Mixed => all.copied().map(Extension::BuiltIn).collect(),
-            Workload::Oracle => Vec::new(),
+            SimWorkload::Mixed => all.copied().map(LocalExtension::BuiltIn).collect(),
+            SimWorkload::Oracle => Vec::new(),
         }
     }
 
-    /// Whether the machine with this number votes.
-    pub fn votes(&self, machine: MachineId) -> bool {
+    /// Returns whether `machine` is a voter.
+    pub fn is_voter(&self, machine: MachineId) -> bool {
         machine < self.voters
     }
 
-    /// The flag of a process in `folder`. A cluster has its settings from the node that led first: once it is formed, processes
-    /// may be started with others.
-    pub fn foreign_keys_flag(&self, folder: &Path, is_formed: bool) -> bool {
-        let start = folder
+    /// Returns the foreign keys flag for the process that runs in `dir`. The cluster takes this setting from its first
+    /// leader and must ignore the flag afterward. To test that, some processes start with the opposite flag once the
+    /// cluster has formed.
+    pub fn foreign_keys_flag(&self, dir: &Path, is_formed: bool) -> bool {
+        let start = dir
             .components()
             .rev()
             .take(2)
             .map(|part| part.as_os_str().to_string_lossy());
         let start: Vec<_> = start.collect();
-        let is_other = is_formed && Chance::new(self.seed, &format!("flags of {}", start.join(" "))).one_in(3);
-        self.foreign_keys != is_other
+        let is_flipped = is_formed && SeededRng::new(self.seed, &format!("flags of {}", start.join(" "))).one_in(3);
+        self.foreign_keys != is_flipped
     }
 }
 
-/// Draws how likely each kind of fault is in a seed.
-fn draw_faults(seed: u64, chance: &mut Chance, later: &mut Chance) -> Vec<(u64, Fault)> {
-    let mut latest = Chance::new(seed, "latest");
-    let temper = |(weight, fault): &(u64, Fault)| {
-        let draws = match fault {
-            Fault::Copy | Fault::FullDisk | Fault::WrongClock => &mut latest,
-            fault if is_late(*fault) => &mut *later,
-            _ => &mut *chance,
+/// Generates the seed's fault profile. Each fault is disabled, keeps its base weight, or gets four times that weight.
+fn pick_fault_weights(seed: u64, rng: &mut SeededRng, later_rng: &mut SeededRng) -> Vec<(u64, SimFault)> {
+    let mut latest_rng = SeededRng::new(seed, "latest");
+    let reweight = |(weight, fault): &(u64, SimFault)| {
+        let fault_rng = match fault {
+            SimFault::ClonedDirectory | SimFault::FullDisk | SimFault::WrongClock => &mut latest_rng,
+            fault if was_added_later(*fault) => &mut *later_rng,
+            _ => &mut *rng,
         };
-        (weight * draws.weighted(&[(3, 0), (4, 1), (2, 4)]), *fault)
+        (weight * fault_rng.weighted(&[(3, 0), (4, 1), (2, 4)]), *fault)
     };
-    WEIGHTS.iter().map(temper).collect()
+    FAULT_WEIGHTS.iter().map(reweight).collect()
 }
 
-/// Draws how many machines vote.
-fn draw_voters(seed: u64) -> usize {
-    Chance::new(seed, "voters").weighted(&[(6, VOTERS_MAX), (1, 2), (3, 1)])
+/// Picks the number of voters.
+fn pick_voters(seed: u64) -> usize {
+    SeededRng::new(seed, "voters").weighted(&[(6, VOTERS_MAX), (1, 2), (3, 1)])
 }
 
-/// Draws the time that passes before consensus learns what was applied.
-fn draw_apply_time(seed: u64) -> Duration {
-    Duration::from_millis(*Chance::new(seed, "apply time").pick(&[0, 0, 2, 20]))
+/// Picks the delay before Raft is notified that apply has finished.
+fn pick_apply_time(seed: u64) -> Duration {
+    Duration::from_millis(*SeededRng::new(seed, "apply time").pick(&[0, 0, 2, 20]))
 }
 
-/// Whether a fault takes data from a machine: without a majority of others, acknowledged writes would be lost with them.
-fn needs_majority(fault: Fault) -> bool {
-    is_damage(fault)
+/// Returns whether a fault destroys a machine's data. Acknowledged writes survive such a fault only if the remaining
+/// voters form a quorum.
+fn destroys_data(fault: SimFault) -> bool {
+    corrupts_database(fault)
         || matches!(
             fault,
-            Fault::BitRot | Fault::Misdirection | Fault::WalLoss | Fault::DiskLoss | Fault::Copy | Fault::Recovery
+            SimFault::BitRot
+                | SimFault::MisdirectedWrite
+                | SimFault::WalLoss
+                | SimFault::DiskLoss
+                | SimFault::ClonedDirectory
+                | SimFault::Recovery
         )
 }
 
-/// Draws the operations of a seed's administrator. Not used with the oracle, which does not know them.
-fn operations(seed: u64) -> Vec<(u64, Operation)> {
-    let mut chance = Chance::new(seed, "operations");
-    let temper =
-        |(weight, operation): &(u64, Operation)| (weight * chance.weighted(&[(2, 0), (4, 1), (1, 4)]), *operation);
-    let drawn: Vec<_> = WEIGHTS_OF_OPERATIONS.iter().map(temper).collect();
-    drawn.into_iter().filter(|(weight, _)| *weight > 0).collect()
+/// Picks the weights of the administrative operations. The oracle does not support these operations.
+fn pick_operation_weights(seed: u64) -> Vec<(u64, AdminOperation)> {
+    let mut rng = SeededRng::new(seed, "operations");
+    let reweight =
+        |(weight, operation): &(u64, AdminOperation)| (weight * rng.weighted(&[(2, 0), (4, 1), (1, 4)]), *operation);
+    let weights: Vec<_> = WEIGHTS_OF_OPERATIONS.iter().map(reweight).collect();
+    weights.into_iter().filter(|(weight, _)| *weight > 0).collect()
 }
 
-/// A database is wrong for a while.
-fn is_damage(fault: Fault) -> bool {
-    matches!(fault, Fault::PageRot | Fault::PageMisdirection | Fault::Divergence)
+/// Returns whether a fault makes a database temporarily corrupt or diverged.
+fn corrupts_database(fault: SimFault) -> bool {
+    matches!(
+        fault,
+        SimFault::PageBitRot | SimFault::MisdirectedPageWrite | SimFault::Divergence
+    )
 }
 
-/// Drawn apart: seeds are older than these kinds.
-fn is_late(fault: Fault) -> bool {
-    is_damage(fault)
+/// Returns whether a fault's weight comes from `later_rng` in [`pick_fault_weights`]. These faults were added after
+/// seeds were already in use, and the separate RNG keeps the weights of the older faults unchanged.
+fn was_added_later(fault: SimFault) -> bool {
+    corrupts_database(fault)
         || matches!(
             fault,
-            Fault::DiskLoss | Fault::WalLoss | Fault::Misdirection | Fault::Restart | Fault::Release
+            SimFault::DiskLoss
+                | SimFault::WalLoss
+                | SimFault::MisdirectedWrite
+                | SimFault::Restart
+                | SimFault::ReleaseChange
         )
 }
 
-/// The kind of fault that shows soonest that a guard is missing, if some kinds never show it.
-fn provoking(mutation: Mutation) -> Option<Fault> {
+/// Returns the fault that exposes `mutation` most quickly, or `None` if it needs no specific fault.
+fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
     match mutation {
-        Mutation::LoseVote => Some(Fault::Coup),
-        Mutation::ForgetKey => Some(Fault::Replacement),
-        Mutation::NoWalFloor => Some(Fault::WalLoss),
-        Mutation::ReuseNodeId => Some(Fault::DiskLoss),
-        Mutation::KeepIdentity => Some(Fault::Copy),
-        Mutation::NoComparison => Some(Fault::Divergence),
-        Mutation::IgnoreFailedFlush => Some(Fault::DiskError),
-        Mutation::NoSqliteSync | Mutation::NoLoadFlush | Mutation::PurgeBeforeDurable => Some(Fault::Snapshot),
-        Mutation::IgnoreForwardKey => Some(Fault::Reset),
-        Mutation::AgeByClock => Some(Fault::WrongClock),
+        Mutation::LoseVote => Some(SimFault::DisruptedElection),
+        Mutation::ForgetKey => Some(SimFault::Replacement),
+        Mutation::NoWalFloor => Some(SimFault::WalLoss),
+        Mutation::ReuseNodeId => Some(SimFault::DiskLoss),
+        Mutation::KeepIdentity => Some(SimFault::ClonedDirectory),
+        Mutation::NoComparison => Some(SimFault::Divergence),
+        Mutation::IgnoreFailedFlush => Some(SimFault::DiskError),
+        Mutation::NoSqliteSync | Mutation::NoLoadFlush | Mutation::PurgeBeforeDurable => Some(SimFault::Snapshot),
+        Mutation::IgnoreForwardKey => Some(SimFault::ConnectionReset),
+        Mutation::AgeByClock => Some(SimFault::WrongClock),
         Mutation::NoLogFlush
         | Mutation::AckBeforeMajority
         | Mutation::ApplyTwice
@@ -380,6 +409,6 @@ fn provoking(mutation: Mutation) -> Option<Fault> {
         | Mutation::LocalRandom
         | Mutation::LocalClock
         | Mutation::NoResultComparison
-        | Mutation::KeepUndoneChanges => None,
+        | Mutation::KeepRolledBackChanges => None,
     }
 }

@@ -1,41 +1,42 @@
-//! Ends every process that applies one certain entry, as a fault of SQLite would, until that is mended or the entry is skipped.
+//! Injects a poisoned entry, which crashes every process that applies it, as a bug in SQLite would (D13).
 //!
 //! ```text
-//!  poisoned write ─► log ─► each process dies while it applies it ─► all hold it ─┬─ skipped by an operator
-//!                                                                                 └─ mended: tried again, by request
+//!  poisoned write ─► log ─► each process crashes in apply ─► all nodes block ─┬─ an operator skips the entry
+//!                                                                             └─ the fault is cleared; an operator retries
 //! ```
 //!
-//! Production code knows nothing of it: a process dies when it writes the mark into SQLite's WAL.
+//! Production code needs no hook for this: the simulated disk crashes a process that writes the marker to SQLite's WAL.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use command::request::{Kind, Statement};
+use command::request::{RequestKind, Statement};
 use store::Error;
 use store::member::SkipCheck;
 use tokio::time::{sleep, timeout};
 
-use crate::chance::Chance;
-use crate::machine::Running;
+use crate::machine::RunningNode;
+use crate::rng::SeededRng;
 use crate::world::World;
 
-/// No other write holds this text.
-const MARK: &str = "this text ends whoever writes it";
+/// The text that identifies a poisoned entry. No other write contains it.
+const POISON_MARKER: &str = "this text crashes the writer";
 
-/// Interval at which conditions are checked.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Maximum time until all nodes hold the entry. Each process dies up to three times, and others may be down meanwhile.
-const HOLDING_MAX: Duration = Duration::from_secs(30);
+/// Maximum time until all nodes are blocked on the entry. Each process crashes up to three times, and others may be
+/// down in the meantime.
+const ALL_BLOCKED_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Maximum time for an operation before it is tried again.
-const OPERATION_MAX: Duration = Duration::from_secs(5);
+/// Timeout for a write or a skip request.
+const OPERATION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Deaths in the middle of an operation after which a node may hold an entry by mere chance.
-const DEATHS_MIN: u64 = 2;
+/// The minimum number of crashes during disk operations that explains why a node is blocked on a harmless entry. By
+/// coincidence, all of those crashes may have happened while the node applied the same entry.
+const COINCIDENTAL_CRASHES_MIN: u64 = 2;
 
-/// Whether the entry still ends processes.
+/// The state of the poisoned entry fault.
 #[derive(Default)]
 pub struct Poison {
     is_armed: AtomicBool,
@@ -44,109 +45,123 @@ pub struct Poison {
 }
 
 impl Poison {
-    /// Returns whether `data`, which is about to be written, ends the process.
-    pub fn is_in(&self, data: &[u8]) -> bool {
-        self.is_armed.load(Ordering::Relaxed) && data.windows(MARK.len()).any(|part| part == MARK.as_bytes())
+    /// Returns whether writing `data` crashes the process.
+    pub fn is_triggered_by(&self, data: &[u8]) -> bool {
+        self.is_armed.load(Ordering::Relaxed)
+            && data
+                .windows(POISON_MARKER.len())
+                .any(|part| part == POISON_MARKER.as_bytes())
     }
 
-    /// Mends the fault: whoever tries again succeeds.
-    pub fn mend(&self) {
+    /// Clears the fault, so that retrying the entry succeeds.
+    pub fn disarm(&self) {
         self.is_armed.store(false, Ordering::Relaxed);
     }
 
-    /// Returns whether a node may hold an entry whose machine's processes died `deaths` times in the middle of an operation.
-    pub fn explains(&self, deaths: u64) -> bool {
-        self.count.load(Ordering::Relaxed) > 0 || deaths >= DEATHS_MIN
+    /// Returns whether a node may legitimately be blocked on an entry, given that its machine crashed `crashes` times
+    /// during disk operations.
+    pub fn explains_blocked_entry(&self, crashes: u64) -> bool {
+        self.count.load(Ordering::Relaxed) > 0 || crashes >= COINCIDENTAL_CRASHES_MIN
     }
 }
 
-/// Writes a poisoned entry, waits until all nodes hold it, and finds a way out. One at a time.
-pub async fn give(world: Arc<World>, mut chance: Chance) {
+/// Writes a poisoned entry, waits until all nodes are blocked on it, and then either skips the entry or only clears the
+/// fault. Does nothing if another poisoned entry is still active.
+pub async fn inject_poisoned_entry(world: Arc<World>, mut rng: SeededRng) {
     let Some((_, leader)) = world.leader() else { return };
     if world.poison.is_armed.swap(true, Ordering::Relaxed) {
         return;
     }
     world.poison.count.fetch_add(1, Ordering::Relaxed);
-    let statement = Statement::new(format!("INSERT INTO bulk(data) VALUES('{MARK}')"));
-    let write = leader.node.stamp(vec![statement], Kind::Execute, true);
-    // Whoever asked is never answered: the node dies.
-    let _ = timeout(OPERATION_MAX, leader.node.write(write, OPERATION_MAX)).await;
-    if let Ok(index) = timeout(HOLDING_MAX, held_by_all(&world)).await {
-        world.counts.add("entries held by all");
-        check_refusal(&world).await;
-        if chance.one_in(2) {
-            skip(&world, index).await;
+    let statement = Statement::new(format!("INSERT INTO bulk(data) VALUES('{POISON_MARKER}')"));
+    let write = leader.node.stamp(vec![statement], RequestKind::Execute, true);
+    // The node crashes, so there is no reply.
+    let _ = timeout(OPERATION_TIMEOUT, leader.node.write(write, OPERATION_TIMEOUT)).await;
+    if let Ok(index) = timeout(ALL_BLOCKED_TIMEOUT, wait_all_blocked(&world)).await {
+        world.counts.add("entries blocked on all nodes");
+        check_writes_rejected(&world).await;
+        if rng.one_in(2) {
+            skip_blocked_entry(&world, index).await;
         }
     }
-    world.poison.mend();
+    world.poison.disarm();
 }
 
-/// Waits until all machines hold one entry; returns its index.
-async fn held_by_all(world: &World) -> u64 {
+/// Waits until all nodes are blocked on the same entry, and returns its index.
+async fn wait_all_blocked(world: &World) -> u64 {
     loop {
-        let held = |running: &Running| running.node.status().held;
+        let blocked_index = |running: &RunningNode| running.node.status().blocked_entry;
         let running: Vec<_> = world.machines.iter().filter_map(|machine| machine.running()).collect();
-        if let Some(index) = running.first().and_then(held)
+        if let Some(index) = running.first().and_then(blocked_index)
             && running.len() == world.machines.len()
-            && running.iter().all(|running| held(running) == Some(index))
+            && running.iter().all(|running| blocked_index(running) == Some(index))
         {
             return index;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Checks that the leader refuses a write that would only wait.
-async fn check_refusal(world: &World) {
-    let Some((_, Running { life, node, .. })) = world.leader() else {
+/// Checks that a blocked leader rejects new writes instead of letting them wait.
+async fn check_writes_rejected(world: &World) {
+    let Some((_, RunningNode { process, node, .. })) = world.leader() else {
         return;
     };
-    let write = node.stamp(vec![crate::world::touch()], Kind::Execute, true);
-    let asked = node.write(write, OPERATION_MAX).await;
-    let is_right = matches!(
-        asked,
-        Err(Error::Waiting(_) | Error::Transferring | Error::NotLeader { .. })
+    let write = node.stamp(vec![crate::world::make_filler_write()], RequestKind::Execute, true);
+    let result = node.write(write, OPERATION_TIMEOUT).await;
+    let is_rejected = matches!(
+        result,
+        Err(Error::ApplyPaused(_) | Error::TransferInProgress | Error::NotLeader { .. })
     );
-    if !is_right && life.is_alive() && node.status().held.is_some() {
-        world.fail(format!("{} holds an entry, and answered a write: {asked:?}", life.name));
+    if !is_rejected && process.is_alive() && node.status().blocked_entry.is_some() {
+        world.fail(format!(
+            "{} is blocked on an entry, but did not reject a write: {result:?}",
+            process.name
+        ));
     }
 }
 
-/// Has the entry skipped, by an operator who does not force anything, until all nodes are past it.
-async fn skip(world: &World, index: u64) {
-    while world.is_chaotic() {
+/// Repeatedly requests a skip of entry `index`, with the usual safety checks, until all nodes are past the entry or the
+/// fault phase ends.
+async fn skip_blocked_entry(world: &World, index: u64) {
+    while world.is_fault_phase() {
         if let Some((_, leader)) = world.leader() {
-            let skipped = leader.node.skip(index, SkipCheck::AskVoters, OPERATION_MAX).await;
-            let told = skipped.map_or_else(|error| error.to_string(), |reply| format!("by {}", reply.index));
-            world.trace.line("ops", format_args!("skip {index}: {told}"));
+            let skipped = leader
+                .node
+                .skip_entry(index, SkipCheck::CheckVoters, OPERATION_TIMEOUT)
+                .await;
+            let summary = skipped.map_or_else(|error| error.to_string(), |reply| format!("by {}", reply.index));
+            world.trace.record_line("ops", format_args!("skip {index}: {summary}"));
         }
         let running: Vec<_> = world.machines.iter().filter_map(|machine| machine.running()).collect();
         if running.len() == world.machines.len() && running.iter().all(|running| running.node.applied() >= index) {
-            world.counts.add("held entries skipped");
+            world.counts.add("blocked entries skipped");
             return;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Has a node try again what it holds, as an operator would, unless another node's database will end that, or the process would only
-/// die.
-pub fn retry(world: &World) {
+/// Makes one node retry its blocked entry, as an operator would. Does nothing if the fault is still active, or if
+/// another node has applied the entry and can supply its database.
+pub fn retry_blocked_entry(world: &World) {
     if world.poison.is_armed.load(Ordering::Relaxed) {
         return;
     }
-    // The leader's database is the one that others get, so one that may lead has to try.
+    // The other nodes resync from the leader, so the retry must happen on a node that can become the leader.
     let running = world.machines.iter().filter_map(|machine| machine.running());
     let voters: Vec<_> = running.filter(|running| running.node.status().voter).collect();
-    for Running { node, life, .. } in &voters {
-        let Some(index) = node.status().held else { continue };
+    for RunningNode { node, process, .. } in &voters {
+        let Some(index) = node.status().blocked_entry else {
+            continue;
+        };
         let is_applied = voters.iter().any(|other| other.node.applied() >= index);
-        if !is_applied && node.retry(index).is_ok() {
-            world.counts.add("held entries tried again");
+        if !is_applied && node.retry_blocked_entry(index).is_ok() {
+            world.counts.add("blocked entries retried");
             world
                 .trace
-                .line("ops", format_args!("{} tries {index} again", life.name));
-            // The others get its database.
+                .record_line("ops", format_args!("{} retries entry {index}", process.name));
+            // One retry is enough, because the other nodes resync from a node that has applied the entry.
             return;
         }
     }

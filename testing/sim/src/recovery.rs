@@ -1,26 +1,28 @@
-//! Loses one of three machines for good while the other two are down, and lets those go on as a cluster of two.
+//! Simulates disaster recovery: one of three machines is lost while the other two are down, and those two recover as a
+//! two-node cluster.
 //!
-//! Nothing that was acknowledged may be lost: a majority of the three had it, so at least one of the two has, and neither is
-//! elected without the other.
+//! No acknowledged write may be lost. Each such write was stored on at least two of the three machines, so at least one
+//! survivor has it. Neither survivor can be elected without the other's vote, so the new leader has the write too.
 
 use std::sync::Arc;
 
-use store::member::NamedMember;
+use store::member::RecoveryMember;
 
-use crate::chance::Chance;
-use crate::life::Death;
 use crate::network::MachineId;
+use crate::process::CrashKind;
+use crate::rng::SeededRng;
 use crate::world::World;
 
-/// Ends all processes; `lost` comes back with an empty disk, the others with each other as members.
-pub fn begin(world: &Arc<World>, lost: MachineId, chance: &mut Chance) {
-    let left: Vec<_> = world.machines.iter().filter(|machine| machine.id != lost).collect();
-    let member = |name: &str, address: &str| NamedMember {
+/// Crashes all processes. `lost` restarts with an empty disk, and the others restart with a membership of just the
+/// survivors.
+pub fn start_disaster_recovery(world: &Arc<World>, lost: MachineId, rng: &mut SeededRng) {
+    let survivors: Vec<_> = world.machines.iter().filter(|machine| machine.id != lost).collect();
+    let member = |name: &str, address: &str| RecoveryMember {
         name: name.to_owned(),
         address: address.to_owned(),
         voter: true,
     };
-    let members: Vec<_> = left
+    let members: Vec<_> = survivors
         .iter()
         .map(|machine| member(&machine.name, &machine.address))
         .collect();
@@ -29,20 +31,23 @@ pub fn begin(world: &Arc<World>, lost: MachineId, chance: &mut Chance) {
         .iter()
         .map(|machine| (machine.id, machine.running()))
         .collect();
-    for machine in &left {
+    for machine in &survivors {
         *machine.recovery.lock() = Some(members.clone());
     }
     for (id, running) in all {
-        let death = *chance.pick(&[Death::Kill, Death::PowerLoss]);
+        let crash = *rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]);
         if let Some(running) = running {
-            running.life.die(if id == lost { Death::Wipe } else { death });
+            running
+                .process
+                .crash_now(if id == lost { CrashKind::Wipe } else { crash });
         }
     }
-    for machine in left {
+    for machine in survivors {
         let (world, id) = (world.clone(), machine.id);
         tokio::spawn(async move {
-            // Whoever answers has carried it out, and must not do so again once others have joined.
-            world.machines[id].until_running().await;
+            // Once the node is running, its recovery is complete. Clear the setting, so that a later restart does not
+            // repeat the recovery after other nodes have joined.
+            world.machines[id].wait_running().await;
             *world.machines[id].recovery.lock() = None;
         });
     }

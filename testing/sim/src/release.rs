@@ -1,19 +1,19 @@
-//! Runs two neighbouring releases side by side (D11): the process of a machine may be of the next release.
+//! Simulates a mixed-version cluster (D11), in which any machine can run a hypothetical next release.
 //!
-//! That one does all that `docs/internals/formats.md` allows it ("Releases side by side"): it speaks a further version of each
-//! protocol, its messages and the entries that it proposes carry a field that this release does not know, and its own files
-//! may be of a further version, which this release must refuse by name.
+//! The next release makes every change that the compatibility rules in `docs/internals/formats.md` allow. It supports a
+//! newer version of each protocol, and its messages and proposals carry a field that is unknown to this release. Its
+//! local files may have a newer version, which this release must reject with an error that names the version.
 //!
 //! ```text
-//!  this ──upgrade──► next ──┬─ its files are still of this version ──► this
-//!                           └─ they are not ──► this refuses to start ──► next
+//!  current ──upgrade──► next ──┬─ files still have the old version ──► current
+//!                              └─ files have a newer version ──► current fails to start ──► next
 //! ```
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use log::Disk as _;
+use log::LogDisk as _;
 use log::testing::MemDisk;
 use mutation::{Mutation, UNKNOWN_FIELD};
 use net::Channel;
@@ -23,233 +23,240 @@ use store::config::Config;
 use store::environment::Environment;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::chance::Chance;
-use crate::damage;
-use crate::life::Life;
-use crate::machine::with_causes;
+use crate::corruption;
+use crate::machine::format_error_chain;
+use crate::process::SimProcess;
+use crate::rng::SeededRng;
 use crate::world::World;
 
-/// Field 1 of a request to the cluster service, its version, as the next release has it: of two that come the last counts.
-const REQUEST_VERSION: [u8; 2] = [0x08, 0x02];
+/// The protobuf encoding of version 2 in field 1 of a cluster request. Appending these bytes to a request overrides its
+/// version, because the last occurrence of a field wins.
+const NEXT_REQUEST_VERSION: [u8; 2] = [0x08, 0x02];
 
-/// Offset of the version, little-endian, in all of the files below.
-const VERSION_AT: usize = 8;
+/// Offset of the little-endian version in every [`VersionedFile`].
+const VERSION_OFFSET: usize = 8;
 
 /// The release of a process.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Release {
-    /// This release, as it was built.
+    /// The release that was built.
     #[default]
-    This,
-    /// The one that comes after it.
+    Current,
+    /// The simulated next release.
     Next,
 }
 
-/// Which release a machine runs.
+/// The release that is installed on a machine.
 #[derive(Debug, Default)]
-pub struct Installed {
+pub struct InstalledRelease {
     /// The release of the machine's process.
     pub release: Release,
-    /// The next process is to be of the other one.
-    is_due: bool,
+    /// Whether the next process switches to the other release.
+    is_change_pending: bool,
 }
 
-impl Installed {
-    /// The next process is to be of the neighbouring release.
-    pub fn change(&mut self) {
-        self.is_due = true;
+impl InstalledRelease {
+    /// Makes the next process switch to the other release.
+    pub fn schedule_change(&mut self) {
+        self.is_change_pending = true;
     }
 
-    /// A process is about to start on the machine's log, in its own folder, below the machine's. Answers the files that
-    /// this release must refuse first, if it was to go back and cannot; they are of a further version only where this
-    /// `may_refuse`.
+    /// Performs a pending upgrade or downgrade before a process starts. `dir` is the process's directory, inside the
+    /// `machine` directory.
     ///
-    /// # Errors
-    ///
-    /// Those of the files.
-    pub fn start(
+    /// If `may_reject` is set, a downgrade sometimes marks files as written by the next release and returns those
+    /// files. The machine then stays on the next release, and the caller must check that the current release rejects
+    /// the files.
+    pub fn apply_pending_change(
         &mut self,
         world: &World,
-        (log, folder, machine): (&MemDisk, &Path, &Path),
-        may_refuse: bool,
-        chance: &mut Chance,
-    ) -> io::Result<Option<Bumped>> {
-        if !std::mem::take(&mut self.is_due) {
+        (log, dir, machine): (&MemDisk, &Path, &Path),
+        may_reject: bool,
+        rng: &mut SeededRng,
+    ) -> io::Result<Option<NewerFiles>> {
+        if !std::mem::take(&mut self.is_change_pending) {
             return Ok(None);
         }
-        if self.release == Release::This {
+        if self.release == Release::Current {
             world.counts.add("upgrades");
             self.release = Release::Next;
-            mutation::upgrade(machine.to_owned());
+            mutation::start_simulating_upgrade(machine.to_owned());
             return Ok(None);
         }
-        if may_refuse && chance.one_in(2) {
-            let too_new = Bumped::new(log, folder, chance)?;
-            if too_new.is_some() {
-                return Ok(too_new);
+        if may_reject && rng.one_in(2) {
+            let newer_files = NewerFiles::new(log, dir, rng)?;
+            if newer_files.is_some() {
+                return Ok(newer_files);
             }
         }
         world.counts.add("downgrades");
-        self.release = Release::This;
-        mutation::downgrade(machine);
+        self.release = Release::Current;
+        mutation::stop_simulating_upgrade(machine);
         Ok(None)
     }
 }
 
-/// The newest version of the protocol that both ends speak: without one there is no stream.
+/// Checks that the two ends of a stream can negotiate a protocol version.
 ///
 /// # Errors
 ///
-/// The verdict of either end on the other's hello.
-pub fn greet(releases: [Release; 2], channel: Channel) -> io::Result<()> {
+/// Fails if either end's `Hello` handshake message is rejected.
+pub fn negotiate_version(releases: [Release; 2], channel: Channel) -> io::Result<()> {
     for release in releases {
         let newest = match release {
-            Release::This => VERSION_NEWEST,
+            Release::Current => VERSION_NEWEST,
             Release::Next => VERSION_NEWEST + 1,
         };
         let hello = Hello {
             newest,
             ..Hello::new(channel)
         };
-        let version = Hello::decode(&hello.encode())?.version()?;
-        assert!(version <= VERSION_NEWEST, "this release would speak version {version}");
+        let version = Hello::decode(&hello.encode())?.negotiate_version()?;
+        assert!(version <= VERSION_NEWEST, "negotiated unsupported version {version}");
     }
     Ok(())
 }
 
-/// A frame as a process of the next release sends it; `is_ask` when it goes from the dialler to the listener.
-pub fn frame(channel: Channel, is_ask: bool, frame: &[u8]) -> Bytes {
-    let version: &[u8] = if matches!(channel, Channel::Service | Channel::Admission) && is_ask {
-        &REQUEST_VERSION
+/// Rewrites a frame as the next release would send it. `is_request` is true for frames from the dialer to the listener.
+pub fn as_next_release_frame(channel: Channel, is_request: bool, frame: &[u8]) -> Bytes {
+    let version: &[u8] = if matches!(channel, Channel::Service | Channel::Admission) && is_request {
+        &NEXT_REQUEST_VERSION
     } else {
         &[]
     };
     [frame, version, &UNKNOWN_FIELD].concat().into()
 }
 
-/// A kind of file that only its own node reads.
+/// A kind of versioned file that only its own node reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Own {
+enum VersionedFile {
     /// The segments of the log.
     Log,
-    /// Which database counts.
+    /// The pointer to the current database generation.
     Pointer,
-    /// The floor of the database's WAL: how much of the WAL the database needs.
+    /// The WAL floor, which records how much of the WAL the database needs.
     Floor,
 }
 
-/// Files of a further version, until [`Self::take_back`].
-pub struct Bumped {
-    own: Own,
+/// Files whose format version is temporarily increased, as if the next release had written them. [`Self::revert`]
+/// restores the version.
+pub struct NewerFiles {
+    kind: VersionedFile,
     disk: MemDisk,
-    folder: PathBuf,
+    dir: PathBuf,
 }
 
-impl Bumped {
-    /// Gives files of some kind, in a machine's log on `disk` or in its `folder`, the next version; `None` when there are
-    /// none.
-    ///
-    /// # Errors
-    ///
-    /// Those of the files.
-    pub fn new(disk: &MemDisk, folder: &Path, chance: &mut Chance) -> io::Result<Option<Bumped>> {
-        let own = match chance.pick(&[Own::Log, Own::Pointer, Own::Floor]) {
-            // Without this guard nobody reads it, and it would be no version's fault.
-            Own::Floor if mutation::is(Mutation::NoWalFloor) => Own::Log,
-            own => *own,
+impl NewerFiles {
+    /// Bumps the version of one random kind of file, in the log on `disk` or in `dir`. Returns `None` if no such file
+    /// exists.
+    pub fn new(disk: &MemDisk, dir: &Path, rng: &mut SeededRng) -> io::Result<Option<NewerFiles>> {
+        let kind = match rng.pick(&[VersionedFile::Log, VersionedFile::Pointer, VersionedFile::Floor]) {
+            // With this mutation, the node never reads the WAL floor, so the downgrade check would fail for an
+            // unrelated reason.
+            VersionedFile::Floor if mutation::is_active(Mutation::NoWalFloor) => VersionedFile::Log,
+            kind => *kind,
         };
-        let bumped = Bumped {
-            own,
+        let bumped = NewerFiles {
+            kind,
             disk: disk.clone(),
-            folder: folder.to_owned(),
+            dir: dir.to_owned(),
         };
-        let count = bumped.set(2)?;
+        let count = bumped.set_version(2)?;
         Ok((count > 0).then_some(bumped))
     }
 
-    /// Gives them back the version that they had.
-    ///
-    /// # Errors
-    ///
-    /// Those of the files.
-    pub fn take_back(&self) -> io::Result<()> {
-        self.set(1).map(drop)
+    /// Restores the original version.
+    pub fn revert(&self) -> io::Result<()> {
+        self.set_version(1).map(drop)
     }
 
-    /// Sets the version of all files of the kind; answers how many there are.
-    fn set(&self, version: u8) -> io::Result<usize> {
-        match self.own {
-            Own::Log => self.set_segments(version),
-            Own::Pointer => set_small(&self.folder.join("db/current"), version),
-            // Nobody reads that of another database.
-            Own::Floor => match damage::generation_in(&self.folder) {
-                Some(name) => set_small(&self.folder.join("db").join(name).join("db.sqlite-floor"), version),
+    /// Sets the version of all files of this kind, and returns how many files were changed.
+    fn set_version(&self, version: u8) -> io::Result<usize> {
+        match self.kind {
+            VersionedFile::Log => self.set_segment_versions(version),
+            VersionedFile::Pointer => set_state_file_version(&self.dir.join("db/current"), version),
+            // Only the current generation's WAL floor is ever read.
+            VersionedFile::Floor => match corruption::read_current_generation(&self.dir) {
+                Some(name) => set_state_file_version(&self.dir.join("db").join(name).join("db.sqlite-floor"), version),
                 None => Ok(0),
             },
         }
     }
 
-    fn set_segments(&self, version: u8) -> io::Result<usize> {
+    fn set_segment_versions(&self, version: u8) -> io::Result<usize> {
         let names = self.disk.list()?;
         let segments: Vec<&String> = names.iter().filter(|name| name.ends_with(".log")).collect();
         for name in &segments {
             let file = self.disk.open(name)?;
-            // The head's checksum is behind the version, and looked at after it.
-            file.write_at(&[version], VERSION_AT as u64)?;
+            // The header checksum needs no update, because it is checked after the version.
+            file.write_at(&[version], VERSION_OFFSET as u64)?;
             file.sync()?;
         }
         Ok(segments.len())
     }
 }
 
-/// Sets the version in a file that ends with the XXH3 of all before it; answers 0 if there is none, or only zeros.
-fn set_small(path: &Path, version: u8) -> io::Result<usize> {
+/// Sets the version in a file that ends with an XXH3 checksum of the preceding bytes. Returns 0 if the file is missing
+/// or all zeros, and 1 otherwise.
+fn set_state_file_version(path: &Path, version: u8) -> io::Result<usize> {
     let mut bytes = match std::fs::read(path) {
         Ok(bytes) => bytes,
         Err(error) if [io::ErrorKind::NotFound, io::ErrorKind::NotADirectory].contains(&error.kind()) => return Ok(0),
         Err(error) => return Err(error),
     };
     let body = bytes.len().saturating_sub(8);
-    if body <= VERSION_AT || bytes.iter().all(|byte| *byte == 0) {
+    if body <= VERSION_OFFSET || bytes.iter().all(|byte| *byte == 0) {
         return Ok(0);
     }
-    bytes[VERSION_AT] = version;
+    bytes[VERSION_OFFSET] = version;
     let sum = xxh3_64(&bytes[..body]);
     bytes[body..].copy_from_slice(&sum.to_le_bytes());
     std::fs::write(path, bytes)?;
     Ok(1)
 }
 
-/// This release meets files of the next one: it must say so, and harm nothing, since that one goes on with them.
-pub async fn refuse(world: &World, life: &Life, too_new: Bumped, (config, environment): (&Config, &Environment)) {
+/// Checks that the current release rejects the next release's files with a clear error. The failed start must not
+/// modify the files, because the machine continues to use them with the next release.
+pub async fn check_downgrade_rejected(
+    world: &World,
+    process: &SimProcess,
+    newer_files: NewerFiles,
+    (config, environment): (&Config, &Environment),
+) {
     let opened = tokio::select! {
         biased;
-        _ = life.died() => None,
+        _ = process.crashed() => None,
         opened = Node::open(config.clone(), environment.clone()) => Some(opened),
     };
-    if let Err(problem) = too_new.take_back() {
+    if let Err(problem) = newer_files.revert() {
         world.fail(format!("simulator: {problem}"));
     }
-    let told = match opened {
+    let message = match opened {
         None => return,
-        Some(Ok(_)) => "starts".to_owned(),
-        Some(Err(error)) => with_causes(&error),
+        Some(Ok(_)) => "the node started".to_owned(),
+        Some(Err(error)) => format_error_chain(&error),
     };
-    if is_refused_by_name(&told) {
-        world.counts.add("refused downgrades");
-    } else if life.is_alive() {
-        let own = too_new.own;
+    if is_version_error(&message) {
+        world.counts.add("rejected downgrades");
+    } else if process.is_alive() {
+        let kind = newer_files.kind;
         world.fail(format!(
-            "{} met files of a later release ({own:?}), and: {told}",
-            life.name
+            "{} did not properly reject files from a newer release ({kind:?}): {message}",
+            process.name
         ));
     }
 }
 
-/// A start is refused since the files are those of a later release, and says what to do.
-fn is_refused_by_name(problem: &str) -> bool {
-    let names = problem.contains("has version 2") || problem.contains("has the unknown version 2");
-    names && (problem.contains("upgrade this node") || problem.contains("start the release that wrote it"))
+/// Returns whether a startup error names the unsupported version and explains how to proceed.
+fn is_version_error(error: &str) -> bool {
+    let names_version = [
+        "has version 2",
+        "unsupported command version 2",
+        "has the unknown version 2",
+    ]
+    .iter()
+    .any(|pattern| error.contains(pattern));
+    names_version && (error.contains("upgrade this node") || error.contains("run the release that wrote the file"))
 }
 
 #[cfg(test)]

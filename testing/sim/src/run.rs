@@ -1,4 +1,4 @@
-//! Runs one seed in this process: seeded entropy, one thread, virtual time, files in a temporary folder.
+//! Runs one seed in this process, with seeded entropy, a single thread, virtual time and a temporary directory.
 
 use std::backtrace::Backtrace;
 use std::io;
@@ -11,37 +11,42 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use crate::entropy;
-use crate::plan::Plan;
-use crate::world::{Verdict, World};
+use crate::plan::SimPlan;
+use crate::world::{RunResult, World};
 
-/// Memory is a better disk than a disk: what is durable is ours to say.
-const MEMORY: &str = "/dev/shm";
+/// The preferred parent directory for a run's files. Durability is simulated, so a RAM disk is sufficient and faster.
+const RAM_DISK_DIR: &str = "/dev/shm";
 
-/// Lines of history that a failing run prints.
-const LINES_MAX: usize = 400;
+/// Maximum number of trace lines that a failing run prints.
+const PRINTED_LINES_MAX: usize = 400;
 
-/// Violations that a failing run prints: the first ones say it all.
-const FAILURES_MAX: usize = 20;
+/// Maximum number of invariant violations that a failing run prints.
+const PRINTED_FAILURES_MAX: usize = 20;
 
 /// Messages of all panics, in any task.
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// Options for the output of a run.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Show {
-    /// Every line of the history, as it happens.
-    pub is_loud: bool,
-    /// The nodes' own log, down to this level.
+pub struct OutputOptions {
+    /// Whether to print trace events as they happen.
+    pub prints_trace: bool,
+    /// The level at which to print the nodes' logs, or `None` to print no logs.
     pub log: Option<tracing::Level>,
 }
 
-/// Runs `plan`, without the guard that `mutation` takes away, with its files in `scratch`, or in a folder of its own, and prints what came of it.
+/// Runs `plan` with an optional `mutation`, and prints the result. Files go in `scratch` or a new temporary directory.
 ///
 /// # Errors
 ///
-/// When the run cannot be set up.
-pub fn run(plan: Plan, mutation: Option<Mutation>, show: Show, scratch: Option<PathBuf>) -> Result<ExitCode> {
-    if let Some(level) = show.log {
+/// Fails if the run cannot be set up, or if the simulation thread panics.
+pub fn run(
+    plan: SimPlan,
+    mutation: Option<Mutation>,
+    output: OutputOptions,
+    scratch: Option<PathBuf>,
+) -> Result<ExitCode> {
+    if let Some(level) = output.log {
         tracing_subscriber::fmt()
             .with_max_level(level)
             .without_time()
@@ -51,88 +56,85 @@ pub fn run(plan: Plan, mutation: Option<Mutation>, show: Show, scratch: Option<P
     std::panic::set_hook(Box::new(|panic| {
         PANICS
             .lock()
-            // Says how it came there if RUST_BACKTRACE is set.
+            // The backtrace is captured only if RUST_BACKTRACE is set.
             .push(format!("{panic}\n{}", Backtrace::capture()));
     }));
     if let Some(mutation) = mutation {
-        mutation::set(mutation);
+        mutation::activate(mutation);
     }
     let seed = plan.seed;
     entropy::seed(seed);
     sqlite::seed_randomness(i32::try_from(seed % 0x7fff_ffff).unwrap_or(0).max(1));
-    // A thread that starts now draws its hash keys from the seed.
+    // A new thread derives its hash keys from the seeded entropy.
     let simulation = std::thread::Builder::new()
         .name("simulation".to_owned())
-        .spawn(move || simulate(plan, show, scratch));
-    let joined = simulation.context("start the simulation's thread")?.join();
-    let mut verdict = joined.map_err(|_| anyhow::anyhow!("the simulator panicked: {:?}", panics()))??;
-    verdict
+        .spawn(move || simulate(plan, output, scratch));
+    let joined = simulation.context("could not start the simulation thread")?.join();
+    let mut result = joined.map_err(|_| anyhow::anyhow!("the simulator panicked: {:?}", recorded_panics()))??;
+    result
         .failures
-        .extend(panics().into_iter().map(|panic| format!("panic: {panic}")));
-    report(seed, &verdict);
-    Ok(if verdict.failures.is_empty() {
+        .extend(recorded_panics().into_iter().map(|panic| format!("panic: {panic}")));
+    print_result(seed, &result);
+    Ok(if result.failures.is_empty() {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE
     })
 }
 
-fn panics() -> Vec<String> {
+fn recorded_panics() -> Vec<String> {
     PANICS.lock().clone()
 }
 
-fn simulate(plan: Plan, show: Show, scratch: Option<PathBuf>) -> Result<Verdict> {
+fn simulate(plan: SimPlan, output: OutputOptions, scratch: Option<PathBuf>) -> Result<RunResult> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
         .build()?;
-    // Removed when this returns, unless somebody else owns it.
-    let mut own = None;
+    // A directory that we create is removed on return. A directory from the caller is not.
+    let mut temp_dir = None;
     let path = match &scratch {
         Some(scratch) => scratch.as_path(),
-        None => own.insert(self::scratch()?).path(),
+        None => temp_dir.insert(self::create_scratch_dir()?).path(),
     };
     let path = path.canonicalize()?;
-    let verdict = runtime.block_on(async {
-        let world = World::new(plan, &path, show.is_loud);
+    let result = runtime.block_on(async {
+        let world = World::new(plan, &path, output.prints_trace);
         world.run().await
     });
-    // Tasks of dead processes still hold files in the folder.
+    // Do not wait for the remaining tasks. Tasks of crashed processes may still be running, with files open in the
+    // directory.
     runtime.shutdown_background();
-    Ok(verdict)
+    Ok(result)
 }
 
-/// A new folder for a run's files; removed when it is dropped.
-///
-/// # Errors
-///
-/// When it cannot be made.
-pub fn scratch() -> io::Result<TempDir> {
-    let parent = if Path::new(MEMORY).is_dir() {
-        Path::new(MEMORY).to_owned()
+/// Creates a temporary directory for a run, which is removed on drop.
+pub fn create_scratch_dir() -> io::Result<TempDir> {
+    let parent = if Path::new(RAM_DISK_DIR).is_dir() {
+        Path::new(RAM_DISK_DIR).to_owned()
     } else {
         std::env::temp_dir()
     };
     tempfile::Builder::new().prefix("quorlite-sim-").tempdir_in(parent)
 }
 
-#[expect(clippy::print_stdout, reason = "the verdict is this program's output")]
-fn report(seed: u64, verdict: &Verdict) {
-    let counts: Vec<String> = verdict
+#[expect(clippy::print_stdout, reason = "the result is this program's output")]
+fn print_result(seed: u64, result: &RunResult) {
+    let counts: Vec<String> = result
         .counts
         .iter()
         .map(|(name, count)| format!("{count} {name}"))
         .collect();
-    if !verdict.failures.is_empty() {
-        let skipped = verdict.lines.len().saturating_sub(LINES_MAX);
-        println!("history of seed {seed}, without its first {skipped} lines:");
-        for line in &verdict.lines[skipped..] {
+    if !result.failures.is_empty() {
+        let skipped = result.lines.len().saturating_sub(PRINTED_LINES_MAX);
+        println!("trace of seed {seed} (first {skipped} lines omitted):");
+        for line in &result.lines[skipped..] {
             println!("  {line}");
         }
-        for failure in verdict.failures.iter().take(FAILURES_MAX) {
+        for failure in result.failures.iter().take(PRINTED_FAILURES_MAX) {
             println!("seed {seed} FAILED: {failure}");
         }
     }
-    let word = if verdict.failures.is_empty() { "ok" } else { "failed" };
-    println!("seed {seed} {word} trace {:016x}: {}", verdict.hash, counts.join(", "));
+    let status = if result.failures.is_empty() { "ok" } else { "failed" };
+    println!("seed {seed} {status} trace {:016x}: {}", result.hash, counts.join(", "));
 }

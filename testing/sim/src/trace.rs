@@ -1,6 +1,7 @@
-//! Records what happened, in order: a hash over all of it, and the part that a human reads.
+//! Records the events of a run: a hash of everything, and human-readable lines for the important events.
 //!
-//! Two runs of one seed give the same hash, or the simulator is not deterministic and its seeds are worth nothing.
+//! Two runs of the same seed must produce the same hash. Otherwise the simulation is not deterministic, and failures
+//! cannot be reproduced.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -10,18 +11,19 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
-/// Messages that are longer hold no text of ours.
-const TEXT_BYTES_MAX: usize = 4096;
+/// Maximum size of a message from which the scratch directory is stripped before hashing. Longer messages are assumed
+/// to contain no error text, and thus no file paths.
+const STRIPPED_MESSAGE_BYTES_MAX: usize = 4096;
 
-/// The trace of a run; clones are the same trace.
+/// The trace of a run. Clones share the same state.
 #[derive(Clone)]
 pub struct Trace(Arc<Inner>);
 
 struct Inner {
     start: Instant,
-    /// Lines are printed as they come.
-    is_loud: bool,
-    /// The folder of all files, whose name differs from run to run: no line holds it.
+    /// Whether lines are printed as they are recorded.
+    prints_lines: bool,
+    /// The scratch directory. Its name differs between runs, so it is stripped from the trace.
     root: String,
     state: Mutex<State>,
 }
@@ -33,8 +35,8 @@ struct State {
 }
 
 impl Trace {
-    /// An empty trace that starts now, in virtual time; `root` is where files stand.
-    pub fn new(root: &Path, is_loud: bool) -> Trace {
+    /// Creates an empty trace that starts at the current virtual time. `root` is the scratch directory.
+    pub fn new(root: &Path, prints_lines: bool) -> Trace {
         let state = State {
             hasher: Xxh3::new(),
             lines: Vec::new(),
@@ -42,33 +44,33 @@ impl Trace {
         };
         Trace(Arc::new(Inner {
             start: Instant::now(),
-            is_loud,
+            prints_lines,
             root: root.display().to_string(),
             state: Mutex::new(state),
         }))
     }
 
-    /// Virtual microseconds since the start.
+    /// Returns the virtual time since the start of the run, in microseconds.
     pub fn now_us(&self) -> u64 {
         u64::try_from(self.0.start.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// The next number of a sequence that orders what happens at one virtual moment.
-    pub fn tick(&self) -> u64 {
+    /// Returns the next logical timestamp, which orders events that happen at the same virtual time.
+    pub fn next_logical_time(&self) -> u64 {
         let mut state = self.0.state.lock();
         state.sequence += 1;
         state.sequence
     }
 
-    /// Notes something that a human will want to read.
-    #[expect(clippy::print_stdout, reason = "asked for with --trace")]
-    pub fn line(&self, who: &str, what: impl std::fmt::Display) {
+    /// Records a human-readable event.
+    #[expect(clippy::print_stdout, reason = "requested with --trace")]
+    pub fn record_line(&self, source: &str, what: impl std::fmt::Display) {
         let now = self.now_us();
-        let mut line = format!("{:>4}.{:03} {who:<4} ", now / 1_000_000, now / 1000 % 1000);
-        // Writing to a string does not fail.
+        let mut line = format!("{:>4}.{:03} {source:<4} ", now / 1_000_000, now / 1000 % 1000);
+        // Writing to a `String` cannot fail.
         let _ = write!(line, "{what}");
         let line = line.replace(&self.0.root, "");
-        if self.0.is_loud {
+        if self.0.prints_lines {
             println!("{line}");
         }
         let mut state = self.0.state.lock();
@@ -76,8 +78,8 @@ impl Trace {
         state.lines.push(line);
     }
 
-    /// Notes something that only the hash remembers: a frame, a write.
-    pub fn fold(&self, what: &str, numbers: &[u64], bytes: &[u8]) {
+    /// Adds an event, such as a frame or a disk write, to the hash without recording a line.
+    pub fn hash_event(&self, what: &str, numbers: &[u64], bytes: &[u8]) {
         let now = self.now_us();
         let mut state = self.0.state.lock();
         state.hasher.update(what.as_bytes());
@@ -88,10 +90,10 @@ impl Trace {
         state.hasher.update(bytes);
     }
 
-    /// The hash of a message between nodes or to a client, in which a node may tell where its files stand; long ones hold no
-    /// text of ours.
-    pub fn hash_of(&self, message: &[u8]) -> u64 {
-        if message.len() > TEXT_BYTES_MAX {
+    /// Hashes a message to a node or a client. The scratch directory is stripped from short messages, which may mention
+    /// file paths.
+    pub fn hash_message(&self, message: &[u8]) -> u64 {
+        if message.len() > STRIPPED_MESSAGE_BYTES_MAX {
             return xxhash_rust::xxh3::xxh3_64(message);
         }
         let root = self.0.root.as_bytes();
@@ -105,12 +107,12 @@ impl Trace {
         hasher.digest()
     }
 
-    /// The hash of everything so far.
+    /// Returns the hash of all events so far.
     pub fn hash(&self) -> u64 {
         self.0.state.lock().hasher.digest()
     }
 
-    /// The lines so far.
+    /// Returns the lines recorded so far.
     pub fn lines(&self) -> Vec<String> {
         self.0.state.lock().lines.clone()
     }

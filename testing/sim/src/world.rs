@@ -1,11 +1,14 @@
-//! Runs one seed: three machines, a network, clients and faults; then everything is healed, and the checkers judge.
+//! Runs one simulation: three machines, a network, clients and a nemesis, followed by the final checks.
 //!
 //! ```text
-//!  form cluster ─► chaos: clients ∥ nemesis ∥ operator ∥ auditor ─► heal ─► a write, everywhere ─► checker
+//!  form cluster ─► fault phase: clients ∥ nemesis ∥ operator ∥ auditor ─► heal ─► final write ─► checkers
 //! ```
 //!
-//! In the chaos only safety is asked for. After it, with every machine up and every route whole, the cluster must take a
-//! write, and all nodes must come to hold the same, within a bounded virtual time.
+//! The *nemesis* injects faults. The *operator* repairs the cluster as a person would, e.g. by adding a wiped machine
+//! again. The *auditor* polls the nodes' health and samples their content hashes.
+//!
+//! Only safety is required during the fault phase. Liveness is checked afterward: once every machine is up and the
+//! network is healed, the cluster must accept a write and all nodes must converge, within a bounded virtual time.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -14,8 +17,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use cluster::secret::SecretRecord;
-use command::request::{Kind, Statement};
-use inspect::Seen;
+use command::request::{RequestKind, Statement};
+use inspect::ObservedState;
 use parking_lot::Mutex;
 use store::health::DatabaseHealth;
 use store::member::Peer;
@@ -23,154 +26,157 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use crate::chance::Chance;
-use crate::client::Client;
+use crate::client::SimClient;
 use crate::clock::MachineClock;
-use crate::consumer::Consumer;
-use crate::counts::Counts;
-use crate::history::{History, Holding, Sample};
-use crate::machine::{self, Machine, Running};
+use crate::consumer::FeedConsumer;
+use crate::counts::EventCounts;
+use crate::history::{FinalState, HashSample, HistoryRecorder};
+use crate::machine::{self, Machine, RunningNode};
+use crate::maintenance::Maintenance;
 use crate::nemesis::Nemesis;
 use crate::network::{MachineId, Network, Route};
 use crate::operations::Administrator;
 use crate::oracle::{self, Oracle};
-use crate::plan::{Plan, Workload};
+use crate::plan::{SimPlan, SimWorkload};
 use crate::poison::{self, Poison};
-use crate::space::Allowance;
+use crate::rng::SeededRng;
 use crate::trace::Trace;
-use crate::upkeep::Upkeep;
-use crate::workload::{self, Base};
-use crate::{archive, checker, copies, sql};
+use crate::workload::{self, IdBase};
+use crate::write_budget::DiskWriteBudget;
+use crate::{archive, checker, clones, sql};
 
 mod inspect;
 mod time;
 
-/// Machines of a world.
-const MACHINES: usize = 3;
+/// Number of machines in the cluster.
+const MACHINE_COUNT: usize = 3;
 
 /// Maximum virtual time for the cluster to form.
-const FORMING: Duration = Duration::from_secs(30);
+const CLUSTER_FORMATION_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Maximum virtual time until the cluster is whole and takes a write, once everything works again.
-const RECOVERY: Duration = Duration::from_secs(60);
+/// Maximum virtual time for each step after the fault phase, e.g. until the healed cluster has all its members and
+/// accepts a write.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Maximum time until a membership is committed, before a fault that needs it is given up.
-const SETTLING: Duration = Duration::from_secs(1);
+/// Maximum time to wait for the current membership to commit. After this time, a fault that requires a committed
+/// membership is skipped.
+const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Interval at which the operator and the auditor check the nodes, in milliseconds.
-const LOOK_MS: u64 = 300;
+const POLL_INTERVAL_MS: u64 = 300;
 
-/// In a lull the auditor asks for content hashes only at every so many looks.
-const LULL_LOOKS: u64 = 10;
+/// In a quiet period, the auditor samples content hashes only once in this many polls.
+const QUIET_POLLS_PER_HASH: u64 = 10;
 
 /// The complete state of a run.
 pub struct World {
-    /// The plan that was drawn from the seed.
-    pub plan: Plan,
+    /// The plan derived from the seed.
+    pub plan: SimPlan,
     /// The trace of all events.
     pub trace: Trace,
     /// The network between the machines.
     pub network: Network,
     /// The machines, by number.
     pub machines: Vec<Machine>,
-    /// The history of what clients did and saw.
-    pub history: History,
+    /// The history of client operations.
+    pub history: HistoryRecorder,
     /// Number of events of each kind.
-    pub counts: Counts,
-    /// Plain SQLite, to compare with.
+    pub counts: EventCounts,
+    /// The SQL oracle.
     pub oracle: Oracle,
     /// The state that pauses clients while the database is replaced.
-    pub upkeep: Upkeep,
-    /// Processes that run on copies of directories, and those that are about to.
-    pub copies: AtomicU64,
-    /// The folder for the simulator's own files.
+    pub maintenance: Maintenance,
+    /// Number of running or pending processes on cloned data directories.
+    pub active_clones: AtomicU64,
+    /// The directory for the simulator's own files.
     pub scratch: PathBuf,
-    /// The poisoned entry, which ends processes that apply it.
+    /// The poisoned entry fault.
     pub poison: Arc<Poison>,
-    /// The number of bytes that may still be written.
-    pub allowance: Arc<Allowance>,
-    is_chaotic: AtomicBool,
-    /// When that began, in virtual microseconds.
-    chaotic_since: AtomicU64,
-    formed_at: AtomicU64,
-    /// When a database was last damaged or led astray, in virtual microseconds; 0 if none ever was.
-    damaged_at: AtomicU64,
-    /// A damaged database was sent to all others before it was found out: nobody has the right one.
-    is_passed_on: AtomicBool,
-    /// The state of each machine at the last look.
-    seen: Mutex<BTreeMap<MachineId, Seen>>,
+    /// The limit on total bytes written.
+    pub write_budget: Arc<DiskWriteBudget>,
+    is_fault_phase: AtomicBool,
+    /// The start of the fault phase, in virtual microseconds since the start of the run.
+    fault_phase_start_us: AtomicU64,
+    schema_index: AtomicU64,
+    /// The last time at which a database was corrupt or diverged, in virtual microseconds since the start of the run.
+    /// Zero if that never happened.
+    last_corruption_us: AtomicU64,
+    /// Whether a corrupt database spread to every node before it was detected, so that no correct copy remains.
+    is_all_corrupt: AtomicBool,
+    /// The state of each machine at the last poll.
+    observed: Mutex<BTreeMap<MachineId, ObservedState>>,
     failures: Mutex<Vec<String>>,
-    doom: watch::Sender<bool>,
+    aborted: watch::Sender<bool>,
 }
 
 /// The result of a run.
-pub struct Verdict {
-    /// Violations; empty for a clean run.
+pub struct RunResult {
+    /// The invariant violations. Empty if the run passed.
     pub failures: Vec<String>,
-    /// The hash of everything that happened.
+    /// The trace hash.
     pub hash: u64,
-    /// The history as lines of text, for people.
+    /// The human-readable trace.
     pub lines: Vec<String>,
     /// Number of events of each kind.
     pub counts: std::collections::BTreeMap<&'static str, u64>,
 }
 
 impl World {
-    /// A world whose machines keep their files below `folder`.
-    pub fn new(plan: Plan, folder: &Path, is_loud: bool) -> Arc<World> {
-        let trace = Trace::new(folder, is_loud);
+    /// Creates a world whose machines store their files under `dir`.
+    pub fn new(plan: SimPlan, dir: &Path, prints_trace: bool) -> Arc<World> {
+        let trace = Trace::new(dir, prints_trace);
         let seed = plan.seed;
-        let addresses = (0..MACHINES).map(machine::address).collect();
-        let network = Network::new(addresses, trace.clone(), Chance::new(seed, "network"));
-        network.add(copies::MACHINE, copies::ADDRESS);
-        let machines = (0..MACHINES)
+        let addresses = (0..MACHINE_COUNT).map(machine::address).collect();
+        let network = Network::new(addresses, trace.clone(), SeededRng::new(seed, "network"));
+        network.add_machine(clones::CLONE_MACHINE, clones::CLONE_ADDRESS);
+        let machines = (0..MACHINE_COUNT)
             .map(|id| {
-                let mut chance = Chance::new(seed, &format!("machine {id}"));
-                let error = i64::try_from(chance.below(4_000_000)).unwrap_or(0) - 2_000_000;
+                let mut rng = SeededRng::new(seed, &format!("machine {id}"));
+                let error = i64::try_from(rng.below(4_000_000)).unwrap_or(0) - 2_000_000;
                 let clock = MachineClock::new(trace.clone(), error, plan.apply_time);
-                Machine::new(id, folder.to_owned(), clock, chance)
+                Machine::new(id, dir.to_owned(), clock, rng)
             })
             .collect();
-        let oracle = Oracle::new(Chance::new(seed, "oracle"), plan.foreign_keys);
+        let oracle = Oracle::new(SeededRng::new(seed, "oracle"), plan.foreign_keys);
         Arc::new(World {
             plan,
             trace,
             network,
             machines,
-            history: History::default(),
-            counts: Counts::default(),
+            history: HistoryRecorder::default(),
+            counts: EventCounts::default(),
             oracle,
-            upkeep: Upkeep::default(),
-            copies: AtomicU64::new(0),
-            scratch: folder.to_owned(),
+            maintenance: Maintenance::default(),
+            active_clones: AtomicU64::new(0),
+            scratch: dir.to_owned(),
             poison: Arc::default(),
-            allowance: Arc::default(),
-            is_chaotic: AtomicBool::new(false),
-            chaotic_since: AtomicU64::new(0),
-            formed_at: AtomicU64::new(0),
-            damaged_at: AtomicU64::new(0),
-            is_passed_on: AtomicBool::new(false),
-            seen: Mutex::default(),
+            write_budget: Arc::default(),
+            is_fault_phase: AtomicBool::new(false),
+            fault_phase_start_us: AtomicU64::new(0),
+            schema_index: AtomicU64::new(0),
+            last_corruption_us: AtomicU64::new(0),
+            is_all_corrupt: AtomicBool::new(false),
+            observed: Mutex::default(),
             failures: Mutex::default(),
-            doom: watch::Sender::new(false),
+            aborted: watch::Sender::new(false),
         })
     }
 
-    /// Runs from the first start to the verdict.
-    pub async fn run(self: &Arc<World>) -> Verdict {
-        for id in 0..MACHINES {
+    /// Runs the simulation to completion.
+    pub async fn run(self: &Arc<World>) -> RunResult {
+        for id in 0..MACHINE_COUNT {
             let world = self.clone();
             tokio::spawn(async move { world.machines[id].supervise(&world).await });
         }
-        let mut doom = self.doom.subscribe();
+        let mut aborted = self.aborted.subscribe();
         tokio::select! {
             biased;
-            () = async { _ = doom.wait_for(|is_doomed| *is_doomed).await.map(drop) } => {}
-            reason = self.allowance.gone() => self.fail(reason),
-            () = self.acts() => {}
+            () = async { _ = aborted.wait_for(|is_aborted| *is_aborted).await.map(drop) } => {}
+            reason = self.write_budget.wait_exhausted() => self.fail(reason),
+            () = self.run_phases() => {}
         }
-        self.tally();
-        Verdict {
+        self.record_final_counts();
+        RunResult {
             failures: self.failures.lock().clone(),
             hash: self.trace.hash(),
             lines: self.trace.lines(),
@@ -178,71 +184,73 @@ impl World {
         }
     }
 
-    async fn acts(self: &Arc<World>) {
-        if self.plan.workload == Workload::Oracle {
-            self.oracle.listen();
+    async fn run_phases(self: &Arc<World>) {
+        if self.plan.workload == SimWorkload::Oracle {
+            self.oracle.start_recording();
         }
-        match timeout(FORMING, self.form()).await {
+        match timeout(CLUSTER_FORMATION_TIMEOUT, self.form_cluster()).await {
             Ok(()) => {
-                let (administrator, consumer) = self.chaos().await;
-                if self.peace(administrator).await {
+                let (administrator, consumer) = self.run_fault_phase().await;
+                if self.heal_and_check(administrator).await {
                     consumer.finish();
                 }
             }
-            Err(_) => self.fail("no cluster was formed".to_owned()),
+            Err(_) => self.fail("could not form a cluster".to_owned()),
         }
     }
 
-    /// Something happened after which there is no use in going on.
-    pub fn doom(&self, what: String) {
+    /// Records an invariant violation and aborts the run.
+    pub fn abort(&self, what: String) {
         self.fail(what);
-        self.doom.send_replace(true);
+        self.aborted.send_replace(true);
     }
 
-    /// Something happened that must not.
+    /// Records an invariant violation. The run continues.
     pub fn fail(&self, what: String) {
-        self.trace.line("!!!", &what);
+        self.trace.record_line("!!!", &what);
         self.failures.lock().push(what);
     }
 
-    /// A database is about to be damaged or led astray, or still is: replicas may differ.
-    pub fn note_damage(&self) {
-        self.damaged_at.store(self.trace.now_us(), Ordering::Relaxed);
+    /// Records that a database is, or is about to be, corrupt or diverged, so that replicas may differ.
+    pub fn record_corruption(&self) {
+        self.last_corruption_us.store(self.trace.now_us(), Ordering::Relaxed);
     }
 
-    /// A database was wrong at some time, or may be.
-    pub fn was_damaged(&self) -> bool {
-        self.damaged_at.load(Ordering::Relaxed) != 0 || self.machines.iter().any(Machine::may_become_wrong)
+    /// Returns whether corruption or divergence has been injected into any database at any point in the run, or is
+    /// scheduled.
+    pub fn was_corrupted(&self) -> bool {
+        self.last_corruption_us.load(Ordering::Relaxed) != 0 || self.machines.iter().any(Machine::may_become_suspect)
     }
 
-    /// A process runs on a copy of a machine's directory, or is about to.
-    pub fn is_copied(&self) -> bool {
-        self.copies.load(Ordering::Relaxed) > 0
+    /// Returns whether a process on a cloned data directory is running or pending.
+    pub fn has_clone(&self) -> bool {
+        self.active_clones.load(Ordering::Relaxed) > 0
     }
 
-    /// Faults may strike.
-    pub fn is_chaotic(&self) -> bool {
-        self.is_chaotic.load(Ordering::Relaxed)
+    /// Returns whether the run is in its fault phase.
+    pub fn is_fault_phase(&self) -> bool {
+        self.is_fault_phase.load(Ordering::Relaxed)
     }
 
-    /// Returns how long the chaos has lasted.
-    pub fn chaotic_for(&self) -> Duration {
-        let since = self.chaotic_since.load(Ordering::Relaxed);
+    /// Returns the time since the fault phase started.
+    pub fn fault_phase_elapsed(&self) -> Duration {
+        let since = self.fault_phase_start_us.load(Ordering::Relaxed);
         Duration::from_micros(self.trace.now_us().saturating_sub(since))
     }
 
-    /// Pauses for `pause`, or longer in a lull.
-    pub async fn rest(&self, pause: Duration) {
-        sleep(self.plan.weather.stretch(pause, self.chaotic_for())).await;
+    /// Sleeps for `pause`, or longer in a quiet period.
+    pub async fn sleep_scaled(&self, pause: Duration) {
+        sleep(self.plan.bursts.scale_pause(pause, self.fault_phase_elapsed())).await;
     }
 
-    /// The machine at an address.
+    /// Returns the machine at `address`.
     pub fn machine_at(&self, address: &str) -> Option<MachineId> {
         self.machines.iter().position(|machine| machine.address == address)
     }
 
-    /// A process that believes that it leads; the one of the highest term.
-    pub fn leader(&self) -> Option<(MachineId, Running)> {
+    /// Returns the running node that considers itself the leader. If several do, returns the node with the highest
+    /// term.
+    pub fn leader(&self) -> Option<(MachineId, RunningNode)> {
         let running = self
             .machines
             .iter()
@@ -252,47 +260,49 @@ impl World {
             .max_by_key(|(_, running)| running.node.status().term)
     }
 
-    /// Whether every machine runs, and the leader knows each in its role: as a voter that has caught up, or as a read replica.
-    pub fn is_whole(&self) -> bool {
+    /// Returns whether every machine is running and is a member in its planned role: a caught-up voter or a read
+    /// replica.
+    pub fn has_all_members(&self) -> bool {
         let Some((_, leader)) = self.leader() else { return false };
         let status = leader.node.status();
         let members = status.members;
-        let is_complete = !status.joint && members.len() == self.machines.len();
+        let is_complete = !status.is_joint && members.len() == self.machines.len();
         is_complete
             && self.machines.iter().all(|machine| {
                 machine.running().is_some_and(|running| {
-                    let votes = self.plan.votes(machine.id);
+                    let is_voter = self.plan.is_voter(machine.id);
                     members.iter().any(|member| {
-                        let is_in_role = member.voter == votes && !member.catching_up;
+                        let is_in_role = member.voter == is_voter && !member.catching_up;
                         is_in_role && member.peer.id == running.node.peer().id
                     })
                 })
             })
     }
 
-    /// Returns whether the cluster is whole, and its membership is committed. A node that only its leader knows as a
-    /// voter does not count for any majority yet.
-    pub async fn is_settled(&self) -> bool {
-        let Some((_, leader)) = self.leader().filter(|_| self.is_whole()) else {
+    /// Returns whether the cluster has all its members, after waiting up to [`MEMBERSHIP_TIMEOUT`] for that membership
+    /// to commit. A voter whose addition is not committed cannot yet be relied on for a quorum.
+    pub async fn wait_for_full_membership(&self) -> bool {
+        let Some((_, leader)) = self.leader().filter(|_| self.has_all_members()) else {
             return false;
         };
         let last = leader.node.status().last_log.0;
-        let committed = leader.node.wait_applied(last, SETTLING).await;
-        committed.is_ok() && leader.life.is_alive() && self.is_whole()
+        let committed = leader.node.wait_applied(last, MEMBERSHIP_TIMEOUT).await;
+        committed.is_ok() && leader.process.is_alive() && self.has_all_members()
     }
 
-    /// Forms a cluster of all machines that vote, and the tables in it. The operator adds the read replicas.
-    async fn form(&self) {
-        // Drawn like everything else: frames with it are part of the trace.
+    /// Bootstraps a cluster from the voters and creates the workload's tables. The operator adds the read replicas
+    /// later.
+    async fn form_cluster(&self) {
+        // Derive the secret from the seed, because frames that contain it are hashed into the trace.
         let secret = SecretRecord {
             bytes: self.plan.seed.to_le_bytes().repeat(4),
         };
         let mut voters: Vec<Peer> = Vec::new();
         for machine in &self.machines {
-            let running = machine.until_running().await;
-            if self.plan.votes(machine.id) {
-                if let Err(error) = running.front.keep_secret(&secret) {
-                    self.fail(format!("keep the secret: {error}"));
+            let running = machine.wait_running().await;
+            if self.plan.is_voter(machine.id) {
+                if let Err(error) = running.front.store_secret(&secret) {
+                    self.fail(format!("could not store the cluster secret: {error}"));
                 }
                 voters.push(running.node.peer().clone());
             }
@@ -301,230 +311,249 @@ impl World {
             return;
         };
         if let Err(error) = first.node.initialize(voters).await {
-            self.fail(format!("initialize: {error}"));
+            self.fail(format!("could not initialize the cluster: {error}"));
         }
-        let mut schema = [workload::schema(), Base::default().rows()].concat();
-        if self.plan.workload == Workload::Oracle {
-            schema.extend(oracle::grammar::Grammar::prelude());
+        let mut schema = [
+            workload::schema_statements(),
+            IdBase::default().initial_row_statements(),
+        ]
+        .concat();
+        if self.plan.workload == SimWorkload::Oracle {
+            schema.extend(oracle::grammar::Grammar::setup_statements());
         }
-        let index = self.insist(schema).await;
-        self.formed_at.store(index, Ordering::Relaxed);
+        let index = self.write_until_success(schema).await;
+        self.schema_index.store(index, Ordering::Relaxed);
     }
 
-    /// The log index at which the tables are there.
-    pub fn formed_at(&self) -> u64 {
-        self.formed_at.load(Ordering::Relaxed)
+    /// Returns the log index at which the workload's tables were created, or 0 if the cluster has not formed yet.
+    pub fn schema_index(&self) -> u64 {
+        self.schema_index.load(Ordering::Relaxed)
     }
 
-    /// Writes at the leader until it is done; the statements must be harmless to repeat. Returns the index.
-    pub async fn insist(&self, statements: Vec<Statement>) -> u64 {
+    /// Retries a write on the leader until it succeeds, and returns its index. The statements must be safe to repeat.
+    pub async fn write_until_success(&self, statements: Vec<Statement>) -> u64 {
         loop {
             if let Some((_, leader)) = self.leader() {
-                let write = leader.node.stamp(statements.clone(), Kind::Execute, true);
+                let write = leader.node.stamp(statements.clone(), RequestKind::Execute, true);
                 let done = leader.node.write(write, Duration::from_secs(5)).await;
                 match done {
-                    Ok(reply) if reply.error.is_none() && leader.life.is_alive() => return reply.index,
-                    Ok(reply) => self.trace.line("ops", format_args!("not yet: {:?}", reply.error)),
-                    Err(error) => self.trace.line("ops", format_args!("not yet: {error}")),
+                    Ok(reply) if reply.error.is_none() && leader.process.is_alive() => return reply.index,
+                    Ok(reply) => self
+                        .trace
+                        .record_line("ops", format_args!("write failed, retrying: {:?}", reply.error)),
+                    Err(error) => self
+                        .trace
+                        .record_line("ops", format_args!("write failed, retrying: {error}")),
                 }
             }
-            sleep(Duration::from_millis(LOOK_MS)).await;
+            sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
         }
     }
 
-    /// Clients work while everything goes wrong; answers who may still wait for what it has begun, and who follows the row
-    /// changes.
-    async fn chaos(self: &Arc<World>) -> (JoinHandle<()>, Consumer) {
-        self.trace.line("sim", format_args!("chaos for {:?}", self.plan.chaos));
-        self.chaotic_since.store(self.trace.now_us(), Ordering::Relaxed);
-        self.is_chaotic.store(true, Ordering::Relaxed);
+    /// Runs the clients and the nemesis for the fault phase. Returns the administrator's task, which may still have an
+    /// operation in progress, and the change feed consumer.
+    async fn run_fault_phase(self: &Arc<World>) -> (JoinHandle<()>, FeedConsumer) {
+        self.trace.record_line(
+            "sim",
+            format_args!("fault phase starts and lasts {:?}", self.plan.fault_phase),
+        );
+        self.fault_phase_start_us.store(self.trace.now_us(), Ordering::Relaxed);
+        self.is_fault_phase.store(true, Ordering::Relaxed);
         let mut tasks = Vec::new();
         for id in 1..=self.plan.clients {
             let world = self.clone();
             tasks.push(match self.plan.workload {
-                Workload::Mixed => tokio::spawn(Client::new(world, id).run()),
-                Workload::Oracle => tokio::spawn(oracle::client::Client::new(world, id).run()),
+                SimWorkload::Mixed => tokio::spawn(SimClient::new(world, id).run()),
+                SimWorkload::Oracle => tokio::spawn(oracle::client::OracleClient::new(world, id).run()),
             });
         }
         let nemesis = tokio::spawn(Nemesis::new(self.clone()).run());
         let administrator = tokio::spawn(Administrator::new(self.clone()).run());
-        let consumer = tokio::spawn(Consumer::new(self.clone()).run());
-        let looking = [
-            tokio::spawn(operate(self.clone())),
-            tokio::spawn(audit(self.clone())),
+        let consumer = tokio::spawn(FeedConsumer::new(self.clone()).run());
+        let monitors = [
+            tokio::spawn(run_operator(self.clone())),
+            tokio::spawn(run_auditor(self.clone())),
             tokio::spawn(archive::run(self.clone())),
         ];
-        sleep(self.plan.chaos).await;
-        self.is_chaotic.store(false, Ordering::Relaxed);
+        sleep(self.plan.fault_phase).await;
+        self.is_fault_phase.store(false, Ordering::Relaxed);
         nemesis.abort();
         for client in tasks {
-            if timeout(RECOVERY, client).await.is_err() {
-                self.fail("a client waits for ever".to_owned());
+            if timeout(RECOVERY_TIMEOUT, client).await.is_err() {
+                self.fail("a client did not finish after the fault phase".to_owned());
             }
         }
-        for task in looking {
+        for task in monitors {
             task.abort();
         }
         let consumer = consumer.await;
         let consumer = consumer.unwrap_or_else(|_| {
-            self.fail("the consumer was cut short".to_owned());
-            Consumer::new(self.clone())
+            self.fail("the change feed consumer task failed".to_owned());
+            FeedConsumer::new(self.clone())
         });
         (administrator, consumer)
     }
 
-    /// Heals everything, waits until all nodes hold the same, and compares. Returns whether all came so far.
-    async fn peace(self: &Arc<World>, administrator: JoinHandle<()>) -> bool {
-        self.trace.line("sim", "peace");
-        for from in 0..MACHINES {
-            for to in 0..MACHINES {
-                self.network.change(from, to, |route| *route = Route::default());
+    /// Heals all faults, waits for the nodes to converge, and runs the checkers. Returns whether every node's content
+    /// could be checked.
+    async fn heal_and_check(self: &Arc<World>, administrator: JoinHandle<()>) -> bool {
+        self.trace.record_line("sim", "healing all faults");
+        for from in 0..MACHINE_COUNT {
+            for to in 0..MACHINE_COUNT {
+                self.network.update_route(from, to, |route| *route = Route::default());
             }
         }
-        self.poison.mend();
-        self.disarm().await;
+        self.poison.disarm();
+        self.restart_all().await;
         for machine in &self.machines {
-            machine.bring_back();
+            machine.stop_diverging();
         }
-        let operator = tokio::spawn(operate(self.clone()));
-        let whole = timeout(RECOVERY, async {
-            while !self.is_whole() {
-                sleep(Duration::from_millis(LOOK_MS)).await;
+        let operator = tokio::spawn(run_operator(self.clone()));
+        let progress = timeout(RECOVERY_TIMEOUT, async {
+            while !self.has_all_members() {
+                sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
             }
             if administrator.await.is_err() {
-                self.fail("the administrator was cut short".to_owned());
+                self.fail("the administrator task failed".to_owned());
             }
-            self.check_time().await;
-            self.insist(vec![touch()]).await
+            self.check_write_timestamp().await;
+            self.write_until_success(vec![make_filler_write()]).await
         });
-        let whole = whole.await;
-        let agreed = match &whole {
-            Ok(index) if !self.plan.is_mended => Some(*index),
-            Ok(_) => timeout(RECOVERY, self.agree()).await.ok(),
+        let progress = progress.await;
+        let converged = match &progress {
+            Ok(index) if !self.plan.has_all_safeguards => Some(*index),
+            Ok(_) => timeout(RECOVERY_TIMEOUT, self.wait_for_convergence()).await.ok(),
             Err(_) => None,
         };
         operator.abort();
-        let Some(index) = agreed else {
-            let what = if whole.is_ok() {
+        let Some(index) = converged else {
+            let what = if progress.is_ok() {
                 "replicas still differ"
             } else {
-                "no progress"
+                "the cluster still accepts no writes or lacks members"
             };
             self.fail(format!(
-                "{what} {RECOVERY:?} after everything was healed: {}",
-                self.picture()
+                "{what} {RECOVERY_TIMEOUT:?} after all faults were healed: {}",
+                self.describe_nodes()
             ));
             return false;
         };
-        let mut holdings = Vec::new();
+        let mut contents = Vec::new();
         for machine in &self.machines {
-            holdings.extend(self.hold(machine, index).await);
+            contents.extend(self.wait_for_final_content(machine, index).await);
         }
-        if holdings.len() == self.machines.len() {
-            let is_passed_on = self.is_passed_on.load(Ordering::Relaxed);
-            let of_all = if is_passed_on {
-                checker::check_equal
+        if contents.len() == self.machines.len() {
+            let is_all_corrupt = self.is_all_corrupt.load(Ordering::Relaxed);
+            let check = if is_all_corrupt {
+                checker::check_convergence
             } else {
-                checker::check
+                checker::check_history
             };
-            for violation in of_all(&self.history.content(), &holdings) {
+            for violation in check(&self.history.snapshot(), &contents) {
                 self.fail(violation);
             }
-            if self.plan.workload == Workload::Oracle {
+            if self.plan.workload == SimWorkload::Oracle {
                 for violation in self.oracle.check(self.plan.foreign_keys, &self.counts) {
                     self.fail(violation);
                 }
             }
         }
-        holdings.len() == self.machines.len()
+        contents.len() == self.machines.len()
     }
 
-    /// Has all nodes verify what they hold until they say the same of it, and none is in quarantine; then writes once more.
-    async fn agree(&self) -> u64 {
+    /// Repeats verification until all nodes report the same content hash and none is in quarantine. Then commits one
+    /// more write and returns its log index.
+    async fn wait_for_convergence(&self) -> u64 {
         loop {
             if let Some((_, leader)) = self.leader()
                 && let Ok(reply) = leader.node.verify(Duration::from_secs(5)).await
             {
-                sleep(Duration::from_millis(3 * self.plan.compare_ms + LOOK_MS)).await;
-                self.inspect();
+                sleep(Duration::from_millis(
+                    3 * self.plan.compare_interval_ms + POLL_INTERVAL_MS,
+                ))
+                .await;
+                self.inspect_nodes();
                 let running = self.machines.iter().filter_map(Machine::running);
                 let found = running.map(|running| {
                     let DatabaseHealth {
                         quarantine, content, ..
-                    } = running.node.status().soundness;
+                    } = running.node.status().health;
                     content.filter(|mark| quarantine.is_none() && mark.index >= reply.index)
                 });
                 let found: Vec<_> = found.collect();
                 let is_same = found.windows(2).all(|pair| pair[0].is_some() && pair[0] == pair[1]);
-                if found.len() == MACHINES && is_same {
-                    return self.insist(vec![touch()]).await;
+                if found.len() == MACHINE_COUNT && is_same {
+                    return self.write_until_success(vec![make_filler_write()]).await;
                 }
-                self.decide();
+                self.resolve_hash_tie();
             }
-            sleep(Duration::from_millis(LOOK_MS)).await;
+            sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
         }
     }
 
-    /// Takes back faults that wait for their moment: every process starts anew, for the last time.
-    async fn disarm(&self) {
+    /// Restarts every process one last time, which clears the faults that are still scheduled.
+    async fn restart_all(&self) {
         for machine in &self.machines {
-            let Ok(running) = timeout(RECOVERY, machine.until_running()).await else {
-                self.fail(format!("{} does not come up", machine.name));
+            let Ok(running) = timeout(RECOVERY_TIMEOUT, machine.wait_running()).await else {
+                self.fail(format!("{} did not restart in time", machine.name));
                 return;
             };
-            running.life.die(crate::life::Death::Kill);
-            // Its supervisor takes it down in its own time.
-            sleep(Duration::from_millis(LOOK_MS)).await;
+            running.process.crash_now(crate::process::CrashKind::Kill);
+            // Give the supervisor time to notice the crash.
+            sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
         }
     }
 
     /// Returns the content of `machine`'s database once the machine has applied `index`.
-    async fn hold(&self, machine: &Machine, index: u64) -> Option<Holding> {
-        let Ok(running) = timeout(RECOVERY, machine.until_running()).await else {
-            self.fail(format!("{} does not come up", machine.name));
+    async fn wait_for_final_content(&self, machine: &Machine, index: u64) -> Option<FinalState> {
+        let Ok(running) = timeout(RECOVERY_TIMEOUT, machine.wait_running()).await else {
+            self.fail(format!("{} did not restart in time", machine.name));
             return None;
         };
-        if let Err(error) = running.node.wait_applied(index, RECOVERY).await {
+        if let Err(error) = running.node.wait_applied(index, RECOVERY_TIMEOUT).await {
             self.fail(format!(
-                "{} does not catch up: {error}: {}",
+                "{} did not catch up: {error}: {}",
                 machine.name,
-                self.picture()
+                self.describe_nodes()
             ));
             return None;
         }
-        if self.plan.workload == Workload::Oracle {
-            match oracle::client::sight(&running) {
-                Ok(Some(sight)) => self.oracle.sight(sight),
-                Ok(None) => self.fail(format!("{} has applied nothing", machine.name)),
-                Err(error) => self.fail(format!("{} cannot be seen: {error}", machine.name)),
+        if self.plan.workload == SimWorkload::Oracle {
+            match oracle::client::sample_contents(&running) {
+                Ok(Some(sample)) => self.oracle.record_sample(sample),
+                Ok(None) => self.fail(format!("{} has not applied any entry", machine.name)),
+                Err(error) => self.fail(format!("could not sample the content of {}: {error}", machine.name)),
             }
         }
         let hash = match running.node.content_hash().await {
             Ok(hash) => hash,
             Err(error) => {
-                self.fail(format!("{} has no content hash: {error}", machine.name));
+                self.fail(format!(
+                    "could not compute the content hash of {}: {error}",
+                    machine.name
+                ));
                 return None;
             }
         };
-        match sql::holding(&running.node, &machine.name, hash.hash) {
-            Ok(holding) => Some(holding),
+        match sql::read_content(&running.node, &machine.name, hash.hash) {
+            Ok(content) => Some(content),
             Err(error) => {
-                self.fail(format!("{} cannot be read: {error}", machine.name));
+                self.fail(format!("could not read the content of {}: {error}", machine.name));
                 None
             }
         }
     }
 
-    /// Returns a description of the state of all nodes, for a message.
-    fn picture(&self) -> String {
+    /// Describes the state of all nodes, for a failure message.
+    fn describe_nodes(&self) -> String {
         let describe = |machine: &Machine| match machine.running() {
             None => format!("{} down", machine.name),
             Some(running) => {
                 let status = running.node.status();
-                let members: Vec<String> = status.members.iter().map(|m| machine::label(&m.peer)).collect();
+                let members: Vec<String> = status.members.iter().map(|m| machine::peer_label(&m.peer)).collect();
                 format!(
                     "{} {:?} term {} last {:?} committed {} applied {} purged {} members {members:?}",
-                    machine::label(&status.peer),
+                    machine::peer_label(&status.peer),
                     status.role,
                     status.term,
                     status.last_log,
@@ -537,86 +566,91 @@ impl World {
         self.machines.iter().map(describe).collect::<Vec<_>>().join("; ")
     }
 
-    /// Last counts, from the nodes that are there in the end.
-    fn tally(&self) {
+    /// Adds the final statistics to the event counts.
+    fn record_final_counts(&self) {
         for machine in &self.machines {
             if let Some(running) = machine.running() {
-                self.counts.raise("terms", running.node.status().term);
+                self.counts.record_max("terms", running.node.status().term);
             }
         }
         let (frames, breaks) = self.network.counts();
         self.counts.add_many("frames", frames);
         self.counts.add_many("broken streams", breaks);
         self.counts
-            .add_many("megabytes written", self.allowance.written() >> 20);
+            .add_many("megabytes written", self.write_budget.written() >> 20);
     }
 }
 
-/// A write that changes nothing that anybody counts.
-pub fn touch() -> Statement {
+/// Returns a write that does not affect anything that the checkers count.
+pub fn make_filler_write() -> Statement {
     Statement::new("INSERT INTO bulk(data) VALUES(zeroblob(1))")
 }
 
-/// The operator: adds to the cluster whoever runs and is not in it, and counts what nodes did.
-async fn operate(world: Arc<World>) {
+/// The simulated operator: adds every running node that is not a member, and retries blocked entries.
+async fn run_operator(world: Arc<World>) {
     loop {
-        sleep(Duration::from_millis(LOOK_MS)).await;
-        poison::retry(&world);
+        sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
+        poison::retry_blocked_entry(&world);
         let Some((_, leader)) = world.leader() else { continue };
         let members = leader.node.members();
         for machine in &world.machines {
             let Some(running) = machine.running() else { continue };
             let peer = running.node.peer().clone();
-            let is_leaving = world.is_chaotic() && machine.is_retiring();
+            let is_leaving = world.is_fault_phase() && machine.is_retiring();
             if is_leaving || members.iter().any(|member| member.peer.id == peer.id) {
                 continue;
             }
-            // What the answer to a join tells; a join itself would resolve names, which mean nothing here.
-            let kept = leader.front.secret().map(|secret| running.front.keep_secret(&secret));
-            if let Some(Err(error)) = kept {
-                world.trace.line("ops", format_args!("secret not kept: {error}"));
+            // Copy the secret, as a join response would. A real join would try to resolve the simulated host names.
+            let stored = leader.front.secret().map(|secret| running.front.store_secret(&secret));
+            if let Some(Err(error)) = stored {
+                world
+                    .trace
+                    .record_line("ops", format_args!("could not store the cluster secret: {error}"));
                 continue;
             }
             let added = timeout(
                 Duration::from_secs(5),
-                leader.node.add(peer.clone(), world.plan.votes(machine.id)),
+                leader.node.add_member(peer.clone(), world.plan.is_voter(machine.id)),
             )
             .await;
-            let told = match added {
+            let summary = match added {
                 Ok(Ok(joined)) => format!("{joined:?}"),
                 Ok(Err(error)) => error.to_string(),
-                Err(_) => "no answer".to_owned(),
+                Err(_) => "timed out".to_owned(),
             };
             world
                 .trace
-                .line("ops", format_args!("add {}: {told}", machine::label(&peer)));
+                .record_line("ops", format_args!("add {}: {summary}", machine::peer_label(&peer)));
         }
     }
 }
 
-/// The auditor: asks nodes for their content hash now and then, and counts what they did.
-async fn audit(world: Arc<World>) {
-    let mut looks = 0;
+/// The auditor: periodically inspects the nodes, samples their content hashes and counts their snapshots.
+async fn run_auditor(world: Arc<World>) {
+    let mut polls = 0;
     loop {
-        sleep(Duration::from_millis(LOOK_MS)).await;
-        world.inspect();
-        looks += 1;
-        // What hardly changes need not be hashed again and again.
-        let is_hashing = looks % LULL_LOOKS == 0 || world.plan.weather.is_stormy(world.chaotic_for());
+        sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
+        world.inspect_nodes();
+        polls += 1;
+        // Content changes little in a quiet period, so hash it less often.
+        let is_hashing =
+            polls % QUIET_POLLS_PER_HASH == 0 || world.plan.bursts.is_in_burst(world.fault_phase_elapsed());
         for machine in &world.machines {
             let Some(running) = machine.running() else { continue };
             let status = running.node.status();
-            world.counts.raise("snapshots of one process", status.snapshots);
-            world.counts.raise("restores of one process", status.restores);
-            if machine.is_wrong() || !is_hashing {
+            world.counts.record_max("max snapshots per process", status.snapshots);
+            world
+                .counts
+                .record_max("max snapshot restores per process", status.restores);
+            if machine.is_suspect() || !is_hashing {
                 continue;
             }
             if let Ok(hash) = running.node.content_hash().await
-                && running.life.is_alive()
+                && running.process.is_alive()
             {
                 world.counts.add("content hashes");
-                let node = running.life.name.clone();
-                world.history.sample(Sample {
+                let node = running.process.name.clone();
+                world.history.record_sample(HashSample {
                     node,
                     index: hash.index,
                     hash: hash.hash,

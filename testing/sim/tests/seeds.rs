@@ -1,66 +1,71 @@
-//! Tests the simulator as a whole: it repeats itself, production code passes, and a missing guard is noticed.
+//! End-to-end tests of the simulator: runs are deterministic, production code passes, and mutations are detected.
 
 use std::process::{Command, Output};
 
-#[expect(clippy::unwrap_used, reason = "a simulator that does not start fails the test")]
-fn simulate(words: &[&str]) -> Output {
+#[expect(clippy::unwrap_used, reason = "the test should fail if the simulator cannot start")]
+fn run_simulator(args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_quorlite-sim"))
-        .args(words)
+        .args(args)
         .output()
         .unwrap()
 }
 
-fn text(output: &Output) -> String {
+fn stdout_text(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// Checks that one of `seeds` fails without the guard, and that the failure contains one of `words`.
-fn is_caught(mutation: &str, seeds: &str, words: &[&str]) {
-    let output = simulate(&["--seeds", seeds, "--mutate", mutation, "--first", "--jobs", "2"]);
-    let text = text(&output);
+/// Asserts that one of `seeds` fails under `mutation`, with a message that contains one of `fragments`.
+fn assert_detected(mutation: &str, seeds: &str, fragments: &[&str]) {
+    let output = run_simulator(&["--seeds", seeds, "--mutate", mutation, "--first", "--jobs", "2"]);
+    let text = stdout_text(&output);
     assert_eq!(output.status.code(), Some(1), "{text}");
     let failure = text.lines().find(|line| line.contains(" FAILED: ")).unwrap_or_default();
-    assert!(words.iter().any(|word| failure.contains(word)), "{failure}");
+    assert!(fragments.iter().any(|word| failure.contains(word)), "{failure}");
 }
 
 #[test]
-fn seeds_are_clean_and_one_seed_gives_one_trace() {
-    let output = simulate(&["--seeds", "11..15", "--twice"]);
-    assert!(output.status.success(), "{}", text(&output));
+fn seeds_pass_and_are_deterministic() {
+    let output = run_simulator(&["--seeds", "11..15", "--twice"]);
+    assert!(output.status.success(), "{}", stdout_text(&output));
     assert!(
-        text(&output).contains("seeds 11..15: 4 ok, 0 failed"),
+        stdout_text(&output).contains("seeds 11..15: 4 ok, 0 failed"),
         "{}",
-        text(&output)
+        stdout_text(&output)
     );
 }
 
 #[test]
-fn a_log_that_is_not_flushed_is_found() {
-    is_caught("no-log-flush", "1..30", &["does not start", "lost"]);
+fn detects_a_missing_log_fsync() {
+    assert_detected("no-log-flush", "1..30", &["does not start", "lost"]);
 }
 
 #[test]
-fn an_acknowledgement_before_the_majority_is_found() {
-    is_caught(
+fn detects_an_acknowledgment_before_quorum() {
+    assert_detected(
         "ack-before-majority",
         "1..30",
-        &["lost", "missed", "was answered", "has no order"],
+        &[
+            "lost",
+            "missed",
+            "but a retry with the same key returned",
+            "is not linearizable",
+        ],
     );
 }
 
 #[test]
-fn a_purge_before_sqlite_is_durable_is_found() {
-    is_caught("purge-before-durable", "1..30", &["a log that starts after entry"]);
+fn detects_a_purge_before_sqlite_is_durable() {
+    assert_detected("purge-before-durable", "1..30", &["a log that starts after entry"]);
 }
 
 #[test]
-fn an_entry_that_is_applied_twice_is_found() {
-    is_caught("apply-twice", "1..30", &["2 times", "differ"]);
+fn detects_an_entry_applied_twice() {
+    assert_detected("apply-twice", "1..30", &["2 times", "differ"]);
 }
 
 #[test]
-fn a_lost_vote_is_found() {
-    is_caught(
+fn detects_a_lost_vote() {
+    assert_detected(
         "lose-vote",
         "1..150",
         &["lost", "differ", "stopped by itself", "does not start"],
@@ -68,8 +73,8 @@ fn a_lost_vote_is_found() {
 }
 
 #[test]
-fn old_pages_over_new_ones_are_found() {
-    is_caught(
+fn detects_stale_pages_from_a_truncated_wal() {
+    assert_detected(
         "no-wal-floor",
         "1..40",
         &[
@@ -77,25 +82,25 @@ fn old_pages_over_new_ones_are_found() {
             "missed",
             "lost",
             "malformed",
-            "rows say",
-            // A write whose key is on a page that came back old.
+            "rows imply",
+            // The write's idempotency key was on a page that reverted to an old version.
             "2 times",
-            "not made by Quorlite",
+            "not created by Quorlite",
         ],
     );
 }
 
 #[test]
-fn row_changes_that_were_undone_are_found() {
-    is_caught(
-        "keep-undone-changes",
+fn detects_rolled_back_changes_in_the_feed() {
+    assert_detected(
+        "keep-rolled-back-changes",
         "1..30",
-        &["the row changes of", "a copy that follows"],
+        &["the row changes of", "the mirror built from the change feed"],
     );
 }
 
 #[test]
-fn every_other_missing_guard_is_found() {
+fn detects_the_remaining_mutations() {
     let others = [
         "no-sqlite-sync",
         "read-without-index",
@@ -112,37 +117,37 @@ fn every_other_missing_guard_is_found() {
         "no-result-comparison",
     ];
     for mutation in others {
-        is_caught(mutation, "1..60", &[""]);
+        assert_detected(mutation, "1..60", &[""]);
     }
-    // None of the seeds before these finds them.
-    is_caught("ignore-forward-key", "7..60", &[""]);
-    is_caught("no-load-flush", "107..150", &[""]);
+    // These ranges start later, because the earlier seeds do not detect these mutations.
+    assert_detected("ignore-forward-key", "7..60", &[""]);
+    assert_detected("no-load-flush", "107..150", &[""]);
 }
 
 #[test]
-fn plain_sqlite_says_the_same_and_one_seed_gives_one_trace() {
-    let output = simulate(&["--seeds", "2..5", "--oracle", "--twice"]);
-    assert!(output.status.success(), "{}", text(&output));
+fn oracle_seeds_pass_and_are_deterministic() {
+    let output = run_simulator(&["--seeds", "2..5", "--oracle", "--twice"]);
+    assert!(output.status.success(), "{}", stdout_text(&output));
     assert!(
-        text(&output).contains("seeds 2..5: 3 ok, 0 failed"),
+        stdout_text(&output).contains("seeds 2..5: 3 ok, 0 failed"),
         "{}",
-        text(&output)
+        stdout_text(&output)
     );
 }
 
 #[test]
-fn plain_sqlite_sees_what_is_missing() {
+fn oracle_detects_mutations() {
     for mutation in ["local-random", "local-clock", "no-savepoint", "deferred-foreign-key"] {
-        let output = simulate(&["--oracle", "--seeds", "2..20", "--mutate", mutation, "--first"]);
-        let text = text(&output);
+        let output = run_simulator(&["--oracle", "--seeds", "2..20", "--mutate", mutation, "--first"]);
+        let text = stdout_text(&output);
         assert_eq!(output.status.code(), Some(1), "{mutation}: {text}");
         assert!(text.contains("differs from plain SQLite"), "{mutation}: {text}");
     }
 }
 
 #[test]
-fn an_unknown_word_is_refused() {
-    let output = simulate(&["--sed", "1"]);
+fn rejects_an_unknown_argument() {
+    let output = run_simulator(&["--sed", "1"]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("--sed is not known"));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("unknown argument --sed"));
 }

@@ -1,12 +1,12 @@
-// Drizzle, with values in its own templates.
+// Drizzle, with parameters bound through its `sql` templates.
 
 const { sql } = require('drizzle-orm')
 const { drizzle } = require('drizzle-orm/libsql')
 
-// Returns a text with `?` as one of Drizzle's templates.
+// Converts a statement with `?` placeholders to a Drizzle template.
 function template (text, args) {
   const parts = text.split('?').map((part) => sql.raw(part))
-  return sql.join(parts.flatMap((part, place) => place < args.length ? [part, sql`${args[place]}`] : [part]))
+  return sql.join(parts.flatMap((part, index) => index < args.length ? [part, sql`${args[index]}`] : [part]))
 }
 
 module.exports = {

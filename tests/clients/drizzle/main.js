@@ -1,4 +1,4 @@
-// Drizzle: schema by drizzle-kit, pushed or migrated, queries, batches, nested transactions.
+// Tests Drizzle: drizzle-kit push and migrate, queries, batches and nested transactions.
 
 const assert = require('node:assert/strict')
 const { execFileSync } = require('node:child_process')
@@ -11,13 +11,13 @@ const { migrate } = require('drizzle-orm/libsql/migrator')
 const { one, run, three, token } = require('../cluster_link')
 const { posts, users } = require('./schema')
 
-// Runs drizzle-kit with a configuration of its own, in `folder`.
-function kit (folder, url, ...words) {
+// Runs drizzle-kit in `directory` with a generated configuration.
+function kit (directory, url, ...args) {
   const dbCredentials = { url, authToken: token }
   const config = { dialect: 'turso', schema: path.join(__dirname, 'schema.js'), out: './migrations', dbCredentials }
-  fs.writeFileSync(path.join(folder, 'drizzle.config.json'), JSON.stringify(config))
+  fs.writeFileSync(path.join(directory, 'drizzle.config.json'), JSON.stringify(config))
   const program = path.join(process.env.NODE_PATH, 'drizzle-kit', 'bin.cjs')
-  return execFileSync(process.execPath, [program, ...words], { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'] })
+  return execFileSync(process.execPath, [program, ...args], { cwd: directory, stdio: ['ignore', 'pipe', 'pipe'] })
 }
 
 async function queries (db) {
@@ -50,20 +50,20 @@ async function transactions (db) {
 }
 
 run(async () => {
-  const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'drizzle-'))
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'drizzle-'))
   try {
     const connect = (url) => drizzle({ connection: { url, authToken: token } })
-    kit(folder, one, 'push', '--force')
-    kit(folder, one, 'push', '--force')
-    kit(folder, three[1], 'generate')
-    kit(folder, three[1], 'migrate')
-    await migrate(connect(three[1]), { migrationsFolder: path.join(folder, 'migrations') })
+    kit(directory, one, 'push', '--force')
+    kit(directory, one, 'push', '--force')
+    kit(directory, three[1], 'generate')
+    kit(directory, three[1], 'migrate')
+    await migrate(connect(three[1]), { migrationsFolder: path.join(directory, 'migrations') })
     for (const url of [one, three[1]]) {
       const db = connect(url)
       await queries(db)
       await transactions(db)
     }
   } finally {
-    fs.rmSync(folder, { recursive: true })
+    fs.rmSync(directory, { recursive: true })
   }
 })

@@ -1,4 +1,4 @@
-// The tables of the program, for Drizzle and its tools.
+// The test schema, shared by Drizzle and drizzle-kit.
 
 const { integer, sqliteTable, text } = require('drizzle-orm/sqlite-core')
 

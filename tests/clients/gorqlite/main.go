@@ -1,4 +1,5 @@
-// gorqlite and its database/sql driver: discovery, every value, batches, the unified endpoint, errors, a failover.
+// Tests gorqlite and its database/sql driver: discovery, value types, batches, the unified endpoint, errors and
+// failover.
 package main
 
 import (
@@ -18,7 +19,7 @@ import (
 
 const text = "it's \"quoted\" ünïcödé 😀 <b>&amp;</b>"
 
-// base is what stands before an address: http or https, and where nodes have users a name and a password.
+// base is the URL prefix: the scheme, and the credentials if authentication is enabled.
 var base = cmp.Or(os.Getenv("QUORLITE_SCHEME"), "http") + "://" + user()
 
 func user() string {
@@ -28,10 +29,10 @@ func user() string {
 	return ""
 }
 
-// check ends the program unless what holds.
-func check(holds bool, what string, arguments ...any) {
-	if !holds {
-		fmt.Fprintf(os.Stderr, what+"\n", arguments...)
+// check prints a message and exits unless condition is true.
+func check(condition bool, format string, arguments ...any) {
+	if !condition {
+		fmt.Fprintf(os.Stderr, format+"\n", arguments...)
 		os.Exit(1)
 	}
 }
@@ -75,9 +76,9 @@ func values(conn *gorqlite.Connection) {
 func batches(conn *gorqlite.Connection) {
 	must(conn.Write([]string{"CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)", "INSERT INTO t(name) VALUES('Ada')"}))
 	results, err := conn.Write([]string{"INSERT INTO t(id) VALUES(5)", "INSERT INTO t(id) VALUES(1)", "INSERT INTO t(id) VALUES(6)"})
-	check(err != nil && len(results) == 2, "a batch with a fault: %v, %d results", err, len(results))
-	var fault *gorqlite.StatementError
-	check(errors.As(err, &fault) && fault.Message == "UNIQUE constraint failed: t.id", "fault %v", err)
+	check(err != nil && len(results) == 2, "a batch with an error: %v, %d results", err, len(results))
+	var statementError *gorqlite.StatementError
+	check(errors.As(err, &statementError) && statementError.Message == "UNIQUE constraint failed: t.id", "statement error %v", err)
 	count := must(conn.QueryOne("SELECT count(*) FROM t"))
 	var n int64
 	count.Next()
@@ -100,7 +101,7 @@ func levels(conn *gorqlite.Connection) {
 	check(conn.SetConsistencyLevel(gorqlite.ConsistencyLevelWeak) == nil, "level weak")
 }
 
-func faults(conn *gorqlite.Connection) {
+func statementErrors(conn *gorqlite.Connection) {
 	_, err := conn.QueryOne("SELECT * FROM nowhere")
 	check(err != nil && strings.Contains(err.Error(), "no such table: nowhere"), "read %v", err)
 	_, err = conn.WriteOne("INSERT INTO nowhere VALUES(1)")
@@ -130,11 +131,11 @@ func driver(url string) {
 	check(err != nil && strings.Contains(err.Error(), "UNIQUE constraint failed: d.id"), "driver %v", err)
 }
 
-// killLeader has the leader killed with -9; it returns once the other two have a new one.
+// killLeader makes the runner kill the leader with SIGKILL. It returns when the other two nodes have elected a new one.
 func killLeader() {
 	fmt.Println("kill leader")
-	answer := must(bufio.NewReader(os.Stdin).ReadString('\n'))
-	check(strings.TrimSpace(answer) == "killed", "answer %q", answer)
+	response := must(bufio.NewReader(os.Stdin).ReadString('\n'))
+	check(strings.TrimSpace(response) == "killed", "response %q", response)
 }
 
 func failover(three []string) {
@@ -158,7 +159,7 @@ func main() {
 		values(conn)
 		batches(conn)
 		levels(conn)
-		faults(conn)
+		statementErrors(conn)
 		driver(url)
 		conn.Close()
 	}

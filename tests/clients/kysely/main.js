@@ -1,4 +1,4 @@
-// Kysely: schema, queries, a transaction, and what it finds out about the tables.
+// Tests Kysely: schema changes, queries, transactions and introspection.
 
 const assert = require('node:assert/strict')
 const { LibsqlDialect } = require('@libsql/kysely-libsql')

@@ -1,5 +1,6 @@
-// Runs the commands of checklist.py on a connection of libSQL's driver for Go's database/sql: client-libsql-go NAME URL, where
-// NAME is http or websocket.
+// Runs the commands of checklist.py on a connection of libSQL's database/sql driver.
+//
+// usage: client-libsql-go http|websocket URL
 package main
 
 import (
@@ -29,12 +30,12 @@ func must(err error) {
 }
 
 func decode(value map[string]any) any {
-	if digits, is := value["integer"]; is {
+	if digits, ok := value["integer"]; ok {
 		integer, err := strconv.ParseInt(digits.(string), 10, 64)
 		must(err)
 		return integer
 	}
-	if digits, is := value["blob"]; is {
+	if digits, ok := value["blob"]; ok {
 		bytes, err := hex.DecodeString(digits.(string))
 		must(err)
 		return bytes
@@ -59,16 +60,16 @@ func encode(value any) any {
 	return nil
 }
 
-// A connection that is held, and its transaction.
-type held struct {
+// session is a dedicated connection and its open transaction, if any.
+type session struct {
 	conn *sql.Conn
 	tx   *sql.Tx
 }
 
-func (held *held) run(text string, args []any) (rows [][]any, err error) {
-	query := held.conn.QueryContext
-	if held.tx != nil {
-		query = held.tx.QueryContext
+func (session *session) run(text string, args []any) (rows [][]any, err error) {
+	query := session.conn.QueryContext
+	if session.tx != nil {
+		query = session.tx.QueryContext
 	}
 	found, err := query(context.Background(), text, args...)
 	if err != nil {
@@ -81,11 +82,11 @@ func (held *held) run(text string, args []any) (rows [][]any, err error) {
 	}
 	rows = [][]any{}
 	for found.Next() {
-		row, places := make([]any, len(columns)), make([]any, len(columns))
+		row, pointers := make([]any, len(columns)), make([]any, len(columns))
 		for i := range row {
-			places[i] = &row[i]
+			pointers[i] = &row[i]
 		}
-		if err = found.Scan(places...); err != nil {
+		if err = found.Scan(pointers...); err != nil {
 			return nil, err
 		}
 		for i := range row {
@@ -96,25 +97,25 @@ func (held *held) run(text string, args []any) (rows [][]any, err error) {
 	return rows, found.Err()
 }
 
-func (held *held) answer(command command) (answer map[string]any, err error) {
-	answer = map[string]any{}
-	switch tx := held.tx; {
+func (session *session) handle(command command) (response map[string]any, err error) {
+	response = map[string]any{}
+	switch tx := session.tx; {
 	case command.Begin:
-		held.tx, err = held.conn.BeginTx(context.Background(), nil)
+		session.tx, err = session.conn.BeginTx(context.Background(), nil)
 	case command.Commit:
-		held.tx = nil
+		session.tx = nil
 		err = tx.Commit()
 	case command.Rollback:
-		held.tx = nil
+		session.tx = nil
 		err = tx.Rollback()
 	default:
 		args := make([]any, len(command.Args))
 		for i, value := range command.Args {
 			args[i] = decode(value)
 		}
-		answer["rows"], err = held.run(command.Run, args)
+		response["rows"], err = session.run(command.Run, args)
 	}
-	return answer, err
+	return response, err
 }
 
 func main() {
@@ -129,16 +130,16 @@ func main() {
 	must(err)
 	conn, err := db.Conn(context.Background())
 	must(err)
-	held := held{conn: conn}
+	session := session{conn: conn}
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {
 		var command command
 		must(json.Unmarshal(lines.Bytes(), &command))
-		answer, err := held.answer(command)
+		response, err := session.handle(command)
 		if err != nil {
-			answer = map[string]any{"error": err.Error()}
+			response = map[string]any{"error": err.Error()}
 		}
-		line, err := json.Marshal(answer)
+		line, err := json.Marshal(response)
 		must(err)
 		fmt.Println(string(line))
 	}

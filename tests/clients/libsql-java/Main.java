@@ -17,7 +17,7 @@ import java.util.HexFormat;
 import java.util.Map;
 import java.util.Properties;
 
-/** Runs the commands of checklist.py on a connection of DBeaver's driver for libSQL, which has no transactions: java Main.java jdbc URL. */
+/** Runs the commands of checklist.py on DBeaver's libSQL driver, which has no transactions: java Main.java jdbc URL. */
 class Main {
     static Object decode(JsonElement value) {
         if (value.isJsonNull()) return null;
@@ -31,7 +31,7 @@ class Main {
     static Object encode(Object value) {
         var typed = new JsonObject();
         if (value == null) return null;
-        // The driver returns a blob as it stands in the answer.
+        // The driver returns a blob as the raw JSON object from the response.
         if (value instanceof Map<?, ?> blob) typed.addProperty("blob", HexFormat.of().formatHex(Base64.getDecoder().decode((String) blob.get("base64"))));
         else if (value instanceof String text) typed.addProperty("text", text);
         else if (value instanceof Number number && number.doubleValue() != Math.rint(number.doubleValue())) typed.addProperty("real", number);
@@ -39,7 +39,7 @@ class Main {
         return typed;
     }
 
-    static JsonObject answer(Connection connection, JsonObject command) throws SQLException {
+    static JsonObject handle(Connection connection, JsonObject command) throws SQLException {
         var rows = new JsonArray();
         var text = new StringBuilder();
         var values = new ArrayList<Object>();
@@ -47,7 +47,7 @@ class Main {
         for (String part : command.get("run").getAsString().split("(?<=\\?)")) {
             var value = part.endsWith("?") ? decode(args.next()) : null;
             if (value instanceof byte[] bytes) {
-                // The driver sends no blobs: they stand in the text.
+                // The driver cannot bind blobs, so inline them as literals.
                 text.append(part, 0, part.length() - 1).append("x'").append(HexFormat.of().formatHex(bytes)).append("'");
                 continue;
             }
@@ -55,7 +55,7 @@ class Main {
             if (part.endsWith("?")) values.add(value);
         }
         try (PreparedStatement statement = connection.prepareStatement(text.toString())) {
-            for (int place = 0; place < values.size(); place++) statement.setObject(place + 1, values.get(place));
+            for (int index = 0; index < values.size(); index++) statement.setObject(index + 1, values.get(index));
             if (statement.execute()) {
                 ResultSet found = statement.getResultSet();
                 int columns = found.getMetaData().getColumnCount();
@@ -66,26 +66,26 @@ class Main {
                 }
             }
         }
-        var answer = new JsonObject();
-        answer.add("rows", rows);
-        return answer;
+        var response = new JsonObject();
+        response.add("rows", rows);
+        return response;
     }
 
-    public static void main(String[] words) throws Exception {
+    public static void main(String[] args) throws Exception {
         var properties = new Properties();
         var token = System.getenv("QUORLITE_TOKEN");
         if (token != null) properties.put("password", token);
-        var connection = DriverManager.getConnection("jdbc:dbeaver:libsql:" + words[1], properties);
+        var connection = DriverManager.getConnection("jdbc:dbeaver:libsql:" + args[1], properties);
         var lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line; (line = lines.readLine()) != null; ) {
-            JsonObject answer;
+            JsonObject response;
             try {
-                answer = answer(connection, JsonParser.parseString(line).getAsJsonObject());
+                response = handle(connection, JsonParser.parseString(line).getAsJsonObject());
             } catch (SQLException error) {
-                answer = new JsonObject();
-                answer.addProperty("error", error.getMessage());
+                response = new JsonObject();
+                response.addProperty("error", error.getMessage());
             }
-            System.out.println(new Gson().newBuilder().serializeNulls().create().toJson(answer));
+            System.out.println(new Gson().newBuilder().serializeNulls().create().toJson(response));
         }
     }
 }

@@ -1,4 +1,4 @@
-// libSQL's client as its documentation shows it: values, parameters, batches, migrations, errors.
+// Tests libSQL's client as documented: values, parameters, batches, migrations and errors.
 
 const assert = require('node:assert/strict')
 const { createClient } = require('@libsql/client')
@@ -56,7 +56,7 @@ async function migrations (client) {
     'CREATE TABLE child (id INTEGER PRIMARY KEY, parent INTEGER REFERENCES parent ON DELETE CASCADE)',
     'INSERT INTO child VALUES(1, 7)',
   ])
-  // Foreign keys were off for the migration alone.
+  // Foreign keys were disabled only during the migration.
   await assert.rejects(client.execute('INSERT INTO child VALUES(2, 8)'), /FOREIGN KEY/)
   await client.batch(['INSERT INTO parent VALUES(7)', 'DELETE FROM parent WHERE id = 7'])
   assert.equal((await client.execute('SELECT count(*) AS n FROM child')).rows[0].n, 0)

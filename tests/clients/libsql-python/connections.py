@@ -2,33 +2,33 @@
 
 
 class DatabaseApi:
-    """A connection as Python's database API has it: a write begins a transaction by itself."""
+    """A DB-API connection, on which a write implicitly begins a transaction."""
 
     def __init__(self, connection):
         self.connection = connection
-        self.is_within = False
+        self.in_transaction = False
 
     def run(self, sql, args):
         try:
             cursor = self.connection.execute(sql, args)
             rows = cursor.fetchall() if cursor.description else []
         except Exception:
-            if not self.is_within:
+            if not self.in_transaction:
                 self.connection.rollback()
             raise
-        if not self.is_within:
+        if not self.in_transaction:
             self.connection.commit()
         return rows
 
     def begin(self):
-        self.is_within = True
+        self.in_transaction = True
 
     def commit(self):
         self.connection.commit()
-        self.is_within = False
+        self.in_transaction = False
 
     def rollback(self):
-        self.is_within = False
+        self.in_transaction = False
         self.connection.rollback()
 
 
@@ -76,7 +76,7 @@ class sqlalchemy:
 
 
 class libsql_client:
-    """The archived client, over a WebSocket: it has no transactions over HTTP."""
+    """The deprecated client over a WebSocket. It does not support transactions over HTTP."""
 
     def __init__(self, url, token):
         from libsql_client import create_client_sync
@@ -100,7 +100,7 @@ class libsql_client:
 
 
 class libsql_client_http:
-    """The same over HTTP."""
+    """The deprecated client over HTTP."""
 
     def __init__(self, url, token):
         from libsql_client import create_client_sync

@@ -5,19 +5,19 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 
-from cluster_link import SCHEME, TOKEN, lone, three
+from cluster_link import SCHEME, TOKEN, single_node, three
 from sqlalchemy import ForeignKey, String, create_engine, inspect, select
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, relationship
 
 
-def fails(call, *words):
-    """Calls, and returns the text of the error that this must raise."""
+def expect_error(call, *parts):
+    """Checks that `call` raises an error whose message contains all of `parts`."""
     try:
         call()
     except Exception as error:
-        assert all(word in str(error) for word in words), error
+        assert all(part in str(error) for part in parts), error
         return
-    raise AssertionError(f"no error with {words}")
+    raise AssertionError(f"no error with {parts}")
 
 
 class Base(DeclarativeBase):
@@ -49,7 +49,7 @@ def sqlalchemy(address):
         ada = session.scalars(select(Owner).where(Owner.name == "ada")).one()
         assert [pet.name for pet in ada.pets] == ["Rex", "Tom"]
         session.add(Owner(name="ada"))
-        fails(session.commit, "UNIQUE constraint failed: owner.name")
+        expect_error(session.commit, "UNIQUE constraint failed: owner.name")
         session.rollback()
         session.delete(session.scalars(select(Owner)).one())
         session.commit()
@@ -58,5 +58,5 @@ def sqlalchemy(address):
     engine.dispose()
 
 
-for address in (lone(), three()[1]):
+for address in (single_node(), three()[1]):
     sqlalchemy(address)

@@ -1,4 +1,4 @@
-// Payload CMS: a site with authors and posts, whose editors write through its REST API while the leader is killed.
+// Tests Payload CMS: editors write posts through its REST API while the leader is killed.
 
 const assert = require('node:assert/strict')
 const { sqliteAdapter } = require('@payloadcms/db-sqlite')
@@ -7,13 +7,13 @@ const { killLeader, run, three, token } = require('../cluster_link')
 
 const EDITORS = 4
 
-// Posts of each editor, and the number of all posts at which the leader dies.
+// Posts per editor, and the total number of posts after which the leader is killed.
 const POSTS = 12
 const POSTS_BEFORE = 15
 
 const ACCOUNT = { email: 'ada@example.com', password: 'correct horse' }
 
-// Each relation, list and block has tables of its own, and drafts have versions: a post is a dozen statements.
+// Every relation, list and block has its own tables, and drafts are versioned, so one post takes a dozen statements.
 const collections = [
   { slug: 'users', auth: true, fields: [] },
   { slug: 'authors', fields: [{ name: 'name', type: 'text', required: true, unique: true }] },
@@ -40,7 +40,7 @@ const collections = [
   },
 ]
 
-// Starts a site on a node. Returns a function that sends a request to its API, and returns the answer.
+// Starts a site on a node. Returns a function that calls the site's API and returns the response body.
 async function start (url) {
   const config = await buildConfig({
     collections: collections.map((collection) => ({ access: { read: () => true }, ...collection })),
@@ -52,19 +52,19 @@ async function start (url) {
   })
   const payload = await getPayload({ config, key: url })
   let session
-  const ask = async (method, path, body) => {
+  const callApi = async (method, path, body) => {
     const headers = { 'content-type': 'application/json', ...(session && { authorization: `JWT ${session}` }) }
     const request = new Request(`http://site.example/api${path}`, { method, headers, body: body && JSON.stringify(body) })
     const response = await handleEndpoints({ config, payloadInstanceCacheKey: url, request })
-    const answer = await response.json()
-    assert(response.ok, `${method} ${path}: ${response.status} ${JSON.stringify(answer)}`)
-    return answer
+    const result = await response.json()
+    assert(response.ok, `${method} ${path}: ${response.status} ${JSON.stringify(result)}`)
+    return result
   }
   if ((await payload.count({ collection: 'users' })).totalDocs === 0) {
     await payload.create({ collection: 'users', data: ACCOUNT })
   }
-  session = (await ask('POST', '/users/login', ACCOUNT)).token
-  return ask
+  session = (await callApi('POST', '/users/login', ACCOUNT)).token
+  return callApi
 }
 
 function draft (slug, author) {
@@ -81,8 +81,8 @@ function draft (slug, author) {
   }
 }
 
-// Compares a post with the draft that it was made from, but for what the site adds.
-function assertIsWhole (post, author) {
+// Compares a post with the draft that it was created from, ignoring fields that Payload adds.
+function assertIsComplete (post, author) {
   const expected = { ...draft(post.slug, author), _status: 'published', title: `On ${post.slug}` }
   const plain = (rows) => rows.map(({ id, blockName, ...row }) => row)
   const found = { ...post, authors: post.authors.map(({ id }) => id), tags: plain(post.tags), parts: plain(post.parts) }
@@ -90,17 +90,17 @@ function assertIsWhole (post, author) {
 }
 
 run(async () => {
-  const ask = await start(three[1])
-  const author = (await ask('POST', '/authors', { name: 'Ada' })).doc.id
-  await assert.rejects(ask('POST', '/authors', { name: 'Ada' }))
+  const callApi = await start(three[1])
+  const author = (await callApi('POST', '/authors', { name: 'Ada' })).doc.id
+  await assert.rejects(callApi('POST', '/authors', { name: 'Ada' }))
 
   const written = []
   let killed
   const editors = Array.from({ length: EDITORS }, async (_, editor) => {
     for (let number = 0; number < POSTS; number++) {
       const slug = `post-${editor}-${number}`
-      const { doc } = await ask('POST', '/posts', draft(slug, author))
-      await ask('PATCH', `/posts/${doc.id}`, { title: `On ${slug}`, _status: 'published' })
+      const { doc } = await callApi('POST', '/posts', draft(slug, author))
+      await callApi('PATCH', `/posts/${doc.id}`, { title: `On ${slug}`, _status: 'published' })
       written.push(slug)
       if (written.length === POSTS_BEFORE) killed = killLeader()
     }
@@ -109,11 +109,11 @@ run(async () => {
   await killed
   assert.equal(written.length, EDITORS * POSTS)
 
-  // Another site finds all of it, on the other node that is left.
+  // A second site on the other surviving node must see every post.
   const other = await start(three[2])
   const { docs } = await other('GET', '/posts?limit=0&depth=1&sort=slug')
   assert.deepEqual(docs.map(({ slug }) => slug), written.toSorted())
-  docs.forEach((post) => assertIsWhole(post, author))
+  docs.forEach((post) => assertIsComplete(post, author))
   const versions = await other('GET', '/posts/versions?limit=0&depth=0')
   assert.equal(versions.totalDocs, 2 * written.length)
   process.exit()

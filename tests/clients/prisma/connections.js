@@ -1,9 +1,9 @@
-// Prisma, with statements of its raw interface.
+// Prisma, through its raw query interface.
 
 const { PrismaLibSql } = require('@prisma/adapter-libsql')
 const generate = require('./generate')
 
-// An idle transaction is Prisma's own to end: after 5 s, unless it is told otherwise.
+// By default, Prisma itself aborts an idle transaction after 5 s.
 const OPTIONS = { maxWait: 60_000, timeout: 60_000 }
 
 module.exports = {

@@ -1,4 +1,4 @@
-// Has Prisma's tools write a client for two tables, and the statements that create them.
+// Generates a Prisma client for two tables, and the SQL that creates them.
 
 const { execFileSync } = require('node:child_process')
 const fs = require('node:fs')
@@ -33,18 +33,18 @@ model Pet {
 }
 `
 
-// Returns the class of the client, and the statements. Both are in a folder that goes with this process.
+// Returns the client class and the SQL. The generated files are removed when this process exits.
 module.exports = function generate () {
-  const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'prisma-'))
-  process.once('exit', () => fs.rmSync(folder, { recursive: true }))
-  fs.writeFileSync(path.join(folder, 'prisma.config.ts'), CONFIG)
-  fs.writeFileSync(path.join(folder, 'schema.prisma'), SCHEMA)
-  fs.symlinkSync(process.env.NODE_PATH, path.join(folder, 'node_modules'))
-  const prisma = (...words) => {
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'prisma-'))
+  process.once('exit', () => fs.rmSync(directory, { recursive: true }))
+  fs.writeFileSync(path.join(directory, 'prisma.config.ts'), CONFIG)
+  fs.writeFileSync(path.join(directory, 'schema.prisma'), SCHEMA)
+  fs.symlinkSync(process.env.NODE_PATH, path.join(directory, 'node_modules'))
+  const prisma = (...args) => {
     const tool = path.join(process.env.NODE_PATH, 'prisma', 'build', 'index.js')
-    return execFileSync(process.execPath, [tool, ...words], { cwd: folder, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] })
+    return execFileSync(process.execPath, [tool, ...args], { cwd: directory, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] })
   }
   prisma('generate')
   const sql = prisma('migrate', 'diff', '--from-empty', '--to-schema', 'schema.prisma', '--script')
-  return { PrismaClient: require(path.join(folder, 'generated')).PrismaClient, sql }
+  return { PrismaClient: require(path.join(directory, 'generated')).PrismaClient, sql }
 }

@@ -1,4 +1,4 @@
-"""pyrqlite as its users use it: DB-API cursors, conversion by declared type, errors, a batch, a follower, a failover."""
+"""Tests pyrqlite: DB-API cursors, conversion by declared type, errors, batches, a follower and failover."""
 
 import datetime
 import pathlib
@@ -8,7 +8,7 @@ import pyrqlite.dbapi2 as dbapi2
 from pyrqlite.exceptions import Error
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from cluster_link import PASSWORD, SCHEME, USER, kill_leader, lone, split, three
+from cluster_link import PASSWORD, SCHEME, USER, kill_leader, single_node, split, three
 
 TEXT = """it's "quoted" ünïcödé 😀 \u2028 <b>&amp;</b>"""
 BLOB = bytes(range(256))
@@ -20,7 +20,7 @@ def connect(address, **options):
 
 
 def values(connection):
-    """Every kind of value, there and back."""
+    """Round-trips every value type."""
     cursor = connection.cursor()
     cursor.execute("CREATE TABLE v (id INTEGER PRIMARY KEY, i INTEGER, r REAL, t TEXT, b BLOB, n TEXT, d DATE, s TIMESTAMP)")
     day, moment = datetime.date(2031, 5, 6), datetime.datetime(2031, 5, 6, 7, 8, 9, 120000)
@@ -42,7 +42,7 @@ def values(connection):
 
 
 def counts(connection):
-    """rowcount is what SQLAlchemy builds on."""
+    """Checks rowcount, which SQLAlchemy relies on."""
     cursor = connection.cursor()
     cursor.execute("CREATE TABLE c (id INTEGER PRIMARY KEY, v TEXT UNIQUE)")
     cursor.executemany("INSERT INTO c(v) VALUES(?)", [("a",), ("b",), ("c",)])
@@ -75,7 +75,7 @@ def errors(connection):
 
 
 def failover(addresses):
-    """A connection to a node that stays goes on after the leader is gone."""
+    """A connection to a follower keeps working after the leader is killed."""
     connection = connect(addresses[1])
     connection.execute("CREATE TABLE f (id INTEGER PRIMARY KEY)")
     connection.execute("INSERT INTO f VALUES(1)")
@@ -86,7 +86,7 @@ def failover(addresses):
 
 
 def main():
-    for address in (lone(), three()[1]):
+    for address in (single_node(), three()[1]):
         connection = connect(address, detect_types=dbapi2.PARSE_DECLTYPES)
         values(connection)
         counts(connection)

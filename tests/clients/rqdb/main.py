@@ -1,4 +1,4 @@
-"""rqdb, synchronous and asynchronous: parameters, levels, its three kinds of batches, EXPLAIN, redirects, a failover."""
+"""Tests rqdb, sync and async: parameters, consistency levels, its three batch APIs, EXPLAIN, redirects and failover."""
 
 import asyncio
 import base64
@@ -9,7 +9,7 @@ import rqdb
 from rqdb.errors import DBError
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from cluster_link import kill_leader, lone, split, three
+from cluster_link import kill_leader, single_node, split, three
 
 TEXT = """it's "quoted" ünïcödé 😀 <b>&amp;</b>"""
 BLOB = [0, 137, 255]
@@ -35,7 +35,7 @@ def levels(connection):
     for level in ("weak", "linearizable", "strong"):
         cursor = connection.cursor(read_consistency=level)
         assert cursor.execute("SELECT count(*) FROM v").results == [[2]], level
-    # A freshness of 0 never is stale; one that always is makes the client ask again at level weak.
+    # With a freshness of 0, a read is never stale. With 1 ns it always is, so the client retries at level weak.
     assert connection.cursor(read_consistency="none").execute("SELECT 1").results == [[1]]
     assert connection.cursor(read_consistency="none", freshness="1ns").execute("SELECT count(*) FROM v").results == [[2]]
 
@@ -84,7 +84,7 @@ def errors(connection):
         raise AssertionError("no syntax error")
 
 
-async def awaited(addresses):
+async def async_api(addresses):
     async with rqdb.connect_async(addresses, log=False) as connection:
         cursor = connection.cursor()
         result = await cursor.execute("INSERT INTO person(name) VALUES (?)", ("Eve",))
@@ -106,14 +106,14 @@ def failover(addresses):
 
 
 def main():
-    for addresses in ([lone()], three(), three()[1:2]):
+    for addresses in ([single_node()], three(), three()[1:2]):
         connection = rqdb.connect(addresses, log=False)
         values(connection)
         levels(connection)
         batches(connection)
         plan(connection)
         errors(connection)
-        asyncio.run(awaited(addresses))
+        asyncio.run(async_api(addresses))
         if addresses != three()[1:2]:
             connection.cursor().executemany2(("DROP TABLE v", "DROP TABLE person"))
     failover(three())

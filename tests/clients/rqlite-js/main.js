@@ -1,20 +1,20 @@
-// rqlite-js as its README shows it: strings, parameters, transactions, levels, status, errors, a failover.
+// Tests rqlite-js as its README uses it: strings, parameters, transactions, levels, status, errors and failover.
 
 const assert = require('node:assert/strict')
 const readline = require('node:readline')
 const { DataApiClient, StatusApiClient } = require('rqlite-js')
 
-const LONE = process.env.QUORLITE_ONE
+const SINGLE_NODE = process.env.QUORLITE_ONE
 const THREE = process.env.QUORLITE_THREE.split(',')
 const TEXT = `it's "quoted" ünïcödé 😀 <b>&amp;</b>`
 
-// Name and password, where nodes have users.
+// User name and password, if authentication is enabled.
 const [username, password] = (process.env.QUORLITE_USER ?? '').split(':')
 const options = username ? { authentication: { username, password } } : {}
 
 const url = (address) => `${process.env.QUORLITE_SCHEME ?? 'http'}://${address}`
 
-// Has the leader killed with -9; done once the other two have a new one.
+// Makes the runner kill the leader with SIGKILL. Resolves when the other two nodes have elected a new one.
 function killLeader () {
   const lines = readline.createInterface({ input: process.stdin })
   return new Promise((resolve) => {
@@ -41,7 +41,7 @@ async function values (client) {
   assert.equal(inserted.get(0).getLastInsertId(), 1)
   assert.equal(inserted.get(0).getRowsAffected(), 1)
   await succeed(client.execute([['INSERT INTO v(i) VALUES(:i)', { i: -5 }]]))
-  // JavaScript rounds it while parsing, so it is compared where it is exact.
+  // JavaScript would round this integer when parsing the response, so it is compared as text below.
   await succeed(client.execute('INSERT INTO v(i, r) VALUES(9007199254740993, 3.0)'))
   const rows = (await succeed(client.query('SELECT i, r, t, b, n FROM v ORDER BY id'))).toArray()
   assert.deepEqual(rows[0], { i: 4294967297, r: 1.5, t: TEXT, b: 'AIn/', n: null })
@@ -51,7 +51,7 @@ async function values (client) {
   assert.equal(exact.get(0).get('i'), '9007199254740993')
   const found = await succeed(client.query([['SELECT id FROM v WHERE t = ?', TEXT], ['SELECT count(*) AS n FROM v']]))
   assert.deepEqual(found.toArray(), [{ id: 1 }, { n: 3 }])
-  // Without rows the client makes one empty result out of the element.
+  // The client represents a result without rows as one empty object.
   assert.deepEqual((await succeed(client.query('SELECT id FROM v WHERE id = 9'))).toArray(), [{}])
 }
 
@@ -110,7 +110,7 @@ async function failover (addresses) {
 }
 
 async function main () {
-  for (const addresses of [[LONE], [THREE[1]]]) {
+  for (const addresses of [[SINGLE_NODE], [THREE[1]]]) {
     const client = new DataApiClient(addresses.map(url), options)
     await values(client)
     await quoted(client)

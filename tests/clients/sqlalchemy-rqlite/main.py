@@ -8,7 +8,7 @@ import sqlalchemy as sa
 from sqlalchemy import orm
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from cluster_link import PASSWORD, SCHEME, USER, kill_leader, lone, three
+from cluster_link import PASSWORD, SCHEME, USER, kill_leader, single_node, three
 
 TEXT = """it's "quoted" ünïcödé 😀 <b>&amp;</b>"""
 
@@ -39,12 +39,12 @@ class Pet(Base):
 
 def engine_of(address):
     user = f"{USER}:{PASSWORD}@" if USER else ""
-    # native_datetime: pyrqlite makes dates of a DATE column's values by itself.
+    # native_datetime: pyrqlite already converts the values of DATE columns.
     return sa.create_engine(f"rqlite+pyrqlite://{user}{address}/?scheme={SCHEME}", poolclass=sa.pool.NullPool, native_datetime=True)
 
 
 def insert(engine):
-    # Without checkfirst: asking which tables exist is the dialect's broken reflection.
+    # Disable checkfirst, because listing the existing tables uses the dialect's broken reflection.
     Base.metadata.create_all(engine, checkfirst=False)
     with orm.Session(engine) as session:
         ada = Owner(name="Ada", born=datetime.date(1990, 5, 6), balance=2.5, is_vip=True, big=2**53 + 1)
@@ -116,7 +116,7 @@ def failover(addresses):
 
 
 def main():
-    for address in (lone(), three()[1]):
+    for address in (single_node(), three()[1]):
         engine = engine_of(address)
         insert(engine)
         load(engine)

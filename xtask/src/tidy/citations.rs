@@ -1,12 +1,10 @@
-//! Checks that what comments and pages cite can be looked up: invariants by number, and documents.
+//! Checks that a reader can look up everything that is cited in comments and Markdown pages.
 //!
-//! | cited | must be |
+//! | Citation | Requirement |
 //! | --- | --- |
-//! | `D` and a number | the first cell of a row in ARCHITECTURE.md |
-//! | a Markdown file | in the repository |
-//! | a section sign | of a published work that the same line names |
-//!
-//! The conformance suite cites the sections of the HTTP specification, which `sections` checks.
+//! | An invariant (`D` and a number) | The invariant is listed in ARCHITECTURE.md. |
+//! | A Markdown file | The file is in the repository. |
+//! | A section sign | The same line names a published work. |
 
 use super::Finding;
 use super::code::words;
@@ -14,88 +12,106 @@ use super::tree::{File, THIRD_PARTY, Tree};
 use std::collections::BTreeSet;
 
 /// The document that defines the invariants.
-const INVARIANTS: &str = "ARCHITECTURE.md";
+const INVARIANTS_PAGE: &str = "ARCHITECTURE.md";
 
-/// Names of published works: a section of one of them can be looked up.
-const PUBLISHED: &[&str] = &["thesis"];
+/// Words that identify a published work, whose sections may be cited.
+const PUBLISHED_WORK_KEYWORDS: &[&str] = &["thesis", "dissertation", "RFC"];
 
-/// Beginnings of citations of documents that are not in the repository.
-const UNPUBLISHED: &[&str] = &[concat!("(design", ":"), concat!("(spec", ":")];
+/// Prefixes that mark a citation of a document outside the repository. The literals are split so that this file passes
+/// its own check.
+const UNPUBLISHED_CITATION_PREFIXES: &[&str] = &[concat!("(design", ":"), concat!("(spec", ":")];
 
-/// Folder of the conformance suite, whose rows name the sections that they test.
-const CONFORMANCE: &str = "crates/quorlited/tests/";
-
-/// The small trees in there break these rules on purpose.
-const OWN_TESTS: &str = "xtask/src/tidy/tests.rs";
+/// Path of tidy's own tests, which are exempt because they break these rules on purpose.
+const TIDY_TESTS_FILE: &str = "xtask/src/tidy/tests.rs";
 
 const SECTION_SIGN: char = '\u{a7}';
 
 /// Checks the text of Rust files, manifests and pages.
 pub fn check(tree: &Tree) -> Vec<Finding> {
-    let known = invariants(tree);
+    let known = defined_invariants(tree);
     let mut findings = Vec::new();
-    for file in tree.files().iter().filter(|file| cites(file)) {
+    for file in tree.files().iter().filter(|file| should_check(file)) {
         for (index, line) in file.text.lines().enumerate() {
-            let texts = unknown_invariants(line, &known)
-                .chain(missing_pages(tree, file, line))
-                .chain(unpublished(file, line));
-            findings.extend(texts.map(|text| Finding::at(file, index + 1, text)));
+            let messages = check_invariant_citations(line, &known)
+                .chain(check_page_citations(tree, file, line))
+                .chain(check_unpublished_citations(line));
+            findings.extend(messages.map(|message| Finding::at(file, index + 1, message)));
         }
     }
     findings
 }
 
-fn cites(file: &File) -> bool {
-    let ends = [".rs", ".toml", ".md"];
-    file.path != OWN_TESTS && ends.iter().any(|end| file.path.ends_with(end))
+fn should_check(file: &File) -> bool {
+    let extensions = [".rs", ".toml", ".md"];
+    file.path != TIDY_TESTS_FILE && extensions.iter().any(|extension| file.path.ends_with(extension))
 }
 
-/// The numbers that have a row.
-fn invariants(tree: &Tree) -> BTreeSet<&str> {
-    let page = tree.files().iter().find(|file| file.path == INVARIANTS);
+/// Returns the invariant numbers that [`INVARIANTS_PAGE`] defines.
+fn defined_invariants(tree: &Tree) -> BTreeSet<&str> {
+    let page = tree.files().iter().find(|file| file.path == INVARIANTS_PAGE);
     let lines = page.into_iter().flat_map(|page| page.text.lines());
     lines
         .filter_map(|line| Some(line.strip_prefix("| ")?.split_once(" |")?.0))
-        .filter(|cell| is_invariant(cell))
+        .filter(|cell| is_invariant_number(cell))
         .collect()
 }
 
-/// `D` and one or two digits.
-fn is_invariant(word: &str) -> bool {
+/// Returns whether `word` is `D` followed by one or two digits.
+fn is_invariant_number(word: &str) -> bool {
     let number = word.strip_prefix('D').unwrap_or_default();
     (1..=2).contains(&number.len()) && number.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-fn unknown_invariants<'a>(line: &'a str, known: &'a BTreeSet<&str>) -> impl Iterator<Item = String> + use<'a> {
-    let cited = words(line).map(|(_, word)| word).filter(|word| is_invariant(word));
+fn check_invariant_citations<'a>(line: &'a str, known: &'a BTreeSet<&str>) -> impl Iterator<Item = String> + use<'a> {
+    let cited = words(line)
+        .map(|(_, word)| word)
+        .filter(|word| is_invariant_number(word));
     cited
         .filter(|word| !known.contains(word))
-        .map(|word| format!("{word} has no row in {INVARIANTS}"))
+        .map(|word| format!("invariant {word} has no row in the invariants table in {INVARIANTS_PAGE}"))
 }
 
-fn missing_pages<'a>(tree: &'a Tree, file: &'a File, line: &'a str) -> impl Iterator<Item = String> + use<'a> {
-    let parts = line.split(|c: char| !(c.is_alphanumeric() || "._-/:".contains(c)));
+fn check_page_citations<'a>(tree: &'a Tree, file: &'a File, line: &'a str) -> impl Iterator<Item = String> + use<'a> {
+    let parts = line.split(|c: char| !(c.is_alphanumeric() || "._-/:$".contains(c)));
     let parts = parts.map(|part| part.trim_end_matches(['.', ':']));
     let pages = parts.filter(|part| part.len() > ".md".len() && part.ends_with(".md") && !part.contains("://"));
     pages
         .filter(|page| !has_page(tree, file, page))
-        .map(|page| format!("{page} is not in the repository"))
+        .map(|page| format!("the cited file {page} is not in the repository"))
 }
 
-/// Pages are cited from the root, from `docs`, or from the folder of the file that cites them. The tree has none of other
-/// people's.
+/// Returns whether `page` exists relative to the repository root, to `docs`, or to the directory of the citing file.
 fn has_page(tree: &Tree, file: &File, page: &str) -> bool {
+    // Third-party files are not loaded into the tree, so they cannot be checked.
     if page.starts_with(THIRD_PARTY) {
         return true;
     }
-    let folder = file.path.rsplit_once('/').map_or("", |(folder, _)| folder);
-    let paths = [page.to_owned(), format!("docs/{page}"), joined(folder, page)];
+    let dir = file.path.rsplit_once('/').map_or("", |(dir, _)| dir);
+    let paths = [
+        strip_root_prefix(file, page).to_owned(),
+        format!("docs/{page}"),
+        resolve_path(dir, page),
+    ];
     tree.files().iter().any(|file| paths.contains(&file.path))
 }
 
-/// `page` as seen from `folder`.
-fn joined(folder: &str, page: &str) -> String {
-    let mut parts: Vec<&str> = folder.split('/').filter(|part| !part.is_empty()).collect();
+/// Removes a prefix that denotes the repository root: a shell variable (`$ROOT/`), or `../` in code that builds a path
+/// from another directory. Paths in Markdown files keep their `../`, because a link must be correct relative to the
+/// page that contains it.
+fn strip_root_prefix<'a>(file: &File, page: &'a str) -> &'a str {
+    // The caller splits the line at quotes and braces, so a prefix such as `"$ROOT"/` arrives here as just `/`.
+    if page.starts_with(['$', '/']) {
+        page.split_once('/').map_or(page, |(_, path)| path)
+    } else if file.path.ends_with(".md") {
+        page
+    } else {
+        page.trim_start_matches("../")
+    }
+}
+
+/// Resolves `page` relative to `dir`.
+fn resolve_path(dir: &str, page: &str) -> String {
+    let mut parts: Vec<&str> = dir.split('/').filter(|part| !part.is_empty()).collect();
     for part in page.split('/') {
         if part == ".." {
             parts.pop();
@@ -106,12 +122,14 @@ fn joined(folder: &str, page: &str) -> String {
     parts.join("/")
 }
 
-fn unpublished<'a>(file: &File, line: &'a str) -> impl Iterator<Item = String> + use<'a> {
-    let has_section = line.contains(SECTION_SIGN) && !file.path.starts_with(CONFORMANCE);
-    let names_its_work = PUBLISHED.iter().any(|work| line.contains(work));
-    let section = (has_section && !names_its_work).then_some("a section of a document that is not in the repository");
-    let other = UNPUBLISHED.iter().find(|cited| line.contains(**cited));
+fn check_unpublished_citations(line: &str) -> impl Iterator<Item = String> {
+    let has_section = line.contains(SECTION_SIGN);
+    let is_published = PUBLISHED_WORK_KEYWORDS.iter().any(|work| line.contains(work));
+    let section = (has_section && !is_published).then_some("a section of a document that is not in the repository");
+    let other = UNPUBLISHED_CITATION_PREFIXES
+        .iter()
+        .find(|cited| line.contains(**cited));
     let other = other.map(|_| "a document that is not in the repository");
     let found = section.into_iter().chain(other);
-    found.map(|what| format!("cites {what}: say the fact itself, or name a page in docs/"))
+    found.map(|what| format!("cites {what}; state the fact directly or cite a page in docs/"))
 }

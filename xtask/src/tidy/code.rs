@@ -1,17 +1,29 @@
-//! Blanks the comments, strings and characters of Rust text, so that rules see code alone.
+//! Replaces the comments and literals in Rust source with spaces, so that rules match only code.
 //!
-//! Keeps every line break and every column: a position in the result is the same position in the source. Not a parser:
-//! it knows where literals and comments begin and end, and nothing more.
+//! Line breaks and character positions are preserved, so a finding has the same position in the original file. This is
+//! not a full lexer: it only recognizes where comments and literals start and end.
 
-/// Replaces the inside of comments and literals by blanks.
-pub fn blanked(text: &str) -> String {
+/// Replaces comments and string and character literals with spaces.
+pub fn blank_comments_and_literals(text: &str) -> String {
+    blank_spans(text, |_| true)
+}
+
+/// Replaces string and character literals with spaces, but keeps comments.
+pub fn blank_literals(text: &str) -> String {
+    blank_spans(text, |span| !span.starts_with(&['/']))
+}
+
+/// Replaces with spaces each comment or literal for which `should_blank` returns true.
+fn blank_spans(text: &str, should_blank: impl Fn(&[char]) -> bool) -> String {
     let chars: Vec<char> = text.chars().collect();
     let mut out = String::with_capacity(text.len());
     let mut at = 0;
     while at < chars.len() {
-        let end = literal_end(&chars, at);
+        let end = span_end(&chars, at);
         if end > at {
-            out.extend(chars[at..end].iter().map(|c| if *c == '\n' { '\n' } else { ' ' }));
+            let span = &chars[at..end];
+            let is_kept = !should_blank(span);
+            out.extend(span.iter().map(|c| if is_kept || *c == '\n' { *c } else { ' ' }));
             at = end;
         } else {
             out.push(chars[at]);
@@ -21,7 +33,7 @@ pub fn blanked(text: &str) -> String {
     out
 }
 
-/// The whole words of `line` with the column (in bytes) at which each begins.
+/// Returns the words and identifiers in `line`, each with its byte offset.
 pub fn words(line: &str) -> impl Iterator<Item = (usize, &str)> + Clone {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     line.split(move |c| !is_word(c))
@@ -33,20 +45,21 @@ pub fn words(line: &str) -> impl Iterator<Item = (usize, &str)> + Clone {
 }
 
 /// Returns the end of the comment or literal that begins at `at`, or `at` if none begins there.
-fn literal_end(chars: &[char], at: usize) -> usize {
+fn span_end(chars: &[char], at: usize) -> usize {
     let rest = &chars[at..];
     match rest {
         ['/', '/', ..] => at + rest.iter().position(|c| *c == '\n').unwrap_or(rest.len()),
         ['/', '*', ..] => at + block_comment_length(rest),
         ['"', ..] => at + quoted_length(rest, '"'),
-        ['r', '"' | '#', ..] if begins_literal(chars, at) => at + raw_length(rest),
+        ['r', '"' | '#', ..] if can_start_raw_string(chars, at) => at + raw_string_length(rest),
         ['\'', '\\', ..] | ['\'', _, '\'', ..] => at + quoted_length(rest, '\''),
         _ => at,
     }
 }
 
-/// Whether the `r` at `at` stands alone or behind the `b` or `c` of a byte or C string.
-fn begins_literal(chars: &[char], at: usize) -> bool {
+/// Returns whether the `r` at index `at` can start a raw string. That is the case if the `r` is the first letter of a
+/// token, or follows the `b` or `c` prefix of a byte string or C string.
+fn can_start_raw_string(chars: &[char], at: usize) -> bool {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     match &chars[..at] {
         [.., before, 'b' | 'c'] => !is_word(*before),
@@ -83,8 +96,8 @@ fn quoted_length(rest: &[char], quote: char) -> usize {
     rest.len()
 }
 
-/// Length of `r"…"` or `r#"…"#`; 0 for a raw identifier.
-fn raw_length(rest: &[char]) -> usize {
+/// Returns the length of `r"…"` or `r#"…"#`, or 0 for a raw identifier such as `r#type`.
+fn raw_string_length(rest: &[char]) -> usize {
     let hashes = rest[1..].iter().take_while(|c| **c == '#').count();
     let open = 1 + hashes;
     if rest.get(open) != Some(&'"') {

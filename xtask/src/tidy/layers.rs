@@ -1,12 +1,13 @@
-//! Checks which crate depends on which, as the manifests say, and the order of the modules of `store`.
+//! Checks that dependencies point one way, both between crates and between the modules of `store`.
 //!
-//! Dev-dependencies obey the same table: a test that needs a crate which its own crate may not know belongs one layer up.
-//! The one exception is the simulator, which exists for tests.
+//! The rules also apply to dev-dependencies: a test that needs a higher-level crate belongs in that crate. There are
+//! two exceptions. The tests of `store` and `quorlited` may use the simulator, and any test may use the restricted
+//! external crates other than openraft.
 
 use super::Finding;
 use super::tree::{File, Tree};
 
-/// A crate and the crates that it may depend on.
+/// Each crate, by directory name, and the workspace crates that it may depend on.
 const LAYERS: &[(&str, &[&str])] = &[
     ("command", &[]),
     ("auth", &[]),
@@ -64,15 +65,15 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Outside crates that only some crates may know, and which.
-const RESERVED: &[(&str, &[&str])] = &[
+/// External crates that only the listed workspace crates may depend on.
+const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("openraft", &["store", "sim"]),
     ("rusqlite", &["sqlite", "bench", "sim", "fuzz-targets"]),
     ("anyhow", &["quorlited", "quorlite", "bench", "sim", "chaos"]),
     ("hyper", &["http", "quorlite", "bench"]),
 ];
 
-/// The modules of `store`. Each uses only those before it; `lib.rs` lists them all.
+/// The top-level modules of `store`, from lowest to highest. A module may use only the modules listed before it.
 const STORE_MODULES: &[&str] = &[
     "member",
     "error",
@@ -89,123 +90,130 @@ const STORE_MODULES: &[&str] = &[
 ];
 
 /// Checks that the modules of `store` depend in one direction.
-pub fn check_modules(tree: &Tree) -> Vec<Finding> {
+pub fn check_store_modules(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for file in tree.rust().filter(|file| !file.is_test()) {
+    for file in tree.rust_files().filter(|file| !file.is_test()) {
         let Some(path) = file.path.strip_prefix("crates/store/src/") else {
             continue;
         };
-        let own = path.split(['/', '.']).next().unwrap_or(path);
-        let place = |module: &str| STORE_MODULES.iter().position(|known| *known == module);
+        let current_module = path.split(['/', '.']).next().unwrap_or(path);
+        let position = |module: &str| STORE_MODULES.iter().position(|known| *known == module);
         for (index, line) in file.code.lines().enumerate() {
             for used in line.split("crate::").skip(1) {
                 let name = used
                     .split(|c: char| !c.is_alphanumeric() && c != '_')
                     .next()
                     .unwrap_or("");
-                let refusal = match (place(own), place(name)) {
-                    _ if used.starts_with('{') => "one line for each module: `use crate::NAME::…`".to_owned(),
-                    (Some(own), Some(used)) if used > own => {
-                        format!("this module must not use `{name}`, which comes after it in xtask/src/tidy/layers.rs")
+                let message = match (position(current_module), position(name)) {
+                    _ if used.starts_with('{') => "import each module on its own line: `use crate::NAME::…`".to_owned(),
+                    (Some(current_module), Some(used)) if used > current_module => {
+                        format!(
+                            "this module must not use `{name}`, which is a higher layer; see STORE_MODULES in \
+                             xtask/src/tidy/layers.rs"
+                        )
                     }
                     _ => continue,
                 };
-                findings.push(Finding::at(file, index + 1, refusal));
+                findings.push(Finding::at(file, index + 1, message));
             }
         }
     }
     findings
 }
 
-/// A line of a manifest's dependency tables.
+/// An entry in one of a manifest's dependency tables.
 struct Dependency<'a> {
     line: usize,
     name: &'a str,
     is_dev: bool,
 }
 
-/// Checks the manifest of every crate in `crates` and `testing`, and xtask's.
+/// Checks the dependencies of every crate in `crates` and `testing`, and of xtask itself.
 pub fn check(tree: &Tree) -> Vec<Finding> {
-    let packages = packages(tree);
+    let packages = list_packages(tree);
     let mut findings = Vec::new();
-    for (file, folder) in manifests(tree) {
-        let Some((_, allowed)) = LAYERS.iter().find(|(name, _)| *name == folder) else {
+    for (file, dir) in crate_manifests(tree) {
+        let Some((_, allowed)) = LAYERS.iter().find(|(name, _)| *name == dir) else {
             findings.push(Finding::at(
                 file,
                 1,
-                format!("crate `{folder}` has no line in the table of layers"),
+                format!("crate `{dir}` is missing from LAYERS in xtask/src/tidy/layers.rs"),
             ));
             continue;
         };
-        for dependency in dependencies(&file.text) {
-            if let Some(text) = refusal(folder, allowed, &packages, &dependency) {
-                findings.push(Finding::at(file, dependency.line, text));
+        for dependency in parse_dependencies(&file.text) {
+            if let Some(message) = check_dependency(dir, allowed, &packages, &dependency) {
+                findings.push(Finding::at(file, dependency.line, message));
             }
         }
     }
     if let Some(file) = tree.files().iter().find(|file| file.path == "xtask/Cargo.toml") {
-        for dependency in dependencies(&file.text)
+        for dependency in parse_dependencies(&file.text)
             .iter()
             .filter(|dependency| dependency.name != "anyhow")
         {
             findings.push(Finding::at(
                 file,
                 dependency.line,
-                format!("xtask does with anyhow, not `{}`", dependency.name),
+                format!("xtask may depend only on anyhow, not on `{}`", dependency.name),
             ));
         }
     }
     findings
 }
 
-fn refusal(folder: &str, allowed: &[&str], packages: &[(&str, &str)], dependency: &Dependency<'_>) -> Option<String> {
+/// Returns a violation message if the crate in `dir` may not use `dependency`.
+fn check_dependency(
+    dir: &str,
+    allowed: &[&str],
+    packages: &[(&str, &str)],
+    dependency: &Dependency<'_>,
+) -> Option<String> {
     let name = dependency.name;
-    if let Some((_, target)) = packages
-        .iter()
-        .find(|(package, folder)| *package == name || *folder == name)
-    {
-        let for_tests = dependency.is_dev && *target == "sim" && ["store", "quorlited"].contains(&folder);
-        let refused = !for_tests && !allowed.contains(target);
-        return refused.then(|| format!("crate `{folder}` must not know crate `{target}`"));
+    if let Some((_, target)) = packages.iter().find(|(package, dir)| *package == name || *dir == name) {
+        let is_allowed_for_tests = dependency.is_dev && *target == "sim" && ["store", "quorlited"].contains(&dir);
+        let is_forbidden = !is_allowed_for_tests && !allowed.contains(target);
+        return is_forbidden.then(|| format!("crate `{dir}` must not depend on crate `{target}`"));
     }
-    let (_, folders) = RESERVED.iter().find(|(outside, _)| *outside == name)?;
-    let for_tests = dependency.is_dev && name != "openraft";
-    let allowed = for_tests || folders.contains(&folder);
+    let (_, allowed_dirs) = RESTRICTED_DEPENDENCIES.iter().find(|(external, _)| *external == name)?;
+    let is_allowed_for_tests = dependency.is_dev && name != "openraft";
+    let allowed = is_allowed_for_tests || allowed_dirs.contains(&dir);
     (!allowed).then(|| {
         format!(
-            "crate `{folder}` must not know `{name}`, which is for {}",
-            folders.join(", ")
+            "crate `{dir}` must not depend on `{name}`, which is restricted to {}",
+            allowed_dirs.join(", ")
         )
     })
 }
 
-fn manifests(tree: &Tree) -> impl Iterator<Item = (&File, &str)> {
+/// Returns the manifest and directory name of each crate in `crates` and `testing`.
+fn crate_manifests(tree: &Tree) -> impl Iterator<Item = (&File, &str)> {
     tree.files().iter().filter_map(|file| {
         let path = file
             .path
             .strip_prefix("crates/")
             .or(file.path.strip_prefix("testing/"))?;
-        let folder = path.strip_suffix("/Cargo.toml")?;
-        (!folder.contains('/')).then_some((file, folder))
+        let dir = path.strip_suffix("/Cargo.toml")?;
+        (!dir.contains('/')).then_some((file, dir))
     })
 }
 
-/// Each package with its folder: `quorlite-bench` lives in `bench`.
-fn packages(tree: &Tree) -> Vec<(&str, &str)> {
+/// Returns the name and directory of each package. For example, `quorlite-bench` is in `bench`.
+fn list_packages(tree: &Tree) -> Vec<(&str, &str)> {
     let name_of = |text| {
-        let mut values = sections(text).filter(|(_, section, _)| *section == "package");
-        values.find_map(|(_, _, line)| line.strip_prefix("name")?.trim_start().strip_prefix('=').map(unquoted))
+        let mut values = manifest_entries(text).filter(|(_, section, _)| *section == "package");
+        values.find_map(|(_, _, line)| line.strip_prefix("name")?.trim_start().strip_prefix('=').map(unquote))
     };
-    manifests(tree)
-        .filter_map(|(file, folder)| Some((name_of(&file.text)?, folder)))
+    crate_manifests(tree)
+        .filter_map(|(file, dir)| Some((name_of(&file.text)?, dir)))
         .collect()
 }
 
-fn dependencies(text: &str) -> Vec<Dependency<'_>> {
+fn parse_dependencies(text: &str) -> Vec<Dependency<'_>> {
     let mut found = Vec::new();
-    for (line, section, entry) in sections(text) {
+    for (line, section, entry) in manifest_entries(text) {
         let table = section.rsplit('.').next().unwrap_or(section);
-        // `[dependencies.name]` names its crate in the header.
+        // In the `[dependencies.NAME]` form, the crate name is in the table header rather than in the key.
         let owner = section.strip_suffix(table).unwrap_or("").trim_end_matches('.');
         let (kind, name) = if is_dependency_table(table) {
             let Some((key, _)) = entry.split_once('=') else {
@@ -219,7 +227,7 @@ fn dependencies(text: &str) -> Vec<Dependency<'_>> {
         };
         found.push(Dependency {
             line,
-            name: unquoted(name),
+            name: unquote(name),
             is_dev: kind.ends_with("dev-dependencies"),
         });
     }
@@ -230,8 +238,8 @@ fn is_dependency_table(name: &str) -> bool {
     ["dependencies", "dev-dependencies", "build-dependencies"].contains(&name)
 }
 
-/// The entries of a manifest, each with its line and its section.
-fn sections(text: &str) -> impl Iterator<Item = (usize, &str, &str)> {
+/// Returns each `key = value` line of a manifest as (line number, table header, text).
+fn manifest_entries(text: &str) -> impl Iterator<Item = (usize, &str, &str)> {
     let mut section = "";
     text.lines().enumerate().filter_map(move |(index, line)| {
         let line = line.trim();
@@ -244,6 +252,6 @@ fn sections(text: &str) -> impl Iterator<Item = (usize, &str, &str)> {
     })
 }
 
-fn unquoted(value: &str) -> &str {
+fn unquote(value: &str) -> &str {
     value.trim().trim_matches('"')
 }

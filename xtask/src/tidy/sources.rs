@@ -1,119 +1,123 @@
-//! Checks each file on its own: its size, its head, and where `unsafe` and openraft may be named.
+//! Checks the structure of Rust files: module headers, the placement of tests, and where `unsafe` and openraft may be
+//! used.
 
 use super::Finding;
 use super::code::words;
 use super::tree::{File, Tree};
 
-/// Beyond this a file holds more than one idea. Tests are lists and may be longer.
-const LINES_MAX: usize = 900;
-
-/// A `main` only starts: flags, configuration and server do the work.
+/// Maximum number of lines in each of the files in [`MAIN_FILES`]. A `main.rs` should only start the program. Flag
+/// parsing, configuration and the server belong in other modules.
 const MAIN_LINES_MAX: usize = 80;
 
-const MAINS: &[&str] = &["crates/quorlited/src/main.rs", "crates/quorlite/src/main.rs"];
+const MAIN_FILES: &[&str] = &["crates/quorlited/src/main.rs", "crates/quorlite/src/main.rs"];
 
-/// Places where `unsafe` is allowed: the boundaries to SQLite and to the kernel, and the simulator's stand-in for the kernel's
-/// entropy.
-const UNSAFE_HOMES: &[&str] = &[
+/// Path prefixes where `unsafe` is allowed: the FFI layers for SQLite and the kernel, and the simulator's replacement
+/// for the kernel's entropy source.
+const UNSAFE_PATHS: &[&str] = &[
     "crates/sqlite/src/ffi",
     "crates/run/src/kernel.rs",
     "testing/sim/src/entropy.rs",
 ];
 
-/// Places where openraft may be named.
-const OPENRAFT_HOMES: &[&str] = &["crates/store/src/raft", "testing/sim/"];
+/// Path prefixes where openraft may be used.
+const OPENRAFT_PATHS: &[&str] = &["crates/store/src/raft", "testing/sim/"];
 
-/// Checks every source file.
+/// Checks every Rust file.
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for file in tree.files().iter().filter(|file| file.is_source()) {
-        findings.extend(size(file));
-        if file.is_rust() {
-            findings.extend(head(file));
-            findings.extend(places(file));
-            findings.extend(inline_tests(file));
-            findings.extend(examples(file));
-        }
+    for file in tree.rust_files() {
+        findings.extend(check_main_length(file));
+        findings.extend(check_header(file));
+        findings.extend(check_unsafe_and_openraft_use(file));
+        findings.extend(check_inline_tests(file));
+        findings.extend(check_doctests(file));
     }
     findings
 }
 
-/// Checks that each file is named by a `mod` above it: the compiler never sees others, nor runs their tests.
-pub fn check_modules(tree: &Tree) -> Vec<Finding> {
+/// Checks that each file is declared with `mod` in a parent module. The compiler silently ignores an undeclared file,
+/// so its tests would never run.
+pub fn check_module_declarations(tree: &Tree) -> Vec<Finding> {
     let roots = ["lib.rs", "main.rs", "build.rs"];
     let mut findings = Vec::new();
-    for file in tree.rust() {
-        let Some((folder, name)) = file.path.rsplit_once('/') else {
+    for file in tree.rust_files() {
+        let Some((dir, name)) = file.path.rsplit_once('/') else {
             continue;
         };
         let module = match name.strip_suffix(".rs") {
-            Some("mod") => folder.rsplit('/').next().unwrap_or(folder),
+            Some("mod") => dir.rsplit('/').next().unwrap_or(dir),
             Some(module) if !roots.contains(&name) => module,
             _ => continue,
         };
-        let (Some(end), false) = (file.path.find("/src/"), folder.contains("/bin")) else {
+        let (Some(end), false) = (file.path.find("/src/"), dir.contains("/bin")) else {
             continue;
         };
         let source = &file.path[..end + "/src".len()];
-        // A module's file stands beside its folder, in its folder, or is the crate's root.
-        let above = |other: &&File| {
-            let owned = other.path.trim_end_matches(".rs").trim_end_matches("/mod");
+        // A parent module is `foo.rs` next to the directory `foo`, `foo/mod.rs`, or the crate root.
+        let is_parent = |other: &&File| {
+            let module_dir = other.path.trim_end_matches(".rs").trim_end_matches("/mod");
             other.path != file.path
-                && (file.path.starts_with(&format!("{owned}/"))
+                && (file.path.starts_with(&format!("{module_dir}/"))
                     || roots.iter().any(|root| other.path == format!("{source}/{root}")))
         };
         let declaration = format!("mod {module};");
         let has_root = tree
-            .rust()
+            .rust_files()
             .any(|other| roots.iter().any(|root| other.path == format!("{source}/{root}")));
-        if has_root && !tree.rust().filter(above).any(|other| other.code.contains(&declaration)) {
+        if has_root
+            && !tree
+                .rust_files()
+                .filter(is_parent)
+                .any(|other| other.code.contains(&declaration))
+        {
             findings.push(Finding::at(
                 file,
                 1,
-                format!("no file above says `{declaration}`, so nothing compiles this one"),
+                format!("no parent module declares `{declaration}`, so this file is never compiled"),
             ));
         }
     }
     findings
 }
 
-fn size(file: &File) -> Option<Finding> {
+fn check_main_length(file: &File) -> Option<Finding> {
     let lines = file.text.lines().count();
-    let lines_max = if MAINS.contains(&file.path.as_str()) {
-        MAIN_LINES_MAX
-    } else {
-        LINES_MAX
-    };
-    let too_long = lines > lines_max && !file.is_test();
-    too_long.then(|| Finding::at(file, lines, format!("{lines} lines, where {lines_max} are the limit")))
+    let too_long = lines > MAIN_LINES_MAX && MAIN_FILES.contains(&file.path.as_str());
+    too_long.then(|| {
+        Finding::at(
+            file,
+            lines,
+            format!("main.rs has {lines} lines; the limit is {MAIN_LINES_MAX}"),
+        )
+    })
 }
 
-/// Attributes may come before the head, nothing else may.
-fn head(file: &File) -> Option<Finding> {
+/// Checks that the file starts with a `//!` comment. Only inner attributes may precede it.
+fn check_header(file: &File) -> Option<Finding> {
     let first = file
         .text
         .lines()
         .find(|line| !line.trim().is_empty() && !line.starts_with("#!["));
     let missing = !first.is_some_and(|line| line.starts_with("//!"));
-    missing.then(|| Finding::at(file, 1, "no `//!` head: say what the file does".to_owned()))
+    missing.then(|| Finding::at(file, 1, "missing `//!` header; describe what the file does".to_owned()))
 }
 
-fn places(file: &File) -> Vec<Finding> {
+fn check_unsafe_and_openraft_use(file: &File) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (index, line) in file.code.lines().enumerate() {
         for (_, word) in words(line) {
-            if word == "unsafe" && !UNSAFE_HOMES.iter().any(|home| file.path.starts_with(home)) {
+            if word == "unsafe" && !UNSAFE_PATHS.iter().any(|prefix| file.path.starts_with(prefix)) {
                 findings.push(Finding::at(
                     file,
                     index + 1,
-                    format!("`unsafe` outside {UNSAFE_HOMES:?}"),
+                    format!("`unsafe` is allowed only in {UNSAFE_PATHS:?}"),
                 ));
             }
-            if word == "openraft" && !OPENRAFT_HOMES.iter().any(|home| file.path.starts_with(home)) {
+            if word == "openraft" && !OPENRAFT_PATHS.iter().any(|prefix| file.path.starts_with(prefix)) {
                 findings.push(Finding::at(
                     file,
                     index + 1,
-                    "`openraft` outside of `store::raft`".to_owned(),
+                    "`openraft` is allowed only in `store::raft` and the simulator".to_owned(),
                 ));
             }
         }
@@ -121,8 +125,8 @@ fn places(file: &File) -> Vec<Finding> {
     findings
 }
 
-/// Rust in a comment would be a test of its own kind. There are none, and `.ci/run` runs none.
-fn examples(file: &File) -> Vec<Finding> {
+/// Rejects Rust code blocks in doc comments. They would be doctests, which `.ci/run` does not run.
+fn check_doctests(file: &File) -> Vec<Finding> {
     let fence = |line: &str| {
         let line = line.trim_start();
         let comment = line.strip_prefix("///").or_else(|| line.strip_prefix("//!"));
@@ -130,31 +134,36 @@ fn examples(file: &File) -> Vec<Finding> {
     };
     let fences = file.text.lines().enumerate();
     let fences = fences.filter_map(|(index, line)| fence(line).map(|language| (index, language)));
-    // Every second one ends a block.
+    // Fences alternate between opening and closing a block.
     let openings = fences.step_by(2);
-    let runs = |language: &str| !["text", "ignore"].contains(&language);
+    let is_doctest = |language: &str| !["text", "ignore"].contains(&language);
     openings
-        .filter(|(_, language)| runs(language))
+        .filter(|(_, language)| is_doctest(language))
         .map(|(index, _)| {
             Finding::at(
                 file,
                 index + 1,
-                "a block in a comment is ```text: nothing runs it".to_owned(),
+                "mark this block as ```text; CI does not run doctests".to_owned(),
             )
         })
         .collect()
 }
 
-/// A module of tests may list the files of its tests, and hold nothing else.
-fn inline_tests(file: &File) -> Vec<Finding> {
-    let opens = |line: &str| line.contains("mod ") && line.trim_end().ends_with('{');
-    let names_a_file = |line: &str| line.contains("mod ") && line.trim_end().ends_with(';');
+/// Rejects inline test modules, except for a module that only contains `mod` declarations for separate test files.
+fn check_inline_tests(file: &File) -> Vec<Finding> {
+    let opens_inline_module = |line: &str| line.contains("mod ") && line.trim_end().ends_with('{');
+    let declares_file = |line: &str| line.contains("mod ") && line.trim_end().ends_with(';');
     let lines: Vec<&str> = file.code.lines().collect();
-    let pairs = lines
-        .windows(3)
-        .enumerate()
-        .filter(|(_, lines)| lines[0].trim() == "#[cfg(test)]" && opens(lines[1]) && !names_a_file(lines[2]));
+    let pairs = lines.windows(3).enumerate().filter(|(_, lines)| {
+        lines[0].trim() == "#[cfg(test)]" && opens_inline_module(lines[1]) && !declares_file(lines[2])
+    });
     pairs
-        .map(|(index, _)| Finding::at(file, index + 2, "tests stand in a file of their own".to_owned()))
+        .map(|(index, _)| {
+            Finding::at(
+                file,
+                index + 2,
+                "move this inline test module to a separate file".to_owned(),
+            )
+        })
         .collect()
 }

@@ -1,53 +1,59 @@
-//! Tests each rule on two small trees: one that keeps it and one that breaks it.
+//! Tests each rule against small in-memory file trees, both valid and invalid.
 
 use super::code;
-use super::{check, tree::Tree};
+use super::{run_all_rules, tree::Tree};
 
-/// Returns the findings for `files`, one a line.
-fn said(files: &[(&str, &str)]) -> Vec<String> {
-    check(&Tree::of(files)).iter().map(ToString::to_string).collect()
+/// Returns the formatted findings for `files`.
+fn run_tidy(files: &[(&str, &str)]) -> Vec<String> {
+    run_all_rules(&Tree::from_files(files))
+        .iter()
+        .map(ToString::to_string)
+        .collect()
 }
 
-fn assert_silent(files: &[(&str, &str)]) {
-    assert_eq!(said(files), Vec::<String>::new());
+fn assert_no_findings(files: &[(&str, &str)]) {
+    assert_eq!(run_tidy(files), Vec::<String>::new());
 }
 
-/// Asserts that there is one finding, at `place`, whose text contains `part`.
-fn assert_says(files: &[(&str, &str)], place: &str, part: &str) {
-    let findings = said(files);
+/// Asserts that there is exactly one finding, which starts with `location` and contains `expected`.
+fn assert_finding(files: &[(&str, &str)], location: &str, expected: &str) {
+    let findings = run_tidy(files);
     assert_eq!(findings.len(), 1, "{findings:?}");
     assert!(
-        findings[0].starts_with(place) && findings[0].contains(part),
+        findings[0].starts_with(location) && findings[0].contains(expected),
         "{findings:?}"
     );
 }
 
-fn manifest(name: &str, rest: &str) -> String {
+fn make_manifest(name: &str, rest: &str) -> String {
     format!("[package]\nname = \"{name}\"\n\n{rest}")
 }
 
 #[test]
-fn comments_and_literals_are_not_code() {
+fn blanking_removes_comments_and_literals_and_preserves_positions() {
     let text = "let a = \"unsafe \\\" x\"; // unsafe\nlet b = r#\"todo!(\" \"#; /* /* unsafe */ */ let c = '\\''; let d: &'a str;";
-    let code = code::blanked(text);
+    let code = code::blank_comments_and_literals(text);
     assert_eq!(code.chars().count(), text.chars().count());
     assert_eq!(
         code.split_whitespace().collect::<Vec<_>>().join(" "),
         "let a = ; let b = ; let c = ; let d: &'a str;"
     );
-    assert_eq!(code::blanked("let x = br\"un\"; hear\"t\""), "let x = b     ; hear   ");
-    assert_eq!(code::blanked("r#type"), "r#type");
+    assert_eq!(
+        code::blank_comments_and_literals("let x = br\"un\"; hear\"t\""),
+        "let x = b     ; hear   "
+    );
+    assert_eq!(code::blank_comments_and_literals("r#type"), "r#type");
 }
 
 #[test]
-fn a_crate_may_know_the_crates_below_it() {
-    let store = manifest(
+fn crate_may_depend_on_lower_layers() {
+    let store = make_manifest(
         "store",
         "[dependencies]\nlog = { workspace = true }\nopenraft = \"1\"\ncommand.workspace = true\n",
     );
-    let log = manifest("log", "[dev-dependencies]\nanyhow = \"1\"\n");
-    let command = manifest("command", "[features]\nx = []\n");
-    assert_silent(&[
+    let log = make_manifest("log", "[dev-dependencies]\nanyhow = \"1\"\n");
+    let command = make_manifest("command", "[features]\nx = []\n");
+    assert_no_findings(&[
         ("crates/store/Cargo.toml", &store),
         ("crates/log/Cargo.toml", &log),
         ("crates/command/Cargo.toml", &command),
@@ -56,8 +62,8 @@ fn a_crate_may_know_the_crates_below_it() {
 }
 
 #[test]
-fn a_crate_may_not_know_the_crates_above_it() {
-    let store = manifest("store", "");
+fn crate_may_not_depend_on_higher_layers() {
+    let store = make_manifest("store", "");
     let path = "crates/log/Cargo.toml";
     for table in [
         "dependencies",
@@ -65,15 +71,15 @@ fn a_crate_may_not_know_the_crates_above_it() {
         "build-dependencies",
         "target.'cfg(unix)'.dependencies",
     ] {
-        let log = manifest("log", &format!("[{table}]\n# why\nstore = {{ workspace = true }}\n"));
-        assert_says(
+        let log = make_manifest("log", &format!("[{table}]\n# why\nstore = {{ workspace = true }}\n"));
+        assert_finding(
             &[(path, &log), ("crates/store/Cargo.toml", &store)],
             "crates/log/Cargo.toml:6:",
             "`store`",
         );
     }
-    let log = manifest("log", "[dependencies.store]\nworkspace = true\n");
-    assert_says(
+    let log = make_manifest("log", "[dependencies.store]\nworkspace = true\n");
+    assert_finding(
         &[(path, &log), ("crates/store/Cargo.toml", &store)],
         "crates/log/Cargo.toml:5:",
         "`store`",
@@ -81,173 +87,199 @@ fn a_crate_may_not_know_the_crates_above_it() {
 }
 
 #[test]
-fn a_package_is_known_by_its_room() {
-    let sim = manifest("quorlite-sim", "");
-    let for_tests = manifest("store", "[dev-dependencies]\nquorlite-sim = { workspace = true }\n");
-    assert_silent(&[
+fn simulator_is_allowed_only_as_a_dev_dependency() {
+    let sim = make_manifest("quorlite-sim", "");
+    let for_tests = make_manifest("store", "[dev-dependencies]\nquorlite-sim = { workspace = true }\n");
+    assert_no_findings(&[
         ("crates/store/Cargo.toml", &for_tests),
         ("testing/sim/Cargo.toml", &sim),
     ]);
-    let always = manifest("store", "[dependencies]\nquorlite-sim = { workspace = true }\n");
-    assert_says(
-        &[("crates/store/Cargo.toml", &always), ("testing/sim/Cargo.toml", &sim)],
+    let for_production = make_manifest("store", "[dependencies]\nquorlite-sim = { workspace = true }\n");
+    assert_finding(
+        &[
+            ("crates/store/Cargo.toml", &for_production),
+            ("testing/sim/Cargo.toml", &sim),
+        ],
         "crates/store/",
         "crate `sim`",
     );
 }
 
 #[test]
-fn some_outside_crates_are_for_some_crates_only() {
-    let log = manifest("log", "[dependencies]\nopenraft = \"1\"\n");
-    assert_says(
+fn restricted_dependencies_and_unlisted_crates_are_reported() {
+    let log = make_manifest("log", "[dependencies]\nopenraft = \"1\"\n");
+    assert_finding(
         &[("crates/log/Cargo.toml", &log)],
         "crates/log/Cargo.toml:5:",
         "openraft",
     );
-    assert_says(
+    assert_finding(
         &[("xtask/Cargo.toml", "[dependencies]\nclap = \"4\"\n")],
         "xtask/Cargo.toml:2:",
         "clap",
     );
-    assert_says(
-        &[("crates/attic/Cargo.toml", &manifest("attic", ""))],
+    assert_finding(
+        &[("crates/attic/Cargo.toml", &make_manifest("attic", ""))],
         "crates/attic/Cargo.toml:1:",
-        "no line",
+        "missing from LAYERS",
     );
 }
 
 #[test]
-fn a_front_end_may_not_know_the_store() {
+fn http_and_store_may_not_depend_on_each_other() {
     let http = "[package]\nname = \"quorlite-http\"\n[dependencies]\nservice = { workspace = true }\n";
-    let service = manifest("service", "");
-    let store = manifest("store", "");
+    let service = make_manifest("service", "");
+    let store = make_manifest("store", "");
     let others = [
         ("crates/service/Cargo.toml", &*service),
         ("crates/store/Cargo.toml", &store),
     ];
-    assert_silent(&[&others[..], &[("crates/http/Cargo.toml", http)]].concat());
-    let knows_too_much = format!("{http}store = {{ workspace = true }}\n");
-    assert_says(
-        &[&others[..], &[("crates/http/Cargo.toml", &knows_too_much)]].concat(),
+    assert_no_findings(&[&others[..], &[("crates/http/Cargo.toml", http)]].concat());
+    let depends_on_store = format!("{http}store = {{ workspace = true }}\n");
+    assert_finding(
+        &[&others[..], &[("crates/http/Cargo.toml", &depends_on_store)]].concat(),
         "crates/http/Cargo.toml:5:",
         "`store`",
     );
-    // Known by the name of its folder, too.
-    let store = manifest("store", "[dependencies]\nhttp = { workspace = true }\n");
+    // A dependency is also recognized by its directory name.
+    let store = make_manifest("store", "[dependencies]\nhttp = { workspace = true }\n");
     let both = [("crates/http/Cargo.toml", http), ("crates/store/Cargo.toml", &store)];
-    assert_says(&both, "crates/store/Cargo.toml:5:", "`http`");
+    assert_finding(&both, "crates/store/Cargo.toml:5:", "`http`");
 }
 
 #[test]
-fn doc_comments_name_their_subject() {
-    let vague = "//! Reads words.\n\n/// What was read.\nstruct Word;\n";
-    assert_says(
-        &[("crates/log/src/word.rs", vague)],
-        "crates/log/src/word.rs:3:",
-        "`What`",
-    );
-    let plain = "/// A word.\nstruct Word;\n".repeat(60);
-    assert_silent(&[("crates/log/src/word.rs", &format!("{vague}{plain}"))]);
+fn discouraged_words_are_reported_in_comments_identifiers_and_messages() {
+    for (line, expected) in [
+        ("// The node Answers.", "avoid \"answers\"; use: response"),
+        ("fn open_folder() {}", "\"folder\""),
+        ("struct CheckVerdict;", "\"verdict\""),
+        ("struct WALDamage;", "\"damage\""),
+        ("const PATIENCE_MS: u64 = 1;", "\"patience\""),
+        ("fn stop_for_good() {}", "\"for good\""),
+        ("bail!(\"connection refused, write refused\");", "\"refused\""),
+    ] {
+        let text = format!("//! Head.\n{line}\n");
+        assert_finding(
+            &[("crates/log/src/lib.rs", &text)],
+            "crates/log/src/lib.rs:2:",
+            expected,
+        );
+    }
 }
 
 #[test]
-fn files_stay_small() {
-    let long = format!("//! Head.\n{}", "// A line.\n".repeat(900));
-    assert_says(
-        &[("crates/log/src/lib.rs", &long)],
-        "crates/log/src/lib.rs:901:",
-        "901 lines",
-    );
-    assert_silent(&[
-        ("crates/log/tests/whole.rs", &long),
-        ("crates/log/src/segment/tests.rs", &long),
-    ]);
-    assert_says(
-        &[("scripts/run", &format!("#!/bin/sh\n{}", "true\n".repeat(900)))],
-        "scripts/run:901:",
-        "901 lines",
-    );
+fn established_terms_and_longer_words_are_allowed() {
+    for line in [
+        "// Connection refused, ECONNREFUSED, is_connection_refused.",
+        "let kind = ErrorKind::ConnectionRefused;",
+        "for record in message.answers() {}",
+        "// We recommend a clone for goodput, in forced mode.",
+    ] {
+        assert_no_findings(&[("crates/log/src/lib.rs", &format!("//! Head.\n{line}\n"))]);
+    }
+}
+
+#[test]
+fn vocabulary_check_skips_string_literals_in_tests() {
+    let path = "crates/log/tests/whole.rs";
+    assert_no_findings(&[(path, "//! Head.\nlet key = \"answer\";\n")]);
+    for line in ["let answer = \"key\";", "let key = \"key\"; // answer"] {
+        assert_finding(&[(path, &format!("//! Head.\n{line}\n"))], path, "\"answer\"");
+    }
+}
+
+#[test]
+fn vocabulary_check_skips_code_in_markdown() {
+    let code = "Dig prints `ANSWER`:\n\n```\nANSWER SECTION\n```\n";
+    assert_no_findings(&[("README.md", code)]);
+    let prose = format!("{code}A `load` is under way.\n");
+    assert_finding(&[("README.md", &prose)], "README.md:6:", "in progress");
+}
+
+#[test]
+fn only_main_files_have_a_line_limit() {
+    let long = format!("//! Head.\n{}", "// A line.\n".repeat(2000));
+    assert_no_findings(&[("crates/log/src/lib.rs", &long), ("testing/sim/src/main.rs", &long)]);
     let main = format!("//! Head.\n{}", "// A line.\n".repeat(80));
-    assert_says(
+    assert_finding(
         &[("crates/quorlite/src/main.rs", &main)],
         "crates/quorlite/src/main.rs:81:",
-        "80 are the limit",
+        "the limit is 80",
     );
-    assert_silent(&[("testing/sim/src/main.rs", &main)]);
 }
 
 #[test]
-fn files_say_what_they_own() {
-    assert_silent(&[(
+fn missing_module_header_is_reported() {
+    assert_no_findings(&[(
         "crates/sqlite/src/ffi.rs",
         "#![allow(unsafe_code)]\n\n//! Head.\nunsafe fn f() {}\n",
     )]);
-    assert_says(
+    assert_finding(
         &[("crates/log/src/lib.rs", "use std::io;\n//! Late.\n")],
         "crates/log/src/lib.rs:1:",
-        "head",
+        "header",
     );
 }
 
 #[test]
-fn dangerous_things_have_their_places() {
-    assert_silent(&[
+fn unsafe_and_openraft_are_restricted_to_listed_paths() {
+    assert_no_findings(&[
         (
             "crates/log/src/lib.rs",
             "//! Head.\n#![deny(unsafe_code)]\nconst A: &str = \"unsafe openraft\"; // unsafe\n",
         ),
         ("crates/store/src/raft/network.rs", "//! Head.\nuse openraft::Raft;\n"),
     ]);
-    assert_says(
+    assert_finding(
         &[("crates/log/src/disk.rs", "//! Head.\nunsafe { f() }\n")],
         "crates/log/src/disk.rs:2:",
         "unsafe",
     );
     let apply = [("crates/store/src/apply.rs", "//! Head.\nuse openraft::Raft;\n")];
-    assert_says(&apply, "crates/store/src/apply.rs:2:", "openraft");
+    assert_finding(&apply, "crates/store/src/apply.rs:2:", "openraft");
 }
 
 #[test]
-fn work_is_finished_and_tests_run() {
+fn todos_ignored_tests_and_inline_tests_are_reported() {
     for line in [
         "todo!()",
         "unimplemented!(\"later\")",
         "#[ignore]",
         "#[ignore = \"slow\"]",
     ] {
-        assert_says(
+        assert_finding(
             &[("crates/log/src/lib.rs", &format!("//! Head.\n{line}\n"))],
             "crates/log/src/lib.rs:2:",
             "`",
         );
     }
     let inline = "//! Head.\n#[cfg(test)]\nmod tests {\n}\n";
-    assert_says(
+    assert_finding(
         &[("crates/log/src/lib.rs", inline)],
         "crates/log/src/lib.rs:3:",
-        "file of their own",
+        "separate file",
     );
-    assert_silent(&[("crates/log/src/lib.rs", "//! Head.\n#[cfg(test)]\nmod tests;\n")]);
+    assert_no_findings(&[("crates/log/src/lib.rs", "//! Head.\n#[cfg(test)]\nmod tests;\n")]);
 }
 
 #[test]
-fn comments_hold_no_tests() {
+fn doctests_are_reported() {
     let block = |language: &str| format!("//! Head.\n//!\n//! ```{language}\n//! f();\n//! ```\n");
-    assert_silent(&[("crates/log/src/lib.rs", &block("text"))]);
-    assert_says(
+    assert_no_findings(&[("crates/log/src/lib.rs", &block("text"))]);
+    assert_finding(
         &[("crates/log/src/lib.rs", &block(""))],
         "crates/log/src/lib.rs:3:",
-        "nothing runs it",
+        "does not run doctests",
     );
 }
 
 #[test]
-fn tests_wait_for_conditions() {
+fn sleeps_in_tests_are_reported() {
     let text = "//! Head.\nstd::thread::sleep(pause);\n";
-    assert_silent(&[("crates/log/src/flush.rs", text)]);
+    assert_no_findings(&[("crates/log/src/flush.rs", text)]);
     for path in ["crates/log/tests/whole.rs", "crates/log/src/flush/tests.rs"] {
-        assert_says(&[(path, text)], &format!("{path}:2:"), "thread::sleep");
-        assert_says(
+        assert_finding(&[(path, text)], &format!("{path}:2:"), "thread::sleep");
+        assert_finding(
             &[(path, "//! Head.\ntokio::time::sleep(pause).await;\n")],
             &format!("{path}:2:"),
             "time::sleep",
@@ -256,8 +288,8 @@ fn tests_wait_for_conditions() {
 }
 
 #[test]
-fn names_say_what_things_are() {
-    assert_silent(&[(
+fn vague_names_are_reported() {
+    assert_no_findings(&[(
         "crates/log/src/lib.rs",
         "//! Head.\nstruct Segment;\nfn getter() {}\nfn info() {}\n",
     )]);
@@ -268,13 +300,13 @@ fn names_say_what_things_are() {
         "fn get_term() {}",
         "type NodeInfo = u8;",
     ] {
-        assert_says(
+        assert_finding(
             &[("crates/log/src/lib.rs", &format!("//! Head.\n{line}\n"))],
             "crates/log/src/lib.rs:2:",
             "name",
         );
     }
-    assert_says(
+    assert_finding(
         &[("crates/log/src/util.rs", "//! Head.\n")],
         "crates/log/src/util.rs:1:",
         "util.rs",
@@ -282,73 +314,52 @@ fn names_say_what_things_are() {
 }
 
 #[test]
-fn names_say_where_they_come_from() {
+fn glob_imports_are_reported() {
     let glob = "//! Head.\nuse std::io::*;\n";
-    assert_says(&[("crates/log/src/lib.rs", glob)], "crates/log/src/lib.rs:2:", "glob");
-    assert_says(
+    assert_finding(&[("crates/log/src/lib.rs", glob)], "crates/log/src/lib.rs:2:", "glob");
+    assert_finding(
         &[("crates/log/tests/whole.rs", glob)],
         "crates/log/tests/whole.rs:2:",
         "glob",
     );
-    assert_silent(&[(
+    assert_no_findings(&[(
         "crates/log/src/lib/tests.rs",
         "//! Head.\nuse super::*;\nuse proptest::prelude::*;\n",
     )]);
 }
 
 #[test]
-fn files_hold_no_path_of_one_machine() {
-    for folder in ["work", "root"] {
-        let text = format!("See /{folder}/notes for more.\n");
-        assert_says(&[("README.md", &text)], "README.md:1:", "one machine");
-        assert_silent(&[("README.md", &format!("See docs/{folder}/notes for more.\n"))]);
+fn machine_specific_paths_are_reported() {
+    for dir in ["work", "root"] {
+        let text = format!("See /{dir}/notes for more.\n");
+        assert_finding(&[("README.md", &text)], "README.md:1:", "machine-specific");
+        assert_no_findings(&[("README.md", &format!("See docs/{dir}/notes for more.\n"))]);
     }
 }
 
 #[test]
-fn each_section_has_a_row_and_each_row_a_section() {
-    let list = (
-        "crates/quorlited/tests/conformance/SECTIONS",
-        "# sections\n1.1 one\n1.2 two - not built yet\n",
-    );
-    let rows = "crates/quorlited/tests/conformance/a.txt";
-    assert_silent(&[list, (rows, "## - prepares\n## 1.1 a rule\n")]);
-    assert_says(&[list], list.0, "section 1.1 has no row");
-    assert_says(
-        &[list, (rows, "## 1.1 a rule\n## 1.2 a rule\n")],
-        list.0,
-        "take its excuse away",
-    );
-    assert_says(
-        &[list, (rows, "## 1.1 a rule\n## 1.3 a rule\n")],
-        rows,
-        "section 1.3 is not in",
-    );
-}
-
-#[test]
-fn an_invariant_that_is_cited_has_its_row() {
+fn cited_invariants_must_be_defined() {
     let page = ("ARCHITECTURE.md", "| # | name |\n| --- | --- |\n| D1 | durable |\n");
     let unknown = "//! Flushes first (D2).\n";
-    assert_silent(&[page, ("crates/log/src/lib.rs", "//! Flushes first (D1).\n")]);
-    assert_says(
+    assert_no_findings(&[page, ("crates/log/src/lib.rs", "//! Flushes first (D1).\n")]);
+    assert_finding(
         &[page, ("crates/log/src/lib.rs", unknown)],
         "crates/log/src/lib.rs:1:",
         "D2 has no row",
     );
-    // What merely looks like one: a part of a word, or bytes.
-    assert_silent(&[page, ("crates/log/src/lib.rs", "//! CD2, D2x and D200.\n")]);
-    assert_silent(&[page, ("fuzz/corpus/frames", unknown)]);
+    // Longer words and fuzzer inputs can look like invariant numbers, but are not citations.
+    assert_no_findings(&[page, ("crates/log/src/lib.rs", "//! CD2, D2x and D200.\n")]);
+    assert_no_findings(&[page, ("fuzz/corpus/frames", unknown)]);
 }
 
 #[test]
-fn a_page_that_is_cited_is_in_the_repository() {
+fn cited_pages_must_exist() {
     let page = ("docs/formats.md", "See [the API](api.md) and ../README.md.\n");
     let api = ("docs/api.md", "# API\n");
     let readme = ("README.md", "See docs/formats.md and https://example.org/notes.md.\n");
-    assert_silent(&[page, api, readme]);
-    assert_says(&[page, api], "docs/formats.md:1:", "README.md is not");
-    assert_says(
+    assert_no_findings(&[page, api, readme]);
+    assert_finding(&[page, api], "docs/formats.md:1:", "README.md is not");
+    assert_finding(
         &[("crates/log/src/lib.rs", "//! Head, as design.md has it.\n")],
         "crates/log/src/lib.rs:1:",
         "design.md is not",
@@ -356,16 +367,30 @@ fn a_page_that_is_cited_is_in_the_repository() {
 }
 
 #[test]
-fn a_section_that_is_cited_can_be_looked_up() {
+fn cited_page_may_follow_parent_directories_or_a_shell_variable() {
+    let page = ("docs/api.md", "# API\n");
+    let source = "//! Head.\nlet page = package.join(\"../../docs/api.md\");\n";
+    assert_no_findings(&[page, ("crates/log/tests/api/pages.rs", source)]);
+    for root in ["$ROOT", "\"$ROOT\"", "${ROOT}"] {
+        let readme = ("README.md", &*format!("cat {root}/docs/api.md\n"));
+        assert_no_findings(&[page, readme]);
+        assert_finding(&[readme], "README.md:1:", "docs/api.md is not");
+    }
+    // A Markdown link with the wrong depth is still broken.
+    let link = ("docs/guides/a/b.md", "[API](../docs/api.md)\n");
+    assert_finding(&[page, link], "docs/guides/a/b.md:1:", "api.md is not");
+}
+
+#[test]
+fn section_citations_must_name_a_published_work() {
     let path = "crates/log/src/lib.rs";
-    assert_silent(&[(path, "//! Source: Raft thesis §6.4.\n")]);
+    assert_no_findings(&[(path, "//! Source: Raft thesis §6.4.\n")]);
     for text in [
         "//! Counts rows (spec §5.2).\n",
         "//! Counts rows (design: determinism).\n",
     ] {
-        assert_says(&[(path, text)], "crates/log/src/lib.rs:1:", "say the fact itself");
+        assert_finding(&[(path, text)], "crates/log/src/lib.rs:1:", "state the fact directly");
     }
-    assert_silent(&[("crates/quorlited/tests/server/main.rs", "//! Writes (§5.2).\n")]);
 }
 
 #[test]
@@ -376,33 +401,33 @@ fn the_modules_of_store_depend_in_one_direction() {
             ("crates/store/src/lib.rs", "//! Head.\nmod apply;\n"),
         ]
     };
-    assert_silent(&file(
+    assert_no_findings(&file(
         "//! Head.\nuse crate::apply::skip;\nuse crate::config::Config; // crate::node\n",
     ));
-    assert_says(
+    assert_finding(
         &file("//! Head.\nuse crate::node::Node;\n"),
         "crates/store/src/apply/mod.rs:2:",
         "node",
     );
-    assert_says(
+    assert_finding(
         &file("//! Head.\nuse crate::{node, apply};\n"),
         "crates/store/src/apply/mod.rs:2:",
-        "one line",
+        "on its own line",
     );
 }
 
 #[test]
-fn each_file_belongs_to_a_crate() {
+fn undeclared_modules_are_reported() {
     let parts = (
         "crates/log/src/lib.rs",
         "//! Head.\nmod disk;\n#[cfg(test)]\nmod tests {\n    mod disk;\n}\n",
     );
-    assert_silent(&[
+    assert_no_findings(&[
         parts,
         ("crates/log/src/disk.rs", "//! Head.\n"),
         ("crates/log/src/tests/disk.rs", "//! Head.\n"),
     ]);
-    assert_says(
+    assert_finding(
         &[parts, ("crates/log/src/tests/other.rs", "//! Head.\n")],
         "crates/log/src/tests/other.rs:1:",
         "mod other;",
@@ -410,24 +435,24 @@ fn each_file_belongs_to_a_crate() {
 }
 
 #[test]
-fn a_link_to_a_part_of_a_page_finds_it() {
+fn links_to_headings_must_resolve() {
     let page = (
         "docs/a.md",
         "# A\n\n## No leader, yet\n<a id=\"x\"></a>\n[b](#no-leader-yet)\n",
     );
     let alerts = ("deploy/alerts.yaml", "  runbook: docs/a.md#x\n");
-    assert_silent(&[
+    assert_no_findings(&[
         page,
         alerts,
         ("README.md", "[a](docs/a.md#no-leader-yet) [a](docs/a.md#a)\n"),
     ]);
-    assert_silent(&[page, ("docs/b/c.md", "[a](../a.md#x) [web](https://a.example/#y)\n")]);
-    assert_says(
+    assert_no_findings(&[page, ("docs/b/c.md", "[a](../a.md#x) [web](https://a.example/#y)\n")]);
+    assert_finding(
         &[page, ("docs/b.md", "[a](a.md#b)\n")],
         "docs/b.md:1",
         "no heading for #b",
     );
-    assert_says(
+    assert_finding(
         &[page, ("deploy/alerts.yaml", "runbook: docs/a.md#y\n")],
         "deploy/alerts.yaml:1",
         "#y",

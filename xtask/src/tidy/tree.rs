@@ -1,20 +1,21 @@
-//! Reads the files that tidy checks, by path from the root.
+//! Loads the files that tidy checks.
 //!
-//! Knows what a path says about a file: whether it is Rust, a test, a script. Paths use `/`.
+//! Paths are relative to the repository root and use `/` as the separator.
 
 use super::code;
 use anyhow::{Context as _, Result, ensure};
 use std::path::Path;
 use std::process::Command;
 
-/// Other people's code, kept as they wrote it but for what its README says.
+/// Path prefix of vendored code, which tidy does not check. Each vendored crate's README describes how the crate
+/// differs from upstream.
 pub const THIRD_PARTY: &str = "third_party/";
 
-/// A text file and its path from the root.
+/// A text file and its path relative to the repository root.
 pub struct File {
     pub path: String,
     pub text: String,
-    /// `text` with comments and literals blanked, for Rust; empty otherwise.
+    /// For Rust files, `text` with comments and literals replaced by spaces. Empty for other files.
     pub code: String,
 }
 
@@ -26,7 +27,7 @@ pub struct Tree {
 impl File {
     fn new(path: &str, text: &str) -> File {
         let code = if path.ends_with(".rs") {
-            code::blanked(text)
+            code::blank_comments_and_literals(text)
         } else {
             String::new()
         };
@@ -37,52 +38,41 @@ impl File {
         }
     }
 
-    /// Whether this is Rust.
     pub fn is_rust(&self) -> bool {
         self.path.ends_with(".rs")
     }
 
-    /// Whether this file holds tests and what they need, and nothing else.
+    /// Returns whether the file contains only tests and test support code.
     pub fn is_test(&self) -> bool {
-        let in_folder = self.path.split('/').rev().skip(1).any(|folder| folder == "tests");
-        in_folder || self.path.ends_with("/tests.rs") || self.path.ends_with("_tests.rs")
-    }
-
-    /// Whether people wrote it to be run: Rust, C, Python, shell, and the nameless scripts.
-    pub fn is_source(&self) -> bool {
-        let extensions = [".rs", ".c", ".h", ".py", ".sh"];
-        extensions.iter().any(|e| self.path.ends_with(e)) || self.text.starts_with("#!/")
+        let is_in_tests_dir = self.path.split('/').rev().skip(1).any(|dir| dir == "tests");
+        is_in_tests_dir || self.path.ends_with("/tests.rs") || self.path.ends_with("_tests.rs")
     }
 }
 
 impl Tree {
-    /// Reads what git tracks below `root`, and what it would track.
-    ///
-    /// # Errors
-    ///
-    /// When git cannot list the files or one of them cannot be read. Files that are not UTF-8, and other
-    /// people's, are left out.
-    pub fn of_checkout(root: &Path) -> Result<Tree> {
+    /// Reads all files under `root` that git does not ignore, including untracked files. Skips third-party code and
+    /// files that are not valid UTF-8.
+    pub fn from_checkout(root: &Path) -> Result<Tree> {
         let listed = Command::new("git")
             .args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"])
             .current_dir(root)
             .output()
-            .context("start git ls-files")?;
+            .context("could not start git ls-files")?;
         ensure!(
             listed.status.success(),
-            "git ls-files: {}",
+            "git ls-files failed: {}",
             String::from_utf8_lossy(&listed.stderr)
         );
-        let names = String::from_utf8(listed.stdout).context("decode the names that git lists")?;
+        let names = String::from_utf8(listed.stdout).context("could not decode the output of git ls-files")?;
         let mut files = Vec::new();
-        let ours = |name: &&str| !name.is_empty() && !name.starts_with(THIRD_PARTY);
-        for name in names.split('\0').filter(ours) {
+        let is_checked = |name: &&str| !name.is_empty() && !name.starts_with(THIRD_PARTY);
+        for name in names.split('\0').filter(is_checked) {
             let path = root.join(name);
-            // Removed in the working tree but not yet in the index, or a link to a folder.
+            // Skip files that were deleted but are still in the index, and symlinks to directories.
             if !path.is_file() {
                 continue;
             }
-            let bytes = std::fs::read(&path).with_context(|| format!("read {name}"))?;
+            let bytes = std::fs::read(&path).with_context(|| format!("could not read {name}"))?;
             if let Ok(text) = String::from_utf8(bytes) {
                 files.push(File::new(name, &text));
             }
@@ -90,21 +80,21 @@ impl Tree {
         Ok(Tree { files })
     }
 
-    /// A tree in memory.
+    /// Builds an in-memory tree from (path, text) pairs.
     #[cfg(test)]
-    pub fn of(files: &[(&str, &str)]) -> Tree {
+    pub fn from_files(files: &[(&str, &str)]) -> Tree {
         Tree {
             files: files.iter().map(|(path, text)| File::new(path, text)).collect(),
         }
     }
 
-    /// All files, in git's order.
+    /// Returns all files in the order that git lists them.
     pub fn files(&self) -> &[File] {
         &self.files
     }
 
-    /// The Rust files.
-    pub fn rust(&self) -> impl Iterator<Item = &File> {
+    /// Returns the Rust files.
+    pub fn rust_files(&self) -> impl Iterator<Item = &File> {
         self.files.iter().filter(|file| file.is_rust())
     }
 }

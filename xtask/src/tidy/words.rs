@@ -1,119 +1,136 @@
-//! Refuses words: unfinished work, tests that sleep, names that say nothing, paths of one machine.
+//! Rejects unfinished code, ignored tests, sleeps in tests, vague names, glob imports and machine-specific paths.
 
 use super::Finding;
 use super::code::words;
 use super::tree::{File, Tree};
 
-/// Parts of a type's, trait's or module's name that hide what it is.
-const EMPTY_NAMES: &[&str] = &["Manager", "Helper", "Util", "Info"];
+/// Words that make the name of a type or trait vague.
+const VAGUE_TYPE_WORDS: &[&str] = &["Manager", "Helper", "Util", "Info"];
 
-/// The same as module and file names.
-const EMPTY_MODULES: &[&str] = &["manager", "helper", "helpers", "util", "utils", "info"];
+/// Vague module and file names.
+const VAGUE_MODULE_NAMES: &[&str] = &["manager", "helper", "helpers", "util", "utils", "info"];
 
-/// Code that may not stand anywhere, and why.
-const REFUSED: &[(&str, &str)] = &[
-    ("#[ignore", "a test runs or goes"),
-    ("todo!(", "finished work only"),
-    ("unimplemented!(", "finished work only"),
+/// Code that is forbidden everywhere, with a hint for each pattern.
+const FORBIDDEN_CODE: &[(&str, &str)] = &[
+    ("#[ignore", "fix or delete the test"),
+    ("todo!(", "finish the implementation"),
+    ("unimplemented!(", "finish the implementation"),
 ];
 
-/// Code that may not stand in tests: wait for a condition with a deadline instead.
-const SLEEPS: &[&str] = &["thread::sleep", "time::sleep"];
+/// Calls that are forbidden in tests, which should wait for a condition with a deadline instead.
+const SLEEP_CALLS: &[&str] = &["thread::sleep", "time::sleep"];
 
-/// A test file with this runs on tokio's virtual clock, where sleeping takes no time.
-const VIRTUAL_CLOCK: &str = "start_paused";
+/// A test file that contains this string uses Tokio's paused clock, on which `time::sleep` takes no real time and is
+/// therefore allowed.
+const PAUSED_CLOCK_MARKER: &str = "start_paused";
 
-/// Folders of the machines that the project was built on.
+/// Directories on the project's development machines. The literals are split so that this file passes its own check.
 const MACHINE_PATHS: &[&str] = &[concat!("/", "work/"), concat!("/", "root/"), concat!("/", "tmp/wt")];
 
-/// Checks every text file for paths, and the Rust files for the rest.
+/// Checks all text files for machine-specific paths, and Rust files for the other rules.
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for file in tree.files() {
-        findings.extend(machine_paths(file));
+        findings.extend(check_machine_paths(file));
     }
-    for file in tree.rust() {
-        findings.extend(file_name(file));
+    for file in tree.rust_files() {
+        findings.extend(check_file_name(file));
         for (index, line) in file.code.lines().enumerate() {
-            let texts = refused(line)
-                .chain(sleeps(file, line))
-                .chain(names(line))
-                .chain(globs(file, line));
-            findings.extend(texts.map(|text| Finding::at(file, index + 1, text)));
+            let messages = check_forbidden_code(line)
+                .chain(check_sleeps(file, line))
+                .chain(check_vague_names(line))
+                .chain(check_glob_import(file, line));
+            findings.extend(messages.map(|message| Finding::at(file, index + 1, message)));
         }
     }
     findings
 }
 
-fn machine_paths(file: &File) -> Vec<Finding> {
+fn check_machine_paths(file: &File) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (index, line) in file.text.lines().enumerate() {
         for path in MACHINE_PATHS {
-            let begins = |at: usize| !line[..at].ends_with(|c: char| c.is_alphanumeric() || "._-*".contains(c));
-            if line.match_indices(path).any(|(at, _)| begins(at)) {
-                findings.push(Finding::at(file, index + 1, format!("a path of one machine: {path}")));
+            let starts_absolute_path =
+                |at: usize| !line[..at].ends_with(|c: char| c.is_alphanumeric() || "._-*".contains(c));
+            if line.match_indices(path).any(|(at, _)| starts_absolute_path(at)) {
+                findings.push(Finding::at(
+                    file,
+                    index + 1,
+                    format!(
+                        "found a machine-specific path that starts with {path}; use a path relative to the repository"
+                    ),
+                ));
             }
         }
     }
     findings
 }
 
-/// Names that a trait of another crate prescribes: openraft's storage traits.
-const FOREIGN_NAMES: &[&str] = &[
+/// Method names that are exempt from the ban on the `get_` prefix, because openraft's storage traits require them.
+const ALLOWED_GETTER_NAMES: &[&str] = &[
     "get_log_state",
     "get_log_reader",
     "get_snapshot_builder",
     "get_current_snapshot",
 ];
 
-fn file_name(file: &File) -> Option<Finding> {
+fn check_file_name(file: &File) -> Option<Finding> {
     let name = file.path.rsplit('/').next().unwrap_or(&file.path);
     let stem = name.strip_suffix(".rs").unwrap_or(name);
-    EMPTY_MODULES
-        .contains(&stem)
-        .then(|| Finding::at(file, 1, format!("`{name}` does not say what the file is about")))
+    VAGUE_MODULE_NAMES.contains(&stem).then(|| {
+        Finding::at(
+            file,
+            1,
+            format!("the file name `{name}` is too vague; name the file after its subject"),
+        )
+    })
 }
 
-fn refused(line: &str) -> impl Iterator<Item = String> {
-    REFUSED
+fn check_forbidden_code(line: &str) -> impl Iterator<Item = String> {
+    FORBIDDEN_CODE
         .iter()
         .filter(|(code, _)| line.contains(code))
-        .map(|(code, why)| format!("`{code}`: {why}"))
+        .map(|(code, hint)| format!("`{code}` is not allowed; {hint}"))
 }
 
-fn sleeps<'a>(file: &File, line: &'a str) -> impl Iterator<Item = String> + use<'a> {
+fn check_sleeps<'a>(file: &File, line: &'a str) -> impl Iterator<Item = String> + use<'a> {
     let is_test = file.is_test();
-    let is_virtual = file.code.contains(VIRTUAL_CLOCK);
-    let takes_time = move |code: &str| is_test && (code.starts_with("thread") || !is_virtual);
-    let found = SLEEPS
+    let uses_paused_clock = file.code.contains(PAUSED_CLOCK_MARKER);
+    let is_forbidden = move |code: &str| is_test && (code.starts_with("thread") || !uses_paused_clock);
+    let found = SLEEP_CALLS
         .iter()
-        .filter(move |code| takes_time(code) && line.contains(**code));
-    found.map(|code| format!("`{code}` in a test: wait for a condition with a deadline"))
+        .filter(move |code| is_forbidden(code) && line.contains(**code));
+    found.map(|code| format!("`{code}` is not allowed in tests; wait for a condition with a deadline instead"))
 }
 
-fn names(line: &str) -> impl Iterator<Item = String> {
+fn check_vague_names(line: &str) -> impl Iterator<Item = String> {
     let keywords = words(line).map(|(_, word)| word);
     let named = keywords.clone().skip(1);
-    let empty = keywords
+    let vague = keywords
         .zip(named)
-        .filter(|(keyword, name)| is_empty_name(keyword, name));
-    empty.map(|(_, name)| format!("the name `{name}` does not say what it is"))
+        .filter(|(keyword, name)| is_vague_name(keyword, name));
+    vague.map(|(_, name)| {
+        format!(
+            "the name `{name}` is too vague; avoid a `get_` prefix and words such as Manager, Helper, Util and Info"
+        )
+    })
 }
 
-fn is_empty_name(keyword: &str, name: &str) -> bool {
+fn is_vague_name(keyword: &str, name: &str) -> bool {
     match keyword {
-        "struct" | "enum" | "trait" | "type" | "union" => EMPTY_NAMES.iter().any(|empty| name.contains(empty)),
-        "mod" => EMPTY_MODULES.contains(&name),
-        "fn" => name.starts_with("get_") && !FOREIGN_NAMES.contains(&name),
+        "struct" | "enum" | "trait" | "type" | "union" => VAGUE_TYPE_WORDS.iter().any(|word| name.contains(word)),
+        "mod" => VAGUE_MODULE_NAMES.contains(&name),
+        "fn" => name.starts_with("get_") && !ALLOWED_GETTER_NAMES.contains(&name),
         _ => false,
     }
 }
 
-/// A test stands inside its module with `use super::*`, and some test crates are made to be used by their prelude.
-fn globs(file: &File, line: &str) -> Option<String> {
+/// Rejects glob imports. Tests may use `super::*` and the preludes of test libraries such as proptest.
+fn check_glob_import(file: &File, line: &str) -> Option<String> {
     let line = line.trim();
     let imports = line.starts_with("use ") || line.starts_with("pub use ") || line.starts_with("pub(crate) use ");
-    let for_tests = file.is_test()
+    let is_allowed_in_tests = file.is_test()
         && (["use super::*;", "use super::super::*;"].contains(&line) || line.ends_with("::prelude::*;"));
-    (imports && line.contains("::*") && !for_tests).then(|| "a glob hides where names come from".to_owned())
+    (imports && line.contains("::*") && !is_allowed_in_tests)
+        .then(|| "glob imports are not allowed; list the imported names instead".to_owned())
 }

@@ -1,4 +1,4 @@
-//! Tests which callers are admitted, how soon, and that the file of users applies as it is now.
+//! Tests authorization, login throttling and reloading of the users file.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -7,170 +7,207 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{Access, Denied, LOOK_INTERVAL, WRONG_TIME};
+use super::{AccessControl, AccessDenied, FAILED_LOGIN_DELAY, RELOAD_INTERVAL};
 use crate::Credentials;
 use crate::Permission::{Execute, Query, Status};
 use crate::users::{self, Error};
 
-struct World {
+struct Fixture {
     _dir: tempfile::TempDir,
     path: PathBuf,
 }
 
-impl World {
-    fn with(text: &str) -> Self {
+impl Fixture {
+    fn new(text: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("users.json");
         std::fs::write(&path, text).unwrap();
         Self { _dir: dir, path }
     }
 
-    fn access(&self) -> Access {
-        Access::of_file(&self.path, "").unwrap()
+    fn load_access_control(&self) -> AccessControl {
+        AccessControl::from_file(&self.path, "").unwrap()
     }
 }
 
-const CLIENT: Option<SocketAddr> = Some(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1));
+const CLIENT_ADDRESS: Option<SocketAddr> = Some(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1));
 
-const FILE: &str = r#"[{"username":"ada","password":"s3cret","perms":["query"]},{"username":"*","perms":["status"]}]"#;
+const USERS_JSON: &str =
+    r#"[{"username":"ada","password":"s3cret","perms":["query"]},{"username":"*","perms":["status"]}]"#;
 
-fn ada(password: &str) -> Option<Credentials> {
+fn ada_credentials(password: &str) -> Option<Credentials> {
     Some(Credentials::user("ada", password))
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_what_is_wrong_is_late() {
-    let access = World::with(FILE).access();
-    let began = Instant::now();
-    for (credentials, permission, is_admitted) in [
-        (ada("s3cret"), Query, true),
-        (ada("s3cret"), Status, true),
-        (ada("wrong"), Status, true),
+async fn only_invalid_credentials_are_delayed() {
+    let access = Fixture::new(USERS_JSON).load_access_control();
+    let start = Instant::now();
+    for (credentials, permission, is_allowed) in [
+        (ada_credentials("s3cret"), Query, true),
+        (ada_credentials("s3cret"), Status, true),
+        (ada_credentials("wrong"), Status, true),
         (None, Status, true),
         (None, Query, false),
         (Some(Credentials::default()), Query, false),
-        (ada("s3cret"), Execute, false),
+        (ada_credentials("s3cret"), Execute, false),
     ] {
-        let admitted = access.admit(credentials.clone(), permission, CLIENT).await;
-        assert_eq!(admitted.is_ok(), is_admitted, "{credentials:?} {permission:?}");
+        let authorization = access.authorize(credentials.clone(), permission, CLIENT_ADDRESS).await;
+        assert_eq!(authorization.is_ok(), is_allowed, "{credentials:?} {permission:?}");
     }
-    assert_eq!(began.elapsed(), Duration::ZERO);
-    let nobody = Some(Credentials::user("eve", "s3cret"));
-    for credentials in [ada("wrong"), nobody, Some(Credentials::token("s3cret"))] {
-        let began = Instant::now();
+    assert_eq!(start.elapsed(), Duration::ZERO);
+    let unknown_user = Some(Credentials::user("eve", "s3cret"));
+    for credentials in [
+        ada_credentials("wrong"),
+        unknown_user,
+        Some(Credentials::token("s3cret")),
+    ] {
+        let start = Instant::now();
         assert_eq!(
-            access.admit(credentials, Query, CLIENT).await,
-            Err(Denied::Unauthorized)
+            access.authorize(credentials, Query, CLIENT_ADDRESS).await,
+            Err(AccessDenied::Unauthorized)
         );
-        assert!(began.elapsed() >= WRONG_TIME);
+        assert!(start.elapsed() >= FAILED_LOGIN_DELAY);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_guesser_has_one_try_a_second_and_holds_up_nobody_who_has_logged_in() {
+async fn password_guessing_is_throttled_without_delaying_cached_logins() {
     let users = r#"[{"username":"ada","password":"s3cret","perms":["query"]},{"username":"bob","password":"b","perms":["query"]}]"#;
-    let access = Arc::new(World::with(users).access());
-    assert!(access.admit(ada("s3cret"), Query, CLIENT).await.is_ok());
-    let began = Instant::now();
-    let guesses: Vec<_> = (0..1000)
-        .map(|guess| {
-            let access = Arc::clone(&access);
-            // The right one is among them.
-            let guess = ["b".to_owned(), guess.to_string()][usize::from(guess != 500)].clone();
-            tokio::spawn(async move { access.admit(Some(Credentials::user("bob", guess)), Query, CLIENT).await })
-        })
-        .collect();
-    tokio::task::yield_now().await;
-    assert!(access.admit(ada("s3cret"), Query, CLIENT).await.is_ok());
-    assert_eq!(began.elapsed(), Duration::ZERO);
-    let elsewhere = Some(([192, 0, 2, 2], 1).into());
+    let access = Arc::new(Fixture::new(users).load_access_control());
     assert!(
         access
-            .admit(Some(Credentials::user("bob", "b")), Query, elsewhere)
+            .authorize(ada_credentials("s3cret"), Query, CLIENT_ADDRESS)
             .await
             .is_ok()
     );
-    assert_eq!(began.elapsed(), Duration::ZERO);
-    let (mut tried, mut crowded) = (0, 0);
+    let start = Instant::now();
+    let guesses: Vec<_> = (0..1000)
+        .map(|guess| {
+            let access = Arc::clone(&access);
+            // One of the guesses is correct.
+            let guess = ["b".to_owned(), guess.to_string()][usize::from(guess != 500)].clone();
+            tokio::spawn(async move {
+                access
+                    .authorize(Some(Credentials::user("bob", guess)), Query, CLIENT_ADDRESS)
+                    .await
+            })
+        })
+        .collect();
+    tokio::task::yield_now().await;
+    assert!(
+        access
+            .authorize(ada_credentials("s3cret"), Query, CLIENT_ADDRESS)
+            .await
+            .is_ok()
+    );
+    assert_eq!(start.elapsed(), Duration::ZERO);
+    let elsewhere = Some(([192, 0, 2, 2], 1).into());
+    assert!(
+        access
+            .authorize(Some(Credentials::user("bob", "b")), Query, elsewhere)
+            .await
+            .is_ok()
+    );
+    assert_eq!(start.elapsed(), Duration::ZERO);
+    let (mut checked, mut throttled) = (0, 0);
     for guess in guesses {
         match guess.await.unwrap() {
-            Err(Denied::Crowded) => crowded += 1,
-            Err(Denied::Unauthorized) => tried += 1,
-            // Known since it was used elsewhere.
+            Err(AccessDenied::Throttled) => throttled += 1,
+            Err(AccessDenied::Unauthorized) => checked += 1,
+            // The correct password was cached by the login from the other address.
             Ok(_) => {}
         }
     }
-    assert!(tried <= 2 && crowded >= 997, "{tried} tried, {crowded} not");
-    assert!(began.elapsed() <= 3 * WRONG_TIME);
+    assert!(
+        checked <= 2 && throttled >= 997,
+        "{checked} checked, {throttled} throttled"
+    );
+    assert!(start.elapsed() <= 3 * FAILED_LOGIN_DELAY);
 }
 
 #[tokio::test]
-async fn the_time_does_not_tell_who_exists() {
-    let hash = users::hash("s3cret").unwrap();
+async fn timing_does_not_reveal_usernames() {
+    let hash = users::hash_password("s3cret").unwrap();
     let file = format!(r#"[{{"username":"ada","password_hash":"{hash}"}},{{"username":"bob","password":"b"}}]"#);
-    let users = World::with(&file).access();
+    let access = Fixture::new(&file).load_access_control();
     let mut times = Vec::new();
     for name in ["ada", "bob", "eve"] {
-        let began = std::time::Instant::now();
-        // As between nodes: there the answer is not held back.
-        let denied = users.admit(Some(Credentials::user(name, "wrong")), Query, None).await;
-        assert_eq!(denied, Err(Denied::Unauthorized));
-        times.push(began.elapsed());
+        let start = std::time::Instant::now();
+        // Pass no client address, as for a request that another node forwarded, so that the rejection is not delayed.
+        let denied = access
+            .authorize(Some(Credentials::user(name, "wrong")), Query, None)
+            .await;
+        assert_eq!(denied, Err(AccessDenied::Unauthorized));
+        times.push(start.elapsed());
     }
-    // A comparison without a hash takes a microsecond.
+    // Without the decoy hash, the checks for bob and eve would take about a microsecond.
     assert!(times.iter().all(|time| *time > Duration::from_millis(1)), "{times:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_file_counts_as_it_is_and_a_bad_one_does_not() {
-    let world = World::with(FILE);
-    let access = world.access();
-    let may = async |password| access.admit(ada(password), Query, None).await.is_ok();
-    assert!(may("s3cret").await);
+async fn valid_file_is_reloaded_and_invalid_file_is_ignored() {
+    let fixture = Fixture::new(USERS_JSON);
+    let access = fixture.load_access_control();
+    let can_log_in = async |password| access.authorize(ada_credentials(password), Query, None).await.is_ok();
+    assert!(can_log_in("s3cret").await);
     for (text, old, new) in [
-        (FILE.replace("s3cret", "n3w"), false, true),
+        (USERS_JSON.replace("s3cret", "n3w"), false, true),
         ("[{".to_owned(), false, true),
-        (FILE.replace("password", "passwrd"), false, true),
-        (FILE.to_owned(), true, false),
+        (USERS_JSON.replace("password", "passwrd"), false, true),
+        (USERS_JSON.to_owned(), true, false),
         ("[]".to_owned(), false, false),
     ] {
-        std::fs::write(&world.path, &text).unwrap();
-        tokio::time::advance(LOOK_INTERVAL).await;
-        assert_eq!((may("s3cret").await, may("n3w").await), (old, new), "{text}");
-        let is_refused = text == "[{" || text.contains("passwrd");
-        assert_eq!(access.refused_file().is_some(), is_refused, "{text}");
+        std::fs::write(&fixture.path, &text).unwrap();
+        tokio::time::advance(RELOAD_INTERVAL).await;
+        assert_eq!(
+            (can_log_in("s3cret").await, can_log_in("n3w").await),
+            (old, new),
+            "{text}"
+        );
+        let is_invalid = text == "[{" || text.contains("passwrd");
+        assert_eq!(access.reload_error().is_some(), is_invalid, "{text}");
     }
-    std::fs::write(&world.path, FILE).unwrap();
-    tokio::time::advance(LOOK_INTERVAL).await;
-    assert!(may("s3cret").await);
-    std::fs::remove_file(&world.path).unwrap();
-    tokio::time::advance(LOOK_INTERVAL).await;
-    assert!(may("s3cret").await);
+    std::fs::write(&fixture.path, USERS_JSON).unwrap();
+    tokio::time::advance(RELOAD_INTERVAL).await;
+    assert!(can_log_in("s3cret").await);
+    std::fs::remove_file(&fixture.path).unwrap();
+    tokio::time::advance(RELOAD_INTERVAL).await;
+    assert!(can_log_in("s3cret").await);
 }
 
 #[tokio::test]
-async fn a_node_acts_as_the_user_that_it_was_told() {
-    let world = World::with(FILE);
-    let access = Access::of_file(&world.path, "ada").unwrap();
-    assert_eq!(access.node().credentials(), ada("s3cret").as_ref());
-    assert!(access.node().may(Execute));
-    assert_eq!(Access::of_file(&world.path, "eve").unwrap().node().credentials(), None);
-    let hash = users::hash("s3cret").unwrap();
+async fn node_uses_join_as_credentials() {
+    let fixture = Fixture::new(USERS_JSON);
+    let access = AccessControl::from_file(&fixture.path, "ada").unwrap();
+    assert_eq!(access.node_identity().credentials(), ada_credentials("s3cret").as_ref());
+    assert!(access.node_identity().has_permission(Execute));
+    assert_eq!(
+        AccessControl::from_file(&fixture.path, "eve")
+            .unwrap()
+            .node_identity()
+            .credentials(),
+        None
+    );
+    let hash = users::hash_password("s3cret").unwrap();
     std::fs::write(
-        &world.path,
+        &fixture.path,
         format!(r#"[{{"username":"ada","password_hash":"{hash}"}}]"#),
     )
     .unwrap();
     assert_eq!(
-        Access::of_file(&world.path, "ada").err(),
-        Some(Error::HashedNode("ada".to_owned()))
+        AccessControl::from_file(&fixture.path, "ada").err(),
+        Some(Error::HashedNodePassword("ada".to_owned()))
     );
 }
 
 #[tokio::test]
-async fn without_a_file_everybody_may_do_everything() {
-    let admitted = Access::open().admit(ada("any"), Execute, None).await.unwrap();
-    // The leader may have a file.
-    assert_eq!(admitted.credentials(), ada("any").as_ref());
-    assert!(Access::of_file("/nowhere".as_ref(), "").is_err());
+async fn everything_is_allowed_without_users_file() {
+    let authorization = AccessControl::disabled()
+        .authorize(ada_credentials("any"), Execute, None)
+        .await
+        .unwrap();
+    // The credentials are kept because the leader may have a users file.
+    assert_eq!(authorization.credentials(), ada_credentials("any").as_ref());
+    assert!(AccessControl::from_file("/nowhere".as_ref(), "").is_err());
 }

@@ -1,30 +1,30 @@
-//! Tests which files of users are accepted, the rights that each entry gives, and that a refusal tells no secret.
+//! Tests parsing the users file, the rights that entries grant, and that errors do not leak secrets.
 
 use ring::hmac::{HMAC_SHA256, Key};
 use ring::rand::SystemRandom;
 
-use super::{Found, Grant, Users, today};
+use super::{CredentialLookup, Grant, Users, today};
 use crate::audit::{format_date, parse_date};
 use crate::{Credentials, Permission, users};
 
-fn read(text: &str) -> Result<Users, String> {
-    Users::read(
+fn parse_users(text: &str) -> Result<Users, String> {
+    Users::parse(
         text.as_bytes(),
         Key::generate(HMAC_SHA256, &SystemRandom::new()).unwrap(),
     )
 }
 
-fn right(users: &Users, credentials: &Credentials) -> Option<Grant> {
-    match users.find(credentials) {
-        Found::Right(grant) => Some(grant),
-        Found::Wrong => None,
-        Found::Unproved => users.check(credentials),
+fn authenticate(users: &Users, credentials: &Credentials) -> Option<Grant> {
+    match users.look_up(credentials) {
+        CredentialLookup::Valid(grant) => Some(grant),
+        CredentialLookup::Invalid => None,
+        CredentialLookup::Unverified => users.verify_password(credentials),
     }
 }
 
 #[test]
-fn users_have_what_their_entries_say() {
-    let users = read(
+fn entries_grant_their_permissions() {
+    let users = parse_users(
         r#"[{"username":"ada","password":"s3cret","perms":["all"]},
             {"username":"robo","password":"old","perms":["all"]},
             {"username":"robo","password":"hunter3","perms":["query","fly"],"note":"for reports"},
@@ -32,76 +32,79 @@ fn users_have_what_their_entries_say() {
             {"username":"*","perms":["status","ready"]}] and more"#,
     )
     .unwrap();
-    let may = |name, password, permission| {
-        right(&users, &Credentials::user(name, password)).map(|grant| grant.holds.allow(permission))
+    let is_allowed = |name, password, permission| {
+        authenticate(&users, &Credentials::user(name, password)).map(|grant| grant.permissions.allows(permission))
     };
-    assert_eq!(may("ada", "s3cret", Permission::JoinReadReplica), Some(true));
-    assert_eq!(may("ada", "S3cret", Permission::Query), None);
-    assert_eq!(may("Ada", "s3cret", Permission::Query), None);
-    assert_eq!(may("robo", "old", Permission::Query), None);
-    assert_eq!(may("robo", "hunter3", Permission::Query), Some(true));
-    // A member that is missing is not that of the entry before.
-    assert_eq!(may("bare", "hunter3", Permission::Query), None);
-    assert_eq!(may("bare", "", Permission::Query), Some(false));
-    assert_eq!(may("robo", "hunter3", Permission::Request), Some(false));
-    assert_eq!(may("*", "", Permission::Status), None);
-    assert!(users.everybody().allow(Permission::Ready) && !users.everybody().allow(Permission::Query));
+    assert_eq!(is_allowed("ada", "s3cret", Permission::JoinReadReplica), Some(true));
+    assert_eq!(is_allowed("ada", "S3cret", Permission::Query), None);
+    assert_eq!(is_allowed("Ada", "s3cret", Permission::Query), None);
+    assert_eq!(is_allowed("robo", "old", Permission::Query), None);
+    assert_eq!(is_allowed("robo", "hunter3", Permission::Query), Some(true));
+    // A missing field is not inherited from the previous entry.
+    assert_eq!(is_allowed("bare", "hunter3", Permission::Query), None);
+    assert_eq!(is_allowed("bare", "", Permission::Query), Some(false));
+    assert_eq!(is_allowed("robo", "hunter3", Permission::Request), Some(false));
+    assert_eq!(is_allowed("*", "", Permission::Status), None);
+    assert!(
+        users.public_permissions().allows(Permission::Ready) && !users.public_permissions().allows(Permission::Query)
+    );
     assert_eq!(users.unknown_permissions, ["fly"]);
     assert!(users.empty_passwords.is_empty());
-    assert!(right(&read("[]").unwrap(), &Credentials::user("ada", "s3cret")).is_none());
+    assert!(authenticate(&parse_users("[]").unwrap(), &Credentials::user("ada", "s3cret")).is_none());
 }
 
 #[test]
-fn a_mistyped_member_is_refused_with_the_right_name() {
-    for (member, right) in [
+fn mistyped_field_is_rejected_with_suggestion() {
+    for (field, suggestion) in [
         (r#""passwrd":"s3cret""#, "password"),
         (r#""Password":"s3cret""#, "password"),
         (r#""password":"s3cret","table":["pet"]"#, "tables"),
         (r#""password":"s3cret","permissions":["all"]"#, "perms"),
         (r#""token_hash":"s3cret","expiry":"2030-12-31""#, "expires"),
     ] {
-        let Err(refusal) = read(&format!(r#"[{{"username":"ada",{member},"perms":["query"]}}]"#)) else {
-            panic!("{member}: taken")
+        let Err(error) = parse_users(&format!(r#"[{{"username":"ada",{field},"perms":["query"]}}]"#)) else {
+            panic!("{field}: unexpectedly accepted")
         };
-        assert!(refusal.contains(&format!("write \"{right}\"")), "{member}: {refusal}");
-        assert!(!refusal.contains("s3cret"), "{refusal}");
+        assert!(
+            error.contains(&format!("did you mean \"{suggestion}\"?")),
+            "{field}: {error}"
+        );
+        assert!(!error.contains("s3cret"), "{error}");
     }
-    let users = read(r#"[{"username":"ada","password":"x","perms":["all"],"note":"","email":"","team":"a","type":1}]"#);
+    let users =
+        parse_users(r#"[{"username":"ada","password":"x","perms":["all"],"note":"","email":"","team":"a","type":1}]"#);
     assert!(
         users
             .unwrap()
-            .unknown_members
+            .unknown_fields
             .iter()
             .eq(["email", "note", "team", "type"])
     );
 }
 
 #[test]
-fn an_empty_password_must_be_written_out() {
-    let Err(refusal) = read(r#"[{"username":"ada","perms":["all"]}]"#) else {
-        panic!("taken")
+fn empty_password_must_be_explicit() {
+    let Err(error) = parse_users(r#"[{"username":"ada","perms":["all"]}]"#) else {
+        panic!("unexpectedly accepted")
     };
-    assert!(
-        refusal.contains(r#""ada" has permissions and no "password""#),
-        "{refusal}"
-    );
-    let users = read(r#"[{"username":"ada","password":"","perms":["all"]},{"username":"*","perms":["ready"]}]"#);
+    assert!(error.contains(r#""ada" has permissions but no "password""#), "{error}");
+    let users = parse_users(r#"[{"username":"ada","password":"","perms":["all"]},{"username":"*","perms":["ready"]}]"#);
     assert_eq!(users.unwrap().empty_passwords, ["ada"]);
 }
 
 #[test]
-fn a_file_that_is_no_list_of_users_is_refused() {
-    let argon = users::hash("s3cret").unwrap();
+fn malformed_file_is_rejected() {
+    let argon = users::hash_password("s3cret").unwrap();
     let both = format!(r#"[{{"username":"a","password":"s3cret","password_hash":"{argon}"}}]"#);
     for (text, what) in [
         ("", "empty"),
         ("null", "null"),
-        ("{", "not as an entry is written"),
-        (r#"[{"username":"a","#, "no JSON"),
-        (r#"{"username":"a"}"#, "not as an entry is written, line 1"),
+        ("{", "unexpected JSON type"),
+        (r#"[{"username":"a","#, "invalid JSON"),
+        (r#"{"username":"a"}"#, "unexpected JSON type at line 1"),
         (
             r#"[{"username":"a","password":"x","perms":"s3cret"}]"#,
-            "not as an entry is written, line 1",
+            "unexpected JSON type at line 1",
         ),
         (
             r#"[{"username":"a","password_hash":"$2b$10$s3cret"}]"#,
@@ -114,63 +117,62 @@ fn a_file_that_is_no_list_of_users_is_refused() {
         ),
         (&both, "both"),
     ] {
-        let Err(refusal) = read(text) else {
-            panic!("{text}: taken")
+        let Err(error) = parse_users(text) else {
+            panic!("{text}: unexpectedly accepted")
         };
-        assert!(
-            refusal.contains(what) && !refusal.contains("s3cret"),
-            "{text}: {refusal}"
-        );
+        assert!(error.contains(what) && !error.contains("s3cret"), "{text}: {error}");
     }
 }
 
 #[test]
-fn a_password_is_known_once_it_was_accepted() {
-    let hash = users::hash("s3cret").unwrap();
-    assert!(users::verify("s3cret", &hash) && !users::verify("secret", &hash));
+fn accepted_password_is_cached() {
+    let hash = users::hash_password("s3cret").unwrap();
+    assert!(users::verify_argon2id_hash("s3cret", &hash) && !users::verify_argon2id_hash("secret", &hash));
     for secret in [
         format!(r#""password_hash":"{hash}""#),
         r#""password":"s3cret""#.to_owned(),
     ] {
         let file = format!(r#"[{{"username":"ada",{secret},"perms":["query"]}}]"#);
         let key = Key::generate(HMAC_SHA256, &SystemRandom::new()).unwrap();
-        let users = Users::read(file.as_bytes(), key.clone()).unwrap();
+        let users = Users::parse(file.as_bytes(), key.clone()).unwrap();
         let (ada, wrong) = (Credentials::user("ada", "s3cret"), Credentials::user("ada", "secret"));
-        let is_known = |users: &Users| matches!(users.find(&ada), Found::Right(_));
-        assert!(!is_known(&users));
-        assert!(users.check(&wrong).is_none() && !is_known(&users));
-        assert!(users.check(&ada).is_some() && is_known(&users));
-        assert!(matches!(users.find(&wrong), Found::Unproved) && users.check(&wrong).is_none());
-        // The file is read again: it counts as long as the password is the same.
-        let mut again = Users::read(file.as_bytes(), key.clone()).unwrap();
-        again.inherit(&users);
-        assert!(is_known(&again));
+        let is_cached = |users: &Users| matches!(users.look_up(&ada), CredentialLookup::Valid(_));
+        assert!(!is_cached(&users));
+        assert!(users.verify_password(&wrong).is_none() && !is_cached(&users));
+        assert!(users.verify_password(&ada).is_some() && is_cached(&users));
+        assert!(
+            matches!(users.look_up(&wrong), CredentialLookup::Unverified) && users.verify_password(&wrong).is_none()
+        );
+        // The cached login survives a reload only if the password is unchanged.
+        let mut reloaded = Users::parse(file.as_bytes(), key.clone()).unwrap();
+        reloaded.inherit_cached_logins(&users);
+        assert!(is_cached(&reloaded));
         let other = r#"[{"username":"ada","password":"n3w","perms":["query"]}]"#;
-        let mut other = Users::read(other.as_bytes(), key).unwrap();
-        other.inherit(&users);
-        assert!(!is_known(&other) && other.check(&ada).is_none());
+        let mut other = Users::parse(other.as_bytes(), key).unwrap();
+        other.inherit_cached_logins(&users);
+        assert!(!is_cached(&other) && other.verify_password(&ada).is_none());
     }
 }
 
 #[test]
-fn a_token_is_good_until_its_last_day_is_over() {
-    let token = users::draw_token().unwrap();
+fn token_is_valid_through_expiry_date() {
+    let token = users::generate_token().unwrap();
     let hash = users::hash_token(&token);
-    for (expires, is_good) in [
+    for (expires, is_valid) in [
         ("", true),
         (r#","expires":"2999-12-31""#, true),
         (r#","expires":"2020-02-29""#, false),
     ] {
         let text = format!(r#"[{{"username":"robo","token_hash":"{hash}","perms":["query"]{expires}}}]"#);
-        let users = read(&text).unwrap();
+        let users = parse_users(&text).unwrap();
         assert_eq!(
-            right(&users, &Credentials::token(token.as_str())).is_some(),
-            is_good,
+            authenticate(&users, &Credentials::token(token.as_str())).is_some(),
+            is_valid,
             "{expires}"
         );
-        // It is no user, and its hash is no token.
-        assert!(right(&users, &Credentials::user("robo", "")).is_none());
-        assert!(right(&users, &Credentials::token(hash.as_str())).is_none());
+        // A token entry does not allow password logins, and its hash is not a valid token.
+        assert!(authenticate(&users, &Credentials::user("robo", "")).is_none());
+        assert!(authenticate(&users, &Credentials::token(hash.as_str())).is_none());
     }
     assert_eq!(
         (
@@ -195,7 +197,7 @@ fn a_token_is_good_until_its_last_day_is_over() {
 }
 
 #[test]
-fn no_secret_is_in_a_debug_text() {
+fn debug_output_omits_secrets() {
     let texts = [
         format!("{:?}", Credentials::user("ada", "s3cret")),
         format!("{:?}", Credentials::token("s3cret")),

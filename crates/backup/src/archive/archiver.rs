@@ -1,34 +1,38 @@
-//! Sends the log's entries to the archive soon after their commit, as long as this node leads, and removes old objects.
+//! Uploads committed log entries and base backups to the log archive on the leader, and deletes expired objects.
 //!
 //! ```text
-//!  tick ──► leads? ──► how far is the archive? ──► entries from there on ──► … until it has all that is applied
-//!                      (asked once in each term)        └ a gap: a copy comes first, and the entries after that one
-//!                                                  copies are sent beside the entries, not before them
+//!  tick ──► leader? ──► find the end of the archive ──► upload segments until all applied entries are archived
+//!                       (once per term)                   └─ gap in the log: take a base backup, continue after it
 //! ```
 //!
-//! A new cluster accepts writes without waiting for the archiver or the bucket. A base backup of the live database would
-//! absorb those writes, and they could be neither listed nor used as a recovery target. The first base backup is therefore
-//! the empty database at entry 0, which any leader can rebuild later from its log (see `Archiver::archive_from_start`).
+//! Base backups are uploaded in the background, so they do not delay log segments.
+//!
+//! A new cluster accepts writes without waiting for the archiver or the bucket. If the first base backup were a copy of
+//! the live database, it would already contain those writes, so they could be neither listed nor used as a recovery
+//! target. The first base backup is therefore the empty database at entry 0, which any leader can rebuild later from
+//! its log (see `Archiver::archive_from_start`).
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use futures_util::{StreamExt, stream};
-use service::counters::Archive as Told;
+use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::transfer::BackupStream;
 use service::{Service, duration};
 use store::Node;
-use store::node::archive::{Following, Segment, StepBack, release};
-use store::node::status::Status;
+use store::node::archive::{ArchiveSegment, ClockRegression, NextSegment, release_name};
+use store::node::status::NodeStatus;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
 use crate::Error;
-use crate::archive::{self, Archive, ArchivedCopy, CLUSTERS, COPIES, ClusterSpan, Part, SCRATCH, refused};
+use crate::archive::{
+    self, Archive, BASE_BACKUPS_DIR, BaseBackup, CLUSTERS_DIR, ClusterSpan, LogSegment, SCRATCH_PREFIX, store_error,
+};
 use crate::config::AutoBackup;
-use crate::uploader::{Keep, Timekeeper, database_bytes, days_us, until};
+use crate::uploader::{ClockSource, Retention, abort_on_stop, database_bytes, days_to_us};
 
 #[cfg(test)]
 mod tests {
@@ -36,273 +40,305 @@ mod tests {
     mod retention;
 }
 
-/// Bytes of entries in one part. A few times as much is in memory while it is packed.
-const PART_BYTES: usize = 8 * 1024 * 1024;
+/// Target size of the entries in one log segment, before compression. Compressing a segment takes a few times this much
+/// memory.
+const SEGMENT_TARGET_BYTES: usize = 8 * 1024 * 1024;
 
-/// Bytes of entries after which there is a new copy, however small the database is: they are replayed within seconds.
-const COPY_AFTER_BYTES_MIN: u64 = 16 * 1024 * 1024;
+/// A new base backup is due when the total size of the entries archived since the previous base backup exceeds both the
+/// database size and this minimum. A log of this size replays within seconds.
+const BASE_BACKUP_LOG_BYTES_MIN: u64 = 16 * 1024 * 1024;
 
-/// The time after which there is a new copy if anything was written. Entries before the oldest copy can be removed.
-const COPY_AFTER: Duration = Duration::from_secs(24 * 3600);
+/// Maximum age of the latest base backup, if anything has been written since. Regular base backups let old log segments
+/// expire.
+const BASE_BACKUP_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// The pause before a copy is tried again.
-const COPY_PAUSE: Duration = Duration::from_secs(10);
+/// Minimum delay between attempts to start a base backup.
+const BASE_BACKUP_RETRY_DELAY: Duration = Duration::from_secs(10);
 
-/// Longest time for which the first copy may delay the end of the process.
-const FIRST_COPY_TIME_MAX: Duration = Duration::from_secs(3);
+/// How long shutdown waits for a base backup in progress if the archived log cannot be restored without it.
+const SHUTDOWN_GRACE_PERIOD: Duration = Duration::from_secs(3);
 
-/// The times of writes may go back by less than this while all clocks are right.
-const BEHIND_MAX_US: i64 = 1_000_000;
+/// The largest backward jump in write timestamps that can occur even when all clocks are correct. A larger jump is
+/// recorded as a clock regression.
+const CLOCK_JITTER_MAX_US: i64 = 1_000_000;
 
-/// Time without a further piece after which a load that holds up a copy is given up.
-const LOAD_SILENCE_MAX: Duration = Duration::from_secs(600);
+/// How long an unfinished `/db/load` import may go without receiving a chunk before the archiver aborts it. An
+/// unfinished import blocks base backups.
+const LOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Keeps the archive of one node's cluster.
+/// The task that maintains the log archive while its node is the leader.
 pub struct Archiver {
     archive: Archive,
+    /// The interval between uploads of new log entries (`delay` in the configuration file).
     delay: Duration,
-    keep: Keep,
+    retention: Retention,
     node: Node,
     service: Service,
-    chain: Option<Chain>,
-    copying: Option<Copying>,
-    copy_not_before: Instant,
-    /// The reason why the last copy failed, until one succeeds.
-    copy_failure: Option<String>,
-    /// The time since which no copy could be made, and the last applied entry at that time.
-    uncopied: Option<(Instant, u64)>,
-    /// The time when this cluster is noted again, and others are looked for.
-    note_due: Instant,
-    /// Other clusters that keep their archive in the same place now.
-    others: Option<String>,
+    state: Option<ArchiveState>,
+    upload: Option<BaseBackupUpload>,
+    /// The earliest start time for the next base backup.
+    next_upload_at: Instant,
+    /// The error from the last base backup attempt. Cleared on success.
+    upload_error: Option<String>,
+    /// When base backups first failed to start, and the applied index at that time. Used to detect abandoned `/db/load`
+    /// imports.
+    blocked_since: Option<(Instant, u64)>,
+    /// When to record the next heartbeat and check for other clusters.
+    heartbeat_due: Instant,
+    /// A description of other clusters that currently archive to the same location.
+    concurrent_clusters: Option<String>,
 }
 
-/// The state of the archive, as the leader of a term knows it.
+/// The current leader's view of the archive. In each new term, the leader rebuilds this state from the stored objects.
 #[derive(Debug)]
-struct Chain {
+struct ArchiveState {
     term: u64,
     cluster: u64,
-    /// All entries after this one and through `last` are archived.
-    whole_after: u64,
+    /// All entries in `contiguous_after + 1..=last` are archived.
+    contiguous_after: u64,
     last: u64,
-    /// Microseconds since 1970 UTC of the latest entry that changed anything.
+    /// The time of the latest archived entry that changed the database, in microseconds since the Unix epoch.
     time_us: i64,
-    /// The entries at which the time of writes goes back.
-    steps: Vec<StepBack>,
-    /// The latest copy after which all entries are archived.
-    copy: Option<ArchivedCopy>,
-    /// Bytes of entries since that copy, as far as this leader knows.
-    bytes: u64,
+    /// The entries at which write timestamps go backward.
+    clock_regressions: Vec<ClockRegression>,
+    /// The latest base backup that is followed by a contiguous archived log.
+    base: Option<BaseBackup>,
+    /// Total size of the entries that this leader has archived since `base`. Setting it to `u64::MAX` forces a new base
+    /// backup.
+    bytes_since_base: u64,
     /// Whether the cluster has no base backup yet, and the archive can still start at the first log entry.
     needs_initial_backup: bool,
 }
 
-/// A copy on its way.
-struct Copying {
-    copy: ArchivedCopy,
+/// A base backup upload in progress.
+struct BaseBackupUpload {
+    base: BaseBackup,
     task: JoinHandle<Result<u64, Error>>,
-    /// Dropping it gives the copy up, and removes the parts of it that are there.
-    _stopper: watch::Sender<()>,
+    /// Dropping this sender aborts the upload and deletes the parts uploaded so far.
+    _stop_tx: watch::Sender<()>,
 }
 
 impl Archiver {
-    /// Keeps the archive that `config` asks for, if it does.
+    /// Creates an archiver, or returns `None` if archiving is disabled.
     pub fn new(config: &AutoBackup, node: Node, service: Service) -> Option<Self> {
         Some(Self {
             archive: Archive::new(config.destination.clone()),
             delay: config.archive_delay?,
-            keep: config.keep,
+            retention: config.retention,
             node,
             service,
-            chain: None,
-            copying: None,
-            copy_not_before: Instant::now(),
-            copy_failure: None,
-            uncopied: None,
-            note_due: Instant::now(),
-            others: None,
+            state: None,
+            upload: None,
+            next_upload_at: Instant::now(),
+            upload_error: None,
+            blocked_since: None,
+            heartbeat_due: Instant::now(),
+            concurrent_clusters: None,
         })
     }
 
-    /// Runs until the sender of `stop` is gone; then brings the archive up to date once more.
+    /// Runs until the sender of `stop` is dropped, and then archives the remaining entries.
     pub async fn run(mut self, mut stop: watch::Receiver<()>) {
-        let archive = self.archive.text();
-        info!(%archive, delay = duration::text(self.delay), "the log is archived");
+        let archive = self.archive.describe();
+        info!(%archive, delay = duration::format_duration(self.delay), "log archiving enabled");
         let mut ticks = tokio::time::interval(self.delay);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut failure = None;
+        let mut last_error = None;
         loop {
             tokio::select! {
                 _ = ticks.tick() => {}
                 _ = stop.changed() => break,
             }
-            // Never interrupted: only this state knows which entries follow the copy that is on its way.
-            let error = self.look().await.err().map(|error| error.to_string());
-            // Once, not each second.
+            // Never cancel `tick`. While it runs, `tick` owns the `ArchiveState`, which is the only record of which
+            // archived entries follow the base backup that is being uploaded.
+            let error = self.tick().await.err().map(|error| error.to_string());
+            // Log each distinct error once, not on every tick.
             match &error {
-                Some(error) if failure.as_ref() != Some(error) => {
-                    warn!(%error, %archive, "the archive has trouble; what is written meanwhile follows as soon as it can");
+                Some(error) if last_error.as_ref() != Some(error) => {
+                    warn!(%error, %archive, "log archiving failed; pending entries will be uploaded as soon as archiving works again");
                 }
-                None if failure.is_some() => info!(%archive, "the archive goes on"),
+                None if last_error.is_some() => info!(%archive, "log archiving resumed"),
                 Some(_) | None => {}
             }
-            if self.chain.is_some() || error.is_some() {
-                self.tell(|told| told.error.clone_from(&error));
+            if self.state.is_some() || error.is_some() {
+                self.update_status(|status| status.error.clone_from(&error));
             }
-            failure = error;
+            last_error = error;
         }
-        // Archives the last entries. The server waits for this a limited time.
-        if let Err(error) = self.look().await {
-            warn!(%error, %archive, "what was written last is not in the archive yet");
+        // Archive the remaining entries. The server limits how long shutdown waits for this task.
+        if let Err(error) = self.tick().await {
+            warn!(%error, %archive, "could not archive the latest entries before shutdown");
         }
-        self.conclude_copy().await;
+        self.stop_base_backup().await;
     }
 
-    /// Ends the copy that is on its way. The first one of a cluster gets some time to finish: without it nothing that
-    /// was written can be restored.
-    async fn conclude_copy(&mut self) {
-        let Some(Copying { mut task, _stopper, .. }) = self.copying.take() else {
+    /// Aborts the base backup in progress at shutdown. If no earlier base backup precedes the archived log, the upload
+    /// first gets a grace period to finish, because that log cannot be restored without it.
+    async fn stop_base_backup(&mut self) {
+        let Some(BaseBackupUpload { mut task, _stop_tx, .. }) = self.upload.take() else {
             return;
         };
-        let is_first = self.chain.as_ref().is_some_and(|chain| chain.copy.is_none());
-        if is_first && tokio::time::timeout(FIRST_COPY_TIME_MAX, &mut task).await.is_ok() {
+        let is_first = self.state.as_ref().is_some_and(|state| state.base.is_none());
+        if is_first && tokio::time::timeout(SHUTDOWN_GRACE_PERIOD, &mut task).await.is_ok() {
             return;
         }
-        drop(_stopper);
-        // The task removes its parts, and fails because it was stopped.
+        drop(_stop_tx);
+        // The task deletes its uploaded parts and then returns a shutdown error, which is expected.
         task.await.ok();
     }
 
-    fn tell(&self, change: impl FnOnce(&mut Told)) {
-        let board = self.service.auto_backup();
-        board.update(|told| change(told.archive.get_or_insert_default()));
+    fn update_status(&self, change: impl FnOnce(&mut ArchiveStatus)) {
+        let shared_status = self.service.auto_backup();
+        shared_status.update(|status| change(status.archive.get_or_insert_default()));
     }
 
-    /// Brings the archive up to date, if this node leads.
-    async fn look(&mut self) -> Result<(), Error> {
+    /// Brings the archive up to date if this node is the leader.
+    async fn tick(&mut self) -> Result<(), Error> {
         if !self.node.is_leader() || !self.node.is_ready() {
-            (self.chain, self.copying, self.others) = (None, None, None);
-            self.note_due = Instant::now();
-            self.service.auto_backup().update(|told| told.archive = None);
+            (self.state, self.upload, self.concurrent_clusters) = (None, None, None);
+            self.heartbeat_due = Instant::now();
+            self.service.auto_backup().update(|backup| backup.archive = None);
             return Ok(());
         }
         let status = self.node.status();
-        let is_known = |chain: &Chain| chain.term == status.term && chain.cluster == status.cluster;
-        let mut chain = match self.chain.take().filter(is_known) {
-            Some(chain) => chain,
-            None => self.find(&status).await?,
+        let is_current = |state: &ArchiveState| state.term == status.term && state.cluster == status.cluster_id;
+        let mut state = match self.state.take().filter(is_current) {
+            Some(state) => state,
+            None => self.load_archive_state(&status).await?,
         };
-        let brought = self.bring(&mut chain).await;
-        self.chain = Some(chain);
-        brought?;
-        if let Some(why) = &self.copy_failure {
-            return Err(Error::Copy(why.clone()));
+        let result = self.archive_pending_entries(&mut state).await;
+        self.state = Some(state);
+        result?;
+        if let Some(error) = &self.upload_error {
+            return Err(Error::Copy(error.clone()));
         }
-        match &self.others {
-            Some(others) => Err(Error::Unfit(format!(
-                "another cluster keeps its archive in the same place: {others}. Give each cluster's backup a name of its own"
+        match &self.concurrent_clusters {
+            Some(others) => Err(Error::Invalid(format!(
+                "another cluster is archiving to the same location: {others}; configure a different backup name for \
+                 each cluster"
             ))),
             None => Ok(()),
         }
     }
 
-    async fn bring(&mut self, chain: &mut Chain) -> Result<(), Error> {
-        self.end_copy(chain).await;
-        if chain.needs_initial_backup {
-            let revision = self.node.revision().await.map_err(refused)?;
+    /// Uploads log segments until all applied entries are archived. Also starts a base backup or records a heartbeat if
+    /// one is due.
+    async fn archive_pending_entries(&mut self, state: &mut ArchiveState) -> Result<(), Error> {
+        self.poll_base_backup(state).await;
+        if state.needs_initial_backup {
+            let revision = self.node.fetch_revision().await.map_err(store_error)?;
             // A cluster without data must not supersede an earlier cluster's archive in the same location.
-            if revision.is_blank {
+            if revision.is_pristine {
                 return Ok(());
             }
-            chain.copy = self.archive_from_start(chain, revision.index).await?;
-            chain.needs_initial_backup = false;
+            state.base = self.archive_from_start(state, revision.index).await?;
+            state.needs_initial_backup = false;
         }
         loop {
-            if chain.copy.is_none() && self.copying.is_none() && !self.begin_copy(chain).await? {
+            if state.base.is_none() && self.upload.is_none() && !self.start_base_backup(state).await? {
                 return Ok(());
             }
             let now = SystemTime::now();
-            let following = self.node.segment_after(chain.last, PART_BYTES).await.map_err(refused)?;
-            let is_all = match following {
-                Following::Nothing => true,
-                Following::Segment(segment) => {
+            let next_segment = self
+                .node
+                .read_segment_after(state.last, SEGMENT_TARGET_BYTES)
+                .await
+                .map_err(store_error)?;
+            let is_caught_up = match next_segment {
+                NextSegment::UpToDate => true,
+                NextSegment::Segment(segment) => {
                     let is_latest = !segment.revision.is_empty();
-                    self.send(chain, segment).await?;
+                    self.upload_segment(state, segment).await?;
                     is_latest
                 }
-                Following::Gap => {
+                NextSegment::Gap => {
                     warn!(
-                        after = chain.last,
-                        "the log does not lead on from the archive: a copy of the database does"
+                        after = state.last,
+                        "log entries were compacted or replaced before they were archived; taking a new base backup"
                     );
-                    chain.copy = None;
-                    if self.copying.is_some() {
-                        // What it has can be restored, and the next one comes after it.
+                    state.base = None;
+                    if self.upload.is_some() {
+                        // A base backup from before the gap is still being uploaded. Let it finish, because the state
+                        // that it contains can still be restored. A later tick then starts the base backup that bridges
+                        // the gap.
                         return Ok(());
                     }
                     continue;
                 }
             };
-            let is_whole = is_all && chain.copy.is_some();
-            self.tell(|told| {
-                told.index = chain.last;
-                if is_whole {
-                    told.whole_until = Some(now);
+            let is_restorable = is_caught_up && state.base.is_some();
+            self.update_status(|status| {
+                status.index = state.last;
+                if is_restorable {
+                    status.restorable_until = Some(now);
                 }
             });
-            if is_all {
+            if is_caught_up {
                 break;
             }
         }
-        if self.copying.is_none() && self.is_copy_due(chain) {
-            self.begin_copy(chain).await?;
+        if self.upload.is_none() && self.is_base_backup_due(state) {
+            self.start_base_backup(state).await?;
         }
-        if Instant::now() >= self.note_due {
-            self.look_around(chain).await?;
+        if Instant::now() >= self.heartbeat_due {
+            self.heartbeat_and_check_archive(state).await?;
         }
         Ok(())
     }
 
     /// Uploads the log from its first entry through `applied`, and then a base backup of the initial, empty database.
-    /// Returns that backup, or `None` if the log is incomplete because of compaction or a boot. The caller then falls back
-    /// to a base backup of the live database.
-    async fn archive_from_start(&self, chain: &mut Chain, applied: u64) -> Result<Option<ArchivedCopy>, Error> {
-        let parent = self.node.database_folder();
-        let scratch = tempfile::Builder::new().prefix(SCRATCH).tempdir_in(&parent);
+    /// Returns that base backup, or `None` if the log is incomplete because of compaction or a `/boot` import, or if
+    /// it overlaps another cluster's archive. On `None`, the caller falls back to a base backup of the live database.
+    async fn archive_from_start(&self, state: &mut ArchiveState, applied: u64) -> Result<Option<BaseBackup>, Error> {
+        let parent = self.node.database_dir();
+        let scratch = tempfile::Builder::new().prefix(SCRATCH_PREFIX).tempdir_in(&parent);
         let scratch = scratch.map_err(Error::file(format!("create a directory in {}", parent.display())))?;
         let database = self.node.build_initial_backup(scratch.path().to_owned()).await;
-        let Some(database) = database.map_err(refused)? else {
+        let Some(database) = database.map_err(store_error)? else {
             return Ok(None);
         };
         let Some(time_us) = self.find_first_write_us().await? else {
             return Ok(None);
         };
-        // The base backup makes this cluster visible to restores, so it goes last. Otherwise a crash in between would
-        // leave an empty database as the latest state, even though the cluster began with `-auto-restore`.
-        while chain.last < applied {
-            match self.node.segment_after(chain.last, PART_BYTES).await.map_err(refused)? {
-                Following::Segment(segment) => self.send(chain, segment).await?,
-                Following::Nothing | Following::Gap => return Ok(None),
+        // Upload the base backup last, because it makes this cluster visible to restores. If it were uploaded first, a
+        // crash before the segments would leave an empty database as the latest restorable state, even for a cluster
+        // that began with `-auto-restore`.
+        while state.last < applied {
+            match self
+                .node
+                .read_segment_after(state.last, SEGMENT_TARGET_BYTES)
+                .await
+                .map_err(store_error)?
+            {
+                NextSegment::Segment(segment) => self.upload_segment(state, segment).await?,
+                NextSegment::UpToDate | NextSegment::Gap => return Ok(None),
             }
         }
-        // Restores order clusters by the times of their base backups, so the time must not be the empty database's 0.
-        let copy = ArchivedCopy {
-            cluster: chain.cluster,
+        // Restores order clusters by the times of their base backups. The empty database has time 0, so use the time of
+        // the first write instead.
+        let base = BaseBackup {
+            cluster: state.cluster,
             index: 0,
             time_us,
         };
-        let name = self.archive.copy_name(&copy);
+        let name = self.archive.base_backup_path(&base);
         let bytes = self.archive.put_compressed(&name, move || database).await?;
         info!(bytes, "uploaded initial base backup");
-        Ok(Some(copy))
+        Ok(Some(base))
     }
 
-    /// Returns the time of the cluster's first write or load, or `None` if the log does not reach from entry 1 to it.
+    /// Returns the time of the cluster's first write or load, in microseconds since the Unix epoch. Returns `None` if
+    /// there is no such entry, or if the log has a gap before it.
     async fn find_first_write_us(&self) -> Result<Option<i64>, Error> {
         let mut last = 0;
-        while let Following::Segment(segment) = self.node.segment_after(last, PART_BYTES).await.map_err(refused)? {
+        while let NextSegment::Segment(segment) = self
+            .node
+            .read_segment_after(last, SEGMENT_TARGET_BYTES)
+            .await
+            .map_err(store_error)?
+        {
             for entry in &segment.entries {
-                if let Some(time_us) = entry.describe().map_err(refused)?.time_us {
+                if let Some(time_us) = entry.describe().map_err(store_error)?.time_us {
                     return Ok(Some(time_us));
                 }
             }
@@ -311,350 +347,382 @@ impl Archiver {
         Ok(None)
     }
 
-    /// Notes that this cluster is there, looks for others, and checks that the bucket still has the copy before the
-    /// entries.
-    async fn look_around(&mut self, chain: &mut Chain) -> Result<(), Error> {
-        let Some(copy) = chain.copy else { return Ok(()) };
+    /// Records a heartbeat, checks for other clusters, and verifies that the current base backup still exists.
+    async fn heartbeat_and_check_archive(&mut self, state: &mut ArchiveState) -> Result<(), Error> {
+        let Some(base) = state.base else { return Ok(()) };
         let now_us = chrono::Utc::now().timestamp_micros();
-        self.others = archive::note(&self.archive, chain.cluster, now_us).await?;
-        if !self.archive.copies().await?.contains(&copy) {
+        self.concurrent_clusters = archive::record_heartbeat(&self.archive, state.cluster, now_us).await?;
+        if !self.archive.list_base_backups().await?.contains(&base) {
             warn!(
-                index = copy.index,
-                "somebody has removed the last copy from the archive: a new one is made"
+                index = base.index,
+                "latest base backup is missing from the log archive; taking a new one"
             );
-            chain.copy = None;
+            state.base = None;
         }
-        self.note_due = Instant::now() + archive::NOTE_INTERVAL;
+        self.heartbeat_due = Instant::now() + archive::HEARTBEAT_INTERVAL;
         Ok(())
     }
 
-    /// Finds out how far the archive is.
-    async fn find(&self, status: &Status) -> Result<Chain, Error> {
-        let cluster = status.cluster;
-        let mut copies = self.archive.copies().await?;
-        copies.retain(|copy| copy.cluster == cluster);
-        copies.sort_unstable_by_key(|copy| copy.index);
-        let (mut part, mut after) = (None, status.purged);
-        while let Some(last) = self.archive.parts(cluster, after).await?.pop() {
+    /// Determines from the stored objects where archiving should resume.
+    async fn load_archive_state(&self, status: &NodeStatus) -> Result<ArchiveState, Error> {
+        let cluster = status.cluster_id;
+        let mut bases = self.archive.list_base_backups().await?;
+        bases.retain(|base| base.cluster == cluster);
+        bases.sort_unstable_by_key(|base| base.index);
+        let (mut object, mut after) = (None, status.purged);
+        while let Some(last) = self.archive.list_segments(cluster, after).await?.pop() {
             after = last.last;
-            part = Some(last);
+            object = Some(last);
         }
-        let mut chain = Chain {
+        let mut state = ArchiveState {
             term: status.term,
             cluster,
-            whole_after: 0,
+            contiguous_after: 0,
             last: 0,
             time_us: 0,
-            steps: Vec::new(),
-            copy: None,
-            bytes: 0,
+            clock_regressions: Vec::new(),
+            base: None,
+            bytes_since_base: 0,
             needs_initial_backup: false,
         };
-        let segment = match &part {
-            Some(part) => self.readable(self.archive.fetch_part(cluster, part).await)?,
+        let segment = match &object {
+            Some(object) => self.ignore_undecryptable(self.archive.fetch_segment(cluster, object).await)?,
             None => None,
         };
-        if let Some((part, segment)) = part.zip(segment) {
+        if let Some((object, segment)) = object.zip(segment) {
+            // If this node's log does not contain the last archived entry, appending to the archive would mix two
+            // histories.
             let last = segment.entries.last().cloned().unwrap_or_default();
-            if !self.node.holds(last).await.map_err(refused)? {
-                return Err(self.of_another_history(part.last));
+            if !self.node.contains_entry(last).await.map_err(store_error)? {
+                return Err(self.diverged_history_error(object.last));
             }
-            (chain.whole_after, chain.last, chain.time_us) = (segment.whole_after, part.last, part.time_us);
-            chain.steps = segment.steps;
-            if segment.release != release() {
-                // A copy is due: this release may apply the archived entries in another way.
-                chain.bytes = u64::MAX;
+            (state.contiguous_after, state.last, state.time_us) =
+                (segment.contiguous_after, object.last, object.time_us);
+            state.clock_regressions = segment.clock_regressions;
+            if segment.release != release_name() {
+                // Another Quorlite release wrote the segment. Force a base backup, because this release may apply the
+                // archived entries differently.
+                state.bytes_since_base = u64::MAX;
             }
         }
-        let has_readable_log = chain.last > 0;
-        if copies.is_empty() {
+        let has_readable_log = state.last > 0;
+        if bases.is_empty() {
             // A previous leader may have failed between uploading the first segments and the initial base backup.
-            chain.needs_initial_backup = match self.archive.parts(cluster, 0).await?.first() {
-                Some(oldest) => oldest.first == 1 && has_readable_log && chain.whole_after == 0,
+            state.needs_initial_backup = match self.archive.list_segments(cluster, 0).await?.first() {
+                Some(oldest) => oldest.first == 1 && has_readable_log && state.contiguous_after == 0,
                 None => true,
             };
         }
-        let is_followed =
-            |copy: &&ArchivedCopy| has_readable_log && (chain.whole_after..=chain.last).contains(&copy.index);
-        chain.copy = copies.iter().rfind(is_followed).copied();
-        if chain.copy.is_none()
-            && let Some(copy) = copies.pop_if(|copy| copy.index > chain.last)
+        let is_followed_by_log =
+            |base: &&BaseBackup| has_readable_log && (state.contiguous_after..=state.last).contains(&base.index);
+        state.base = bases.iter().rfind(is_followed_by_log).copied();
+        if state.base.is_none()
+            && let Some(base) = bases.pop_if(|base| base.index > state.last)
         {
-            // It is unknown which entries followed this copy. It is of use if there were none.
-            let revision = self.node.revision().await.map_err(refused)?;
-            if revision.clock_us == copy.time_us && self.readable(self.archive.try_copy(&copy).await)?.is_some() {
-                (chain.whole_after, chain.last, chain.time_us) = (copy.index, copy.index, copy.time_us);
-                chain.copy = Some(copy);
+            // This base backup is newer than the archived log, so we do not know which entries followed it. Archiving
+            // can resume from it only if nothing has been written since.
+            let revision = self.node.fetch_revision().await.map_err(store_error)?;
+            if revision.clock_us == base.time_us
+                && self
+                    .ignore_undecryptable(self.archive.probe_base_backup(&base).await)?
+                    .is_some()
+            {
+                (state.contiguous_after, state.last, state.time_us) = (base.index, base.index, base.time_us);
+                state.base = Some(base);
             }
         }
         info!(
-            index = chain.last,
-            copy = chain.copy.map_or(0, |copy| copy.index),
-            "the archive goes on from here"
+            index = state.last,
+            base = state.base.map_or(0, |base| base.index),
+            "resuming log archive"
         );
-        Ok(chain)
+        Ok(state)
     }
 
-    /// Returns `None` for objects that were archived before there was a key: a restore with the key refuses them, so
-    /// nothing may build on them. Also for objects that this node cannot decrypt because it has only the public key: it
-    /// begins with a copy.
-    fn readable<T>(&self, read: Result<T, Error>) -> Result<Option<T>, Error> {
+    /// Converts a decryption error to `Ok(None)` if the archiver should start over with a new base backup. There are
+    /// two such cases:
+    ///
+    /// * The object was archived before encryption was enabled. A restore that uses the key rejects unencrypted
+    ///   objects, so no later object may depend on the unencrypted one.
+    /// * This node has only the public key, so it cannot decrypt any object.
+    fn ignore_undecryptable<T>(&self, read: Result<T, Error>) -> Result<Option<T>, Error> {
         match read {
-            Err(Error::Encryption { is_plain, .. }) if is_plain || !self.archive.destination.can_decrypt() => Ok(None),
+            Err(Error::Encryption {
+                is_plaintext: is_unencrypted,
+                ..
+            }) if is_unencrypted || !self.archive.destination.can_decrypt() => Ok(None),
             read => read.map(Some),
         }
     }
 
-    fn of_another_history(&self, index: u64) -> Error {
-        Error::Unfit(format!(
-            "{} has an entry {index} that this cluster does not have: its data were put back to an earlier state; give the \
-             backup another name, and the archive begins anew beside it",
-            self.archive.text()
+    fn diverged_history_error(&self, index: u64) -> Error {
+        Error::Invalid(format!(
+            "{} contains entry {index}, which this cluster does not have because the cluster's data was rolled back \
+             to an earlier state; configure a different backup name to start a new archive",
+            self.archive.describe()
         ))
     }
 
-    async fn send(&self, chain: &mut Chain, mut segment: Segment) -> Result<(), Error> {
-        segment.whole_after = chain.whole_after;
-        let time_us = segment.note_steps(&chain.steps, chain.time_us).map_err(refused)?;
-        let steps = segment.steps.clone();
+    async fn upload_segment(&self, state: &mut ArchiveState, mut segment: ArchiveSegment) -> Result<(), Error> {
+        segment.contiguous_after = state.contiguous_after;
+        let time_us = segment
+            .record_clock_regressions(&state.clock_regressions, state.time_us)
+            .map_err(store_error)?;
+        let clock_regressions = segment.clock_regressions.clone();
         let (first, last) = segment.range();
         let bytes: usize = segment.entries.iter().map(|entry| entry.body.len()).sum();
-        let part = Part { last, first, time_us };
-        self.archive.put_part(chain.cluster, &part, segment).await?;
-        (chain.last, chain.time_us, chain.steps) = (last, time_us, steps);
-        chain.bytes = chain.bytes.saturating_add(bytes as u64);
+        let object = LogSegment { last, first, time_us };
+        self.archive.put_segment(state.cluster, &object, segment).await?;
+        (state.last, state.time_us, state.clock_regressions) = (last, time_us, clock_regressions);
+        state.bytes_since_base = state.bytes_since_base.saturating_add(bytes as u64);
         Ok(())
     }
 
-    fn is_copy_due(&self, chain: &Chain) -> bool {
-        let Some(copy) = &chain.copy else { return false };
-        // One of the future was made while a clock was wrong.
-        let apart_us = chrono::Utc::now().timestamp_micros().abs_diff(copy.time_us);
-        let is_old = u128::from(apart_us) > COPY_AFTER.as_micros();
-        chain.bytes > COPY_AFTER_BYTES_MIN.max(database_bytes(&self.service)) || is_old && chain.time_us != copy.time_us
+    fn is_base_backup_due(&self, state: &ArchiveState) -> bool {
+        let Some(base) = &state.base else { return false };
+        // Use the absolute difference, because a clock that was ahead can date a base backup in the future.
+        let age_us = chrono::Utc::now().timestamp_micros().abs_diff(base.time_us);
+        let is_old = u128::from(age_us) > BASE_BACKUP_AGE_MAX.as_micros();
+        state.bytes_since_base > BASE_BACKUP_LOG_BYTES_MIN.max(database_bytes(&self.service))
+            || is_old && state.time_us != base.time_us
     }
 
-    /// Begins a copy; false while there is nothing to copy, or it cannot be copied now.
-    async fn begin_copy(&mut self, chain: &mut Chain) -> Result<bool, Error> {
-        if Instant::now() < self.copy_not_before {
+    /// Starts uploading a base backup in the background. Returns false if the retry delay has not elapsed, the database
+    /// has never been written to, or the database cannot be copied right now.
+    async fn start_base_backup(&mut self, state: &mut ArchiveState) -> Result<bool, Error> {
+        if Instant::now() < self.next_upload_at {
             return Ok(false);
         }
-        let failed = |error: service::Error| Error::Copy(error.to_string());
-        if self.service.revision().await.map_err(failed)?.is_blank {
+        let copy_error = |error: service::Error| Error::Copy(error.to_string());
+        if self.service.revision().await.map_err(copy_error)?.is_pristine {
             return Ok(false);
         }
-        self.copy_not_before = Instant::now() + COPY_PAUSE;
-        let BackupStream { revision, body } = match self.service.archive_copy().await {
+        self.next_upload_at = Instant::now() + BASE_BACKUP_RETRY_DELAY;
+        let BackupStream { revision, body } = match self.service.stream_base_backup().await {
             Ok(stream) => stream,
             Err(error) => {
-                self.copy_failure = Some(error.to_string());
-                let (since, index) = *self.uncopied.get_or_insert((Instant::now(), self.node.applied()));
-                if since.elapsed() > LOAD_SILENCE_MAX {
-                    self.uncopied = None;
-                    let given_up = self.node.give_up_silent(index, COPY_PAUSE).await;
-                    given_up.map_err(refused)?;
+                self.upload_error = Some(error.to_string());
+                // An unfinished `/db/load` import blocks base backups, so abort imports that have been idle for too
+                // long.
+                let (since, index) = *self.blocked_since.get_or_insert((Instant::now(), self.node.applied()));
+                if since.elapsed() > LOAD_IDLE_TIMEOUT {
+                    self.blocked_since = None;
+                    let aborted = self.node.discard_abandoned_loads(index, BASE_BACKUP_RETRY_DELAY).await;
+                    aborted.map_err(store_error)?;
                 }
                 return Ok(false);
             }
         };
-        self.uncopied = None;
-        let copy = ArchivedCopy {
-            cluster: chain.cluster,
+        self.blocked_since = None;
+        let base = BaseBackup {
+            cluster: state.cluster,
             index: revision.index,
             time_us: revision.clock_us,
         };
-        if chain.copy.is_none() {
-            if chain.time_us - copy.time_us > BEHIND_MAX_US {
-                chain.steps.push(StepBack {
-                    index: copy.index,
-                    before_us: chain.time_us,
-                    after_us: copy.time_us,
+        if state.base.is_none() {
+            if state.time_us - base.time_us > CLOCK_JITTER_MAX_US {
+                state.clock_regressions.push(ClockRegression {
+                    index: base.index,
+                    before_us: state.time_us,
+                    after_us: base.time_us,
                 });
             }
-            (chain.whole_after, chain.last, chain.time_us) = (copy.index, copy.index, copy.time_us);
+            (state.contiguous_after, state.last, state.time_us) = (base.index, base.index, base.time_us);
         }
-        chain.bytes = 0;
-        let (stopper, stop) = watch::channel(());
-        // Objects of another cluster may be the backup that this one should have begun with.
-        let keep = match self.service.makes_auto_backups().await.map_err(failed)? {
-            true => self.keep,
-            false => Keep::default(),
+        state.bytes_since_base = 0;
+        let (stop_tx, stop) = watch::channel(());
+        // Do not delete expired objects while automatic backups are disabled. Another cluster's objects may be the
+        // backup that this cluster failed to restore.
+        let retention = match self.service.auto_backups_enabled().await.map_err(copy_error)? {
+            true => self.retention,
+            false => Retention::default(),
         };
         let (archive, bytes) = (self.archive.clone(), database_bytes(&self.service));
         let task = tokio::spawn(async move {
-            let sent = archive.put_copy(&copy, until(stop, body), bytes).await?;
-            if let Err(error) = remove_old(&archive, copy.cluster, keep).await {
-                warn!(%error, "old parts of the archive are still there");
+            let sent = archive.put_base_backup(&base, abort_on_stop(stop, body), bytes).await?;
+            if let Err(error) = remove_expired_objects(&archive, base.cluster, retention).await {
+                warn!(%error, "could not delete expired objects from the log archive");
             }
             Ok(sent)
         });
-        self.copying = Some(Copying {
-            copy,
+        self.upload = Some(BaseBackupUpload {
+            base,
             task,
-            _stopper: stopper,
+            _stop_tx: stop_tx,
         });
         Ok(true)
     }
 
-    /// Handles the end of a copy, if it has ended.
-    async fn end_copy(&mut self, chain: &mut Chain) {
-        let Some(copying) = self.copying.take_if(|copying| copying.task.is_finished()) else {
+    /// Collects the result of the base backup upload if the upload has finished. Does not wait otherwise.
+    async fn poll_base_backup(&mut self, state: &mut ArchiveState) {
+        let Some(upload) = self.upload.take_if(|upload| upload.task.is_finished()) else {
             return;
         };
-        let Copying { copy, task, .. } = copying;
+        let BaseBackupUpload { base, task, .. } = upload;
         match task.await.unwrap_or_else(|error| Err(Error::Copy(error.to_string()))) {
             Ok(bytes) => {
-                info!(index = copy.index, bytes, "the archive has a new copy");
-                self.copy_failure = None;
-                if copy.index >= chain.whole_after {
-                    chain.copy = Some(copy);
+                info!(index = base.index, bytes, "uploaded base backup");
+                self.upload_error = None;
+                if base.index >= state.contiguous_after {
+                    state.base = Some(base);
                 }
             }
             Err(error) => {
-                self.copy_failure = Some(error.to_string());
-                // The copy is due again, after a pause.
-                chain.bytes = u64::MAX;
+                self.upload_error = Some(error.to_string());
+                // Force another attempt after the retry delay.
+                state.bytes_since_base = u64::MAX;
             }
         }
     }
 }
 
-/// Old parts that are removed at a time.
-const REMOVALS: usize = 8;
+/// Maximum number of concurrent log segment deletions.
+const CONCURRENT_DELETES_MAX: usize = 8;
 
-/// Minimum number of days without a note after which a cluster counts as gone.
-const ABSENT_DAYS_MIN: u64 = 7;
+/// Minimum number of days without a heartbeat or base backup before another cluster is assumed to no longer exist.
+const INACTIVE_CLUSTER_DAYS_MIN: u64 = 7;
 
-/// Removes the objects that `keep` does not keep, of `cluster` and of clusters that were there before it. Ages are
-/// taken from the bucket's clock: the clocks of leaders may have been wrong.
-async fn remove_old(archive: &Archive, cluster: u64, keep: Keep) -> Result<(), Error> {
-    if keep == Keep::default() {
+/// Deletes the expired objects of `cluster` and of earlier clusters in this location. Ages are based on the bucket's
+/// clock, because the leaders' clocks may have been wrong.
+async fn remove_expired_objects(archive: &Archive, cluster: u64, retention: Retention) -> Result<(), Error> {
+    if retention == Retention::default() {
         return Ok(());
     }
-    let by = archive.destination.timekeeper();
-    let rule = Rule { keep, by };
-    let mut clusters = BTreeMap::<u64, Kept>::new();
-    // In the order of their names, and so of the log.
-    for listed in archive.names(COPIES).await? {
-        if let Some(copy) = ArchivedCopy::parse(&listed.name) {
-            clusters.entry(copy.cluster).or_default().add(copy, listed.put_us);
+    let clock = archive.destination.clock_source();
+    let policy = ArchiveRetention { retention, clock };
+    let mut clusters = BTreeMap::<u64, ClusterBackups>::new();
+    // The listing is in name order, which is log order.
+    for listed in archive.list_all(BASE_BACKUPS_DIR).await? {
+        if let Some(base) = BaseBackup::parse(&listed.name) {
+            clusters.entry(base.cluster).or_default().add(base, listed.modified_us);
         }
     }
     let mut spans = Vec::new();
-    for listed in archive.names(CLUSTERS).await? {
+    for listed in archive.list_all(CLUSTERS_DIR).await? {
         if let Some(span) = ClusterSpan::parse(&listed.name) {
-            let kept = clusters.entry(span.cluster).or_default();
-            kept.seen_us = kept.seen_us.max(listed.put_us);
+            let backups = clusters.entry(span.cluster).or_default();
+            backups.seen_us = backups.seen_us.max(listed.modified_us);
             spans.push(span);
         }
     }
-    let own_us = clusters.get(&cluster).map_or(Vec::new(), |own| own.put_us.clone());
-    for (other, kept) in clusters {
+    let own_us = clusters.get(&cluster).map_or(Vec::new(), |own| own.modified_us.clone());
+    for (other, backups) in clusters {
         let own_spans = spans.iter().filter(|span| span.cluster == other);
-        let is_over = other != cluster && rule.is_over(&own_us, kept.seen_us);
-        let (old, first) = match is_over {
-            true => (kept.copies.as_slice(), None),
+        let is_obsolete = other != cluster && policy.is_obsolete(&own_us, backups.seen_us);
+        let (expired, first) = match is_obsolete {
+            true => (backups.bases.as_slice(), None),
             false => {
-                let (old, needed) = kept.copies.split_at(rule.surplus(&kept.put_us));
-                (old, needed.first())
+                let (expired, needed) = backups.bases.split_at(policy.expired_count(&backups.modified_us));
+                (expired, needed.first())
             }
         };
-        if old.is_empty() {
+        if expired.is_empty() {
             continue;
         }
-        // Parts are removed first: if this breaks off, the copies still lead to the rest of them.
-        let parts = remove_parts(archive, other, first.map_or(u64::MAX, |first| first.index)).await?;
-        for copy in old {
-            archive.remove_copy(copy).await?;
+        // Delete the segments before their base backups. If the deletion is interrupted, the next run still finds the
+        // expired base backups and deletes the remaining segments.
+        let segments = remove_segments(archive, other, first.map_or(u64::MAX, |first| first.index)).await?;
+        for base in expired {
+            archive.remove_base_backup(base).await?;
         }
-        if is_over {
+        if is_obsolete {
             for span in own_spans {
-                archive.remove_span(span).await?;
+                archive.remove_cluster_span(span).await?;
             }
         }
         let cluster = format!("{other:016x}");
         info!(
             cluster,
-            is_over,
-            copies = old.len(),
-            parts,
-            "old parts of the archive removed"
+            is_obsolete,
+            copies = expired.len(),
+            segments,
+            "deleted expired objects from the log archive"
         );
     }
     Ok(())
 }
 
-/// Removes the parts that end with the entry at `last` or before it, and returns their number.
-async fn remove_parts(archive: &Archive, cluster: u64, last: u64) -> Result<usize, Error> {
+/// Deletes the log segments that end at or before `last`, and returns their number.
+async fn remove_segments(archive: &Archive, cluster: u64, last: u64) -> Result<usize, Error> {
     let mut removed = 0;
     loop {
-        let mut parts = archive.parts(cluster, 0).await?;
-        parts.retain(|part| part.last <= last);
-        if parts.is_empty() {
+        let mut segments = archive.list_segments(cluster, 0).await?;
+        segments.retain(|object| object.last <= last);
+        if segments.is_empty() {
             return Ok(removed);
         }
-        removed += parts.len();
-        let remove = |part| async move { archive.remove_part(cluster, &part).await };
-        let mut removals = stream::iter(parts).map(remove).buffer_unordered(REMOVALS);
-        while let Some(gone) = removals.next().await {
-            gone?;
+        removed += segments.len();
+        let remove = |object| async move { archive.remove_segment(cluster, &object).await };
+        let mut removals = stream::iter(segments)
+            .map(remove)
+            .buffer_unordered(CONCURRENT_DELETES_MAX);
+        while let Some(result) = removals.next().await {
+            result?;
         }
     }
 }
 
-/// The copies of a cluster.
+/// The base backups of one cluster.
 #[derive(Default)]
-struct Kept {
-    copies: Vec<ArchivedCopy>,
-    /// The time when each copy was stored.
-    put_us: Vec<i64>,
-    /// The time when the cluster last stored a copy or a note.
+struct ClusterBackups {
+    bases: Vec<BaseBackup>,
+    /// When each base backup was stored, in microseconds since the Unix epoch.
+    modified_us: Vec<i64>,
+    /// When the cluster last stored a base backup or a heartbeat, in microseconds since the Unix epoch.
     seen_us: i64,
 }
 
-impl Kept {
-    fn add(&mut self, copy: ArchivedCopy, put_us: i64) {
-        self.copies.push(copy);
-        self.put_us.push(put_us);
-        self.seen_us = self.seen_us.max(put_us);
+impl ClusterBackups {
+    fn add(&mut self, base: BaseBackup, modified_us: i64) {
+        self.bases.push(base);
+        self.modified_us.push(modified_us);
+        self.seen_us = self.seen_us.max(modified_us);
     }
 }
 
-/// The rule for which copies are kept, and the clock that tells ages.
-struct Rule {
-    keep: Keep,
-    by: Timekeeper,
+/// The retention policy for base backups, and the clock that determines their ages.
+struct ArchiveRetention {
+    retention: Retention,
+    clock: ClockSource,
 }
 
-impl Rule {
-    /// Returns how many copies of one cluster no kept state needs. They were put there at `put_us`, in the order of the
-    /// log. Entries lead from each copy to the next one, so that the last copy before the kept time is needed.
-    fn surplus(&self, put_us: &[i64]) -> usize {
-        let by_days = self.keep.days.map(|days| {
-            let kept_us = days_us(days);
-            let ages = self.by.ages_us(put_us, kept_us);
-            ages.iter().skip(1).take_while(|age_us| **age_us >= kept_us).count()
+impl ArchiveRetention {
+    /// Returns how many of a cluster's oldest base backups have expired, given their modification times in log order.
+    /// The last base backup before the retention window is kept, because restoring the oldest state in the window
+    /// starts from that base backup.
+    fn expired_count(&self, modified_us: &[i64]) -> usize {
+        let by_days = self.retention.days.map(|days| {
+            let retention_us = days_to_us(days);
+            let ages = self.clock.ages_us(modified_us, retention_us);
+            ages.iter()
+                .skip(1)
+                .take_while(|age_us| **age_us >= retention_us)
+                .count()
         });
-        let by_last = self
-            .keep
-            .last
-            .map(|last| put_us.len().saturating_sub(usize::try_from(last).unwrap_or(usize::MAX)));
-        // What either rule keeps stays.
+        let by_last = self.retention.last.map(|last| {
+            modified_us
+                .len()
+                .saturating_sub(usize::try_from(last).unwrap_or(usize::MAX))
+        });
+        // A base backup is kept if either rule retains it.
         by_days.into_iter().chain(by_last).min().unwrap_or(0)
     }
 
-    /// Checks whether the archive of another cluster, last seen at `seen_us`, is no longer needed. That is so if the
-    /// present cluster, whose copies were put there at `own_us`, covers all that is to be kept since then.
-    fn is_over(&self, own_us: &[i64], seen_us: i64) -> bool {
-        let absent_us = days_us(self.keep.days.unwrap_or(0).max(ABSENT_DAYS_MIN));
-        let later_us = own_us.iter().filter(|put_us| **put_us > seen_us);
+    /// Returns whether the whole archive of another cluster has expired. `seen_us` is when the other cluster last
+    /// stored a base backup or heartbeat, and `own_us` lists when the current cluster stored its base backups. Two
+    /// conditions must hold: the other cluster has been inactive for the retention period and at least
+    /// [`INACTIVE_CLUSTER_DAYS_MIN`] days, and the current cluster's base backups satisfy the retention policy on their
+    /// own.
+    fn is_obsolete(&self, own_us: &[i64], seen_us: i64) -> bool {
+        let absent_us = days_to_us(self.retention.days.unwrap_or(0).max(INACTIVE_CLUSTER_DAYS_MIN));
+        let later_us = own_us.iter().filter(|modified_us| **modified_us > seen_us);
         let since_us: Vec<i64> = std::iter::once(&seen_us).chain(later_us).copied().collect();
-        let is_absent = self.by.ages_us(&since_us, absent_us)[0] >= absent_us;
-        let covers_days = self.keep.days.is_none_or(|days| {
-            let ages = self.by.ages_us(own_us, absent_us);
-            ages.first().is_some_and(|first_us| *first_us >= days_us(days))
+        let is_absent = self.clock.ages_us(&since_us, absent_us)[0] >= absent_us;
+        let covers_days = self.retention.days.is_none_or(|days| {
+            let ages = self.clock.ages_us(own_us, absent_us);
+            ages.first().is_some_and(|first_us| *first_us >= days_to_us(days))
         });
-        let covers_last = self.keep.last.is_none_or(|last| own_us.len() as u64 >= last);
+        let covers_last = self.retention.last.is_none_or(|last| own_us.len() as u64 >= last);
         is_absent && covers_days && covers_last
     }
 }

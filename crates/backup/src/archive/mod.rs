@@ -1,13 +1,17 @@
-//! Keeps an archive beside the backups: copies of the whole database, and all entries of the log between them.
+//! The log archive, which enables point-in-time recovery.
+//!
+//! The archive is stored next to the backups. It consists of occasional *base backups* of the whole database, and *log
+//! segments* that contain all Raft entries between them. For example, to roll back a `DROP TABLE` at entry 230,
+//! recovery downloads the base backup at entry 100 and replays entries 101 through 229.
 //!
 //! ```text
-//!  leader ──► Archiver ──► copies: now and then        ──┐
-//!                     └──► parts: each second or so    ──┴──► Recovery ──► the database as it was at any entry
+//!  leader ──► Archiver ──► base backups: periodically    ──┐
+//!                     └──► log segments: every second    ──┴──► Recovery ──► the database as of any entry
 //! ```
 //!
 //! Invariants:
-//! * Only committed entries are archived. No object is ever replaced by another content.
-//! * A leader goes on where the last one stopped. After a gap it begins with a copy.
+//! * Only committed entries are archived. An object is never overwritten with different content.
+//! * A leader resumes where the previous leader stopped. After a gap, it starts with a new base backup.
 //! * The archive starts at the cluster's first write, unless the log was compacted before the first upload.
 
 mod archiver;
@@ -23,14 +27,14 @@ use flate2::Compression;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
 use futures_util::{StreamExt, stream};
-use service::read::Chunks;
-use store::node::archive::Segment;
+use service::read::BodyStream;
+use store::node::archive::ArchiveSegment;
 
 use crate::Error;
-use crate::storage::{Destination, Download, Listed, Parcel};
+use crate::storage::{Destination, Download, ListedObject, ObjectUpload};
 
 pub use crate::archive::archiver::Archiver;
-pub use crate::archive::recovery::{LISTED_US, ListedEntry, Past, Recovery};
+pub use crate::archive::recovery::{DEFAULT_LIST_WINDOW_US, ListedEntry, PastStateBuilder, Recovery};
 
 #[cfg(test)]
 mod tests {
@@ -39,105 +43,112 @@ mod tests {
     mod times;
 }
 
-/// Prefix of the folders beside a node's databases that the node's next start removes.
-pub(crate) const SCRATCH: &str = "scratch-";
+/// Name prefix of the temporary directories that are created next to a node's databases. The node deletes leftover
+/// directories at its next startup.
+pub(crate) const SCRATCH_PREFIX: &str = "scratch-";
 
-/// The objects of an archive. Their names alone say what can be restored.
+/// The objects of a log archive. A listing is enough to determine what can be restored.
 ///
 /// ```text
-///  main.sqlite.archive/copies/00c0ffee00c0ffee-00000000000000000100-20261220T203150123456.gz      the database at entry 100
-///                             the cluster      its last entry       when that was proposed, in UTC
+///  main.sqlite.archive/copies/00c0ffee00c0ffee-00000000000000000100-20261220T203150123456.gz    base backup
+///                             cluster ID       last index           its proposal time (UTC)
 ///
 ///  main.sqlite.archive/00c0ffee00c0ffee/00000000000000000230-00000000000000000101-20261220T203152000001.gz
-///                                       the last entry       the first one         when the last was proposed
+///                      cluster ID       last index           first index          last proposal time
 ///
 ///  main.sqlite.archive/clusters/00c0ffee00c0ffee-20261220T203150123456-20261224T080000000000.gz
-///                               the cluster      archived since        seen last
+///                               cluster ID       archiving since       last heartbeat
 /// ```
 ///
-/// Names in order are entries in order. The time makes two objects of one name the same object: a cluster that was put
-/// back to an earlier state has other entries at the same indexes, but never of the same microsecond.
+/// Names sort in log order. The timestamp ensures that equal names have equal content: a cluster that was rolled back
+/// to an earlier state reuses indexes for different entries, but not at the same microsecond.
 #[derive(Clone)]
 struct Archive {
     destination: Arc<Destination>,
-    folder: String,
+    dir: String,
 }
 
 impl Archive {
-    /// Returns the archive that belongs to the backups at `destination`.
+    /// Returns the log archive for the backups at `destination`.
     fn new(destination: Arc<Destination>) -> Self {
-        let folder = format!("{}.archive", destination.name());
-        Self { destination, folder }
+        let dir = format!("{}.archive", destination.name());
+        Self { destination, dir }
     }
 
-    /// Describes the place of the archive, for people.
-    fn text(&self) -> String {
-        format!("{}.archive", self.destination.text())
+    /// Describes the archive's location for messages.
+    fn describe(&self) -> String {
+        format!("{}.archive", self.destination.describe())
     }
 
-    /// Lists the copies of all clusters, the earliest entries of each first.
-    async fn copies(&self) -> Result<Vec<ArchivedCopy>, Error> {
-        self.parsed(COPIES, ArchivedCopy::parse).await
+    /// Lists the base backups of all clusters, ordered by cluster and index.
+    async fn list_base_backups(&self) -> Result<Vec<BaseBackup>, Error> {
+        self.list_parsed(BASE_BACKUPS_DIR, BaseBackup::parse).await
     }
 
-    /// Lists the times in which clusters kept an archive here.
-    async fn spans(&self) -> Result<Vec<ClusterSpan>, Error> {
-        self.parsed(CLUSTERS, ClusterSpan::parse).await
+    /// Lists the periods during which each cluster archived to this location.
+    async fn list_cluster_spans(&self) -> Result<Vec<ClusterSpan>, Error> {
+        self.list_parsed(CLUSTERS_DIR, ClusterSpan::parse).await
     }
 
-    /// Lists the objects in a folder whose names `parse` understands.
-    async fn parsed<T>(&self, folder: &str, parse: impl Fn(&str) -> Option<T>) -> Result<Vec<T>, Error> {
-        let listed = self.names(folder).await?;
+    /// Lists a directory and parses the object names, skipping names that `parse` rejects.
+    async fn list_parsed<T>(&self, dir: &str, parse: impl Fn(&str) -> Option<T>) -> Result<Vec<T>, Error> {
+        let listed = self.list_all(dir).await?;
         Ok(listed.iter().filter_map(|object| parse(&object.name)).collect())
     }
 
-    /// Lists all objects in a folder, in the order of their names.
-    async fn names(&self, folder: &str) -> Result<Vec<Listed>, Error> {
-        let folder = format!("{}/{folder}", self.folder);
+    /// Lists all objects in a directory in name order.
+    async fn list_all(&self, dir: &str) -> Result<Vec<ListedObject>, Error> {
+        let dir = format!("{}/{dir}", self.dir);
         let (mut all, mut after) = (Vec::new(), String::new());
         loop {
-            let page = self.destination.page(&folder, &after).await?;
+            let page = self.destination.list_page(&dir, &after).await?;
             let Some(last) = page.last() else { return Ok(all) };
             after.clone_from(&last.name);
             all.extend(page);
         }
     }
 
-    /// Lists the first parts that end after the entry at `index`; none if there are none.
-    async fn parts(&self, cluster: u64, index: u64) -> Result<Vec<Part>, Error> {
-        let folder = format!("{}/{}", self.folder, entries(cluster));
-        let mut after = after(index);
+    /// Lists the first page of `cluster`'s log segments whose last entry comes after `index`. An empty result means
+    /// that there are no such segments.
+    async fn list_segments(&self, cluster: u64, index: u64) -> Result<Vec<LogSegment>, Error> {
+        let dir = format!("{}/{}", self.dir, segments_dir(cluster));
+        let mut after = listing_offset_after(index);
         loop {
-            let page = self.destination.page(&folder, &after).await?;
-            let parts: Vec<Part> = page.iter().filter_map(|part| Part::parse(&part.name)).collect();
+            let page = self.destination.list_page(&dir, &after).await?;
+            let segments: Vec<LogSegment> = page
+                .iter()
+                .filter_map(|object| LogSegment::parse(&object.name))
+                .collect();
             match page.last() {
-                // Somebody else's files alone.
-                Some(last) if parts.is_empty() => after.clone_from(&last.name),
-                Some(_) | None => return Ok(parts),
+                // This page has only unrelated objects, so try the next page.
+                Some(last) if segments.is_empty() => after.clone_from(&last.name),
+                Some(_) | None => return Ok(segments),
             }
         }
     }
 
-    async fn put_copy(&self, copy: &ArchivedCopy, body: Chunks, bytes: u64) -> Result<u64, Error> {
-        self.put(&self.copy_name(copy), body, bytes).await
+    async fn put_base_backup(&self, base: &BaseBackup, body: BodyStream, bytes: u64) -> Result<u64, Error> {
+        self.put(&self.base_backup_path(base), body, bytes).await
     }
 
-    fn copy_name(&self, copy: &ArchivedCopy) -> String {
-        format!("{}/{COPIES}/{}", self.folder, copy.name())
+    fn base_backup_path(&self, base: &BaseBackup) -> String {
+        format!("{}/{BASE_BACKUPS_DIR}/{}", self.dir, base.name())
     }
 
-    async fn fetch_copy(&self, copy: &ArchivedCopy) -> Result<Download, Error> {
-        self.destination.get(&self.copy_name(copy)).await
+    async fn fetch_base_backup(&self, base: &BaseBackup) -> Result<Download, Error> {
+        self.destination.get(&self.base_backup_path(base)).await
     }
 
-    /// Reads the beginning of a copy, which is enough to tell whether it was made with this archive's key.
-    async fn try_copy(&self, copy: &ArchivedCopy) -> Result<(), Error> {
-        let begun = self.fetch_copy(copy).await?.next().await.transpose();
-        begun.map(drop).map_err(Error::bucket(format!("read {}", copy.name())))
+    /// Reads the start of a base backup, which is enough to check that the configured keys can decrypt it.
+    async fn probe_base_backup(&self, base: &BaseBackup) -> Result<(), Error> {
+        let first_chunk = self.fetch_base_backup(base).await?.next().await.transpose();
+        first_chunk
+            .map(drop)
+            .map_err(Error::bucket(format!("read {}", base.name())))
     }
 
-    async fn put_part(&self, cluster: u64, part: &Part, segment: Segment) -> Result<u64, Error> {
-        let name = self.part_name(cluster, part);
+    async fn put_segment(&self, cluster: u64, object: &LogSegment, segment: ArchiveSegment) -> Result<u64, Error> {
+        let name = self.segment_path(cluster, object);
         self.put_compressed(&name, move || segment.to_bytes()).await
     }
 
@@ -147,51 +158,52 @@ impl Archive {
         name: &str,
         encode: impl FnOnce() -> Vec<u8> + Send + 'static,
     ) -> Result<u64, Error> {
-        let packed = blocking("compress an archive object", move || {
+        let compressed = run_blocking("compress an archive object", move || {
             let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
             gzip.write_all(&encode())?;
             gzip.finish()
         });
-        let packed = Bytes::from(packed.await?);
-        let bytes = packed.len() as u64;
-        let body = Box::pin(stream::iter([Ok(packed)]));
+        let compressed = Bytes::from(compressed.await?);
+        let bytes = compressed.len() as u64;
+        let body = Box::pin(stream::iter([Ok(compressed)]));
         self.put(name, body, bytes).await
     }
 
-    async fn fetch_part(&self, cluster: u64, part: &Part) -> Result<Segment, Error> {
-        let name = self.part_name(cluster, part);
+    async fn fetch_segment(&self, cluster: u64, object: &LogSegment) -> Result<ArchiveSegment, Error> {
+        let name = self.segment_path(cluster, object);
         let what = format!("read {name}");
         let mut chunks = self.destination.get(&name).await?;
-        let mut packed = Vec::new();
+        let mut compressed = Vec::new();
         while let Some(chunk) = chunks.next().await {
-            packed.extend_from_slice(&chunk.map_err(Error::bucket(what.clone()))?);
+            compressed.extend_from_slice(&chunk.map_err(Error::bucket(what.clone()))?);
         }
-        let unpacked = blocking(&what, move || {
+        let decompressed = run_blocking(&what, move || {
             let mut bytes = Vec::new();
-            MultiGzDecoder::new(packed.as_slice()).read_to_end(&mut bytes)?;
+            MultiGzDecoder::new(compressed.as_slice()).read_to_end(&mut bytes)?;
             Ok(bytes)
         });
-        let segment = Segment::from_bytes(unpacked.await?.into());
-        segment.map_err(|error| Error::Unfit(format!("{what}: {error}")))
+        let segment = ArchiveSegment::from_bytes(decompressed.await?.into());
+        segment.map_err(|error| Error::Invalid(format!("could not {what}: {error}")))
     }
 
-    fn part_name(&self, cluster: u64, part: &Part) -> String {
-        format!("{}/{}/{}", self.folder, entries(cluster), part.name())
+    fn segment_path(&self, cluster: u64, object: &LogSegment) -> String {
+        format!("{}/{}/{}", self.dir, segments_dir(cluster), object.name())
     }
 
-    async fn put(&self, name: &str, body: Chunks, bytes: u64) -> Result<u64, Error> {
-        let parcel = Parcel {
-            label: None,
+    async fn put(&self, name: &str, body: BodyStream, bytes: u64) -> Result<u64, Error> {
+        let upload = ObjectUpload {
+            metadata: None,
             body,
             bytes,
             progress: &|_| {},
         };
-        self.destination.put(name, parcel).await
+        self.destination.put(name, upload).await
     }
 
-    async fn put_span(&self, span: &ClusterSpan) -> Result<(), Error> {
-        let name = self.span_name(span);
-        // The name says it all; not every bucket takes an object without bytes.
+    async fn put_cluster_span(&self, span: &ClusterSpan) -> Result<(), Error> {
+        let name = self.span_path(span);
+        // The object's name contains all the information. The name is also stored as the content, because some storage
+        // services reject empty objects.
         let bytes = Bytes::from(span.name());
         let length = bytes.len() as u64;
         self.put(&name, Box::pin(stream::iter([Ok(bytes)])), length)
@@ -199,33 +211,33 @@ impl Archive {
             .map(drop)
     }
 
-    async fn remove_span(&self, span: &ClusterSpan) -> Result<(), Error> {
-        self.remove(&self.span_name(span)).await
+    async fn remove_cluster_span(&self, span: &ClusterSpan) -> Result<(), Error> {
+        self.remove(&self.span_path(span)).await
     }
 
-    fn span_name(&self, span: &ClusterSpan) -> String {
-        format!("{}/{CLUSTERS}/{}", self.folder, span.name())
+    fn span_path(&self, span: &ClusterSpan) -> String {
+        format!("{}/{CLUSTERS_DIR}/{}", self.dir, span.name())
     }
 
-    async fn remove_copy(&self, copy: &ArchivedCopy) -> Result<(), Error> {
-        self.remove(&self.copy_name(copy)).await
+    async fn remove_base_backup(&self, base: &BaseBackup) -> Result<(), Error> {
+        self.remove(&self.base_backup_path(base)).await
     }
 
-    async fn remove_part(&self, cluster: u64, part: &Part) -> Result<(), Error> {
-        self.remove(&self.part_name(cluster, part)).await
+    async fn remove_segment(&self, cluster: u64, object: &LogSegment) -> Result<(), Error> {
+        self.remove(&self.segment_path(cluster, object)).await
     }
 
-    /// Removes an object; another leader may have been first.
+    /// Deletes an object. A missing object is not an error, because another leader may have deleted it.
     async fn remove(&self, name: &str) -> Result<(), Error> {
         match self.destination.remove(name).await {
-            Err(error) if error.is_absence() => Ok(()),
+            Err(error) if error.is_not_found() => Ok(()),
             removed => removed,
         }
     }
 }
 
-/// Runs work that takes a processor, or waits for a disk, outside of the runtime.
-async fn blocking<T: Send + 'static>(
+/// Runs CPU-intensive work or disk I/O on Tokio's blocking pool. `what` names the operation in errors.
+async fn run_blocking<T: Send + 'static>(
     what: &str,
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, Error> {
@@ -233,192 +245,207 @@ async fn blocking<T: Send + 'static>(
     done.flatten().map_err(Error::file(what))
 }
 
-fn refused(error: store::Error) -> Error {
-    Error::Unfit(store::error::chain(&error))
+fn store_error(error: store::Error) -> Error {
+    Error::Invalid(store::error::error_chain(&error))
 }
 
-/// The folder of all copies.
-const COPIES: &str = "copies";
+/// The directory of base backups.
+const BASE_BACKUPS_DIR: &str = "copies";
 
-/// The folder that says which clusters keep an archive here.
-const CLUSTERS: &str = "clusters";
+/// The directory that records which clusters archive to this location.
+const CLUSTERS_DIR: &str = "clusters";
 
-/// Format of the times in names.
-const TIME: &str = "%Y%m%dT%H%M%S%6f";
+/// Timestamp format in object names.
+const NAME_TIME_FORMAT: &str = "%Y%m%dT%H%M%S%6f";
 
-/// The end of all names.
-const SUFFIX: &str = ".gz";
+/// The suffix of every object name.
+const OBJECT_NAME_SUFFIX: &str = ".gz";
 
-/// A copy of the whole database.
+/// Identifies a base backup, which is a copy of the whole database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct ArchivedCopy {
+struct BaseBackup {
     pub cluster: u64,
-    /// The last entry in it.
+    /// The index of the last log entry that the base backup contains.
     pub index: u64,
-    /// Microseconds since 1970 UTC of the last entry that changed anything. The initial base backup (index 0) contains
-    /// no such entry, and has the time of the cluster's first write instead.
+    /// The proposal time of the last entry that changed the database, in microseconds since the Unix epoch. The initial
+    /// base backup (index 0) contains no such entry, and has the time of the cluster's first write instead.
     pub time_us: i64,
 }
 
-/// Entries of the log without a gap.
+/// Identifies an archived log segment, which holds the contiguous entries `first..=last`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Part {
+struct LogSegment {
     pub last: u64,
     pub first: u64,
-    /// Microseconds since 1970 UTC, like [`ArchivedCopy::time_us`].
+    /// The proposal time of the last entry up to `last` that changed the database, in microseconds since the Unix
+    /// epoch.
     pub time_us: i64,
 }
 
-/// The time in which a cluster kept its archive here.
+/// The period during which a cluster archived to this location.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct ClusterSpan {
     pub cluster: u64,
-    /// Microseconds since 1970 UTC.
+    /// The time of the cluster's first heartbeat (see `record_heartbeat`), in microseconds since the Unix epoch.
     pub since_us: i64,
-    /// The time when it was last noted, in microseconds since 1970 UTC.
+    /// The time of the cluster's latest heartbeat, in microseconds since the Unix epoch.
     pub until_us: i64,
 }
 
-impl ArchivedCopy {
+impl BaseBackup {
     pub fn name(&self) -> String {
         format!(
-            "{:016x}-{:020}-{}{SUFFIX}",
+            "{:016x}-{:020}-{}{OBJECT_NAME_SUFFIX}",
             self.cluster,
             self.index,
-            stamp(self.time_us)
+            format_name_time(self.time_us)
         )
     }
 
-    /// Parses a name; `None` if it is none of an archive's.
+    /// Parses an object name. Returns `None` for unrelated objects.
     pub fn parse(name: &str) -> Option<Self> {
-        let [id, index, time] = fields(name)?;
+        let [id, index, time] = split_object_name(name)?;
         Some(Self {
-            cluster: cluster(id)?,
+            cluster: parse_cluster_id(id)?,
             index: index.parse().ok()?,
-            time_us: time_us(time)?,
+            time_us: parse_name_time(time)?,
         })
     }
 }
 
-impl Part {
+impl LogSegment {
     pub fn name(&self) -> String {
-        format!("{:020}-{:020}-{}{SUFFIX}", self.last, self.first, stamp(self.time_us))
+        format!(
+            "{:020}-{:020}-{}{OBJECT_NAME_SUFFIX}",
+            self.last,
+            self.first,
+            format_name_time(self.time_us)
+        )
     }
 
-    /// Parses a name; `None` if it is none of an archive's.
+    /// Parses an object name. Returns `None` for unrelated objects.
     pub fn parse(name: &str) -> Option<Self> {
-        let [last, first, time] = fields(name)?;
+        let [last, first, time] = split_object_name(name)?;
         Some(Self {
             last: last.parse().ok()?,
             first: first.parse().ok()?,
-            time_us: time_us(time)?,
+            time_us: parse_name_time(time)?,
         })
     }
 }
 
 impl ClusterSpan {
     pub fn name(&self) -> String {
-        let (since, until) = (stamp(self.since_us), stamp(self.until_us));
-        format!("{:016x}-{since}-{until}{SUFFIX}", self.cluster)
+        let (since, until) = (format_name_time(self.since_us), format_name_time(self.until_us));
+        format!("{:016x}-{since}-{until}{OBJECT_NAME_SUFFIX}", self.cluster)
     }
 
-    /// Parses a name; `None` if it is none of an archive's.
+    /// Parses an object name. Returns `None` for unrelated objects.
     pub fn parse(name: &str) -> Option<Self> {
-        let [id, since, until] = fields(name)?;
+        let [id, since, until] = split_object_name(name)?;
         Some(Self {
-            cluster: cluster(id)?,
-            since_us: time_us(since)?,
-            until_us: time_us(until)?,
+            cluster: parse_cluster_id(id)?,
+            since_us: parse_name_time(since)?,
+            until_us: parse_name_time(until)?,
         })
     }
 
-    /// Checks whether both clusters kept their archive at the same time.
+    /// Returns whether two different clusters archived concurrently, allowing for clock skew.
     pub fn overlaps(&self, other: &Self) -> bool {
-        let is_before = |one: &Self, other: &Self| one.until_us <= other.since_us.saturating_add(CLOCKS_APART_US);
+        let is_before = |one: &Self, other: &Self| one.until_us <= other.since_us.saturating_add(CLOCK_SKEW_MAX_US);
         self.cluster != other.cluster && !is_before(self, other) && !is_before(other, self)
     }
 }
 
-/// Returns the folder of a cluster's entries.
-fn entries(cluster: u64) -> String {
+/// Returns the directory of a cluster's log segments.
+fn segments_dir(cluster: u64) -> String {
     format!("{cluster:016x}")
 }
 
-/// Reads the id of a cluster, as `/status` shows it.
-pub(crate) fn cluster(text: &str) -> Option<u64> {
+/// Parses a hexadecimal cluster ID, as shown in `/status`.
+pub(crate) fn parse_cluster_id(text: &str) -> Option<u64> {
     u64::from_str_radix(text, 16).ok()
 }
 
-/// Returns a name that comes after all parts that end at `index` or before it, and before all others.
-fn after(index: u64) -> String {
-    // A dot comes after the dash that follows the index.
+/// Returns the name at which to start a listing in order to skip all segments that end at or before `index`. The name
+/// sorts after those segments and before all others.
+fn listing_offset_after(index: u64) -> String {
+    // `.` sorts after the `-` that follows the index in a segment name.
     format!("{index:020}.")
 }
 
-fn fields(name: &str) -> Option<[&str; 3]> {
-    let mut fields = name.strip_suffix(SUFFIX)?.split('-');
-    let three = [fields.next()?, fields.next()?, fields.next()?];
-    fields.next().is_none().then_some(three)
+fn split_object_name(name: &str) -> Option<[&str; 3]> {
+    let mut fields = name.strip_suffix(OBJECT_NAME_SUFFIX)?.split('-');
+    let parts = [fields.next()?, fields.next()?, fields.next()?];
+    fields.next().is_none().then_some(parts)
 }
 
-fn stamp(time_us: i64) -> String {
+fn format_name_time(time_us: i64) -> String {
     let time = DateTime::from_timestamp_micros(time_us).unwrap_or(DateTime::<Utc>::MAX_UTC);
-    time.format(TIME).to_string()
+    time.format(NAME_TIME_FORMAT).to_string()
 }
 
-fn time_us(stamp: &str) -> Option<i64> {
-    let time = NaiveDateTime::parse_from_str(stamp, TIME).ok()?;
+fn parse_name_time(text: &str) -> Option<i64> {
+    let time = NaiveDateTime::parse_from_str(text, NAME_TIME_FORMAT).ok()?;
     Some(time.and_utc().timestamp_micros())
 }
 
-/// Forms of a time with an offset.
-const ZONED: [&str; 2] = ["%Y-%m-%d %H:%M:%S%.f%:z", "%Y-%m-%d %H:%M:%S%.f %:z"];
+/// Accepted timestamp formats with a UTC offset.
+const TIME_FORMATS_WITH_OFFSET: [&str; 2] = ["%Y-%m-%d %H:%M:%S%.f%:z", "%Y-%m-%d %H:%M:%S%.f %:z"];
 
-/// Forms of a time in UTC.
-const PLAIN: [&str; 3] = ["%Y-%m-%d %H:%M:%S%.f", "%Y-%m-%dT%H:%M:%S%.f", "%Y-%m-%d %H:%M"];
+/// Accepted timestamp formats without an offset, which are interpreted as UTC.
+const TIME_FORMATS_WITHOUT_OFFSET: [&str; 3] = ["%Y-%m-%d %H:%M:%S%.f", "%Y-%m-%dT%H:%M:%S%.f", "%Y-%m-%d %H:%M"];
 
-/// Formats a time in microseconds since 1970 UTC, as [`parse`] reads it.
-pub fn utc(time_us: i64) -> String {
+/// Formats microseconds since the Unix epoch as a UTC timestamp that [`parse_time`] accepts.
+pub fn format_utc(time_us: i64) -> String {
     let time = DateTime::from_timestamp_micros(time_us).unwrap_or_default();
     time.format("%Y-%m-%d %H:%M:%S%.6f").to_string()
 }
 
-/// Reads a time: UTC, unless it has an offset. Returns microseconds since 1970 UTC.
+/// Parses a timestamp into microseconds since the Unix epoch. The time zone is UTC unless an offset is given.
 ///
 /// # Errors
 ///
-/// A text that shows the right form.
-pub fn parse(text: &str) -> Result<i64, String> {
+/// Returns a message that shows the expected format.
+pub fn parse_time(text: &str) -> Result<i64, String> {
     let text = text.trim();
-    let zoned = ZONED.iter().find_map(|form| DateTime::parse_from_str(text, form).ok());
+    let zoned = TIME_FORMATS_WITH_OFFSET
+        .iter()
+        .find_map(|pattern| DateTime::parse_from_str(text, pattern).ok());
     if let Some(time) = DateTime::parse_from_rfc3339(text).ok().or(zoned) {
         return Ok(time.timestamp_micros());
     }
-    let plain = PLAIN
+    let plain = TIME_FORMATS_WITHOUT_OFFSET
         .iter()
-        .find_map(|form| NaiveDateTime::parse_from_str(text, form).ok());
+        .find_map(|pattern| NaiveDateTime::parse_from_str(text, pattern).ok());
     let day = || NaiveDate::parse_from_str(text, "%Y-%m-%d").ok()?.and_hms_opt(0, 0, 0);
     let time = plain.or_else(day).ok_or_else(|| {
-        format!("{text:?} is no time: write it as \"2026-12-01 10:15:00\", in UTC, or with an offset, as in +01:00")
+        format!(
+            "invalid timestamp {text:?}; write it as \"2026-12-01 10:15:00\" for UTC, or append a UTC offset such \
+             as +01:00"
+        )
     })?;
     Ok(time.and_utc().timestamp_micros())
 }
 
-/// Interval at which a leader notes that its cluster is there.
-const NOTE_INTERVAL: Duration = Duration::from_secs(600);
+/// How often the leader records in the archive that its cluster is still running.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(600);
 
-/// Maximum difference between the clocks of two clusters of which one follows the other.
-const CLOCKS_APART_US: i64 = 600_000_000;
+/// Maximum tolerated clock skew between a cluster and the cluster that replaces it. Two archiving periods that overlap
+/// by no more than this are not considered concurrent.
+const CLOCK_SKEW_MAX_US: i64 = 600_000_000;
 
-/// Time since its last note for which a cluster counts as running.
-const PRESENT_US: i64 = 3 * 600_000_000;
+/// A cluster counts as running for this long after its last heartbeat.
+const HEARTBEAT_TIMEOUT_US: i64 = 3 * 600_000_000;
 
-/// Notes that `cluster` keeps its archive here at `now_us`. Returns a text about other clusters that do so at the same
-/// time: whoever restores the latest state means one of them, and removing old objects must not take a silent cluster
-/// for one that is gone.
-async fn note(archive: &Archive, cluster: u64, now_us: i64) -> Result<Option<String>, Error> {
+/// Records that `cluster` is archiving to this location at `now_us`. Returns a description of any other clusters that
+/// are doing so concurrently.
+///
+/// Heartbeats serve two purposes. A restore can detect that "the latest state" is ambiguous, and retention can
+/// distinguish an idle cluster from a cluster that no longer exists.
+async fn record_heartbeat(archive: &Archive, cluster: u64, now_us: i64) -> Result<Option<String>, Error> {
     let (own, others): (Vec<_>, Vec<_>) = archive
-        .spans()
+        .list_cluster_spans()
         .await?
         .into_iter()
         .partition(|span| span.cluster == cluster);
@@ -428,20 +455,20 @@ async fn note(archive: &Archive, cluster: u64, now_us: i64) -> Result<Option<Str
         since_us,
         until_us: now_us,
     };
-    archive.put_span(&span).await?;
+    archive.put_cluster_span(&span).await?;
     for old in own.iter().filter(|old| **old != span) {
-        archive.remove_span(old).await?;
+        archive.remove_cluster_span(old).await?;
     }
-    let mut present = others;
-    present.retain(|other| other.overlaps(&span) && other.until_us > now_us - PRESENT_US);
-    Ok((!present.is_empty()).then(|| told(&present)))
+    let mut running = others;
+    running.retain(|other| other.overlaps(&span) && other.until_us > now_us - HEARTBEAT_TIMEOUT_US);
+    Ok((!running.is_empty()).then(|| describe_spans(&running)))
 }
 
-/// Describes clusters and their times, for people.
-fn told(spans: &[ClusterSpan]) -> String {
-    let told = spans.iter().map(|span| {
-        let (since, until) = (utc(span.since_us), utc(span.until_us));
+/// Describes clusters and their archiving periods for messages.
+fn describe_spans(spans: &[ClusterSpan]) -> String {
+    let descriptions = spans.iter().map(|span| {
+        let (since, until) = (format_utc(span.since_us), format_utc(span.until_us));
         format!("{:016x} (from {since} to {until})", span.cluster)
     });
-    told.collect::<Vec<_>>().join(", ")
+    descriptions.collect::<Vec<_>>().join(", ")
 }

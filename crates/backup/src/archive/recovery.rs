@@ -1,4 +1,8 @@
-//! Builds the database as it was at an entry or at a time, from an archive, and lists what the archive has.
+//! Point-in-time recovery: rebuilds the database as of a log index or a time, and lists the archived entries.
+//!
+//! Recovery downloads the last base backup before the target, and replays log segments until it reaches the target. A
+//! target time can be ambiguous. For example, if a leader's clock was set back from 10:30 to 10:00, then 10:15 occurs
+//! twice in the log. Recovery then fails, and the user must specify an index instead.
 
 use std::collections::VecDeque;
 use std::fmt::Display;
@@ -9,181 +13,202 @@ use std::time::{Duration, SystemTime};
 
 use flate2::read::MultiGzDecoder;
 use futures_util::{Stream, StreamExt, stream};
-use service::transfer::{ArchivedEntry, PastState, PastStates, WantedEntries};
+use service::transfer::{ArchiveFilter, ArchivedEntrySummary, LogArchiveReader, RecoveredDatabase};
 use store::environment::{BoxFuture, Runner};
-use store::node::archive::{Reached, Replay, Segment, StepBack, Stretch, Until};
-use store::{Extension, Node};
+use store::node::archive::{
+    ArchiveReplay, ArchiveSegment, ClockRegression, MonotonicRange, RecoveryTarget, ReplayStop,
+};
+use store::{LocalExtension, Node};
 use tokio::sync::{Semaphore, mpsc};
 
 use crate::Error;
-use crate::archive::{self, Archive, ArchivedCopy, ClusterSpan, Part, SCRATCH, utc};
+use crate::archive::{self, Archive, BaseBackup, ClusterSpan, LogSegment, SCRATCH_PREFIX, format_utc};
 use crate::config::{self, AutoBackup};
-use crate::restore::{CHUNKS_MAX, Incoming};
+use crate::restore::{DOWNLOAD_QUEUE_CHUNKS_MAX, DownloadReader};
 use crate::storage::Destination;
 
-/// Parts that are fetched ahead: each is small, and takes as long as the bucket's answer.
-const FETCHED_AHEAD: usize = 8;
+/// Number of log segments to prefetch. Segments are small, so request latency dominates the download time.
+const PREFETCH_SEGMENTS: usize = 8;
 
-/// Microseconds before the last entry from which on entries are listed by default.
-pub const LISTED_US: i64 = 3_600_000_000;
+/// The default time span of an entry listing, in microseconds. Unless the user gives a start time, the listing starts
+/// this long before the last entry.
+pub const DEFAULT_LIST_WINDOW_US: i64 = 3_600_000_000;
 
-/// An archive from which past states are built.
+/// A log archive opened for point-in-time recovery.
 pub struct Recovery {
     archive: Archive,
-    /// The copies, in the order of their times.
-    copies: Vec<ArchivedCopy>,
+    /// The base backups, ordered by time.
+    bases: Vec<BaseBackup>,
     spans: Vec<ClusterSpan>,
-    whose: Whose,
+    selector: ClusterSelector,
 }
 
-/// The cluster whose states are wanted, where more than one kept its archive.
+/// Selects the cluster to recover when several clusters have archived to the same location.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Whose {
-    /// The cluster that was there at the time. It must have been the only one.
+pub(crate) enum ClusterSelector {
+    /// The cluster that was running at the target time. It is an error if there were several.
     Any,
-    /// This cluster.
+    /// The cluster with this ID.
     Only(u64),
-    /// This cluster, and before its first state the same as [`Self::Any`].
-    First(u64),
+    /// The cluster with this ID. Falls back to [`Self::Any`] if the target precedes that cluster's first base backup.
+    Prefer(u64),
 }
 
-/// An entry of the archive, as it is listed for people.
+/// A human-readable summary of an archived log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedEntry {
     /// The entry's index.
     pub index: u64,
-    /// Microseconds since 1970 UTC when it was proposed.
+    /// When the entry was proposed, in microseconds since the Unix epoch.
     pub time_us: i64,
-    /// The entry's statements, or a description of another entry.
+    /// The entry's SQL statements, or a description if it has none.
     pub text: String,
 }
 
-/// A callback for the progress of a recovery: the last entry that was replayed, and its time.
-pub type Progress<'p> = &'p mut (dyn FnMut(u64, i64) + Send);
+/// A progress callback that receives the index of the last replayed entry and its time in microseconds since the Unix
+/// epoch.
+pub type RecoveryProgress<'p> = &'p mut (dyn FnMut(u64, i64) + Send);
 
 impl Recovery {
-    /// Opens the archive that belongs to the backups of the configuration in `path`. `cluster` is the id of the cluster
-    /// to restore, where several have kept their archive at the same time.
+    /// Opens the log archive that the configuration file at `path` refers to. `cluster` is the ID of the cluster to
+    /// restore, which is needed if several clusters archived concurrently.
     ///
     /// # Errors
     ///
-    /// [`Error::Unfit`] when there is none; what is wrong with the configuration, or with the way to the bucket.
+    /// Fails if the configuration is invalid, the bucket is unreachable, or the archive has no matching base backup.
     pub async fn open(path: &Path, cluster: Option<&str>) -> Result<Self, Error> {
-        let whose = match cluster {
-            None => Whose::Any,
-            Some(text) => Whose::Only(archive::cluster(text).ok_or_else(|| {
-                Error::Unfit(format!("{text:?} is no cluster's id, which has 16 hexadecimal digits"))
+        let selector = match cluster {
+            None => ClusterSelector::Any,
+            Some(text) => ClusterSelector::Only(archive::parse_cluster_id(text).ok_or_else(|| {
+                Error::Invalid(format!("invalid cluster ID {text:?}; expected 16 hexadecimal digits"))
             })?),
         };
-        Self::of(Arc::new(config::source(path)?), whose).await
+        Self::from_destination(Arc::new(config::read_destination(path)?), selector).await
     }
 
-    /// Opens the archive that belongs to the backups at `destination`.
-    pub(crate) async fn of(destination: Arc<Destination>, whose: Whose) -> Result<Self, Error> {
+    /// Opens the log archive for the backups at `destination`.
+    pub(crate) async fn from_destination(
+        destination: Arc<Destination>,
+        selector: ClusterSelector,
+    ) -> Result<Self, Error> {
         let archive = Archive::new(destination);
-        let mut copies = archive.copies().await?;
-        if copies.is_empty() {
+        let mut bases = archive.list_base_backups().await?;
+        if bases.is_empty() {
             return Err(Error::Bucket {
-                what: format!("{} is empty", archive.text()),
-                reason: "there is an archive once a leader was started with -auto-backup and \"continuous\": true"
-                    .to_owned(),
-                is_absence: true,
+                what: format!("open log archive {}", archive.describe()),
+                reason:
+                    "archive is empty; to enable archiving, start the cluster with -auto-backup and \"continuous\": \
+                     true"
+                        .to_owned(),
+                is_not_found: true,
             });
         }
-        if let Whose::Only(cluster) = whose {
-            copies.retain(|copy| copy.cluster == cluster);
+        if let ClusterSelector::Only(cluster) = selector {
+            bases.retain(|base| base.cluster == cluster);
         }
-        if copies.is_empty() {
-            return Err(Error::Unfit(format!("{} has nothing of that cluster", archive.text())));
+        if bases.is_empty() {
+            return Err(Error::Invalid(format!(
+                "{} has no base backup of the specified cluster",
+                archive.describe()
+            )));
         }
-        copies.sort_unstable_by_key(|copy| copy.time_us);
-        let spans = archive.spans().await?;
+        bases.sort_unstable_by_key(|base| base.time_us);
+        let spans = archive.list_cluster_spans().await?;
         Ok(Self {
             archive,
-            copies,
+            bases,
             spans,
-            whose,
+            selector,
         })
     }
 
-    /// Describes in one line which times can be restored.
-    pub(crate) async fn summary(&self) -> Result<String, Error> {
-        let end = utc(self.end_us(Until::End).await?);
-        let begin = self.copies.first().map_or_else(String::new, |copy| utc(copy.time_us));
+    /// Returns a one-line description of the restorable time range.
+    pub(crate) async fn fetch_summary(&self) -> Result<String, Error> {
+        let end = format_utc(self.fetch_end_time_us(RecoveryTarget::End).await?);
+        let begin = self
+            .bases
+            .first()
+            .map_or_else(String::new, |base| format_utc(base.time_us));
         Ok(format!(
-            "{} has what was written from {begin} to {end} UTC",
-            self.archive.text()
+            "{} contains writes from {begin} to {end} UTC",
+            self.archive.describe()
         ))
     }
 
-    /// Builds the database of `until` in `dir`, which is empty. `extensions` are those of the cluster.
+    /// Rebuilds the database as of `until` in the empty directory `dir`. `extensions` are the cluster's SQLite
+    /// extensions.
     ///
     /// # Errors
     ///
-    /// [`Error::Unfit`] when the archive does not reach back that far, or has a gap: it says up to where it leads.
+    /// Returns [`Error::Invalid`] if the archive starts after the target or has a gap. The message states what can be
+    /// restored.
     pub async fn build(
         &self,
-        until: Until,
+        until: RecoveryTarget,
         dir: &Path,
-        extensions: Vec<Extension>,
-        progress: Progress<'_>,
-    ) -> Result<Replay, Error> {
-        let until = self.resolve(until).await?;
-        let copy = self.copy_before(until)?;
-        progress(copy.index, copy.time_us);
-        let mut replay = self.begin(&copy, dir, extensions).await?;
-        let mut parts = Box::pin(self.parts_after(copy.cluster, copy.index, i64::MIN));
-        while let Some((part, segment)) = parts.next().await {
+        extensions: Vec<LocalExtension>,
+        progress: RecoveryProgress<'_>,
+    ) -> Result<ArchiveReplay, Error> {
+        let until = self.resolve_target(until).await?;
+        let base = self.base_backup_before(until)?;
+        progress(base.index, base.time_us);
+        let mut replay = self.start_replay(&base, dir, extensions).await?;
+        let mut segments = Box::pin(self.fetch_segments_after(base.cluster, base.index, i64::MIN));
+        while let Some((object, segment)) = segments.next().await {
             let segment = segment?;
-            if part.last <= replay.index() {
+            if object.last <= replay.index() {
                 continue;
             }
-            let (back, reached) = replayed(replay, segment, until).await?;
-            replay = back;
+            let (returned, reached) = replay_segment(replay, segment, until).await?;
+            replay = returned;
             progress(replay.index(), replay.revision().clock_us);
             let reached = reached.map_err(|error| {
-                let last = replay.sound();
-                Error::Unfit(format!("{error}; up to entry {last} it is sound: --index {last}"))
+                let last = replay.last_valid_index();
+                Error::Invalid(format!(
+                    "{error}; the archive is intact up to entry {last}, which you can restore with --index {last}"
+                ))
             });
-            if reached? == Reached::Wanted {
+            if reached? == ReplayStop::TargetReached {
                 break;
             }
         }
         Ok(replay)
     }
 
-    /// Shows the entries from `since_us` on, in microseconds since 1970 UTC, as far as `until`.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`Self::build`].
+    /// Calls `show` for each archived entry from the time `since_us` (microseconds since the Unix epoch) through the
+    /// target `until`. Entries without a timestamp are skipped.
     pub async fn list(
         &self,
         since_us: i64,
-        until: Until,
+        until: RecoveryTarget,
         show: &mut (dyn FnMut(ListedEntry) + Send),
     ) -> Result<(), Error> {
-        let cluster = self.cluster_at(until)?;
-        // Behind the last place where time goes back, what comes later was written later.
-        let ordered_from = self.steps(cluster).await?.last().map_or(0, |step| step.index);
-        let copies = self.copies_of(cluster);
-        let earlier = copies.iter().take_while(|copy| copy.time_us <= since_us).last();
-        let after = earlier.map_or(0, |copy| copy.index);
-        let mut shown = 0;
-        let mut parts = Box::pin(self.parts_after(cluster, after, since_us));
-        while let Some((_, segment)) = parts.next().await {
+        let cluster = self.select_cluster(until)?;
+        // Timestamps increase monotonically only from the last clock regression onward. Before that point in the log, a
+        // timestamp later than the target does not end the scan, because earlier timestamps may still follow.
+        let ordered_from = self
+            .fetch_clock_regressions(cluster)
+            .await?
+            .last()
+            .map_or(0, |step| step.index);
+        let bases = self.base_backups_of(cluster);
+        let earlier = bases.iter().take_while(|base| base.time_us <= since_us).last();
+        let after = earlier.map_or(0, |base| base.index);
+        let mut last_shown_index = 0;
+        let mut segments = Box::pin(self.fetch_segments_after(cluster, after, since_us));
+        while let Some((_, segment)) = segments.next().await {
             for entry in segment?.entries {
-                let described = entry.describe().map_err(archive::refused)?;
+                let described = entry.describe().map_err(archive::store_error)?;
                 let Some(time_us) = described.time_us else { continue };
                 let is_late = until.time_us().is_some_and(|last_us| time_us > last_us);
                 match until {
-                    Until::Index(last) if entry.index > last => return Ok(()),
+                    RecoveryTarget::Index(last) if entry.index > last => return Ok(()),
                     _ if is_late && entry.index >= ordered_from => return Ok(()),
                     _ if is_late => continue,
                     _ => {}
                 }
-                if entry.index > shown && time_us >= since_us {
-                    shown = entry.index;
+                if entry.index > last_shown_index && time_us >= since_us {
+                    last_shown_index = entry.index;
                     show(ListedEntry {
                         index: entry.index,
                         time_us,
@@ -195,207 +220,222 @@ impl Recovery {
         Ok(())
     }
 
-    /// Returns the time of the last archived entry as far as `until`, in microseconds since 1970 UTC.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`Self::build`].
-    pub async fn end_us(&self, until: Until) -> Result<i64, Error> {
-        let copy = self.copy_before(until)?;
-        let (mut end_us, mut index) = (copy.time_us, copy.index);
+    /// Returns the archive's end time, in microseconds since the Unix epoch. If `until` is an index, returns the time
+    /// of the last log segment that starts at or before that index. Other targets only select the cluster and the base
+    /// backup from which to search.
+    pub async fn fetch_end_time_us(&self, until: RecoveryTarget) -> Result<i64, Error> {
+        let base = self.base_backup_before(until)?;
+        let (mut end_us, mut index) = (base.time_us, base.index);
         loop {
-            let parts = self.archive.parts(copy.cluster, index).await?;
-            let Some(last) = parts.last() else { return Ok(end_us) };
+            let segments = self.archive.list_segments(base.cluster, index).await?;
+            let Some(last) = segments.last() else { return Ok(end_us) };
             index = last.last;
-            let wanted = |part: &&Part| !matches!(until, Until::Index(index) if part.first > index);
-            match parts.iter().rev().find(wanted) {
-                Some(part) => end_us = part.time_us,
+            let wanted = |object: &&LogSegment| !matches!(until, RecoveryTarget::Index(index) if object.first > index);
+            match segments.iter().rev().find(wanted) {
+                Some(object) => end_us = object.time_us,
                 None => return Ok(end_us),
             }
         }
     }
 
-    /// Finds the stretch of the log that a time means.
-    async fn resolve(&self, until: Until) -> Result<Until, Error> {
-        let Until::Time(time_us) = until else { return Ok(until) };
-        let steps = self.steps(self.cluster_at(until)?).await?;
-        let found = Stretch::all_at(time_us, &steps, chrono::Utc::now().timestamp_micros());
-        if let [stretch] = found[..] {
-            return Ok(Until::TimeIn(time_us, stretch));
+    /// Resolves a target time to the range of the log that contains that time. Fails if a clock change makes the time
+    /// ambiguous. Other kinds of targets are returned unchanged.
+    async fn resolve_target(&self, until: RecoveryTarget) -> Result<RecoveryTarget, Error> {
+        let RecoveryTarget::Time(time_us) = until else {
+            return Ok(until);
+        };
+        let clock_regressions = self.fetch_clock_regressions(self.select_cluster(until)?).await?;
+        let found = MonotonicRange::all_containing(time_us, &clock_regressions, chrono::Utc::now().timestamp_micros());
+        if let [range] = found[..] {
+            return Ok(RecoveryTarget::TimeIn(time_us, range));
         }
-        let told = found.iter().map(|stretch| match stretch.end {
-            u64::MAX => format!("from entry {} on", stretch.first),
+        let ranges = found.iter().map(|range| match range.end {
+            u64::MAX => format!("from entry {} onward", range.first),
             end => format!("before entry {end}"),
         });
-        Err(Error::Unfit(format!(
-            "it was {} more than once by the clocks of the leaders, since one was wrong: {}. Look for the last entry that you want \
-             with --list, and name it with --index",
-            utc(time_us),
-            told.collect::<Vec<_>>().join(", and ")
+        Err(Error::Invalid(format!(
+            "time {} is ambiguous because it occurs more than once in the log ({}), which means that a leader's \
+             clock was wrong; find the target entry with --list and restore it with --index",
+            format_utc(time_us),
+            ranges.collect::<Vec<_>>().join(", and ")
         )))
     }
 
-    /// Returns the entries at which the time of writes goes back. The last part lists those of all parts.
-    async fn steps(&self, cluster: u64) -> Result<Vec<StepBack>, Error> {
-        for copy in self.copies_of(cluster).iter().rev() {
-            let (mut last, mut after) = (None, copy.index);
-            while let Some(part) = self.archive.parts(cluster, after).await?.pop() {
-                after = part.last;
-                last = Some(part);
+    /// Returns the entries at which write timestamps go backward. Only the last log segment is downloaded, because each
+    /// segment also lists the clock regressions of all earlier segments.
+    async fn fetch_clock_regressions(&self, cluster: u64) -> Result<Vec<ClockRegression>, Error> {
+        for base in self.base_backups_of(cluster).iter().rev() {
+            let (mut last, mut after) = (None, base.index);
+            while let Some(object) = self.archive.list_segments(cluster, after).await?.pop() {
+                after = object.last;
+                last = Some(object);
             }
-            if let Some(part) = last {
-                return Ok(self.archive.fetch_part(cluster, &part).await?.steps);
+            if let Some(object) = last {
+                return Ok(self.archive.fetch_segment(cluster, &object).await?.clock_regressions);
             }
         }
         Ok(Vec::new())
     }
 
-    /// Returns the copies of a cluster, in the order of the log.
-    fn copies_of(&self, cluster: u64) -> Vec<ArchivedCopy> {
-        let copies = self.copies.iter().filter(|copy| copy.cluster == cluster);
-        let mut copies: Vec<ArchivedCopy> = copies.copied().collect();
-        copies.sort_unstable_by_key(|copy| copy.index);
-        copies
+    /// Returns a cluster's base backups in log order.
+    fn base_backups_of(&self, cluster: u64) -> Vec<BaseBackup> {
+        let bases = self.bases.iter().filter(|base| base.cluster == cluster);
+        let mut bases: Vec<BaseBackup> = bases.copied().collect();
+        bases.sort_unstable_by_key(|base| base.index);
+        bases
     }
 
-    /// Returns the latest copy that holds no entry behind `until`.
-    fn copy_before(&self, until: Until) -> Result<ArchivedCopy, Error> {
-        let copies = self.copies_of(self.cluster_at(until)?);
-        let first = copies.first();
-        let found = copies.iter().rfind(|copy| match until {
-            Until::Time(time_us) => copy.time_us <= time_us,
-            Until::TimeIn(time_us, stretch) => {
-                copy.index < stretch.first || copy.index < stretch.end && copy.time_us <= time_us
+    /// Returns the latest base backup that contains no entry after `until`.
+    fn base_backup_before(&self, until: RecoveryTarget) -> Result<BaseBackup, Error> {
+        let bases = self.base_backups_of(self.select_cluster(until)?);
+        let first = bases.first();
+        let found = bases.iter().rfind(|base| match until {
+            RecoveryTarget::Time(time_us) => base.time_us <= time_us,
+            RecoveryTarget::TimeIn(time_us, range) => {
+                base.index < range.first || base.index < range.end && base.time_us <= time_us
             }
-            Until::Index(index) => copy.index <= index,
-            Until::End => true,
+            RecoveryTarget::Index(index) => base.index <= index,
+            RecoveryTarget::End => true,
         });
         found.copied().ok_or_else(|| {
-            let first = first.map_or_else(String::new, |copy| {
-                format!("entry {} of {}", copy.index, utc(copy.time_us))
+            let first = first.map_or_else(String::new, |base| {
+                format!("entry {} at {}", base.index, format_utc(base.time_us))
             });
-            Error::Unfit(format!("{} begins later, with {first}", self.archive.text()))
+            Error::Invalid(format!(
+                "recovery target precedes the start of {}, which begins with {first}",
+                self.archive.describe()
+            ))
         })
     }
 
-    /// Returns the cluster whose state is wanted. Unless `whose` names one, an index belongs to the cluster that was
-    /// there last.
-    fn cluster_at(&self, until: Until) -> Result<u64, Error> {
-        let is_there = |copy: &&ArchivedCopy| until.time_us().is_none_or(|time_us| copy.time_us <= time_us);
-        let there = || self.copies.iter().filter(is_there).map(|copy| copy.cluster);
-        if let Whose::First(own) = self.whose
-            && there().any(|cluster| cluster == own)
+    /// Returns the ID of the cluster to recover. Unless `selector` specifies a cluster, this is the cluster with the
+    /// most recent base backup before the target. Fails if another cluster archived concurrently with it.
+    fn select_cluster(&self, until: RecoveryTarget) -> Result<u64, Error> {
+        let is_before_target = |base: &&BaseBackup| until.time_us().is_none_or(|time_us| base.time_us <= time_us);
+        let candidates = || self.bases.iter().filter(is_before_target).map(|base| base.cluster);
+        if let ClusterSelector::Prefer(own) = self.selector
+            && candidates().any(|cluster| cluster == own)
         {
             return Ok(own);
         }
-        let Some(last) = there().next_back() else {
-            // The first one says from when on there is anything.
-            return Ok(self.copies.first().map_or(0, |copy| copy.cluster));
+        let Some(last) = candidates().next_back() else {
+            // The target precedes all base backups. Return the oldest cluster, so that the error shows where the
+            // archive begins.
+            return Ok(self.bases.first().map_or(0, |base| base.cluster));
         };
-        let is_beside = |span: &&ClusterSpan| {
+        let is_concurrent = |span: &&ClusterSpan| {
             let own = self.spans.iter().filter(|span| span.cluster == last);
-            there().any(|cluster| cluster == span.cluster) && own.clone().any(|own| own.overlaps(span))
+            candidates().any(|cluster| cluster == span.cluster) && own.clone().any(|own| own.overlaps(span))
         };
-        let mut several: Vec<ClusterSpan> = self.spans.iter().filter(is_beside).copied().collect();
-        if several.is_empty() {
+        let mut concurrent: Vec<ClusterSpan> = self.spans.iter().filter(is_concurrent).copied().collect();
+        if concurrent.is_empty() {
             return Ok(last);
         }
-        several.extend(self.spans.iter().filter(|span| span.cluster == last));
-        Err(Error::Unfit(format!(
-            "{} is that of several clusters that ran at the same time: {}. Say which one is meant: --cluster ID, or \"cluster\" in \
-             the file of -auto-restore",
-            self.archive.text(),
-            archive::told(&several)
+        concurrent.extend(self.spans.iter().filter(|span| span.cluster == last));
+        Err(Error::Invalid(format!(
+            "{} contains several clusters that ran concurrently: {}; select one with --cluster ID, or with \
+             \"cluster\" in the -auto-restore file",
+            self.archive.describe(),
+            archive::describe_spans(&concurrent)
         )))
     }
 
-    async fn begin(&self, copy: &ArchivedCopy, dir: &Path, extensions: Vec<Extension>) -> Result<Replay, Error> {
-        let what = format!("read {}", copy.name());
-        let mut chunks = self.archive.fetch_copy(copy).await?;
-        let (tx, rx) = mpsc::channel(CHUNKS_MAX);
+    /// Downloads `base` into `dir` and opens it for replay.
+    async fn start_replay(
+        &self,
+        base: &BaseBackup,
+        dir: &Path,
+        extensions: Vec<LocalExtension>,
+    ) -> Result<ArchiveReplay, Error> {
+        let what = format!("read {}", base.name());
+        let mut chunks = self.archive.fetch_base_backup(base).await?;
+        let (tx, rx) = mpsc::channel(DOWNLOAD_QUEUE_CHUNKS_MAX);
         let dir = dir.to_owned();
         let building = tokio::task::spawn_blocking(move || {
-            let mut unpacked = MultiGzDecoder::new(BufReader::new(Incoming::new(rx)));
-            Replay::begin(&dir, extensions, Runner::Threads, &mut unpacked)
+            let mut decompressed = MultiGzDecoder::new(BufReader::new(DownloadReader::new(rx)));
+            ArchiveReplay::begin(&dir, extensions, Runner::Threads, &mut decompressed)
         });
         while let Some(chunk) = chunks.next().await {
             let chunk = chunk.map_err(Error::bucket(what.clone()))?;
             if tx.send(chunk).await.is_err() {
-                // The replay has failed, and its result says why.
+                // The replay failed. Its task returns the error below.
                 break;
             }
         }
         drop(tx);
         let built = building.await.map_err(io::Error::other).map_err(Error::file(what))?;
-        built.map_err(archive::refused)
+        built.map_err(archive::store_error)
     }
 
-    /// Fetches the parts after an entry that end at `since_us` or later, in their order.
-    fn parts_after(
+    /// Downloads, in order, the log segments that end after entry `index` and whose last write is at or after
+    /// `since_us`.
+    fn fetch_segments_after(
         &self,
         cluster: u64,
         index: u64,
         since_us: i64,
-    ) -> impl Stream<Item = (Part, Result<Segment, Error>)> + '_ {
+    ) -> impl Stream<Item = (LogSegment, Result<ArchiveSegment, Error>)> + '_ {
         let pages = stream::unfold(Some(index), move |after| async move {
-            let page = self.archive.parts(cluster, after?).await;
+            let page = self.archive.list_segments(cluster, after?).await;
             match page {
-                Ok(parts) => {
-                    let last = parts.last()?.last;
-                    let wanted = parts.into_iter().filter(|part| part.time_us >= since_us);
+                Ok(segments) => {
+                    let last = segments.last()?.last;
+                    let wanted = segments.into_iter().filter(|object| object.time_us >= since_us);
                     Some((wanted.map(Ok).collect::<Vec<_>>(), Some(last)))
                 }
                 Err(error) => Some((vec![Err(error)], None)),
             }
         });
-        let parts = pages.flat_map(stream::iter);
-        let fetched = parts.map(move |part| async move {
-            match part {
-                Ok(part) => (part, self.archive.fetch_part(cluster, &part).await),
-                Err(error) => (Part::default(), Err(error)),
+        let segments = pages.flat_map(stream::iter);
+        let fetched = segments.map(move |object| async move {
+            match object {
+                Ok(object) => (object, self.archive.fetch_segment(cluster, &object).await),
+                Err(error) => (LogSegment::default(), Err(error)),
             }
         });
-        fetched.buffered(FETCHED_AHEAD)
+        fetched.buffered(PREFETCH_SEGMENTS)
     }
 }
 
-/// Replays a segment on a thread that may block, and gives the replay back.
-async fn replayed(
-    mut replay: Replay,
-    segment: Segment,
-    until: Until,
-) -> Result<(Replay, Result<Reached, String>), Error> {
+/// Replays a segment on the blocking pool, and returns the `ArchiveReplay` along with the result.
+async fn replay_segment(
+    mut replay: ArchiveReplay,
+    segment: ArchiveSegment,
+    until: RecoveryTarget,
+) -> Result<(ArchiveReplay, Result<ReplayStop, String>), Error> {
     let done = tokio::task::spawn_blocking(move || {
         let reached = replay.apply(&segment, until);
-        (replay, reached.map_err(|error| store::error::chain(&error)))
+        (replay, reached.map_err(|error| store::error::error_chain(&error)))
     });
     done.await
         .map_err(io::Error::other)
         .map_err(Error::file("replay the log"))
 }
 
-/// Disk space that a past state takes at most while it is built and handed out, as a multiple of the database's size.
-const COPIES: u64 = 3;
+/// Peak disk space that point-in-time recovery needs on a running node, as a multiple of the database size.
+const DISK_SPACE_PER_DATABASE_BYTE: u64 = 3;
 
-/// Characters that are listed of an entry's statements.
-const TEXT_CHARACTERS_MAX: usize = 1000;
+/// Maximum number of characters of an entry's statements in a listing.
+const LISTED_TEXT_CHARACTERS_MAX: usize = 1000;
 
-/// The past states of the database on a node that runs: built beside its own database, from its archive.
-pub struct Past {
+/// Runs point-in-time recovery on a running node. The recovered database is built in a temporary directory next to the
+/// live database.
+pub struct PastStateBuilder {
     destination: Arc<Destination>,
     node: Node,
-    /// Limits building to one state at a time: each takes a processor, and room for the whole database.
-    turn: Semaphore,
+    /// Allows only one recovery at a time, because each recovery needs a CPU core and disk space for the whole
+    /// database.
+    build_lock: Semaphore,
 }
 
-impl Past {
-    /// Opens the past states of the archive that `config` asks for, if it does.
+impl PastStateBuilder {
+    /// Creates a builder, or returns `None` if log archiving is disabled.
     pub fn new(config: &AutoBackup, node: Node) -> Option<Self> {
         config.archive_delay?;
         Some(Self {
             destination: Arc::clone(&config.destination),
             node,
-            turn: Semaphore::new(1),
+            build_lock: Semaphore::new(1),
         })
     }
 
@@ -404,59 +444,65 @@ impl Past {
         metadata.map_or(0, |metadata| metadata.len())
     }
 
-    async fn build(&self, until: Until) -> Result<PastState, Error> {
-        let _turn = self.turn.acquire().await.map_err(|_| Error::Stopped)?;
-        let (needed, room) = (COPIES * self.database_bytes(), self.node.room());
-        if needed > room {
-            let what = format!(
-                "a past state takes about {needed} bytes beside the database, and there is room for {room}: build it on another \
-                 machine, with quorlited restore"
+    async fn build(&self, until: RecoveryTarget) -> Result<RecoveredDatabase, Error> {
+        let _permit = self.build_lock.acquire().await.map_err(|_| Error::Stopped)?;
+        let (needed, available) = (
+            DISK_SPACE_PER_DATABASE_BYTE * self.database_bytes(),
+            self.node.disk_headroom_bytes(),
+        );
+        if needed > available {
+            let message = format!(
+                "not enough disk space for point-in-time recovery: about {needed} bytes needed, {available} \
+                 available; free up disk space, or run quorlited restore on another machine"
             );
-            return Err(Error::Unfit(what));
+            return Err(Error::Invalid(message));
         }
-        let home = self.node.database_folder();
-        let folder = tempfile::Builder::new().prefix(SCRATCH).tempdir_in(&home);
-        let folder = folder.map_err(Error::file(format!("create a folder in {}", home.display())))?;
-        let recovery = self.recovery().await?;
+        let parent = self.node.database_dir();
+        let dir = tempfile::Builder::new().prefix(SCRATCH_PREFIX).tempdir_in(&parent);
+        let dir = dir.map_err(Error::file(format!("create a directory in {}", parent.display())))?;
+        let recovery = self.open_recovery().await?;
         let extensions = self.node.extensions();
-        let replay = recovery.build(until, folder.path(), extensions, &mut |_, _| ()).await?;
-        Ok(PastState {
+        let replay = recovery.build(until, dir.path(), extensions, &mut |_, _| ()).await?;
+        Ok(RecoveredDatabase {
             replay,
-            folder: Box::new(folder),
+            dir_guard: Box::new(dir),
         })
     }
 
-    /// Opens the archive. An index belongs to this cluster, also if others keep an archive there.
-    async fn recovery(&self) -> Result<Recovery, Error> {
-        let whose = Whose::First(self.node.status().cluster);
-        Recovery::of(Arc::clone(&self.destination), whose).await
+    /// Opens the log archive. If other clusters archive to the same location, recovery prefers this node's cluster.
+    async fn open_recovery(&self) -> Result<Recovery, Error> {
+        let selector = ClusterSelector::Prefer(self.node.status().cluster_id);
+        Recovery::from_destination(Arc::clone(&self.destination), selector).await
     }
 
     async fn list(
         &self,
         since_us: Option<i64>,
-        until: Until,
-        wanted: WantedEntries<'_>,
-    ) -> Result<Vec<ArchivedEntry>, Error> {
-        let recovery = self.recovery().await?;
+        until: RecoveryTarget,
+        filter: ArchiveFilter<'_>,
+    ) -> Result<Vec<ArchivedEntrySummary>, Error> {
+        let recovery = self.open_recovery().await?;
         let since_us = match since_us {
             Some(since_us) => since_us,
-            None => recovery.end_us(until).await?.saturating_sub(LISTED_US),
+            None => recovery
+                .fetch_end_time_us(until)
+                .await?
+                .saturating_sub(DEFAULT_LIST_WINDOW_US),
         };
-        let contained = wanted.contains.to_lowercase();
+        let needle = filter.contains.to_lowercase();
         let mut found = VecDeque::new();
         let mut add = |entry: ListedEntry| {
-            if !entry.text.to_lowercase().contains(&contained) {
+            if !entry.text.to_lowercase().contains(&needle) {
                 return;
             }
-            if found.len() >= wanted.count_max {
+            if found.len() >= filter.count_max {
                 found.pop_front();
             }
-            let since_1970 = Duration::from_micros(u64::try_from(entry.time_us).unwrap_or(0));
-            found.push_back(ArchivedEntry {
+            let since_epoch = Duration::from_micros(u64::try_from(entry.time_us).unwrap_or(0));
+            found.push_back(ArchivedEntrySummary {
                 index: entry.index,
-                time: SystemTime::UNIX_EPOCH + since_1970,
-                text: entry.text.chars().take(TEXT_CHARACTERS_MAX).collect(),
+                time: SystemTime::UNIX_EPOCH + since_epoch,
+                text: entry.text.chars().take(LISTED_TEXT_CHARACTERS_MAX).collect(),
             });
         };
         recovery.list(since_us, until, &mut add).await?;
@@ -464,32 +510,37 @@ impl Past {
     }
 }
 
-/// Parses the time or the index of the last wanted entry.
-fn until(at: &str) -> Result<Until, service::Error> {
+/// Parses a recovery target, which is a log index or a timestamp.
+fn parse_target(at: &str) -> Result<RecoveryTarget, service::Error> {
     match at.parse() {
-        Ok(index) => Ok(Until::Index(index)),
-        Err(_) => archive::parse(at).map(Until::Time).map_err(refused),
+        Ok(index) => Ok(RecoveryTarget::Index(index)),
+        Err(_) => archive::parse_time(at)
+            .map(RecoveryTarget::Time)
+            .map_err(to_rejected_error),
     }
 }
 
-fn refused(error: impl Display) -> service::Error {
-    service::Error::new(service::FailureKind::Refused, error.to_string())
+fn to_rejected_error(error: impl Display) -> service::Error {
+    service::Error::new(service::FailureKind::Rejected, error.to_string())
 }
 
-impl PastStates for Past {
-    fn build<'a>(&'a self, at: &'a str) -> BoxFuture<'a, Result<PastState, service::Error>> {
-        Box::pin(async move { self.build(until(at)?).await.map_err(refused) })
+impl LogArchiveReader for PastStateBuilder {
+    fn build<'a>(&'a self, at: &'a str) -> BoxFuture<'a, Result<RecoveredDatabase, service::Error>> {
+        Box::pin(async move { self.build(parse_target(at)?).await.map_err(to_rejected_error) })
     }
 
-    fn list<'a>(&'a self, wanted: WantedEntries<'a>) -> BoxFuture<'a, Result<Vec<ArchivedEntry>, service::Error>> {
+    fn list<'a>(
+        &'a self,
+        filter: ArchiveFilter<'a>,
+    ) -> BoxFuture<'a, Result<Vec<ArchivedEntrySummary>, service::Error>> {
         Box::pin(async move {
-            let since = Some(wanted.since).filter(|since| !since.is_empty());
-            let since_us = since.map(archive::parse).transpose().map_err(refused)?;
-            let until = match wanted.at {
-                "" => Until::End,
-                at => until(at)?,
+            let since = Some(filter.since).filter(|since| !since.is_empty());
+            let since_us = since.map(archive::parse_time).transpose().map_err(to_rejected_error)?;
+            let until = match filter.at {
+                "" => RecoveryTarget::End,
+                at => parse_target(at)?,
             };
-            self.list(since_us, until, wanted).await.map_err(refused)
+            self.list(since_us, until, filter).await.map_err(to_rejected_error)
         })
     }
 }

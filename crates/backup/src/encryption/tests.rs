@@ -1,4 +1,4 @@
-//! Tests that encrypted data comes back whole or not at all, and that files written by `age` can be read.
+//! Tests round trips, tamper detection, and compatibility with `age`.
 
 use std::io::Read;
 use std::pin::Pin;
@@ -13,17 +13,22 @@ use ring::digest::{SHA256, digest};
 use super::{EncryptionKey, create_key_file, decrypt};
 use crate::Error;
 
-/// A key and a file that the `rage` tool made, for two owners.
-const KEY: &str = "AGE-SECRET-KEY-1WHU8HXN40WRA6GG5VK3EF83SA9XN20GURHH4ZJ07D9KMDYHAQ38QT0VXFG";
-const THEIRS: &str = "YWdlLWVuY3J5cHRpb24ub3JnL3YxCi0+IFgyNTUxOSB6UFVNc2tpTnpiaFZKVTZqNDlGRFM0eWQrUVk5MFJ0RWNWcEhoaVA4OEUwClRVZ0FXZn\
+/// The secret key that the tests use.
+const TEST_SECRET_KEY: &str = "AGE-SECRET-KEY-1WHU8HXN40WRA6GG5VK3EF83SA9XN20GURHH4ZJ07D9KMDYHAQ38QT0VXFG";
+/// A base64-encoded file that `rage`, another implementation of `age`, encrypted for two recipients. One of them is
+/// [`TEST_SECRET_KEY`].
+const RAGE_ENCRYPTED_FILE_BASE64: &str = "YWdlLWVuY3J5cHRpb24ub3JnL3YxCi0+IFgyNTUxOSB6UFVNc2tpTnpiaFZKVTZqNDlGRFM0eWQrUVk5MFJ0RWNWcEhoaVA4OEUwClRVZ0FXZn\
     NuN2trd2JCRUJKZ3Fzdm1YdXhtVFJHcTVENjVKWFNGVEV3QUUKLT4gWDI1NTE5IFZWWWFYaTlsVU1WMkJSUVR3YjN1TUU4TzllUkJxSW5xUFpw\
     Y3BLaEhNRjQKeFA1T1dJSUFpeTR4TlQzOHhzMkpBdUdRLzNlRDBCVVZLKzR2WnY0cFU1awotPiBiMUkrLWdyZWFzZSB9Kll0ZlxDSApoNE4rR3\
     ZrWXRjaFI4RmE0SjN1Yzhyb0h0ekZIU2EwNENpQzBla3BmT1BRdGE5RGRRbDRKK1B1aHZFQlVCZzRkCjV4MTlVNSsycXMzOGMvajhhcGliZ2hY\
     aXlsS251ZDBVcDlJVjdUWQotLS0gYW9WaWdTa0VydE5RZUVXRHhJMjBET3J3V1k1aUl5QmZnbTAvVkcrWEtqYwp4BF0zk04jdNr8wkWbkRnR/u\
     MlEoEFipi9ZXhZjm5oKyMsxz8SU4vaAk3u1GxDcYL850r6JhKwXGUokW6mLs7XsA==";
 
-/// Streams `bytes` in chunks of `length`.
-fn chunks<E: Send + 'static>(bytes: &[u8], length: usize) -> Pin<Box<dyn Stream<Item = Result<Bytes, E>> + Send>> {
+/// Streams `bytes` in chunks of `length` bytes.
+fn stream_in_chunks<E: Send + 'static>(
+    bytes: &[u8],
+    length: usize,
+) -> Pin<Box<dyn Stream<Item = Result<Bytes, E>> + Send>> {
     let chunks: Vec<_> = bytes
         .chunks(length)
         .map(|chunk| Ok(Bytes::copy_from_slice(chunk)))
@@ -31,8 +36,8 @@ fn chunks<E: Send + 'static>(bytes: &[u8], length: usize) -> Pin<Box<dyn Stream<
     Box::pin(stream::iter(chunks))
 }
 
-async fn encrypted(key: &EncryptionKey, bytes: &[u8], chunk: usize) -> Vec<u8> {
-    let mut sealed = key.encrypt(chunks(bytes, chunk));
+async fn encrypt_all(key: &EncryptionKey, bytes: &[u8], chunk: usize) -> Vec<u8> {
+    let mut sealed = key.encrypt(stream_in_chunks(bytes, chunk));
     let mut all = Vec::new();
     while let Some(chunk) = sealed.next().await {
         all.extend_from_slice(&chunk.unwrap());
@@ -40,8 +45,8 @@ async fn encrypted(key: &EncryptionKey, bytes: &[u8], chunk: usize) -> Vec<u8> {
     all
 }
 
-async fn decrypted(keys: &[EncryptionKey], bytes: &[u8], chunk: usize) -> Result<Vec<u8>, String> {
-    let mut opened = decrypt(keys.to_vec(), chunks(bytes, chunk));
+async fn decrypt_all(keys: &[EncryptionKey], bytes: &[u8], chunk: usize) -> Result<Vec<u8>, String> {
+    let mut opened = decrypt(keys.to_vec(), stream_in_chunks(bytes, chunk));
     let mut all = Vec::new();
     while let Some(chunk) = opened.next().await {
         let chunk = chunk.map_err(Error::bucket("read it".to_owned()));
@@ -50,114 +55,122 @@ async fn decrypted(keys: &[EncryptionKey], bytes: &[u8], chunk: usize) -> Result
     Ok(all)
 }
 
-fn key() -> EncryptionKey {
-    EncryptionKey::parse(KEY).unwrap()
+fn parse_test_key() -> EncryptionKey {
+    EncryptionKey::parse(TEST_SECRET_KEY).unwrap()
 }
 
 #[tokio::test]
-async fn what_is_encrypted_comes_back_whatever_its_length() {
+async fn data_of_any_length_round_trips() {
     for length in [0, 1, 65_535, 65_536, 65_537, 131_072, 300_000] {
         let bytes: Vec<u8> = (0..length).map(|at: u32| (at % 251) as u8).collect();
         for chunk in [1000, 65_536, 1_000_000] {
-            let sealed = encrypted(&key(), &bytes, chunk).await;
+            let sealed = encrypt_all(&parse_test_key(), &bytes, chunk).await;
             assert!(sealed.starts_with(b"age-encryption.org/v1\n-> X25519 "));
-            let opened = decrypted(&[key()], &sealed, chunk / 7).await;
+            let opened = decrypt_all(&[parse_test_key()], &sealed, chunk / 7).await;
             assert!(opened.as_ref() == Ok(&bytes), "{length} {chunk}");
         }
     }
 }
 
 #[tokio::test]
-async fn what_was_changed_or_cut_off_is_refused() {
+async fn modified_or_truncated_data_is_rejected() {
     let bytes = vec![7; 200_000];
-    let sealed = encrypted(&key(), &bytes, 50_000).await;
+    let sealed = encrypt_all(&parse_test_key(), &bytes, 50_000).await;
     for at in [30, 120, 180, 220, 70_000, sealed.len() - 1] {
         let mut changed = sealed.clone();
         changed[at] ^= 1;
-        let told = decrypted(&[key()], &changed, 9000).await.unwrap_err();
-        assert!(told.contains("decrypt") || told.contains("another key"), "{at}: {told}");
+        let error = decrypt_all(&[parse_test_key()], &changed, 9000).await.unwrap_err();
+        assert!(
+            error.contains("decrypt") || error.contains("a key that is not in `key_file`"),
+            "{at}: {error}"
+        );
     }
-    // Also where a piece ends.
+    // Include truncation at chunk boundaries.
     let header = sealed.len() - (200_000 + 4 * 16);
     for length in [23, 150, header, header + 65_552, header + 2 * 65_552, sealed.len() - 20] {
-        let told = decrypted(&[key()], &sealed[..length], 9000).await.unwrap_err();
-        assert!(told.contains("cut off"), "{length}: {told}");
+        let error = decrypt_all(&[parse_test_key()], &sealed[..length], 9000)
+            .await
+            .unwrap_err();
+        assert!(error.contains("truncated"), "{length}: {error}");
     }
 }
 
 #[tokio::test]
-async fn a_file_of_the_age_tool_can_be_read_and_one_without_encryption_too() {
-    let theirs = STANDARD.decode(THEIRS).unwrap();
-    let opened = decrypted(&[key()], &theirs, 10).await;
+async fn age_files_require_a_key_and_unencrypted_files_require_no_key() {
+    let rage_file = STANDARD.decode(RAGE_ENCRYPTED_FILE_BASE64).unwrap();
+    let opened = decrypt_all(&[parse_test_key()], &rage_file, 10).await;
     assert_eq!(opened.unwrap(), b"written by another implementation");
     for plain in [&b""[..], b"age", b"SQLite format 3"] {
-        assert_eq!(decrypted(&[], plain, 2).await.unwrap(), plain);
-        let told = decrypted(&[key()], plain, 2).await.unwrap_err();
-        assert!(told.contains("leave out `key_file`"), "{told}");
+        assert_eq!(decrypt_all(&[], plain, 2).await.unwrap(), plain);
+        let error = decrypt_all(&[parse_test_key()], plain, 2).await.unwrap_err();
+        assert!(error.contains("remove `key_file`"), "{error}");
     }
-    let told = decrypted(&[], &theirs, 10).await.unwrap_err();
-    assert!(told.contains("`key_file`"), "{told}");
+    let error = decrypt_all(&[], &rage_file, 10).await.unwrap_err();
+    assert!(error.contains("`key_file`"), "{error}");
 }
 
 #[tokio::test]
-async fn a_new_key_is_its_owners_alone_and_replaces_none() {
+async fn key_file_is_private_is_never_overwritten_and_supports_rotation() {
     use std::os::unix::fs::PermissionsExt;
 
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("backup.key");
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("backup.key");
     let public = create_key_file(&path).unwrap();
     assert!(public.starts_with("age1"), "{public}");
     assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
-    let made = EncryptionKey::read_all(path.to_str().unwrap()).unwrap();
-    let sealed = encrypted(&made[0], b"secret", 3).await;
-    assert_eq!(decrypted(&made, &sealed, 50).await.unwrap(), b"secret");
-    let told = decrypted(&[key()], &sealed, 50).await.unwrap_err();
-    assert!(told.contains("another key"), "{told}");
+    let generated = EncryptionKey::read_all(path.to_str().unwrap()).unwrap();
+    let sealed = encrypt_all(&generated[0], b"secret", 3).await;
+    assert_eq!(decrypt_all(&generated, &sealed, 50).await.unwrap(), b"secret");
+    let error = decrypt_all(&[parse_test_key()], &sealed, 50).await.unwrap_err();
+    assert!(error.contains("a key that is not in `key_file`"), "{error}");
     assert!(create_key_file(&path).unwrap_err().to_string().contains("exists"));
 
-    // A later key is put in front of it.
+    // Rotate keys by putting the new key first.
     let text = std::fs::read_to_string(&path).unwrap();
-    std::fs::write(&path, format!("{KEY}\n\n{text}")).unwrap();
+    std::fs::write(&path, format!("{TEST_SECRET_KEY}\n\n{text}")).unwrap();
     let both = EncryptionKey::read_all(path.to_str().unwrap()).unwrap();
-    let later = encrypted(&both[0], b"later", 3).await;
-    assert_eq!(decrypted(&[key()], &later, 50).await.unwrap(), b"later");
-    assert_eq!(decrypted(&both, &sealed, 50).await.unwrap(), b"secret");
+    let later = encrypt_all(&both[0], b"later", 3).await;
+    assert_eq!(decrypt_all(&[parse_test_key()], &later, 50).await.unwrap(), b"later");
+    assert_eq!(decrypt_all(&both, &sealed, 50).await.unwrap(), b"secret");
 
-    // The public part is enough to encrypt, and no more.
+    // The public key can encrypt, but cannot decrypt.
     std::fs::write(&path, &public).unwrap();
     let only_public = EncryptionKey::read_all(path.to_str().unwrap()).unwrap();
-    let sealed = encrypted(&only_public[0], b"more", 3).await;
-    assert_eq!(decrypted(&made, &sealed, 50).await.unwrap(), b"more");
-    let told = decrypted(&only_public, &sealed, 50).await.unwrap_err();
-    assert!(told.contains("name a file with the secret key"), "{told}");
+    let sealed = encrypt_all(&only_public[0], b"more", 3).await;
+    assert_eq!(decrypt_all(&generated, &sealed, 50).await.unwrap(), b"more");
+    let error = decrypt_all(&only_public, &sealed, 50).await.unwrap_err();
+    assert!(error.contains("use a file that contains the secret key"), "{error}");
 
-    for wrong in ["", "age1", &format!("{KEY}\n{public}x")] {
+    for wrong in ["", "age1", &format!("{TEST_SECRET_KEY}\n{public}x")] {
         std::fs::write(&path, wrong).unwrap();
-        let told = EncryptionKey::read_all(path.to_str().unwrap()).unwrap_err();
-        assert!(told.contains("AGE-SECRET-KEY-1…") && !told.contains(&public), "{told}");
+        let error = EncryptionKey::read_all(path.to_str().unwrap()).unwrap_err();
+        assert!(
+            error.contains("AGE-SECRET-KEY-1…") && !error.contains(&public),
+            "{error}"
+        );
     }
 }
 
-/// The format's authors have written these for all who read it: <https://github.com/C2SP/CCTV/tree/main/age>. Each begins with lines
-/// that say what should come of it. Those for what is not read here are left out: passphrases, text armour, other kinds of keys.
+/// Runs the official test vectors from <https://github.com/C2SP/CCTV/tree/main/age>. Each file starts with its expected
+/// result. Vectors for unsupported features are omitted: passphrases, ASCII armor and other key types.
 #[tokio::test]
-async fn the_test_vectors_of_the_format_hold() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/age");
+async fn decryption_matches_official_age_test_vectors() {
+    let dir = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/age");
     let mut vectors = 0;
-    for file in std::fs::read_dir(folder).unwrap() {
+    for file in std::fs::read_dir(dir).unwrap() {
         let path = file.unwrap().path();
         let bytes = std::fs::read(&path).unwrap();
         let head = bytes.windows(2).position(|two| two == b"\n\n").unwrap();
         let (head, mut body) = (std::str::from_utf8(&bytes[..head]).unwrap(), bytes[head + 2..].to_vec());
-        let said = |name: &str| {
+        let field = |name: &str| {
             head.lines()
                 .find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
         };
-        if said("compressed").is_some() {
-            let packed = std::mem::take(&mut body);
-            ZlibDecoder::new(&*packed).read_to_end(&mut body).unwrap();
+        if field("compressed").is_some() {
+            let compressed = std::mem::take(&mut body);
+            ZlibDecoder::new(&*compressed).read_to_end(&mut body).unwrap();
         }
-        let key = EncryptionKey::parse(said("identity").unwrap_or(KEY)).unwrap();
+        let key = EncryptionKey::parse(field("identity").unwrap_or(TEST_SECRET_KEY)).unwrap();
         let hash = |bytes: Vec<u8>| {
             digest(&SHA256, &bytes)
                 .as_ref()
@@ -166,11 +179,11 @@ async fn the_test_vectors_of_the_format_hold() {
                 .collect::<String>()
         };
         for chunk in [1000, usize::MAX] {
-            let opened = decrypted(std::slice::from_ref(&key), &body, chunk).await;
-            match said("expect") {
+            let opened = decrypt_all(std::slice::from_ref(&key), &body, chunk).await;
+            match field("expect") {
                 Some("success") => assert_eq!(
                     opened.map(hash).as_deref(),
-                    Ok(said("payload").unwrap()),
+                    Ok(field("payload").unwrap()),
                     "{}",
                     path.display()
                 ),

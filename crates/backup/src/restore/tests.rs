@@ -1,63 +1,73 @@
-//! New nodes that get their database from a bucket.
+//! Tests restoring a new node from a bucket.
 
 use std::io::Write;
 use std::time::Duration;
 
-use command::request::{Kind, Statement};
+use command::request::{RequestKind, Statement};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures_util::StreamExt;
-use service::operation::Backup;
-use service::testing::{LoneNode, PATIENCE, options};
-use service::{Body, Service};
-use store::node::ContentHash;
+use service::operation::BackupRequest;
+use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
+use service::{ResponseBody, Service};
+use store::node::IndexedContentHash;
 
 use super::Restore;
 use crate::Error;
 use crate::config::AutoRestore;
 use crate::testing::{Object, TestBucket};
 
-async fn write(node: &LoneNode, sql: &str) -> Option<String> {
-    let write = node.node.stamp(vec![Statement::new(sql)], Kind::Execute, true);
-    let reply = node.node.write(write, PATIENCE).await.unwrap();
+/// Executes a write and returns its error message, if any.
+async fn execute_write(node: &SingleNode, sql: &str) -> Option<String> {
+    let write = node.node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
+    let reply = node.node.write(write, TEST_TIMEOUT).await.unwrap();
     reply.error.map(|error| error.message)
 }
 
-/// A backup of a database that holds something, and what its content amounts to.
-async fn backup() -> (Vec<u8>, u64) {
-    let node = LoneNode::start(Service::new(options())).await;
-    write(&node, "CREATE TABLE t AS SELECT randomblob(3000000) AS v").await;
-    let copy = node.service.copy(Backup::default()).await.unwrap();
-    let Body::Stream(mut chunks) = copy.body else {
-        panic!("a backup streams")
+/// Returns a backup of a non-empty database, and its content hash.
+async fn make_backup() -> (Vec<u8>, u64) {
+    let node = SingleNode::start(Service::new(test_options())).await;
+    execute_write(&node, "CREATE TABLE t AS SELECT randomblob(3000000) AS v").await;
+    let copy = node
+        .service
+        .stream_local_backup(BackupRequest::default())
+        .await
+        .unwrap();
+    let ResponseBody::Stream(mut chunks) = copy.body else {
+        panic!("expected a streamed backup")
     };
     let mut bytes = Vec::new();
     while let Some(chunk) = chunks.next().await {
         bytes.extend_from_slice(&chunk.unwrap());
     }
-    (bytes, hash(&node).await)
+    (bytes, content_hash(&node).await)
 }
 
-async fn hash(node: &LoneNode) -> u64 {
-    let ContentHash { hash, .. } = node.node.content_hash().await.unwrap();
+async fn content_hash(node: &SingleNode) -> u64 {
+    let IndexedContentHash { hash, .. } = node.node.content_hash().await.unwrap();
     hash
 }
 
-fn config(bucket: &TestBucket, members: &str) -> AutoRestore {
+fn make_restore_config(bucket: &TestBucket, fields: &str) -> AutoRestore {
     let file = tempfile::NamedTempFile::new().unwrap();
-    let text = format!(r#"{{"type": "s3", {members} "sub": {}}}"#, bucket.sub("main.sqlite"));
+    let text = format!(
+        r#"{{"type": "s3", {fields} "sub": {}}}"#,
+        bucket.s3_sub_config("main.sqlite")
+    );
     std::fs::write(file.path(), text).unwrap();
     AutoRestore::read(file.path()).unwrap()
 }
 
-fn object(bytes: Vec<u8>) -> Object {
+fn make_object(bytes: Vec<u8>) -> Object {
     Object {
         bytes,
         metadata: Vec::new(),
     }
 }
 
-fn counted(node: &LoneNode) -> [u64; 5] {
+/// Returns the numbers of successful downloads, failed downloads, attempted restores, skipped restores and failed
+/// restores.
+fn read_counters(node: &SingleNode) -> [u64; 5] {
     let read = |counter: &std::sync::atomic::AtomicU64| counter.load(std::sync::atomic::Ordering::Relaxed);
     let (copies, downloader) = (&node.service.counters().copies, &node.service.counters().downloader);
     [
@@ -69,79 +79,92 @@ fn counted(node: &LoneNode) -> [u64; 5] {
     ]
 }
 
-async fn fetch(config: &AutoRestore, node: &LoneNode) -> Result<Option<Restore>, Error> {
+async fn fetch_restore(config: &AutoRestore, node: &SingleNode) -> Result<Option<Restore>, Error> {
     Restore::fetch(config, &std::env::temp_dir(), &node.node, &node.service).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_node_gets_a_backup_packed_or_not_and_takes_no_writes_before() {
-    let (bytes, content) = backup().await;
-    let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-    packed.write_all(&bytes).unwrap();
+async fn new_node_restores_plain_or_gzipped_backup_before_accepting_writes() {
+    let (bytes, content) = make_backup().await;
+    let mut compressed = GzEncoder::new(Vec::new(), Compression::fast());
+    compressed.write_all(&bytes).unwrap();
     let bucket = TestBucket::start().await;
-    for bytes in [bytes, packed.finish().unwrap()] {
-        bucket.put("main.sqlite", object(bytes));
-        let node = LoneNode::start_idle(Service::new(options())).await;
-        let restore = fetch(&config(&bucket, ""), &node).await.unwrap().unwrap();
+    for bytes in [bytes, compressed.finish().unwrap()] {
+        bucket.put("main.sqlite", make_object(bytes));
+        let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
+        let restore = fetch_restore(&make_restore_config(&bucket, ""), &node)
+            .await
+            .unwrap()
+            .unwrap();
         node.service.set_restoring(true);
-        node.lead().await;
-        let refused = service::Caller::node(PATIENCE);
-        let sql = service::Sql {
+        node.bootstrap().await;
+        let caller = service::Caller::internal(TEST_TIMEOUT);
+        let sql = service::SqlRequest {
             statements: vec![Statement::new("CREATE TABLE early(v)")],
-            ..service::Sql::default()
+            ..service::SqlRequest::default()
         };
-        let error = node.service.execute(&refused, sql).await.unwrap_err();
+        let error = node.service.execute(&caller, sql).await.unwrap_err();
         assert!(error.to_string().contains("being restored"), "{error}");
         restore.install(node.node.clone(), node.service.clone()).await.unwrap();
         assert!(!node.service.is_restoring());
-        assert_eq!(hash(&node).await, content);
-        assert_eq!(counted(&node), [1, 0, 1, 0, 0]);
+        assert_eq!(content_hash(&node).await, content);
+        assert_eq!(read_counters(&node), [1, 0, 1, 0, 0]);
 
-        // What is there now stays.
-        assert!(fetch(&config(&bucket, ""), &node).await.unwrap().is_none());
-        assert_eq!(counted(&node), [1, 0, 1, 0, 0]);
+        // A node that already has data does not restore again.
+        assert!(
+            fetch_restore(&make_restore_config(&bucket, ""), &node)
+                .await
+                .unwrap()
+                .is_none()
+        );
+        assert_eq!(read_counters(&node), [1, 0, 1, 0, 0]);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_download_that_fails_ends_the_start_unless_it_may_go_on() {
+async fn failed_download_is_fatal_unless_continue_on_failure_is_set() {
     let bucket = TestBucket::start().await;
-    let node = LoneNode::start_idle(Service::new(options())).await;
-    let error = fetch(&config(&bucket, ""), &node).await.unwrap_err().to_string();
+    let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
+    let error = fetch_restore(&make_restore_config(&bucket, ""), &node)
+        .await
+        .unwrap_err()
+        .to_string();
     assert!(error.contains("not found"), "{error}");
     assert!(
-        fetch(&config(&bucket, r#""continue_on_failure": true,"#), &node)
+        fetch_restore(&make_restore_config(&bucket, r#""continue_on_failure": true,"#), &node)
             .await
             .unwrap()
             .is_none()
     );
-    assert_eq!(counted(&node), [0, 2, 0, 0, 0]);
+    assert_eq!(read_counters(&node), [0, 2, 0, 0, 0]);
 
-    // What came is of no use: it is not known what was meant.
-    bucket.put("main.sqlite", object(b"CREATE TABLE t(v);".repeat(9)));
-    let error = fetch(&config(&bucket, r#""continue_on_failure": true,"#), &node)
+    // An invalid backup is fatal even with `continue_on_failure`, because the operator's intent is unclear.
+    bucket.put("main.sqlite", make_object(b"CREATE TABLE t(v);".repeat(9)));
+    let error = fetch_restore(&make_restore_config(&bucket, r#""continue_on_failure": true,"#), &node)
         .await
         .unwrap_err();
     assert!(
-        matches!(error, Error::Unfit(_)) && error.to_string().contains("no SQLite file"),
+        matches!(error, Error::Invalid(_)) && error.to_string().contains("not a SQLite database"),
         "{error}"
     );
     let keys = tempfile::tempdir().unwrap();
     let key = keys.path().join("backup.key");
     crate::encryption::create_key_file(&key).unwrap();
-    let members = format!(r#""continue_on_failure": true, "key_file": "{}","#, key.display());
-    let error = fetch(&config(&bucket, &members), &node).await.unwrap_err();
-    assert!(matches!(error, Error::Encryption { is_plain: true, .. }), "{error}");
+    let fields = format!(r#""continue_on_failure": true, "key_file": "{}","#, key.display());
+    let error = fetch_restore(&make_restore_config(&bucket, &fields), &node)
+        .await
+        .unwrap_err();
+    assert!(matches!(error, Error::Encryption { is_plaintext: true, .. }), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_download_has_a_limited_time() {
+async fn download_from_unresponsive_server_times_out() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut silent = TestBucket::start().await;
-    silent.url = format!("http://{}", listener.local_addr().unwrap());
-    let node = LoneNode::start_idle(Service::new(options())).await;
-    let config = config(&silent, r#""timeout": "50ms","#);
+    let mut unresponsive = TestBucket::start().await;
+    unresponsive.url = format!("http://{}", listener.local_addr().unwrap());
+    let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
+    let config = make_restore_config(&unresponsive, r#""timeout": "50ms","#);
     assert_eq!(config.timeout, Duration::from_millis(50));
-    let error = fetch(&config, &node).await.unwrap_err().to_string();
-    assert!(error.contains("did not come within 50ms"), "{error}");
+    let error = fetch_restore(&config, &node).await.unwrap_err().to_string();
+    assert!(error.contains("timed out after 50ms"), "{error}");
 }

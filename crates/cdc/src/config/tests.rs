@@ -1,10 +1,10 @@
-//! Tests the forms of the configuration.
+//! Tests parsing of `-cdc-config`.
 
 use std::time::Duration;
 
 use super::Config;
 
-fn read(json: &str) -> Result<Config, String> {
+fn read_config(json: &str) -> Result<Config, String> {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("cdc.json");
     std::fs::write(&path, json).unwrap();
@@ -12,7 +12,7 @@ fn read(json: &str) -> Result<Config, String> {
 }
 
 #[test]
-fn a_word_or_a_url_has_all_defaults() {
+fn stdout_or_url_as_flag_value_uses_default_settings() {
     let config = Config::read("stdout").unwrap();
     assert_eq!(config.endpoint.name(), "stdout");
     assert_eq!(
@@ -28,8 +28,8 @@ fn a_word_or_a_url_has_all_defaults() {
 }
 
 #[test]
-fn durations_and_policies_are_numbers_or_texts() {
-    let config = read(
+fn durations_and_policies_accept_numbers_or_strings() {
+    let config = read_config(
         r#"{"endpoint": "http://sink.lan", "max_batch_delay": 500000000, "transmit_min_backoff": "250ms",
             "transmit_retry_policy": "ExponentialRetryPolicy", "max_batch_size": 50, "transmit_max_retries": -1,
             "table_filter": "^(orders|items)$", "high_watermark_interval": "2s"}"#,
@@ -37,21 +37,21 @@ fn durations_and_policies_are_numbers_or_texts() {
     .unwrap();
     assert_eq!(config.batch_delay_max, Duration::from_millis(500));
     assert_eq!(config.backoff_min, Duration::from_millis(250));
-    assert_eq!(config.mark_interval, Duration::from_secs(2));
+    assert_eq!(config.watermark_interval, Duration::from_secs(2));
     assert!(config.has_exponential_backoff);
     assert_eq!((config.batch_groups_max, config.attempts_max), (50, None));
     assert!(!config.table_filter.unwrap().is_match("old_orders"));
 }
 
 #[test]
-fn an_error_names_what_is_wrong() {
+fn error_identifies_invalid_field() {
     for (json, part) in [
         ("{}", "endpoint \"\" is neither"),
         (r#"{"endpoint": "ftp://x"}"#, "endpoint \"ftp://x\" is neither"),
         (r#"{"endpoint": "stdout", "table_filter": "("}"#, "table_filter"),
         (
             r#"{"endpoint": "stdout", "max_batch_delay": "soon"}"#,
-            "max_batch_delay \"soon\" is no duration",
+            "max_batch_delay \"soon\" is not a valid duration",
         ),
         (
             r#"{"endpoint": "stdout", "transmit_retry_policy": "Never"}"#,
@@ -59,9 +59,12 @@ fn an_error_names_what_is_wrong() {
         ),
         ("{", "EOF"),
     ] {
-        let error = read(json).unwrap_err();
+        let error = read_config(json).unwrap_err();
         assert!(error.contains(part), "{error}");
     }
     let error = Config::read("/no/such/file").unwrap_err().to_string();
-    assert!(error.starts_with("-cdc-config: read /no/such/file: "), "{error}");
+    assert!(
+        error.starts_with("-cdc-config: could not read /no/such/file: "),
+        "{error}"
+    );
 }

@@ -1,4 +1,4 @@
-//! Tests the rules of a single connection, against a peer that the test simulates.
+//! Tests the multiplexed connection against a simulated peer.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -11,171 +11,217 @@ use prost::Message;
 use service::route::{PeerError, Peers as _};
 use tokio::sync::mpsc;
 
-use super::soon;
-use crate::Client;
-use crate::client::{Call, MultiplexedConnection};
-use crate::message::{Answer, Ask, Content, Describe, Done, Piece, Reply, Request, Tell, WINDOW};
-use crate::server::Counters;
+use super::with_timeout;
+use crate::PeerClient;
+use crate::client::{MultiplexedConnection, PendingCall};
+use crate::message::{
+    DescribeRequest, Done, Fragment, PayloadKind, PeerRequest, PeerRequestKind, PeerResponse, PeerResponseKind,
+    ResponseHead, WINDOW_FRAGMENTS,
+};
+use crate::server::RpcCounters;
 
-/// The other end of a connection.
-struct Other {
-    asked: mpsc::Receiver<Bytes>,
+/// The simulated peer's end of a connection.
+struct FakePeer {
+    requests: mpsc::Receiver<Bytes>,
     tx: mpsc::Sender<Bytes>,
 }
 
-impl Other {
-    async fn tell(&self, number: u64, tell: Tell) {
-        soon(self.tx.send(Reply::frame(number, tell))).await.unwrap();
+impl FakePeer {
+    async fn respond(&self, id: u64, response: PeerResponseKind) {
+        with_timeout(self.tx.send(PeerResponse::encode_frame(id, response)))
+            .await
+            .unwrap();
     }
 
-    async fn asked(&mut self) -> (u64, Option<Ask>) {
-        let request = Request::decode(soon(self.asked.recv()).await.unwrap()).unwrap();
-        (request.number, request.ask)
+    async fn next_request(&mut self) -> (u64, Option<PeerRequestKind>) {
+        let request = PeerRequest::decode(with_timeout(self.requests.recv()).await.unwrap()).unwrap();
+        (request.id, request.kind)
     }
 }
 
-fn connection() -> (Arc<MultiplexedConnection>, Other) {
-    let ((tx, asked), (other, rx)) = (mpsc::channel(64), mpsc::channel(64));
+fn connect_to_fake_peer() -> (Arc<MultiplexedConnection>, FakePeer) {
+    let ((tx, requests), (peer, rx)) = (mpsc::channel(64), mpsc::channel(64));
     (
         MultiplexedConnection::new(Duplex { tx, rx }),
-        Other { asked, tx: other },
+        FakePeer { requests, tx: peer },
     )
 }
 
-fn piece(text: &str, continues: bool) -> Piece {
-    Piece {
+fn make_fragment(text: &str, continues: bool) -> Fragment {
+    Fragment {
         bytes: text.to_owned().into(),
         continues,
     }
 }
 
-fn begins(text: &str, continues: bool) -> Tell {
-    Tell::Answer(Answer {
-        content: Content::Body.into(),
-        piece: Some(piece(text, continues)),
+fn make_streaming_head(text: &str, continues: bool) -> PeerResponseKind {
+    PeerResponseKind::Head(ResponseHead {
+        payload_kind: PayloadKind::Body.into(),
+        fragment: Some(make_fragment(text, continues)),
         is_complete: false,
     })
 }
 
-async fn chunks(mut call: Call) -> service::read::Chunks {
-    let mut told = soon(call.told()).await.unwrap();
-    let rest = told.take_rest();
-    let Tell::Answer(answer) = told.tell else {
-        panic!("an answer");
+async fn receive_chunks(mut call: PendingCall) -> service::read::BodyStream {
+    let mut start = with_timeout(call.wait_for_response()).await.unwrap();
+    let rest = start.take_remaining_frames();
+    let PeerResponseKind::Head(response_head) = start.kind else {
+        panic!("expected a response head");
     };
-    call.chunks(answer.piece.unwrap(), rest)
+    call.into_chunks(response_head.fragment.unwrap(), rest)
 }
 
 #[tokio::test]
-async fn answers_find_their_requests_in_any_order() {
-    let (connection, other) = connection();
-    let (mut first, mut second) = (connection.call(1), connection.call(2));
-    other.tell(2, Tell::refused("two")).await;
-    other.tell(1, Tell::refused("one")).await;
+async fn out_of_order_responses_reach_their_requests() {
+    let (connection, peer) = connect_to_fake_peer();
+    let (mut first, mut second) = (connection.register_request(1), connection.register_request(2));
+    peer.respond(2, PeerResponseKind::rejected("two")).await;
+    peer.respond(1, PeerResponseKind::rejected("one")).await;
     for (call, text) in [(&mut first, "one"), (&mut second, "two")] {
-        assert_eq!(soon(call.told()).await.unwrap().tell, Tell::refused(text));
+        assert_eq!(
+            with_timeout(call.wait_for_response()).await.unwrap().kind,
+            PeerResponseKind::rejected(text)
+        );
     }
-    assert_eq!(connection.requests(), 0);
+    assert_eq!(connection.pending_count(), 0);
 }
 
 #[tokio::test]
-async fn pieces_are_put_together_and_room_is_made_as_they_are_taken() {
-    let (connection, mut other) = connection();
-    let call = connection.call(7);
-    other.tell(7, begins("a", true)).await;
-    other.tell(7, Tell::Piece(piece("b", false))).await;
-    for _ in 1..WINDOW {
-        other.tell(7, Tell::Piece(piece("c", false))).await;
+async fn fragments_are_reassembled_and_window_is_updated() {
+    let (connection, mut peer) = connect_to_fake_peer();
+    let call = connection.register_request(7);
+    peer.respond(7, make_streaming_head("a", true)).await;
+    peer.respond(7, PeerResponseKind::Fragment(make_fragment("b", false)))
+        .await;
+    for _ in 1..WINDOW_FRAGMENTS {
+        peer.respond(7, PeerResponseKind::Fragment(make_fragment("c", false)))
+            .await;
     }
-    let mut chunks = chunks(call).await;
-    assert_eq!(soon(chunks.next()).await.unwrap().unwrap(), "ab");
-    for _ in 1..WINDOW {
-        assert_eq!(soon(chunks.next()).await.unwrap().unwrap(), "c");
+    let mut chunks = receive_chunks(call).await;
+    assert_eq!(with_timeout(chunks.next()).await.unwrap().unwrap(), "ab");
+    for _ in 1..WINDOW_FRAGMENTS {
+        assert_eq!(with_timeout(chunks.next()).await.unwrap().unwrap(), "c");
     }
-    assert_eq!(other.asked().await, (7, Some(Ask::More(WINDOW / 2))));
-    assert_eq!(other.asked().await, (7, Some(Ask::More(WINDOW / 2))));
-    other.tell(7, Tell::End(Done {})).await;
-    assert!(soon(chunks.next()).await.is_none());
+    assert_eq!(
+        peer.next_request().await,
+        (7, Some(PeerRequestKind::WindowUpdate(WINDOW_FRAGMENTS / 2)))
+    );
+    assert_eq!(
+        peer.next_request().await,
+        (7, Some(PeerRequestKind::WindowUpdate(WINDOW_FRAGMENTS / 2)))
+    );
+    peer.respond(7, PeerResponseKind::End(Done {})).await;
+    assert!(with_timeout(chunks.next()).await.is_none());
     drop(chunks);
-    assert!(other.asked.try_recv().is_err(), "what is complete is not cancelled");
+    assert!(
+        peer.requests.try_recv().is_err(),
+        "a completed request must not be canceled"
+    );
 }
 
 #[tokio::test]
-async fn an_answer_that_nobody_wants_is_cancelled() {
-    let (connection, mut other) = connection();
-    drop(connection.call(3));
-    assert!(matches!(other.asked().await, (3, Some(Ask::Cancel(_)))));
-    let call = connection.call(4);
-    other.tell(4, begins("a", false)).await;
-    drop(chunks(call).await);
-    assert!(matches!(other.asked().await, (4, Some(Ask::Cancel(_)))));
-    // The peer may know of an answer only once that begins, and may have forgotten the first word by then.
-    other.tell(3, begins("a", false)).await;
-    assert!(matches!(other.asked().await, (3, Some(Ask::Cancel(_)))));
+async fn dropped_request_is_canceled() {
+    let (connection, mut peer) = connect_to_fake_peer();
+    drop(connection.register_request(3));
+    assert!(matches!(
+        peer.next_request().await,
+        (3, Some(PeerRequestKind::Cancel(_)))
+    ));
+    let call = connection.register_request(4);
+    peer.respond(4, make_streaming_head("a", false)).await;
+    drop(receive_chunks(call).await);
+    assert!(matches!(
+        peer.next_request().await,
+        (4, Some(PeerRequestKind::Cancel(_)))
+    ));
+    // The peer may register a stream only when its response starts, so it may have ignored the first cancellation.
+    peer.respond(3, make_streaming_head("a", false)).await;
+    assert!(matches!(
+        peer.next_request().await,
+        (3, Some(PeerRequestKind::Cancel(_)))
+    ));
 }
 
 #[tokio::test]
-async fn an_answer_that_breaks_off_is_an_error_and_never_an_end() {
-    let (connection, other) = connection();
-    let (told, cut) = (connection.call(1), connection.call(2));
-    other.tell(1, begins("a", false)).await;
-    other.tell(1, Tell::Broken("disk I/O error".to_owned())).await;
-    other.tell(2, begins("a", false)).await;
-    let (mut told, mut cut) = (chunks(told).await, chunks(cut).await);
-    drop(other);
+async fn truncated_response_is_an_error() {
+    let (connection, peer) = connect_to_fake_peer();
+    let (aborted, disconnected) = (connection.register_request(1), connection.register_request(2));
+    peer.respond(1, make_streaming_head("a", false)).await;
+    peer.respond(1, PeerResponseKind::Aborted("disk I/O error".to_owned()))
+        .await;
+    peer.respond(2, make_streaming_head("a", false)).await;
+    let (mut aborted, mut disconnected) = (receive_chunks(aborted).await, receive_chunks(disconnected).await);
+    drop(peer);
     for (chunks, error) in [
-        (&mut told, "disk I/O error"),
-        (&mut cut, "the connection to the leader broke"),
+        (&mut aborted, "disk I/O error"),
+        (&mut disconnected, "lost connection to leader"),
     ] {
-        assert_eq!(soon(chunks.next()).await.unwrap().unwrap(), "a");
-        assert_eq!(soon(chunks.next()).await.unwrap().unwrap_err().0, error);
-        assert!(soon(chunks.next()).await.is_none());
+        assert_eq!(with_timeout(chunks.next()).await.unwrap().unwrap(), "a");
+        assert_eq!(with_timeout(chunks.next()).await.unwrap().unwrap_err().0, error);
+        assert!(with_timeout(chunks.next()).await.is_none());
     }
     assert!(!connection.is_open());
 }
 
 #[tokio::test]
-async fn a_peer_that_sends_more_than_it_may_loses_the_connection() {
-    let (connection, other) = connection();
-    let _call = connection.call(1);
-    other.tell(1, begins("a", false)).await;
-    for _ in 0..WINDOW + 2 {
-        other.tell(1, Tell::Piece(piece("b", false))).await;
+async fn connection_closes_when_peer_exceeds_flow_control_window() {
+    let (connection, peer) = connect_to_fake_peer();
+    let _call = connection.register_request(1);
+    peer.respond(1, make_streaming_head("a", false)).await;
+    for _ in 0..WINDOW_FRAGMENTS + 2 {
+        peer.respond(1, PeerResponseKind::Fragment(make_fragment("b", false)))
+            .await;
     }
-    soon(other.tx.closed()).await;
+    with_timeout(peer.tx.closed()).await;
     assert!(!connection.is_open());
 }
 
-/// Opens connections that take one frame, and answer none.
+/// A peer that never reads or responds. It keeps its end of each connection open, and each connection buffers one
+/// frame.
 #[derive(Debug, Default)]
-struct Deaf(Mutex<Vec<(mpsc::Receiver<Bytes>, mpsc::Sender<Bytes>)>>);
+struct StalledPeer(Mutex<Vec<(mpsc::Receiver<Bytes>, mpsc::Sender<Bytes>)>>);
 
 #[derive(Clone, Debug)]
-struct ToDeaf(Arc<Deaf>);
+struct StalledTransport(Arc<StalledPeer>);
 
-impl Dial for ToDeaf {
+impl Dial for StalledTransport {
     fn dial(&self, _: &str, _: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
-        let ((tx, taken), (told, rx)) = (mpsc::channel(1), mpsc::channel(1));
-        self.0.0.lock().unwrap().push((taken, told));
+        let ((tx, requests), (responses, rx)) = (mpsc::channel(1), mpsc::channel(1));
+        self.0.0.lock().unwrap().push((requests, responses));
         Box::pin(async { Ok(Duplex { tx, rx }) })
     }
 }
 
 #[tokio::test]
-async fn a_peer_that_reads_nothing_holds_nobody_beyond_his_time() {
-    let deaf = Arc::new(Deaf::default());
-    let client = Client::new(ToDeaf(deaf.clone()), Arc::new(Counters::new(Arc::default())));
-    let ask = || client.describe("there", Duration::from_millis(50));
-    let (first, second) = soon(async { tokio::join!(ask(), ask()) }).await;
-    assert!(matches!(first, Err(PeerError::Unanswered { .. })), "{first:?}");
+async fn requests_to_stalled_peer_time_out() {
+    let stalled = Arc::new(StalledPeer::default());
+    let client = PeerClient::new(
+        StalledTransport(stalled.clone()),
+        Arc::new(RpcCounters::new(Arc::default())),
+    );
+    let describe = || client.describe("there", Duration::from_millis(50));
+    let (first, second) = with_timeout(async { tokio::join!(describe(), describe()) }).await;
+    assert!(matches!(first, Err(PeerError::NoResponse { .. })), "{first:?}");
     assert!(matches!(second, Err(PeerError::Unreachable { .. })), "{second:?}");
-    assert_eq!(deaf.0.lock().unwrap().len(), 1, "both shared one connection");
-    soon(ask()).await.unwrap_err();
-    assert_eq!(deaf.0.lock().unwrap().len(), 2, "it is given up");
+    assert_eq!(
+        stalled.0.lock().unwrap().len(),
+        1,
+        "both requests should share one connection"
+    );
+    with_timeout(describe()).await.unwrap_err();
+    assert_eq!(
+        stalled.0.lock().unwrap().len(),
+        2,
+        "the stale connection should be replaced"
+    );
 }
 
 #[test]
-fn a_request_says_its_number_and_version() {
-    let request = Request::decode(Request::frame(9, Ask::Describe(Describe {}))).unwrap();
-    assert_eq!((request.number, request.version), (9, crate::message::VERSION));
+fn request_contains_id_and_version() {
+    let request = PeerRequest::decode(PeerRequest::encode_frame(
+        9,
+        PeerRequestKind::Describe(DescribeRequest {}),
+    ))
+    .unwrap();
+    assert_eq!((request.id, request.version), (9, crate::message::VERSION));
 }

@@ -1,4 +1,4 @@
-//! Operations of a follower's clients: keys, lost answers, streams, and a leader that ends.
+//! Tests forwarding to the leader: idempotency keys, lost responses, streaming and leader failure.
 
 use std::io;
 use std::sync::Arc;
@@ -7,96 +7,107 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use net::BoxFuture;
-use service::operation::{Answer, ForwardedRequest, Operation, StepDown};
+use service::operation::{ForwardedRequest, Operation, OperationResponse, StepDownRequest};
 use service::queue::QueueResult;
-use service::route::{Description, PeerCounters, PeerError, Peers, RouteError};
-use service::testing::options;
-use service::{Body, Caller, Error, FailureKind, Identity, OUTCOME_UNKNOWN, Service};
+use service::route::{NodeDescription, PeerCounters, PeerError, Peers, RouteError};
+use service::testing::test_options;
+use service::{Caller, CallerIdentity, Error, FailureKind, OUTCOME_UNKNOWN, ResponseBody, Service};
 use store::member::Peer;
 use tokio::time::Instant;
 
-use super::{TestNode, cluster, soon, statement, until};
-use crate::Client;
-use crate::tests::PATIENCE;
+use super::{TestNode, make_sql_request, start_cluster, wait_until, with_timeout};
+use crate::PeerClient;
+use crate::tests::TEST_TIMEOUT;
 
-const CREATE: &str = "CREATE TABLE t(a INTEGER PRIMARY KEY)";
-const INSERT: &str = "INSERT INTO t DEFAULT VALUES";
-const COUNT: &str = "SELECT count(*) FROM t";
+const CREATE_TABLE: &str = "CREATE TABLE t(a INTEGER PRIMARY KEY)";
+const INSERT_ROW: &str = "INSERT INTO t DEFAULT VALUES";
+const COUNT_ROWS: &str = "SELECT count(*) FROM t";
 
-/// Longer than all that may be under way.
-const LONG: &str = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM c WHERE n<400000) \
+/// A query whose result is larger than the flow control window.
+const LARGE_QUERY: &str = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM c WHERE n<400000) \
                     SELECT n, 'some text beside it', 1.5, NULL, x'00ff' FROM c";
 
 #[tokio::test]
-async fn a_followers_client_is_answered_by_the_leader() {
-    let (leader, followers) = cluster(1).await;
+async fn follower_forwards_requests_to_leader() {
+    let (leader, followers) = start_cluster(1).await;
     let follower = &followers[0];
-    let created = follower.execute(CREATE).await.unwrap();
-    assert_eq!(created.by.as_deref(), Some(leader.address()));
+    let created = follower.execute(CREATE_TABLE).await.unwrap();
+    assert_eq!(created.served_by.as_deref(), Some(leader.address()));
     for _ in 0..3 {
-        follower.execute(INSERT).await.unwrap();
+        follower.execute(INSERT_ROW).await.unwrap();
     }
-    assert_eq!(follower.value(COUNT).await, 3);
-    assert_eq!(leader.counter("num_execute_req"), 4);
+    assert_eq!(follower.query_integer(COUNT_ROWS).await, 3);
+    assert_eq!(leader.cluster_counter("num_execute_req"), 4);
     assert_eq!(follower.service.connections(), [(leader.address().to_owned(), 0)]);
-    let refused = follower.execute("INSERT INTO nowhere VALUES(1)").await.unwrap();
-    assert!(refused.answer.outcomes.len() == 1 && refused.answer.error.is_none());
+    let failed = follower.execute("INSERT INTO nowhere VALUES(1)").await.unwrap();
+    assert!(failed.response.outcomes.len() == 1 && failed.response.error.is_none());
 }
 
 #[tokio::test]
-async fn a_write_whose_answer_is_lost_runs_once() {
-    let (_leader, followers) = cluster(1).await;
+async fn write_with_lost_response_is_applied_once() {
+    let (_leader, followers) = start_cluster(1).await;
     let follower = &followers[0];
-    follower.execute(CREATE).await.unwrap();
-    follower.loses_next.store(true, Ordering::Relaxed);
-    let inserted = follower.execute(INSERT).await.unwrap();
-    assert!(!follower.loses_next.load(Ordering::Relaxed), "an answer was lost");
-    assert_eq!(inserted.answer.outcomes.len(), 1, "the reply of the first try");
-    assert_eq!(follower.value(COUNT).await, 1);
-    assert_eq!(follower.counter("num_client_execute_retries"), 1);
-    assert_eq!(follower.counter("num_client_force_new_conn"), 1);
+    follower.execute(CREATE_TABLE).await.unwrap();
+    follower.drop_next_response.store(true, Ordering::Relaxed);
+    let inserted = follower.execute(INSERT_ROW).await.unwrap();
+    assert!(
+        !follower.drop_next_response.load(Ordering::Relaxed),
+        "the response should have been dropped"
+    );
+    assert_eq!(
+        inserted.response.outcomes.len(),
+        1,
+        "the retry should return the stored reply of the first attempt"
+    );
+    assert_eq!(follower.query_integer(COUNT_ROWS).await, 1);
+    assert_eq!(follower.cluster_counter("num_client_execute_retries"), 1);
+    assert_eq!(follower.cluster_counter("num_client_force_new_conn"), 1);
 }
 
-/// Loses the answer to the first request, and refuses every other one.
-struct Refusing {
-    client: Client,
-    was_asked: AtomicBool,
+/// Drops the response to the first request and rejects all later requests.
+struct RejectingPeers {
+    client: PeerClient,
+    had_request: AtomicBool,
 }
 
-impl Refusing {
-    /// Opens another service on a node, which reaches the other nodes through this.
-    fn open(node: &TestNode) -> Service {
+impl RejectingPeers {
+    /// Opens a second service on `node` that forwards its requests through a new `RejectingPeers`.
+    fn open_service(node: &TestNode) -> Service {
         let peers = Self {
             client: node.client.clone(),
-            was_asked: AtomicBool::new(false),
+            had_request: AtomicBool::new(false),
         };
-        let service = Service::new(options());
+        let service = Service::new(test_options());
         service.open(node.node.clone(), Arc::new(peers), 77);
         service
     }
 }
 
-impl Peers for Refusing {
-    fn ask<'a>(
+impl Peers for RejectingPeers {
+    fn forward<'a>(
         &'a self,
         leader: &'a Peer,
         forwarded: &'a mut ForwardedRequest,
-        tries: u32,
+        retries: u32,
         deadline: Instant,
-    ) -> BoxFuture<'a, Result<Result<Answer, RouteError>, PeerError>> {
+    ) -> BoxFuture<'a, Result<Result<OperationResponse, RouteError>, PeerError>> {
         Box::pin(async move {
-            if self.was_asked.swap(true, Ordering::Relaxed) {
-                return Ok(Err(Error::new(FailureKind::Refused, "not any more").into()));
+            if self.had_request.swap(true, Ordering::Relaxed) {
+                return Ok(Err(Error::new(FailureKind::Rejected, "not any more").into()));
             }
-            drop(Peers::ask(&self.client, leader, forwarded, tries, deadline).await?);
-            Err(PeerError::Unanswered {
+            drop(Peers::forward(&self.client, leader, forwarded, retries, deadline).await?);
+            Err(PeerError::NoResponse {
                 address: leader.address.clone(),
                 cause: io::ErrorKind::BrokenPipe.into(),
             })
         })
     }
 
-    fn describe<'a>(&'a self, address: &'a str, timeout: Duration) -> BoxFuture<'a, Result<Description, PeerError>> {
+    fn describe<'a>(
+        &'a self,
+        address: &'a str,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<NodeDescription, PeerError>> {
         Peers::describe(&self.client, address, timeout)
     }
 
@@ -110,101 +121,101 @@ impl Peers for Refusing {
 }
 
 #[tokio::test]
-async fn a_write_that_may_be_done_stays_so_when_its_repetition_is_refused() {
-    let (leader, followers) = cluster(1).await;
-    leader.execute(CREATE).await.unwrap();
-    let service = Refusing::open(&followers[0]);
-    let written = soon(service.execute(&Caller::node(PATIENCE), statement(INSERT))).await;
+async fn outcome_stays_unknown_when_retry_is_rejected() {
+    let (leader, followers) = start_cluster(1).await;
+    leader.execute(CREATE_TABLE).await.unwrap();
+    let service = RejectingPeers::open_service(&followers[0]);
+    let written = with_timeout(service.execute(&Caller::internal(TEST_TIMEOUT), make_sql_request(INSERT_ROW))).await;
     assert!(
         matches!(&written, Err(error) if error.kind() == FailureKind::Unknown),
         "{written:?}"
     );
 
-    let service = Refusing::open(&followers[0]);
-    let room = service.queue().room(100).unwrap();
-    let insert = statement(INSERT).statements;
-    let queued = soon(service.queue().push(Identity::TRUSTED, insert, room))
+    let service = RejectingPeers::open_service(&followers[0]);
+    let reservation = service.queue().try_reserve(100).unwrap();
+    let insert = make_sql_request(INSERT_ROW).statements;
+    let queued = with_timeout(service.queue().push(CallerIdentity::TRUSTED, insert, reservation))
         .await
         .unwrap();
-    let done = soon(queued.done).await.unwrap();
-    let is_unknown = matches!(&done, QueueResult::GivenUp { code, .. } if code == OUTCOME_UNKNOWN);
+    let done = with_timeout(queued.done).await.unwrap();
+    let is_unknown = matches!(&done, QueueResult::Failed { code, .. } if code == OUTCOME_UNKNOWN);
     assert!(is_unknown, "{done:?}");
-    assert_eq!(followers[0].value(COUNT).await, 2);
+    assert_eq!(followers[0].query_integer(COUNT_ROWS).await, 2);
 }
 
 #[tokio::test]
-async fn a_hand_over_is_not_sent_twice() {
-    let (leader, followers) = cluster(1).await;
+async fn leadership_transfer_with_lost_response_is_not_retried() {
+    let (leader, followers) = start_cluster(1).await;
     let follower = &followers[0];
-    follower.loses_next.store(true, Ordering::Relaxed);
-    let step_down = Operation::StepDown(StepDown {
+    follower.drop_next_response.store(true, Ordering::Relaxed);
+    let step_down = Operation::StepDown(StepDownRequest {
         name: "nobody".to_owned(),
         wait: true,
     });
-    let caller = Caller::node(PATIENCE);
-    let asked = soon(follower.service.on_leader(&caller, step_down)).await;
+    let caller = Caller::internal(TEST_TIMEOUT);
+    let result = with_timeout(follower.service.run_on_leader(&caller, step_down)).await;
     assert!(
-        matches!(&asked, Err(error) if error.kind() == FailureKind::Unknown),
-        "{asked:?}"
+        matches!(&result, Err(error) if error.kind() == FailureKind::Unknown),
+        "{result:?}"
     );
-    assert_eq!(leader.counter("num_stepdown_req"), 1);
+    assert_eq!(leader.cluster_counter("num_stepdown_req"), 1);
 }
 
 #[tokio::test]
-async fn a_write_goes_to_the_next_leader_when_the_first_one_ends() {
-    let (leader, followers) = cluster(2).await;
-    followers[0].execute(CREATE).await.unwrap();
+async fn write_is_retried_on_new_leader_after_failover() {
+    let (leader, followers) = start_cluster(2).await;
+    followers[0].execute(CREATE_TABLE).await.unwrap();
     let writing = async {
         for _ in 0..50 {
-            followers[0].execute(INSERT).await.unwrap();
+            followers[0].execute(INSERT_ROW).await.unwrap();
         }
     };
-    let ((), ()) = soon(async { tokio::join!(writing, leader.stop()) }).await;
-    assert_eq!(followers[1].value(COUNT).await, 50);
+    let ((), ()) = with_timeout(async { tokio::join!(writing, leader.stop()) }).await;
+    assert_eq!(followers[1].query_integer(COUNT_ROWS).await, 50);
 }
 
 #[tokio::test]
-async fn a_slow_reader_holds_up_nobody_beside_it() {
-    let (leader, followers) = cluster(1).await;
+async fn slow_reader_does_not_block_other_requests() {
+    let (leader, followers) = start_cluster(1).await;
     let follower = &followers[0];
-    follower.execute(CREATE).await.unwrap();
-    let Body::Stream(mut slow) = follower.query(LONG).await else {
-        panic!("a long answer");
+    follower.execute(CREATE_TABLE).await.unwrap();
+    let ResponseBody::Stream(mut slow) = follower.query(LARGE_QUERY).await else {
+        panic!("expected a streamed response");
     };
-    let mut rows = soon(slow.next()).await.unwrap().unwrap().to_vec();
+    let mut rows = with_timeout(slow.next()).await.unwrap().unwrap().to_vec();
     for _ in 0..20 {
-        follower.execute(INSERT).await.unwrap();
+        follower.execute(INSERT_ROW).await.unwrap();
         assert_eq!(
             leader.service.reads().queries.count(),
             1,
-            "the read waits for its reader"
+            "the query should stay open for the slow reader"
         );
     }
-    while let Some(chunk) = soon(slow.next()).await {
+    while let Some(chunk) = with_timeout(slow.next()).await {
         rows.extend(chunk.unwrap());
     }
-    let Body::Stream(mut here) = leader.query(LONG).await else {
-        panic!("a long answer");
+    let ResponseBody::Stream(mut local) = leader.query(LARGE_QUERY).await else {
+        panic!("expected a streamed response");
     };
     let mut expected = Vec::new();
-    while let Some(chunk) = soon(here.next()).await {
+    while let Some(chunk) = with_timeout(local.next()).await {
         expected.extend(chunk.unwrap());
     }
-    // All but the time that it took, which comes at the end.
+    // Compare everything except the execution time at the end.
     assert!(rows.len().abs_diff(expected.len()) < 8 && rows[..rows.len() - 32] == expected[..rows.len() - 32]);
 }
 
 #[tokio::test]
-async fn a_client_that_goes_away_ends_its_read_on_the_leader() {
-    let (leader, followers) = cluster(1).await;
-    let body = followers[0].query(LONG).await;
+async fn client_disconnect_cancels_read_on_leader() {
+    let (leader, followers) = start_cluster(1).await;
+    let body = followers[0].query(LARGE_QUERY).await;
     assert_eq!(leader.service.reads().queries.count(), 1);
     drop(body);
-    until(|| leader.service.reads().queries.count() == 0).await;
+    wait_until(|| leader.service.reads().queries.count() == 0).await;
 }
 
 #[tokio::test]
-async fn without_a_leader_nothing_is_sent() {
-    let alone = super::TestNode::start("n1").await;
-    assert_eq!(alone.execute(CREATE).await, Err(FailureKind::NoLeader.into()));
+async fn write_fails_without_leader() {
+    let node = super::TestNode::start("n1").await;
+    assert_eq!(node.execute(CREATE_TABLE).await, Err(FailureKind::NoLeader.into()));
 }

@@ -1,8 +1,9 @@
-//! Tests that changes are encoded and decoded piece by piece as prost does it at once.
+//! Tests that the hand-written incremental encoder and decoder for row changes agree with the code that prost
+//! generates.
 
 use super::*;
 
-const ROW: [CellRef<'static>; 7] = [
+const SAMPLE_ROW: [CellRef<'static>; 7] = [
     CellRef::Null,
     CellRef::Integer(i64::MIN),
     CellRef::Real(0.0),
@@ -12,7 +13,7 @@ const ROW: [CellRef<'static>; 7] = [
     CellRef::Blob(&[7; 300]),
 ];
 
-fn cells() -> Vec<Cell> {
+fn sample_cells() -> Vec<Cell> {
     let values = [
         None,
         Some(Value::Integer(i64::MIN)),
@@ -25,8 +26,8 @@ fn cells() -> Vec<Cell> {
     values.into_iter().map(|value| Cell { value }).collect()
 }
 
-/// Returns a group with an update in each of the tables `a` and `b`, and a change of the schema.
-fn group() -> ChangeGroup {
+/// Returns a group with one update in each of the tables `a` and `b`, and one schema change.
+fn sample_group() -> ChangeGroup {
     let table = |name: &str| ChangedTable {
         name: name.to_owned(),
         columns: vec!["x".to_owned()],
@@ -36,8 +37,8 @@ fn group() -> ChangeGroup {
         table,
         old_row_id: i64::MIN,
         new_row_id: i64::MAX,
-        before: cells(),
-        after: cells(),
+        before: sample_cells(),
+        after: sample_cells(),
         sql: String::new(),
     };
     let schema = Change {
@@ -55,23 +56,27 @@ fn group() -> ChangeGroup {
     }
 }
 
-fn decode(mut encoded: &[u8], has_values: fn(&str) -> bool, mut left: usize) -> Result<ChangeGroup, Undecoded> {
-    let mut group = ChangeGroup::decode_head(&mut encoded)?;
-    let reserve = |bytes| left.checked_sub(bytes).map(|rest| left = rest).is_some();
-    group.decode_changes(&mut encoded, has_values, reserve)?;
+fn decode_with_memory_limit(
+    mut encoded: &[u8],
+    needs_values: fn(&str) -> bool,
+    mut bytes_left: usize,
+) -> Result<ChangeGroup, ChangeDecodeError> {
+    let mut group = ChangeGroup::decode_header(&mut encoded)?;
+    let reserve = |bytes| bytes_left.checked_sub(bytes).map(|rest| bytes_left = rest).is_some();
+    group.decode_changes(&mut encoded, needs_values, reserve)?;
     Ok(group)
 }
 
 #[test]
-fn borrowed_changes_have_the_bytes_of_owned_ones() {
-    let group = group();
-    let head = ChangeGroup {
+fn borrowed_and_owned_changes_encode_identically() {
+    let group = sample_group();
+    let group_without_changes = ChangeGroup {
         changes: Vec::new(),
         ..group.clone()
     };
-    let mut encoded = head.encode_to_vec();
+    let mut encoded = group_without_changes.encode_to_vec();
     for change in &group.changes {
-        let row = if change.sql.is_empty() { &ROW[..] } else { &[] };
+        let row = if change.sql.is_empty() { &SAMPLE_ROW[..] } else { &[] };
         let borrowed = ChangeRef {
             kind: change.kind(),
             table: change.table,
@@ -81,34 +86,43 @@ fn borrowed_changes_have_the_bytes_of_owned_ones() {
             after: row,
             sql: &change.sql,
         };
-        borrowed.encode(&mut |piece| encoded.extend_from_slice(piece));
+        borrowed.encode(&mut |part| encoded.extend_from_slice(part));
     }
     assert_eq!(encoded, group.encode_to_vec());
 }
 
 #[test]
-fn only_selected_values_are_decoded_and_take_memory() {
-    let mut group = group();
+fn values_of_unselected_tables_are_skipped_and_use_no_memory() {
+    let mut group = sample_group();
     let encoded = group.encode_to_vec();
-    assert_eq!(decode(&encoded, |_| true, usize::MAX).as_ref(), Ok(&group));
-    assert_eq!(decode(&encoded, |_| true, 3000), Err(Undecoded::TooLarge));
+    assert_eq!(
+        decode_with_memory_limit(&encoded, |_| true, usize::MAX).as_ref(),
+        Ok(&group)
+    );
+    assert_eq!(
+        decode_with_memory_limit(&encoded, |_| true, 3000),
+        Err(ChangeDecodeError::TooLarge)
+    );
     group.changes[0].before.clear();
     group.changes[0].after.clear();
-    assert_eq!(decode(&encoded, |table| table == "b", 3000), Ok(group));
+    assert_eq!(
+        decode_with_memory_limit(&encoded, |table| table == "b", 3000),
+        Ok(group)
+    );
 }
 
 #[test]
-fn damaged_bytes_cause_no_panic() {
-    let encoded = group().encode_to_vec();
+fn corrupt_input_does_not_panic() {
+    let encoded = sample_group().encode_to_vec();
     assert_eq!(
-        decode(&encoded[..encoded.len() - 1], |_| true, usize::MAX),
-        Err(Undecoded::Damaged)
+        decode_with_memory_limit(&encoded[..encoded.len() - 1], |_| true, usize::MAX),
+        Err(ChangeDecodeError::Corrupt)
     );
-    for place in 0..encoded.len() {
+    for offset in 0..encoded.len() {
         for byte in [0, 0x2a, 0x7f, 0xff] {
-            let mut damaged = encoded.clone();
-            damaged[place] = byte;
-            decode(&damaged, |table| table == "a", usize::MAX).ok();
+            let mut corrupt = encoded.clone();
+            corrupt[offset] = byte;
+            decode_with_memory_limit(&corrupt, |table| table == "a", usize::MAX).ok();
         }
     }
 }

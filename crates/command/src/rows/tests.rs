@@ -1,21 +1,21 @@
-//! Tests that rows survive encoding, wherever chunks are cut, and that damaged chunks are refused.
+//! Tests that rows round-trip across chunk boundaries, and that malformed chunks are rejected.
 
 use proptest::prelude::*;
 
 use super::*;
 
-/// Keeps all that it is shown, as text.
+/// Records every event as a string.
 #[derive(Default)]
-struct Seen(Vec<String>);
+struct RecordingSink(Vec<String>);
 
-impl RowSink for Seen {
+impl RowSink for RecordingSink {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
         self.0.push(format!("{columns:?}"));
         ControlFlow::Continue(())
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        // Bits, since NaN equals nothing.
+        // Compare bit patterns, because NaN is not equal to itself.
         let bits = |cell: &CellRef<'_>| match cell {
             CellRef::Real(value) => format!("{:016x}", value.to_bits()),
             cell => format!("{cell:?}"),
@@ -24,13 +24,13 @@ impl RowSink for Seen {
         ControlFlow::Continue(())
     }
 
-    fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()> {
+    fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         self.0.push(format!("{end:?} {elapsed:?}"));
         ControlFlow::Continue(())
     }
 }
 
-fn show(sink: &mut dyn RowSink) {
+fn emit_sample_results(sink: &mut dyn RowSink) {
     let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
     let columns = Columns {
         names: texts(&["a", "é"]),
@@ -41,61 +41,63 @@ fn show(sink: &mut dyn RowSink) {
     let _ = sink.row(&[CellRef::Null, CellRef::Integer(i64::MIN)]);
     let _ = sink.row(&[CellRef::Real(f64::NAN), CellRef::Integer(-1)]);
     let _ = sink.row(&[CellRef::Text(b"\xff no UTF-8 \0"), CellRef::Blob(&[0; 300])]);
-    let _ = sink.end(End::Complete, Duration::from_nanos(1234));
-    let _ = sink.end(End::Failed("no such table: x".to_owned()), Duration::ZERO);
+    let _ = sink.end(ResultEnd::Complete, Duration::from_nanos(1234));
+    let _ = sink.end(ResultEnd::Failed("no such table: x".to_owned()), Duration::ZERO);
 }
 
 #[test]
-fn what_was_shown_is_shown_again() {
+fn encoded_events_round_trip() {
     let mut encoder = RowEncoder {
         is_timed: true,
         ..RowEncoder::default()
     };
-    let (mut expected, mut seen) = (Seen::default(), Seen::default());
-    show(&mut encoder);
-    show(&mut expected);
+    let (mut expected, mut actual) = (RecordingSink::default(), RecordingSink::default());
+    emit_sample_results(&mut encoder);
+    emit_sample_results(&mut expected);
     assert_eq!(
-        replay(&std::mem::take(&mut encoder.bytes), &mut seen),
-        Ok(Replayed::More)
+        replay(&std::mem::take(&mut encoder.bytes), &mut actual),
+        Ok(ReplayProgress::More)
     );
-    assert_eq!(seen.0, expected.0);
-    for error in [None, Some("broke off".to_owned())] {
+    assert_eq!(actual.0, expected.0);
+    for error in [None, Some("connection lost".to_owned())] {
         let end = ReadEnd { error, index: 77 };
-        encoder.read_end(&end);
+        encoder.encode_read_end(&end);
         assert_eq!(
-            replay(&std::mem::take(&mut encoder.bytes), &mut seen),
-            Ok(Replayed::Ended(end))
+            replay(&std::mem::take(&mut encoder.bytes), &mut actual),
+            Ok(ReplayProgress::Ended(end))
         );
     }
 }
 
 #[test]
-fn no_beginning_of_an_event_is_one() {
+fn truncated_events_are_rejected() {
     let mut encoder = RowEncoder::default();
-    let mut ends = vec![0];
+    let mut event_ends = vec![0];
+    // `event_ends` lists the offsets at which an event ends. A chunk that is truncated at any other offset is
+    // malformed.
     for cell in [CellRef::Integer(300), CellRef::Real(1.5), CellRef::Text(b"text")] {
         let _ = encoder.row(&[cell]);
-        ends.push(encoder.bytes.len());
+        event_ends.push(encoder.bytes.len());
     }
     for length in 0..encoder.bytes.len() {
-        let replayed = replay(&encoder.bytes[..length], &mut Seen::default());
-        assert_eq!(replayed.is_ok(), ends.contains(&length), "{length}");
+        let replayed = replay(&encoder.bytes[..length], &mut RecordingSink::default());
+        assert_eq!(replayed.is_ok(), event_ends.contains(&length), "{length}");
     }
 }
 
 proptest! {
     #[test]
-    fn no_bytes_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
-        let _ = replay(&bytes, &mut Seen::default());
+    fn arbitrary_bytes_do_not_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+        let _ = replay(&bytes, &mut RecordingSink::default());
     }
 }
 
 #[test]
-fn times_that_nobody_asked_for_are_not_written() {
-    let bytes = |elapsed| {
+fn execution_times_are_not_encoded_by_default() {
+    let encode_end = |elapsed| {
         let mut encoder = RowEncoder::default();
-        let _ = encoder.end(End::Complete, elapsed);
+        let _ = encoder.end(ResultEnd::Complete, elapsed);
         encoder.bytes
     };
-    assert_eq!(bytes(Duration::from_nanos(1234)), bytes(Duration::ZERO));
+    assert_eq!(encode_end(Duration::from_nanos(1234)), encode_end(Duration::ZERO));
 }

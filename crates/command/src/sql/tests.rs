@@ -1,39 +1,39 @@
-//! Tests that SQL text is split into the words that SQLite finds in it.
+//! Tests that the tokenizer finds the same tokens as SQLite.
 
 use proptest::prelude::*;
 
-use super::{begins_with, mentions, unquoted, words};
+use super::{begins_with, contains_word, tokenize, unquoted};
 
 #[test]
-fn comments_and_blanks_are_no_words() {
+fn comments_and_whitespace_are_skipped() {
     for sql in [
         "PRAGMA main.[a b]='x;''y'",
         ";; /* ; */ PRAGMA\tmain . [a b] -- x\n = 'x;''y'",
         "\u{feff}--;\r\nPRAGMA/**/main/**/.[a b]= 'x;' 'y' /* open",
     ] {
-        let found: Vec<&str> = words(sql).collect();
+        let found: Vec<&str> = tokenize(sql).collect();
         assert_eq!(found, ["PRAGMA", "main", ".", "[a b]", "=", "'x;'", "'y'"], "{sql}");
     }
     for sql in ["", " ; ", "-- x", "/* x"] {
-        assert_eq!(words(sql).next(), None, "{sql}");
+        assert_eq!(tokenize(sql).next(), None, "{sql}");
     }
 }
 
 #[test]
-fn what_a_text_begins_with_and_mentions() {
+fn keyword_matching_ignores_comments_and_strings() {
     let sql = "/* UPDATE */ insert into t values('a RETURNING b') -- returning\n";
     assert!(begins_with(sql, &["UPDATE", "INSERT"]));
     assert!(!begins_with(sql, &["UPDATE"]) && !begins_with("insert_into", &["INSERT"]));
-    assert!(!mentions(sql, "returning"));
-    assert!(mentions(&format!("{sql}Returning *"), "returning"));
+    assert!(!contains_word(sql, "returning"));
+    assert!(contains_word(&format!("{sql}Returning *"), "returning"));
 }
 
 #[test]
-fn a_word_is_accepted_quoted_or_not() {
-    let mut text = words("insert INTO \"sqlite_master\" (type)");
-    assert!(text.accept("insert") && !text.accept("sqlite_master"));
-    assert!(text.accept("into") && text.accept("sqlite_master"));
-    assert_eq!(text.rest(), "(type)");
+fn accept_matches_quoted_and_unquoted_tokens() {
+    let mut tokens = tokenize("insert INTO \"sqlite_master\" (type)");
+    assert!(tokens.accept("insert") && !tokens.accept("sqlite_master"));
+    assert!(tokens.accept("into") && tokens.accept("sqlite_master"));
+    assert_eq!(tokens.rest(), "(type)");
     assert_eq!(["`a`", "[a]", "'a'", "a"].map(unquoted), ["a"; 4]);
 }
 
@@ -41,8 +41,8 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_text_ends(sql in "[a;'\"/*\\-\n \\[\\]é`\u{feff}]{0,40}") {
-        let found: Vec<&str> = words(&sql).collect();
+    fn tokenizer_terminates_on_any_input(sql in "[a;'\"/*\\-\n \\[\\]é`\u{feff}]{0,40}") {
+        let found: Vec<&str> = tokenize(&sql).collect();
         prop_assert!(found.iter().all(|word| !word.is_empty()));
         prop_assert!(found.iter().map(|word| word.len()).sum::<usize>() <= sql.len());
     }

@@ -1,54 +1,54 @@
-// The frame: top bar, the page that the address names, dialogs, keys.
+// Application shell: the top bar, hash routing, dialogs and keyboard shortcuts.
 
 import { effect, signal } from "@preact/signals";
 import { type ComponentChildren, render } from "preact";
 
-import { Backup } from "./backup/page";
-import { Cluster, Elsewhere, sentence } from "./cluster/page";
-import { consoleOf } from "./cluster/nodes";
-import { here, isLeader, leader, me, members, offlineSince, status, watch } from "./cluster/watch";
+import { BackupPage } from "./backup/page";
+import { ClusterPage, OtherConsoles, currentHealth } from "./cluster/page";
+import { consoleUrl } from "./cluster/nodes";
+import { localId, isLeader, leader, currentUser, members, offlineSince, status, startPolling } from "./cluster/state";
 
-import { Data } from "./data/page";
-import { Query } from "./query/page";
-import { notice } from "./ui/copy";
+import { DataPage } from "./data/page";
+import { QueryPage } from "./query/page";
+import { toast } from "./ui/copy";
 import { Confirm } from "./ui/dialog";
-import { finder, GoTo, Keys, toggleTheme } from "./ui/goto";
-import { installKeys } from "./ui/keys";
+import { activeDialog, CommandPalette, ShortcutsDialog, toggleTheme } from "./ui/palette";
+import { installShortcuts } from "./ui/keys";
 import { Menu, MenuButton } from "./ui/menu";
 
-const PAGES = { cluster: Cluster, query: Query, data: Data, backup: Backup };
-type Name = keyof typeof PAGES;
+const PAGES = { cluster: ClusterPage, query: QueryPage, data: DataPage, backup: BackupPage };
+type PageName = keyof typeof PAGES;
 
-const address = signal(location.hash.slice(1));
-addEventListener("hashchange", () => (address.value = location.hash.slice(1)));
+const route = signal(location.hash.slice(1));
+addEventListener("hashchange", () => (route.value = location.hash.slice(1)));
 
-function place(): { name: Name; rest: string[] } {
-  const [name = "", ...rest] = address.value.split("/");
-  return { name: name in PAGES ? (name as Name) : "cluster", rest: rest.map(decodeURIComponent) };
+function parseRoute(): { name: PageName; rest: string[] } {
+  const [name = "", ...rest] = route.value.split("/");
+  return { name: name in PAGES ? (name as PageName) : "cluster", rest: rest.map(decodeURIComponent) };
 }
 
-/** The node that serves this console, with its role; a click opens the others'. */
-function Here() {
-  const bad = offlineSince.value ? "no answer" : status.value && !leader.value ? "no leader" : "";
-  const replica = members.value.find((member) => member.id === here.value)?.voter === false;
-  const role = bad || (isLeader.value ? "leader" : replica ? "read replica" : "follower");
+/** Shows the ID and role of the node that serves this console. Its menu links to the consoles of the other nodes. */
+function NodeBadge() {
+  const problem = offlineSince.value ? "unreachable" : status.value && !leader.value ? "no leader" : "";
+  const isReplica = members.value.find((member) => member.id === localId.value)?.voter === false;
+  const role = problem || (isLeader.value ? "leader" : isReplica ? "read replica" : "follower");
   const actions = () => [
-    ...members.value.filter((member) => member.id !== here.value && member.api_addr).map((member) => ({ name: `Console of ${member.id}`, href: consoleOf(member, location.hash) })),
-    { name: `Release ${status.value?.build.version.replace(/^v/, "")}`, href: "/licenses" },
-    ...(me.value.user ? [{ name: `You are ${me.value.user}`, run: () => {} }] : []),
+    ...members.value.filter((member) => member.id !== localId.value && member.api_addr).map((member) => ({ name: `Open ${member.id}'s console`, href: consoleUrl(member, location.hash) })),
+    { name: `Version ${status.value?.build.version.replace(/^v/, "")}`, href: "/licenses" },
+    ...(currentUser.value.user ? [{ name: `Signed in as ${currentUser.value.user}`, run: () => {} }] : []),
   ];
-  if (!here.value) return null;
+  if (!localId.value) return null;
   return (
-    <MenuButton label={`This console is served by ${here.value}, ${role}. Open another node's console`} class={`here ${bad ? "bad" : isLeader.value ? "leads" : ""}`} actions={actions}>
-      <b>{here.value}</b> <i>{role}</i>
+    <MenuButton label={`This console is served by ${localId.value}, ${role}. Open another node's console`} class={`here ${problem ? "bad" : isLeader.value ? "is-leader" : ""}`} actions={actions}>
+      <b>{localId.value}</b> <i>{role}</i>
     </MenuButton>
   );
 }
 
-function Top({ name }: { name: Name }) {
+function TopBar({ name }: { name: PageName }) {
   return (
     <header class="top">
-      <a class="brand" href="#cluster" aria-label="Quorlite, to the cluster">
+      <a class="brand" href="#cluster" aria-label="Quorlite home">
         <svg viewBox="0 0 18 18" aria-hidden="true">
           <path class="lead" d="M3 4.5h11" />
           <path d="M6 9h8M1 13.5h13" />
@@ -63,11 +63,11 @@ function Top({ name }: { name: Name }) {
           </a>
         ))}
       </nav>
-      <Here />
-      <button class="find" onClick={() => (finder.value = "find")}>
+      <NodeBadge />
+      <button class="find" onClick={() => (activeDialog.value = "palette")}>
         Go to… <kbd>Ctrl K</kbd>
       </button>
-      <button class="icon" aria-label="Light or dark" onClick={toggleTheme}>
+      <button class="icon" aria-label="Toggle theme" onClick={toggleTheme}>
         <svg viewBox="0 0 16 16" aria-hidden="true">
           <circle cx="8" cy="8" r="6.2" />
           <path class="fill" d="M8 1.8a6.2 6.2 0 0 1 0 12.4z" />
@@ -77,49 +77,49 @@ function Top({ name }: { name: Name }) {
   );
 }
 
-/** On the pages that do not begin with the cluster's state: what keeps them from working. */
-function Trouble({ name }: { name: Name }) {
-  const said = sentence();
-  if (name === "cluster" || said.level !== "broken") return null;
+/** Shows critical cluster problems on every page except the Cluster page, which has its own headline. */
+function OutageBanner({ name }: { name: PageName }) {
+  const health = currentHealth();
+  if (name === "cluster" || health.level !== "critical") return null;
   return (
-    <p class="trouble" role="status">
-      <b>{said.title}</b> {said.text}
-      {said.elsewhere && <Elsewhere />}
+    <p class="banner" role="status">
+      <b>{health.title}</b> {health.text}
+      {health.showOtherConsoles && <OtherConsoles />}
     </p>
   );
 }
 
 function Console() {
-  const { name, rest } = place();
+  const { name, rest } = parseRoute();
   const Page: (props: { rest: string[] }) => ComponentChildren = PAGES[name];
   return (
     <>
       <a class="skip" href="#main" onClick={(event) => (event.preventDefault(), document.querySelector<HTMLElement>("main")?.focus())}>
         Skip to content
       </a>
-      <Top name={name} />
-      <Trouble name={name} />
+      <TopBar name={name} />
+      <OutageBanner name={name} />
       <main id="main" tabIndex={-1}>
         <Page rest={rest} />
       </main>
-      <p class="notice" role="status" hidden={!notice.value}>
-        {notice.value}
+      <p class="toast" role="status" hidden={!toast.value}>
+        {toast.value}
       </p>
       <Confirm />
-      <GoTo />
-      <Keys />
+      <CommandPalette />
+      <ShortcutsDialog />
       <Menu />
     </>
   );
 }
 
 effect(() => {
-  const said = sentence();
-  const title = said.level ? said.title.replace(/[:.].*/, "") : leader.value ? `${leader.value} leads` : "";
+  const health = currentHealth();
+  const title = health.level ? health.title.replace(/[:.].*/, "") : leader.value ? `${leader.value} is the leader` : "";
   document.title = title ? `${title} · Quorlite` : "Quorlite";
 });
-installKeys();
-void watch();
+installShortcuts();
+void startPolling();
 const app = document.createElement("div");
 app.id = "app";
 document.body.append(app);

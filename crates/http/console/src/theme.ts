@@ -1,4 +1,4 @@
-// Sets the theme before anything is drawn.
-const kept = localStorage.getItem("theme");
-document.documentElement.dataset.theme = kept ?? (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light");
+// Sets the theme before the first paint, to avoid a flash of the wrong theme.
+const saved = localStorage.getItem("theme");
+document.documentElement.dataset.theme = saved ?? (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light");
 export {};

@@ -1,46 +1,46 @@
-//! Clients that take many places, and give none back: real sockets, each address of 127.0.0.0/8 a client of its own.
+//! Tests connection limits with real sockets. Each address in 127.0.0.0/8 acts as a separate client.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use service::testing::PATIENCE;
+use service::testing::TEST_TIMEOUT;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 
-use crate::server::{Listener, Stopper, stop};
-use crate::tests::World;
+use crate::server::{HttpListener, ShutdownHandle, shutdown_channel};
+use crate::tests::TestServer;
 
-const PLACES: usize = 16;
+const SLOT_COUNT: usize = 16;
 
-const REQUEST: &str = "GET /readyz?noleader HTTP/1.1\r\nHost: here\r\n\r\n";
+const READYZ_REQUEST: &str = "GET /readyz?noleader HTTP/1.1\r\nHost: here\r\n\r\n";
 
-/// A request whose body does not end.
-const UNFINISHED: &str = "POST /db/query HTTP/1.1\r\nHost: here\r\nContent-Length: 100\r\n\r\n[";
+/// A request with an incomplete body.
+const UNFINISHED_REQUEST: &str = "POST /db/query HTTP/1.1\r\nHost: here\r\nContent-Length: 100\r\n\r\n[";
 
-struct Port {
+struct TestPort {
     address: SocketAddr,
-    world: World,
-    _stopper: Stopper,
+    server: TestServer,
+    _shutdown: ShutdownHandle,
 }
 
-impl Port {
+impl TestPort {
     async fn open(stall_max: Duration) -> Self {
-        let world = World::leading_with(|_, service| service.reads.stall_max = stall_max).await;
-        let listener = Listener::bind("127.0.0.1:0").await.unwrap();
+        let server = TestServer::start_leader_with(|_, service| service.reads.stall_timeout = stall_max).await;
+        let listener = HttpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let (stopper, stop) = stop();
-        let api = world.api.clone();
-        tokio::spawn(listener.with_connections_max(PLACES).serve(api, stop));
+        let (shutdown, stop) = shutdown_channel();
+        let api = server.api.clone();
+        tokio::spawn(listener.with_connections_max(SLOT_COUNT).serve(api, stop));
         Self {
             address,
-            world,
-            _stopper: stopper,
+            server,
+            _shutdown: shutdown,
         }
     }
 
-    /// Connects from 127.0.0.`client`, and sends `text`.
-    async fn send(&self, client: u8, text: &str) -> TcpStream {
+    /// Connects from 127.0.0.`client` and sends `text`.
+    async fn connect_and_send(&self, client: u8, text: &str) -> TcpStream {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind(([127, 0, 0, client], 0).into()).unwrap();
         let mut stream = socket.connect(self.address).await.unwrap();
@@ -48,46 +48,51 @@ impl Port {
         stream
     }
 
-    /// Waits until so many requests wait for more than the first byte of their bodies.
-    async fn until_begun(&self, count: usize) {
-        self.world.until(|_| self.world.api.body_bytes() == count).await;
+    /// Waits until `count` requests have delivered the first byte of their body and are waiting for the rest.
+    async fn wait_for_partial_bodies(&self, count: usize) {
+        self.server
+            .wait_until(|_| self.server.api.reserved_body_bytes() == count)
+            .await;
     }
 
-    /// The same, until the answer is there: then the connection is idle.
-    async fn ask(&self, client: u8) -> TcpStream {
-        let mut stream = self.send(client, REQUEST).await;
-        assert!(is_answered(&mut stream, "200").await);
+    /// Sends a request and waits for the response, which leaves the connection idle.
+    async fn open_idle_connection(&self, client: u8) -> TcpStream {
+        let mut stream = self.connect_and_send(client, READYZ_REQUEST).await;
+        assert!(responds_with(&mut stream, "200").await);
         stream
     }
 }
 
-/// Checks whether the next answer has `status`; false when the connection ends.
-async fn is_answered(stream: &mut TcpStream, status: &str) -> bool {
-    let mut answer = [0; 2048];
-    let count = timeout(PATIENCE, stream.read(&mut answer)).await.unwrap().unwrap_or(0);
-    let answer = String::from_utf8_lossy(&answer[..count]);
-    answer.starts_with(&format!("HTTP/1.1 {status}"))
+/// Checks whether the next response has `status`. Returns false if the connection closes.
+async fn responds_with(stream: &mut TcpStream, status: &str) -> bool {
+    let mut response = [0; 2048];
+    let count = timeout(TEST_TIMEOUT, stream.read(&mut response))
+        .await
+        .unwrap()
+        .unwrap_or(0);
+    let response = String::from_utf8_lossy(&response[..count]);
+    response.starts_with(&format!("HTTP/1.1 {status}"))
 }
 
-/// Checks whether the connection still serves.
+/// Checks whether the connection still serves requests.
 async fn is_open(stream: &mut TcpStream) -> bool {
-    stream.write_all(REQUEST.as_bytes()).await.is_ok() && is_answered(stream, "200").await
+    stream.write_all(READYZ_REQUEST.as_bytes()).await.is_ok() && responds_with(stream, "200").await
 }
 
 #[tokio::test]
-async fn idle_connections_of_the_largest_client_give_way() {
-    let port = Port::open(PATIENCE).await;
+async fn eviction_targets_the_client_with_the_most_connections() {
+    let port = TestPort::open(TEST_TIMEOUT).await;
     let mut many = Vec::new();
     for _ in 0..10 {
-        many.push(port.ask(2).await);
+        many.push(port.open_idle_connection(2).await);
     }
     let mut few = Vec::new();
-    for _ in 10..PLACES {
-        few.push(port.ask(3).await);
+    for _ in 10..SLOT_COUNT {
+        few.push(port.open_idle_connection(3).await);
     }
     let mut others = Vec::new();
     for client in 4..8 {
-        others.push(port.ask(client).await);
+        others.push(port.open_idle_connection(client).await);
     }
     for stream in few.iter_mut().chain(&mut others) {
         assert!(is_open(stream).await);
@@ -100,65 +105,68 @@ async fn idle_connections_of_the_largest_client_give_way() {
 }
 
 #[tokio::test]
-async fn a_connection_with_a_request_is_not_closed_for_another() {
-    let port = Port::open(PATIENCE).await;
+async fn busy_connection_is_not_evicted() {
+    let port = TestPort::open(TEST_TIMEOUT).await;
     let mut busy = Vec::new();
-    for place in 0..PLACES {
-        busy.push(port.send(2 + u8::try_from(place % 2).unwrap(), UNFINISHED).await);
+    for slot in 0..SLOT_COUNT {
+        busy.push(
+            port.connect_and_send(2 + u8::try_from(slot % 2).unwrap(), UNFINISHED_REQUEST)
+                .await,
+        );
     }
-    port.until_begun(PLACES).await;
-    let mut refused = port.send(9, REQUEST).await;
-    assert!(is_answered(&mut refused, "503").await);
+    port.wait_for_partial_bodies(SLOT_COUNT).await;
+    let mut rejected = port.connect_and_send(9, READYZ_REQUEST).await;
+    assert!(responds_with(&mut rejected, "503").await);
     for stream in &mut busy {
         let rest = format!("{}]", " ".repeat(98));
         stream.write_all(rest.as_bytes()).await.unwrap();
-        // An empty list of statements.
-        assert!(is_answered(stream, "400").await);
+        // The body is an empty statement list.
+        assert!(responds_with(stream, "400").await);
     }
 }
 
 #[tokio::test]
-async fn no_client_gets_all_places() {
-    let port = Port::open(PATIENCE).await;
+async fn one_client_cannot_take_all_slots() {
+    let port = TestPort::open(TEST_TIMEOUT).await;
     let mut busy = Vec::new();
-    for count in 1..=PLACES - PLACES / 8 {
-        busy.push(port.send(2, UNFINISHED).await);
-        port.until_begun(count).await;
+    for count in 1..=SLOT_COUNT - SLOT_COUNT / 8 {
+        busy.push(port.connect_and_send(2, UNFINISHED_REQUEST).await);
+        port.wait_for_partial_bodies(count).await;
     }
-    assert!(is_answered(&mut port.send(2, REQUEST).await, "503").await);
-    assert!(is_answered(&mut port.send(3, REQUEST).await, "200").await);
+    assert!(responds_with(&mut port.connect_and_send(2, READYZ_REQUEST).await, "503").await);
+    assert!(responds_with(&mut port.connect_and_send(3, READYZ_REQUEST).await, "200").await);
 }
 
 #[tokio::test]
-async fn heads_and_bodies_that_never_end_are_cut() {
-    let port = Port::open(Duration::from_secs(1)).await;
-    let mut head = port.send(2, "GET /readyz HTTP/1.1\r\nHost: he").await;
-    let mut body = port.send(2, UNFINISHED).await;
-    let mut idle = port.ask(2).await;
-    assert!(!is_answered(&mut head, "").await);
-    assert!(is_answered(&mut body, "408").await);
+async fn stalled_request_headers_and_bodies_time_out() {
+    let port = TestPort::open(Duration::from_secs(1)).await;
+    let mut head = port.connect_and_send(2, "GET /readyz HTTP/1.1\r\nHost: he").await;
+    let mut body = port.connect_and_send(2, UNFINISHED_REQUEST).await;
+    let mut idle = port.open_idle_connection(2).await;
+    assert!(!responds_with(&mut head, "").await);
+    assert!(responds_with(&mut body, "408").await);
     assert!(is_open(&mut idle).await);
 }
 
 #[tokio::test]
-async fn long_heads_do_not_fill_the_memory() {
-    let port = Port::open(PATIENCE).await;
-    let world = port.world.address().await;
+async fn memory_for_request_heads_is_bounded() {
+    let port = TestPort::open(TEST_TIMEOUT).await;
+    let server = port.server.address().await;
     let head = format!("GET /readyz HTTP/1.1\r\nHost: here\r\nX: {}", "x".repeat(1_000_000));
-    let mut held = Vec::new();
-    let mut refused = 0;
-    // 80 MB, on a port without a bound on connections.
+    let mut streams = Vec::new();
+    let mut rejected = 0;
+    // Send 80 MB in total to a port that has no connection limit.
     for _ in 0..80 {
-        let mut stream = TcpStream::connect(world).await.unwrap();
-        // It breaks off when the node refuses it.
+        let mut stream = TcpStream::connect(server).await.unwrap();
+        // The write fails if the node rejects the request.
         stream.write_all(head.as_bytes()).await.ok();
-        held.push(stream);
+        streams.push(stream);
     }
-    for stream in &mut held {
+    for stream in &mut streams {
         stream.write_all(b"\r\n\r\n").await.ok();
-        refused += usize::from(!is_answered(stream, "200").await);
+        rejected += usize::from(!responds_with(stream, "200").await);
     }
-    assert!((1..40).contains(&refused), "{refused}");
-    let mut other = TcpStream::connect(world).await.unwrap();
+    assert!((1..40).contains(&rejected), "{rejected}");
+    let mut other = TcpStream::connect(server).await.unwrap();
     assert!(is_open(&mut other).await);
 }

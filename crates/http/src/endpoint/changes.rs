@@ -1,7 +1,8 @@
-//! Streams row changes (`/db/changes`) and the results of live queries (`/db/subscribe`), as Server-Sent Events or as JSON
-//! lines.
+//! Streams the change feed (`/db/changes`) and live query results (`/db/subscribe`), as Server-Sent Events or JSON
+//! Lines.
 //!
-//! A stream is written as fast as its client reads. What waits for a slow client is on the disk, and not in memory (D12).
+//! A stream produces data only as fast as its client reads it. A slow client's backlog stays on disk instead of in
+//! memory (D12).
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
@@ -12,51 +13,54 @@ use bytes::Bytes;
 use futures_util::stream;
 use hyper::StatusCode;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
-use service::changes::{ChangeReader, Kept};
-use service::read::{INLINE_BYTES_MAX, run_long};
-use service::{Body, Broken, Credentials, Error, FailureKind, HeldMemory, Identity, Permission};
+use service::changes::{ChangeItem, ChangeReader};
+use service::read::{INLINE_BYTES_MAX, run_cpu_bound};
+use service::{
+    CallerIdentity, Credentials, Error, FailureKind, MemoryReservation, Permission, ResponseBody, TruncatedBody,
+};
 use tokio::time::Instant;
 
 use crate::ApiState;
 use crate::endpoint::{GET, GET_POST, sql};
-use crate::json::changes::{Feed, FeedMessage, View};
+use crate::json::changes::{ChangeView, FeedEncoder, FeedMessage};
 use crate::live::Subscription;
 use crate::request::ApiRequest;
 use crate::response::{self, ApiResponse};
-use crate::route::Match::Exactly;
-use crate::route::{Route, json_route};
+use crate::route::PathMatch::Exactly;
+use crate::route::{ApiRoute, json_route};
 
-/// The endpoints of this file.
+/// The routes handled by this module.
 #[rustfmt::skip]
-pub const ROUTES: &[Route] = &[
-    json_route("/db/changes", Exactly, GET, Permission::Query, |request| Box::pin(changes(request))),
-    json_route("/db/subscribe", Exactly, GET_POST, Permission::Query, |request| Box::pin(subscribe(request))),
+pub const ROUTES: &[ApiRoute] = &[
+    json_route("/db/changes", Exactly, GET, Permission::Query, |request| Box::pin(handle_changes(request))),
+    json_route("/db/subscribe", Exactly, GET_POST, Permission::Query, |request| Box::pin(handle_subscribe(request))),
 ];
 
-/// Interval at which a stream without messages shows that it is alive: proxies close silent connections after a minute, and
-/// some after half of one.
+/// Heartbeat interval of an idle stream. Most proxies close idle connections after 60 seconds, and some after 30.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Interval at which the permission of an open stream is checked again.
-const PERMISSION_INTERVAL: Duration = Duration::from_secs(5);
+/// How often an open stream rechecks the client's permission.
+const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Pause in which messages gather, so that a client is not woken for each of many writes.
-const GATHER_TIME: Duration = Duration::from_millis(5);
+/// How long a stream waits after a change arrives before it sends messages. The delay batches changes, so that a client
+/// is not woken for every single write.
+const BATCH_DELAY: Duration = Duration::from_millis(5);
 
-/// Bytes from which messages are sent without waiting for more.
+/// Once this many bytes of messages are ready, the stream sends them without reading further changes.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// Bytes of changes after which a stream lets the next one read, even if none of them gave a message.
-const TURN_BYTES: u64 = 1024 * 1024;
+/// A stream yields to other streams after reading this many bytes of changes, even if the changes produced no messages.
+const TIME_SLICE_BYTES: u64 = 1024 * 1024;
 
-/// Milliseconds after which a browser connects again.
-const RETRY_MS: u32 = 1000;
+/// The reconnection delay for a browser's `EventSource`.
+const RECONNECT_DELAY_MS: u32 = 1000;
 
-const EVENTS: &str = "text/event-stream";
-const LINES: &str = "application/jsonl";
+const SSE_CONTENT_TYPE: &str = "text/event-stream";
+const JSON_LINES_CONTENT_TYPE: &str = "application/jsonl";
 
-/// Streams the changes after an entry, or from now on.
-async fn changes(request: &mut ApiRequest) -> ApiResponse {
+/// Handles `/db/changes`: streams the changes after the log index in `Last-Event-ID` or `from`. Without either, streams
+/// only future changes.
+async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
     let after = match request
         .header("last-event-id")
         .map(Cow::Borrowed)
@@ -66,15 +70,16 @@ async fn changes(request: &mut ApiRequest) -> ApiResponse {
         Some(text) => match text.parse() {
             Ok(index) => Some(index),
             Err(_) => {
-                let error = "from is the index of the last entry that you have, such as raft_index of a write";
+                let error = "the from parameter must be the last log index that you have received, such as the raft_index \
+                     of a write";
                 return ApiResponse::failure(StatusCode::BAD_REQUEST, error);
             }
         },
     };
-    let reader = match request.service().changes(&request.caller, after).await {
+    let reader = match request.service().open_change_reader(&request.caller, after).await {
         Ok(reader) => reader,
-        Err(error) if is_for_browser(request, &error) => return come_again(),
-        Err(error) => return response::operation(request, "", &error),
+        Err(error) if client_should_reconnect(request, &error) => return make_reconnect_response(),
+        Err(error) => return response::operation_error(request, "", &error),
     };
     let tables = request.params.text("tables").unwrap_or_default();
     let tables = tables.split(',').map(|name| name.trim().to_owned());
@@ -83,86 +88,91 @@ async fn changes(request: &mut ApiRequest) -> ApiResponse {
         reader,
         tables: tables.filter(|name| !name.is_empty()).collect(),
         row_ids_only: request.params.text("values").is_some_and(|value| value == "false"),
-        feed: Feed::new(View::all()),
+        feed: FeedEncoder::new(ChangeView::all()),
     };
-    source.restrict(&request.caller.identity);
-    stream(request, source)
+    source.restrict_to(&request.caller.identity);
+    make_streaming_response(request, source)
 }
 
-/// Streams the result of a query, and then what changes in it.
-async fn subscribe(request: &mut ApiRequest) -> ApiResponse {
-    let read = match sql::read_statements(request).await {
+/// Handles `/db/subscribe`: streams a query's full result, and then the differences whenever the result changes.
+async fn handle_subscribe(request: &mut ApiRequest) -> ApiResponse {
+    let read = match sql::parse_read_request(request).await {
         Ok(read) => read,
         Err(response) => return *response,
     };
     let key = request.params.text("key").unwrap_or_default().into_owned();
-    match Subscription::begin(&request.state, &request.caller, read, &key).await {
-        Ok(subscription) => stream(request, subscription),
-        Err(error) if is_for_browser(request, &error) => come_again(),
-        Err(error) => response::sql(request, &error),
+    match Subscription::subscribe(&request.state, &request.caller, read, &key).await {
+        Ok(subscription) => make_streaming_response(request, subscription),
+        Err(error) if client_should_reconnect(request, &error) => make_reconnect_response(),
+        Err(error) => response::sql_error(request, &error),
     }
 }
 
-/// Returns whether a browser's `EventSource` asks, and should do so again: the node is starting, say, or there is no leader.
-fn is_for_browser(request: &ApiRequest, error: &Error) -> bool {
+/// Checks whether to make the client reconnect instead of responding with `error`. This is the case if the client is a
+/// browser's `EventSource` and the error is temporary, e.g. the node is starting or there is no leader.
+fn client_should_reconnect(request: &ApiRequest, error: &Error) -> bool {
     use FailureKind::{Busy, NoLeader, NotOpen, NotReady};
-    wants_events(request) && matches!(error.kind(), Busy | NoLeader | NotOpen | NotReady)
+    accepts_event_stream(request) && matches!(error.kind(), Busy | NoLeader | NotOpen | NotReady)
 }
 
-fn wants_events(request: &ApiRequest) -> bool {
-    request.header(ACCEPT).is_some_and(|accepted| accepted.contains(EVENTS))
+fn accepts_event_stream(request: &ApiRequest) -> bool {
+    request
+        .header(ACCEPT)
+        .is_some_and(|accepted| accepted.contains(SSE_CONTENT_TYPE))
 }
 
-/// Answers with a stream that ends at once. After any other status than 200 a browser would not connect again.
-fn come_again() -> ApiResponse {
+/// Responds with an event stream that ends immediately, which makes the browser reconnect. An error status would not
+/// work, because `EventSource` gives up after any status other than 200.
+fn make_reconnect_response() -> ApiResponse {
     ApiResponse {
-        content_type: EVENTS,
-        payload: format!("retry: {RETRY_MS}\n\n").into_bytes().into(),
+        content_type: SSE_CONTENT_TYPE,
+        payload: format!("retry: {RECONNECT_DELAY_MS}\n\n").into_bytes().into(),
         ..ApiResponse::empty(StatusCode::OK)
     }
 }
 
 /// A source of messages for one client.
-pub(crate) trait Source: Send + 'static {
-    /// Waits for the next messages. Nothing is lost if the future is dropped.
+pub(crate) trait MessageSource: Send + 'static {
+    /// Waits for the next messages. This method is cancel safe.
     ///
     /// # Errors
     ///
-    /// The last message of the stream.
+    /// Returns an error message, which is sent to the client before the stream ends.
     fn next(&mut self) -> impl Future<Output = Result<Vec<FeedMessage>, String>> + Send;
 
-    /// Returns the entry after which the client can go on; `None` if it has to begin anew.
+    /// Returns the log index from which the client can resume, or `None` if it must start over.
     fn position(&self) -> Option<u64>;
 
-    /// Shows only what `identity` may see, from now on.
+    /// Restricts future messages to what `identity` may read.
     ///
-    /// Returns false if the stream has to end for that.
-    fn restrict(&mut self, identity: &Identity) -> bool;
+    /// Returns false if the source cannot apply the restriction, in which case the stream must end.
+    fn restrict_to(&mut self, identity: &CallerIdentity) -> bool;
 }
 
 struct ChangeSource {
     state: Arc<ApiState>,
     reader: ChangeReader,
-    /// The tables that the client asks for; all if there are none.
+    /// The tables that the client requested; empty means all tables.
     tables: Vec<String>,
     row_ids_only: bool,
-    feed: Feed,
+    feed: FeedEncoder,
 }
 
 impl ChangeSource {
-    /// Returns the messages for the next changes. Stops after the group with which `bytes_max` bytes of the files have been read.
-    fn read(&mut self, bytes_max: u64) -> Result<Vec<FeedMessage>, String> {
+    /// Reads the next changes and returns their messages. Stops at the end of a change group once `bytes_max` bytes
+    /// have been read from disk, or once [`CHUNK_BYTES`] bytes of messages are ready.
+    fn read_messages(&mut self, bytes_max: u64) -> Result<Vec<FeedMessage>, String> {
         let mut messages = Vec::new();
         let (mut bytes, until) = (0, self.reader.bytes_read() + bytes_max);
         while bytes < CHUNK_BYTES && self.reader.bytes_read() < until {
-            let mut memory = HeldMemory::default();
+            let mut memory = MemoryReservation::default();
             let more = match self.reader.read_next(&self.feed.view, &mut memory) {
-                Ok(Some(Kept::Group(group))) => self.feed.messages(&group),
-                Ok(Some(Kept::Gap { from, to })) => vec![self.feed.gap(from, to)],
+                Ok(Some(ChangeItem::Group(group))) => self.feed.encode_group(&group),
+                Ok(Some(ChangeItem::Gap { from, to })) => vec![self.feed.encode_gap(from, to)],
                 Ok(None) => break,
-                // The client gets the messages before the error first.
+                // Deliver the messages that precede the error first.
                 Err(_) if !messages.is_empty() => break,
-                Err(error) => return Err(format!("read row changes: {error}")),
+                Err(error) => return Err(format!("could not read row changes: {error}")),
             };
             bytes += more.iter().map(|message| message.json.len()).sum::<usize>();
             messages.extend(more);
@@ -171,16 +181,18 @@ impl ChangeSource {
     }
 }
 
-impl Source for ChangeSource {
+impl MessageSource for ChangeSource {
     async fn next(&mut self) -> Result<Vec<FeedMessage>, String> {
         loop {
             let (backlog, state) = (self.reader.backlog_bytes(), Arc::clone(&self.state));
-            let turn = match backlog > INLINE_BYTES_MAX {
-                true => Some(state.feed_turn.lock().await),
+            // Only one stream at a time reads a long backlog, so that clients that are catching up use at most one CPU
+            // core.
+            let backlog_guard = match backlog > INLINE_BYTES_MAX {
+                true => Some(state.feed_backlog_lock.lock().await),
                 false => None,
             };
-            let messages = run_long(backlog, || self.read(backlog.clamp(1, TURN_BYTES)))?;
-            drop(turn);
+            let messages = run_cpu_bound(backlog, || self.read_messages(backlog.clamp(1, TIME_SLICE_BYTES)))?;
+            drop(backlog_guard);
             if !messages.is_empty() {
                 return Ok(messages);
             }
@@ -188,8 +200,8 @@ impl Source for ChangeSource {
                 tokio::task::yield_now().await;
                 continue;
             }
-            self.reader.wait().await;
-            tokio::time::sleep(GATHER_TIME).await;
+            self.reader.wait_for_changes().await;
+            tokio::time::sleep(BATCH_DELAY).await;
         }
     }
 
@@ -197,13 +209,14 @@ impl Source for ChangeSource {
         Some(self.reader.position())
     }
 
-    fn restrict(&mut self, identity: &Identity) -> bool {
-        let (wanted, allowed) = (self.tables.clone(), identity.tables().cloned());
+    fn restrict_to(&mut self, identity: &CallerIdentity) -> bool {
+        let (requested, allowed) = (self.tables.clone(), identity.tables().cloned());
         let has = |names: &[String], table: &str| names.iter().any(|name| name.eq_ignore_ascii_case(table));
-        self.feed.view = View {
-            has_schema: allowed.is_none(),
+        self.feed.view = ChangeView {
+            includes_schema: allowed.is_none(),
             tables: Box::new(move |table| {
-                (wanted.is_empty() || has(&wanted, table)) && allowed.as_ref().is_none_or(|allowed| has(allowed, table))
+                (requested.is_empty() || has(&requested, table))
+                    && allowed.as_ref().is_none_or(|allowed| has(allowed, table))
             }),
             row_ids_only: self.row_ids_only,
         };
@@ -211,129 +224,136 @@ impl Source for ChangeSource {
     }
 }
 
-/// Answers with the messages of `source`, until the client goes or the node stops.
-fn stream(request: &ApiRequest, source: impl Source) -> ApiResponse {
-    let is_events = wants_events(request);
+/// Streams the messages of `source` until the client disconnects or the node stops.
+fn make_streaming_response(request: &ApiRequest, source: impl MessageSource) -> ApiResponse {
+    let is_event_stream = accepts_event_stream(request);
     let open = OpenStream {
         state: Arc::clone(&request.state),
         credentials: request.caller.identity.credentials().cloned(),
         client: request.caller.client,
-        checked: Instant::now(),
-        is_events,
+        checked_at: Instant::now(),
+        is_event_stream,
         has_begun: false,
         source,
     };
     let chunks = stream::unfold(Some(open), |open| async move {
         let mut open = open?;
-        let (chunk, goes_on) = open.next_chunk().await?;
-        let chunk: Result<Bytes, Broken> = Ok(service::held(chunk));
-        Some((chunk, goes_on.then_some(open)))
+        let (chunk, continues) = open.next_chunk().await?;
+        let chunk: Result<Bytes, TruncatedBody> = Ok(service::into_reserved_bytes(chunk));
+        Some((chunk, continues.then_some(open)))
     });
     let mut headers = HeaderMap::new();
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
-    // nginx would collect the messages otherwise.
+    // Prevent nginx from buffering the messages.
     headers.insert("x-accel-buffering", HeaderValue::from_static("no"));
     ApiResponse {
-        content_type: if is_events { EVENTS } else { LINES },
-        payload: Body::Stream(Box::pin(chunks)).into(),
+        content_type: if is_event_stream {
+            SSE_CONTENT_TYPE
+        } else {
+            JSON_LINES_CONTENT_TYPE
+        },
+        payload: ResponseBody::Stream(Box::pin(chunks)).into(),
         ..ApiResponse::empty(StatusCode::OK)
     }
     .with_headers(headers)
 }
 
-/// A stream that a client reads.
+/// The state of one client's stream.
 struct OpenStream<S> {
     state: Arc<ApiState>,
     credentials: Option<Credentials>,
     client: Option<SocketAddr>,
     /// When the permission was last checked.
-    checked: Instant,
-    is_events: bool,
+    checked_at: Instant,
+    is_event_stream: bool,
     has_begun: bool,
     source: S,
 }
 
-impl<S: Source> OpenStream<S> {
-    /// Returns the next bytes, and whether others follow; `None` when the node stops.
+impl<S: MessageSource> OpenStream<S> {
+    /// Returns the next chunk and whether the stream continues after it, or `None` when the node is stopping.
     async fn next_chunk(&mut self) -> Option<(Vec<u8>, bool)> {
         if !std::mem::replace(&mut self.has_begun, true) {
-            // The head of the answer leaves with the first bytes.
-            return Some((self.heartbeat(), true));
+            // Send a heartbeat immediately, because the response headers are only flushed with the first chunk.
+            return Some((self.render_heartbeat(), true));
         }
-        let mut stopping = self.state.stopping();
-        let silent_until = Instant::now() + HEARTBEAT_INTERVAL;
+        let mut stopping = self.state.subscribe_to_stop();
+        let next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
         loop {
-            if self.checked.elapsed() >= PERMISSION_INTERVAL
-                && let Err(error) = self.check().await
+            if self.checked_at.elapsed() >= PERMISSION_CHECK_INTERVAL
+                && let Err(error) = self.check_access().await
             {
-                return Some((self.failure(error), false));
+                return Some((self.render_error(error), false));
             }
-            let check_at = (self.checked + PERMISSION_INTERVAL).min(silent_until);
+            let check_at = (self.checked_at + PERMISSION_CHECK_INTERVAL).min(next_heartbeat);
             tokio::select! {
-                messages = self.source.next() => return Some(match messages.and_then(|messages| self.chunk(&messages)) {
+                messages = self.source.next() => return Some(match messages.and_then(|messages| self.try_render(&messages)) {
                     Ok(chunk) => (chunk, true),
-                    Err(error) => (self.failure(&error), false),
+                    Err(error) => (self.render_error(&error), false),
                 }),
                 () = tokio::time::sleep_until(check_at) => {}
-                // A client connects again, to a node that goes on.
+                // End the stream, so that the client reconnects to another node.
                 _ = stopping.wait_for(|is_stopping| *is_stopping) => return None,
             }
-            if Instant::now() >= silent_until {
-                return Some((self.heartbeat(), true));
+            if Instant::now() >= next_heartbeat {
+                return Some((self.render_heartbeat(), true));
             }
         }
     }
 
-    /// Checks that the stream can go on: the file of users or the cluster's settings may have changed.
-    async fn check(&mut self) -> Result<(), &'static str> {
-        self.checked = Instant::now();
+    /// Checks that change capture is still enabled and that the client still has permission. The cluster settings and
+    /// the users file can change while a stream is open.
+    async fn check_access(&mut self) -> Result<(), &'static str> {
+        self.checked_at = Instant::now();
         if self.state.service.captures_changes() == Ok(false) {
-            return Err("the cluster's setting changes was switched off: row changes are no longer captured");
+            return Err("row changes are no longer captured because the cluster setting \"changes\" was disabled");
         }
         let access = self.state.service.access();
         let admitted = access
-            .admit(self.credentials.clone(), Permission::Query, self.client)
+            .authorize(self.credentials.clone(), Permission::Query, self.client)
             .await;
-        match admitted.is_ok_and(|identity| self.source.restrict(&identity)) {
+        match admitted.is_ok_and(|identity| self.source.restrict_to(&identity)) {
             true => Ok(()),
-            false => Err("this user may no longer read this"),
+            false => Err("this user no longer has permission to read the change feed"),
         }
     }
 
-    /// Renders messages, unless the memory for reads is used up: many clients that do not read would hold a copy each.
-    fn chunk(&self, messages: &[FeedMessage]) -> Result<Vec<u8>, String> {
+    /// Formats messages for sending, or fails if the formatted chunk does not fit in the node's read memory limit.
+    /// Without this check, many stalled clients could each keep a large chunk in memory.
+    fn try_render(&self, messages: &[FeedMessage]) -> Result<Vec<u8>, String> {
         let bytes = messages.iter().map(|message| message.json.len() as u64).sum::<u64>();
-        // Rendering only copies, so it may have a higher threshold than encoding. The factor is an estimate.
-        let chunk = run_long(bytes / 100, || self.render(messages));
-        HeldMemory::default().try_set(chunk.len()).map(|()| chunk)
+        // Rendering only copies bytes, which is an estimated 100 times faster than encoding JSON. Divide the size by
+        // 100, so that `run_cpu_bound` does not treat this cheap work as long-running.
+        let chunk = run_cpu_bound(bytes / 100, || self.render(messages));
+        MemoryReservation::default().try_set(chunk.len()).map(|()| chunk)
     }
 
     fn render(&self, messages: &[FeedMessage]) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(messages.iter().map(|message| message.json.len() + 32).sum());
         for message in messages {
-            if self.is_events {
+            if self.is_event_stream {
                 if let Some(index) = message.resumes_after {
                     bytes.extend_from_slice(format!("id: {index}\n").as_bytes());
                 }
                 bytes.extend_from_slice(b"data: ");
             }
             bytes.extend_from_slice(&message.json);
-            bytes.extend_from_slice(if self.is_events { b"\n\n" } else { b"\n" });
+            bytes.extend_from_slice(if self.is_event_stream { b"\n\n" } else { b"\n" });
         }
         bytes
     }
 
-    /// Returns bytes that carry no message, but the entry after which the client can go on.
-    fn heartbeat(&self) -> Vec<u8> {
-        match (self.source.position(), self.is_events) {
-            (Some(index), true) => format!("retry: {RETRY_MS}\nid: {index}\n\n").into_bytes(),
+    /// Returns a heartbeat, which carries no message but includes the resume position if there is one.
+    fn render_heartbeat(&self) -> Vec<u8> {
+        match (self.source.position(), self.is_event_stream) {
+            (Some(index), true) => format!("retry: {RECONNECT_DELAY_MS}\nid: {index}\n\n").into_bytes(),
             (Some(index), false) => format!("{{\"through\":{index}}}\n").into_bytes(),
-            (None, true) => format!("retry: {RETRY_MS}\n\n").into_bytes(),
+            (None, true) => format!("retry: {RECONNECT_DELAY_MS}\n\n").into_bytes(),
             (None, false) => b"\n".to_vec(),
         }
     }
 
-    fn failure(&self, error: &str) -> Vec<u8> {
+    fn render_error(&self, error: &str) -> Vec<u8> {
         let json = serde_json::json!({ "error": error }).to_string().into_bytes();
         self.render(&[FeedMessage {
             json,

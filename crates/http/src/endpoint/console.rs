@@ -1,6 +1,6 @@
-//! Serves the web console: a few files that are part of this program, each compressed once.
+//! Serves the web console from files that are embedded in the binary. Each file is compressed once, on first request.
 //!
-//! Their source is in `console/src` of this crate, and `console/build.js` makes `console/dist` of it.
+//! The source is in this crate's `console/src` directory, and `console/build.js` builds it into `console/dist`.
 
 use std::io::{self, Write};
 use std::sync::OnceLock;
@@ -15,63 +15,63 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
-use crate::route::Match::{Exactly, Prefix};
-use crate::route::{ANY, Route, plain_route};
+use crate::route::PathMatch::{Exactly, Prefix};
+use crate::route::{ANY_METHOD, ApiRoute, plain_route};
 
 #[cfg(test)]
 mod tests;
 
-/// The endpoints of this file.
+/// The routes handled by this module.
 #[rustfmt::skip]
-pub const ROUTES: &[Route] = &[
-    plain_route("/", Exactly, ANY, Public, |request| Box::pin(root(request))),
-    plain_route("/console", Exactly, ANY, Public, |request| Box::pin(without_slash(request))),
-    plain_route("/console", Prefix, &[Method::GET, Method::HEAD], Ui, |request| Box::pin(console(request))),
+pub const ROUTES: &[ApiRoute] = &[
+    plain_route("/", Exactly, ANY_METHOD, Public, |request| Box::pin(redirect_root_to_console(request))),
+    plain_route("/console", Exactly, ANY_METHOD, Public, |request| Box::pin(redirect_to_trailing_slash(request))),
+    plain_route("/console", Prefix, &[Method::GET, Method::HEAD], Ui, |request| Box::pin(serve_asset(request))),
 ];
 
-/// The path of the console's first page.
-pub(crate) const HOME: &str = "/console/";
+/// The path of the console's home page.
+pub(crate) const HOME_PATH: &str = "/console/";
 
-/// The console's content security policy: the page may run and show what came with it, and send requests to the node
-/// that it came from.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
+/// The console's content security policy. The page may load only its own resources, and may send requests only to the
+/// node that served it.
+const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
                       frame-ancestors 'none'; base-uri 'none'; form-action 'self'";
 
-/// Headers of every file. Browsers ask again each time, and get 304 while their copy is up to date.
-const HEADERS: [(HeaderName, &str); 5] = [
-    (header::CONTENT_SECURITY_POLICY, POLICY),
+/// Headers sent with every file. Browsers revalidate on each use, and receive 304 if their copy is current.
+const ASSET_HEADERS: [(HeaderName, &str); 5] = [
+    (header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY),
     (header::CACHE_CONTROL, "no-cache"),
     (header::VARY, "Accept-Encoding"),
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (header::REFERRER_POLICY, "no-referrer"),
 ];
 
-/// A file of the console.
-struct File {
+/// An embedded console file.
+struct Asset {
     path: &'static str,
     content_type: &'static str,
     content: &'static [u8],
-    packed: OnceLock<Packed>,
+    compressed: OnceLock<CompressedAsset>,
 }
 
-/// Data that is computed from a file when it is first requested.
-struct Packed {
+/// A file's compressed content and ETag, computed on first request.
+struct CompressedAsset {
     gzip: Bytes,
     etag: HeaderValue,
 }
 
 macro_rules! file {
     ($path:literal, $content_type:literal) => {
-        File {
+        Asset {
             path: concat!("/console/", $path),
             content_type: $content_type,
             content: include_bytes!(concat!("../../console/dist/", $path)),
-            packed: OnceLock::new(),
+            compressed: OnceLock::new(),
         }
     };
 }
 
-static FILES: [File; 6] = [
+static ASSETS: [Asset; 6] = [
     file!("index.html", "text/html; charset=utf-8"),
     file!("static/css/console.css", "text/css; charset=utf-8"),
     file!("static/js/theme.js", "text/javascript; charset=utf-8"),
@@ -80,65 +80,62 @@ static FILES: [File; 6] = [
     file!("static/favicon.ico", "image/svg+xml"),
 ];
 
-impl File {
+impl Asset {
     fn find(path: &str) -> Option<&'static Self> {
-        let path = if path == HOME { "/console/index.html" } else { path };
-        FILES.iter().find(|file| file.path == path)
+        let path = if path == HOME_PATH { "/console/index.html" } else { path };
+        ASSETS.iter().find(|file| file.path == path)
     }
 
-    fn packed(&self) -> io::Result<&Packed> {
-        if let Some(packed) = self.packed.get() {
-            return Ok(packed);
+    fn compress_once(&self) -> io::Result<&CompressedAsset> {
+        if let Some(compressed) = self.compressed.get() {
+            return Ok(compressed);
         }
         let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
         encoder.write_all(self.content)?;
         let etag = format!("W/\"{:016x}\"", xxh3_64(self.content));
-        let packed = Packed {
+        let compressed = CompressedAsset {
             gzip: encoder.finish()?.into(),
             etag: HeaderValue::try_from(etag).map_err(io::Error::other)?,
         };
-        Ok(self.packed.get_or_init(|| packed))
+        Ok(self.compressed.get_or_init(|| compressed))
     }
 }
 
-async fn root(_: &mut ApiRequest) -> ApiResponse {
-    ApiResponse::redirect(StatusCode::FOUND, HOME)
+async fn redirect_root_to_console(_: &mut ApiRequest) -> ApiResponse {
+    ApiResponse::redirect(StatusCode::FOUND, HOME_PATH)
 }
 
-async fn without_slash(request: &mut ApiRequest) -> ApiResponse {
-    request.count(|requests| &requests.ui);
-    ApiResponse::redirect(StatusCode::MOVED_PERMANENTLY, HOME)
+async fn redirect_to_trailing_slash(request: &mut ApiRequest) -> ApiResponse {
+    request.increment_counter(|requests| &requests.ui);
+    ApiResponse::redirect(StatusCode::MOVED_PERMANENTLY, HOME_PATH)
 }
 
-async fn console(request: &mut ApiRequest) -> ApiResponse {
-    request.count(|requests| &requests.ui);
-    let Some(file) = File::find(request.uri.path()) else {
-        return ApiResponse::failure(
-            StatusCode::NOT_FOUND,
-            "the console has no such file: it begins at /console/",
-        );
+async fn serve_asset(request: &mut ApiRequest) -> ApiResponse {
+    request.increment_counter(|requests| &requests.ui);
+    let Some(file) = Asset::find(request.uri.path()) else {
+        return ApiResponse::failure(StatusCode::NOT_FOUND, "console file not found; open /console/ instead");
     };
-    // Compressing takes some milliseconds, the first time.
-    let packed = match tokio::task::spawn_blocking(|| file.packed()).await {
-        Ok(Ok(packed)) => packed,
+    // The first request compresses the file, which takes a few milliseconds.
+    let compressed = match tokio::task::spawn_blocking(|| file.compress_once()).await {
+        Ok(Ok(compressed)) => compressed,
         Ok(Err(error)) => return ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error),
         Err(error) => return ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error),
     };
-    let mut headers: HeaderMap = HEADERS
+    let mut headers: HeaderMap = ASSET_HEADERS
         .into_iter()
         .map(|(name, value)| (name, HeaderValue::from_static(value)))
         .collect();
-    headers.insert(header::ETAG, packed.etag.clone());
-    let response = if lists(request, header::IF_NONE_MATCH, |known| {
-        known.as_bytes() == packed.etag.as_bytes()
+    headers.insert(header::ETAG, compressed.etag.clone());
+    let response = if header_contains(request, header::IF_NONE_MATCH, |known| {
+        known.as_bytes() == compressed.etag.as_bytes()
     }) {
         ApiResponse::empty(StatusCode::NOT_MODIFIED)
     } else {
         let mut response = ApiResponse::empty(StatusCode::OK);
         response.content_type = file.content_type;
-        response.payload = if lists(request, header::ACCEPT_ENCODING, is_gzip) {
+        response.payload = if header_contains(request, header::ACCEPT_ENCODING, accepts_gzip) {
             headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-            packed.gzip.clone().into()
+            compressed.gzip.clone().into()
         } else {
             Bytes::from_static(file.content).into()
         };
@@ -147,14 +144,14 @@ async fn console(request: &mut ApiRequest) -> ApiResponse {
     response.with_headers(headers)
 }
 
-/// Checks whether a header, a list with commas, has an item for which `is_it` holds.
-fn lists(request: &ApiRequest, name: HeaderName, is_it: impl Fn(&str) -> bool) -> bool {
+/// Checks whether any item of a comma-separated header satisfies `predicate`.
+fn header_contains(request: &ApiRequest, name: HeaderName, predicate: impl Fn(&str) -> bool) -> bool {
     let list = request.header(name).unwrap_or_default();
-    list.split(',').any(|listed| is_it(listed.trim()))
+    list.split(',').any(|listed| predicate(listed.trim()))
 }
 
-fn is_gzip(coding: &str) -> bool {
+fn accepts_gzip(coding: &str) -> bool {
     let (name, quality) = coding.split_once(';').unwrap_or((coding, ""));
-    let refused = quality.trim().strip_prefix("q=").and_then(|q| q.parse().ok()) == Some(0.0);
-    name.trim().eq_ignore_ascii_case("gzip") && !refused
+    let is_disabled = quality.trim().strip_prefix("q=").and_then(|q| q.parse().ok()) == Some(0.0);
+    name.trim().eq_ignore_ascii_case("gzip") && !is_disabled
 }

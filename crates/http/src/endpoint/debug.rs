@@ -1,8 +1,8 @@
-//! Shows all counters in the form of Go's expvar (`/debug/vars`), the samples for charts of the last 15 minutes
-//! (`/quorlite/history`), and the program's licences and API document.
+//! Diagnostic endpoints: counters in Go's expvar format (`/debug/vars`), the last 15 minutes of samples for charts
+//! (`/quorlite/history`), the licenses and the OpenAPI document.
 //!
-//! `/debug/vars` has every map that tools of rqlite look for, with all of its keys. Counters that have no counterpart here
-//! stay at zero.
+//! `/debug/vars` includes every map and key that rqlite tools expect. Counters that have no equivalent in Quorlite are
+//! always zero.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -13,34 +13,34 @@ use std::time::Duration;
 use hyper::StatusCode;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
-use service::node::{BOUNDS_US, Role};
+use service::node::{BUCKET_BOUNDS_US, Role};
 use service::{Error, Permission, Service};
 use tokio::time::MissedTickBehavior;
 
 use crate::ApiState;
 use crate::endpoint::{GET, metrics};
-use crate::json::writer::{Pretty, Writer};
+use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
-use crate::route::Match::{Exactly, Prefix};
-use crate::route::{ANY, Route, json_route, plain_route};
+use crate::route::PathMatch::{Exactly, Prefix};
+use crate::route::{ANY_METHOD, ApiRoute, json_route, plain_route};
 
 #[cfg(test)]
 mod tests;
 
-/// The endpoints of this file.
+/// The routes handled by this module.
 #[rustfmt::skip]
-pub const ROUTES: &[Route] = &[
-    json_route("/debug/vars", Exactly, ANY, Permission::Status, |request| Box::pin(vars(request))),
-    plain_route("/debug/pprof", Prefix, ANY, Permission::Status, |request| Box::pin(pprof(request))),
-    json_route("/quorlite/history", Exactly, GET, Permission::Status, |request| Box::pin(history(request))),
-    plain_route("/licenses", Exactly, GET, Permission::Status, |request| Box::pin(licenses(request))),
-    plain_route("/openapi.yaml", Exactly, GET, Permission::Status, |request| Box::pin(openapi(request))),
+pub const ROUTES: &[ApiRoute] = &[
+    json_route("/debug/vars", Exactly, ANY_METHOD, Permission::Status, |request| Box::pin(handle_vars(request))),
+    plain_route("/debug/pprof", Prefix, ANY_METHOD, Permission::Status, |request| Box::pin(handle_pprof(request))),
+    json_route("/quorlite/history", Exactly, GET, Permission::Status, |request| Box::pin(handle_history(request))),
+    plain_route("/licenses", Exactly, GET, Permission::Status, |request| Box::pin(handle_licenses(request))),
+    plain_route("/openapi.yaml", Exactly, GET, Permission::Status, |request| Box::pin(handle_openapi(request))),
 ];
 
-/// Keys of the `db` map that count nothing here: SQLite's own counters are in `/metrics`.
+/// Keys of the `db` map in `/debug/vars` that are always zero. SQLite's own counters are in `/metrics`.
 #[rustfmt::skip]
-const DB: [&str; 27] = [
+const DB_COUNTER_KEYS: [&str; 27] = [
     "open_duration_ms", "checkpoint_errors", "checkpointed_moves", "checkpoint_duration_ms",
     "create_compacted_wal_duration_ms", "precompact_wal_size", "compacted_wal_size", "checkpoint_total",
     "checkpoint_busy_errors", "checkpoint_invariant_errors", "checkpoint_partial", "checkpoint_wal_truncated",
@@ -50,9 +50,10 @@ const DB: [&str; 27] = [
     "query_errors",
 ];
 
-/// Keys of the `store` map that count nothing here, or nothing before the store is open.
+/// Keys of the `store` map that default to zero. Once the store is open, [`collect_vars`] fills in the counters that
+/// have an equivalent in Quorlite.
 #[rustfmt::skip]
-const STORE: [&str; 38] = [
+const STORE_COUNTER_KEYS: [&str; 38] = [
     "num_snapshots_failed", "num_user_snapshots_failed", "num_wal_snapshots", "num_wal_snapshots_failed",
     "num_snapshots_full", "num_snapshots_incremental", "num_auto_vacuums", "num_auto_vacuums_failed",
     "auto_vacuum_duration", "num_auto_optimizes", "num_auto_optimizes_failed", "auto_optimize_duration",
@@ -65,32 +66,35 @@ const STORE: [&str; 38] = [
     "num_removed_before_joins", "num_user_snapshots",
 ];
 
+/// Keys of the `proto` map in `/debug/vars`, which are always zero.
 #[rustfmt::skip]
-const PROTO: [&str; 7] = [
+const PROTO_KEYS: [&str; 7] = [
     "num_requests", "num_compressed_requests", "num_uncompressed_requests", "num_compressed_bytes",
     "num_precompressed_bytes", "num_uncompressed_bytes", "num_compression_misses",
 ];
 
+/// Keys of the `snapshot` map in `/debug/vars`, which are always zero.
 #[rustfmt::skip]
-const SNAPSHOT: [&str; 15] = [
+const SNAPSHOT_KEYS: [&str; 15] = [
     "persist_size", "persist_duration_ms", "sink_full_total", "sink_incremental_total", "sink_errors",
     "auto_reap_duration_ms", "reap_execute_duration_ms", "reap_total", "reap_errors", "reap_snapshots", "reap_wals",
     "reap_plan_recovered", "read_timeout_total", "upgrade_ok", "upgrade_fail",
 ];
 
-const PROCESSOR: [&str; 2] = ["num_rewritten_stmts", "num_parser_panics"];
+/// Keys of the `sql.processor` map in `/debug/vars`. They are always zero, because Quorlite does not rewrite SQL.
+const SQL_REWRITER_KEYS: [&str; 2] = ["num_rewritten_stmts", "num_parser_panics"];
 
-async fn vars(request: &mut ApiRequest) -> ApiResponse {
-    let mut vars = gather(&request.state);
+async fn handle_vars(request: &mut ApiRequest) -> ApiResponse {
+    let mut vars = collect_vars(&request.state);
     if let Some(key) = request.params.text("key") {
         vars.retain(|name, _| *name == key);
     }
     let mut text = String::from("{\n");
-    for (place, (name, value)) in vars.iter().enumerate() {
-        if place > 0 {
+    for (position, (name, value)) in vars.iter().enumerate() {
+        if position > 0 {
             text.push_str(",\n");
         }
-        let mut json = Writer::new(Pretty::from(false));
+        let mut json = JsonWriter::new(Pretty::from(false));
         json.tree(value);
         text.push_str(&format!("\"{name}\": {}", String::from_utf8_lossy(&json.out)));
     }
@@ -98,37 +102,44 @@ async fn vars(request: &mut ApiRequest) -> ApiResponse {
     ApiResponse::json(text.into_bytes())
 }
 
-/// Answers that there is no `/debug/pprof`.
-async fn pprof(_: &mut ApiRequest) -> ApiResponse {
+/// Explains that Go's `/debug/pprof` is not available.
+async fn handle_pprof(_: &mut ApiRequest) -> ApiResponse {
     ApiResponse::failure(
         StatusCode::NOT_FOUND,
-        "no Go runtime, so no Go profiles: use perf on this process, and /metrics for its counters",
+        "Go profiles are not available because Quorlite has no Go runtime; use perf to profile this process, and \
+         /metrics for its counters",
     )
 }
 
-/// Builds the maps, by name.
-fn gather(state: &ApiState) -> Map<String, Value> {
+/// Builds the expvar maps, keyed by name.
+fn collect_vars(state: &ApiState) -> Map<String, Value> {
     let service = &state.service;
     let counters = service.counters();
     let mut vars = Map::new();
-    vars.insert("cmdline".to_owned(), json!(state.options.command));
-    vars.insert("memstats".to_owned(), memory());
+    vars.insert("cmdline".to_owned(), json!(state.options.command_line));
+    vars.insert("memstats".to_owned(), collect_memstats());
     let mut set = |name: &str, map: Map<String, Value>| vars.insert(name.to_owned(), Value::Object(map));
-    set("http", map(counters.requests.all()));
-    set("queue", map(counters.queue.all()));
-    set("db", map(zeros(&DB).chain(counters.db.all())));
-    set("proto", map(zeros(&PROTO)));
-    set("snapshot", map(zeros(&SNAPSHOT)));
-    set("uploader", map(counters.uploader.all()));
-    set("downloader", map(counters.downloader.all()));
-    set("sql.processor", map(zeros(&PROCESSOR)));
-    set("cdc.service", map(cdc(service)));
+    set("http", to_expvar_map(counters.requests.all()));
+    set("queue", to_expvar_map(counters.queue.all()));
+    set(
+        "db",
+        to_expvar_map(zero_counters(&DB_COUNTER_KEYS).chain(counters.db.all())),
+    );
+    set("proto", to_expvar_map(zero_counters(&PROTO_KEYS)));
+    set("snapshot", to_expvar_map(zero_counters(&SNAPSHOT_KEYS)));
+    set("uploader", to_expvar_map(counters.uploader.all()));
+    set("downloader", to_expvar_map(counters.downloader.all()));
+    set("sql.processor", to_expvar_map(zero_counters(&SQL_REWRITER_KEYS)));
+    set("cdc.service", to_expvar_map(cdc_counters(service)));
     for name in ["db.wal", "snapshot.plan"] {
         set(name, Map::new());
     }
     let (Ok(peers), Ok(status), Ok(metrics)) = (service.peer_counters(), service.status(), service.store_metrics())
     else {
-        set("store", map(zeros(&STORE).chain(counters.copies.all())));
+        set(
+            "store",
+            to_expvar_map(zero_counters(&STORE_COUNTER_KEYS).chain(counters.copies.all())),
+        );
         return vars;
     };
     let http = counters.requests.all();
@@ -138,10 +149,13 @@ fn gather(state: &ApiState) -> Map<String, Value> {
             .map_or(0, |(_, value)| *value)
     };
     let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-    let here = [
+    let local = [
         ("num_snapshots", status.snapshots),
         ("num_restores", status.restores),
-        ("num_restores_start_skipped", read(&metrics.databases_kept)),
+        (
+            "num_restores_start_skipped",
+            read(&metrics.started_with_existing_database),
+        ),
         ("num_recoveries", read(&metrics.recoveries)),
         ("num_user_snapshots", count("user_snapshots")),
         ("num_backups", count("backups")),
@@ -153,19 +167,21 @@ fn gather(state: &ApiState) -> Map<String, Value> {
     ];
     set(
         "store",
-        map(zeros(&STORE)
-            .chain(counters.copies.all())
-            .chain(here)
-            .chain(peers.store)),
+        to_expvar_map(
+            zero_counters(&STORE_COUNTER_KEYS)
+                .chain(counters.copies.all())
+                .chain(local)
+                .chain(peers.store),
+        ),
     );
-    set("cluster", map(peers.cluster));
-    set("mux", map(peers.mux));
-    set("proxy", map(counters.proxy.all()));
+    set("cluster", to_expvar_map(peers.cluster));
+    set("mux", to_expvar_map(peers.mux));
+    set("proxy", to_expvar_map(counters.proxy.all()));
     vars
 }
 
-/// Returns the counters of change data capture; none without `-cdc-config`.
-fn cdc(service: &Service) -> Vec<(&'static str, u64)> {
+/// Returns the change data capture counters, or an empty list if `-cdc-config` is not set.
+fn cdc_counters(service: &Service) -> Vec<(&'static str, u64)> {
     let cdc = service.cdc();
     if cdc.sink().is_none() {
         return Vec::new();
@@ -184,21 +200,21 @@ fn cdc(service: &Service) -> Vec<(&'static str, u64)> {
     ]
 }
 
-fn zeros<'a>(names: &'a [&'static str]) -> impl Iterator<Item = (&'static str, u64)> + 'a {
+fn zero_counters<'a>(names: &'a [&'static str]) -> impl Iterator<Item = (&'static str, u64)> + 'a {
     names.iter().map(|name| (*name, 0))
 }
 
-/// Builds one map. The last counter of a name counts.
-fn map(counters: impl IntoIterator<Item = (&'static str, u64)>) -> Map<String, Value> {
+/// Builds one expvar map. For duplicate names, the last counter wins.
+fn to_expvar_map(counters: impl IntoIterator<Item = (&'static str, u64)>) -> Map<String, Value> {
     counters
         .into_iter()
         .map(|(name, value)| (name.to_owned(), json!(value)))
         .collect()
 }
 
-/// Returns the figures of Go's runtime that have a meaning here, in bytes.
-fn memory() -> Value {
-    let memory = metrics::memory();
+/// Returns the fields of Go's `memstats` that have an equivalent in Quorlite, in bytes.
+fn collect_memstats() -> Value {
+    let memory = metrics::read_memory_usage();
     json!({
         "Alloc": memory.resident,
         "HeapAlloc": memory.resident,
@@ -209,16 +225,14 @@ fn memory() -> Value {
     })
 }
 
-/// Interval between two samples.
-const STEP: Duration = Duration::from_secs(3);
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(3);
 
-/// Number of samples: 15 minutes. Each takes some 300 bytes, so that all take less than 100 kB; the oldest is removed
-/// first.
+/// Number of samples to retain, which covers 15 minutes. At about 300 bytes each, they use less than 100 kB.
 const SAMPLES_MAX: usize = 300;
 
-/// The counters and measurements of a node at one moment, under the names of `/metrics` without the prefix `quorlite_`.
+/// A node's metrics at one point in time. The field names match `/metrics`, without the `quorlite_` prefix.
 #[derive(Clone, Debug, Serialize)]
-struct Sample {
+struct MetricsSample {
     raft_is_leader: bool,
     raft_committed_index: u64,
     raft_applied_index: u64,
@@ -227,20 +241,23 @@ struct Sample {
     log_bytes: u64,
     database_bytes: u64,
     resident_memory_bytes: u64,
-    /// Number of writes by duration; the last bucket is for those above all bounds.
+    /// Histogram of write durations, with the bounds in [`BUCKET_BOUNDS_US`]. The last bucket counts the writes above
+    /// the highest bound.
     execute_duration_buckets: Vec<u64>,
-    /// Lag of each follower.
+    /// The node ID of each follower, and the number of log entries by which that follower lags behind the leader.
     follower_lag_entries: Vec<(String, u64)>,
 }
 
-/// The latest samples, the oldest first.
+/// The most recent metric samples, oldest first.
 #[derive(Debug, Default)]
-pub struct History(Mutex<VecDeque<Sample>>);
+pub struct MetricsHistory(Mutex<VecDeque<MetricsSample>>);
 
-impl History {
-    /// Adds a sample. Reads sizes from the disk. Adds none while the store is not open.
-    pub fn sample(state: &ApiState) {
-        let Ok(sample) = Sample::take(state) else { return };
+impl MetricsHistory {
+    /// Records a sample, unless the store is not open. This function may block, because it reads file sizes from disk.
+    pub fn record_sample(state: &ApiState) {
+        let Ok(sample) = MetricsSample::collect(state) else {
+            return;
+        };
         let mut samples = state.history.0.lock().unwrap_or_else(PoisonError::into_inner);
         if samples.len() == SAMPLES_MAX {
             samples.pop_front();
@@ -248,20 +265,22 @@ impl History {
         samples.push_back(sample);
     }
 
-    /// Adds samples for as long as it is polled.
-    pub async fn keep(state: Arc<ApiState>) -> Infallible {
-        let mut ticks = tokio::time::interval(STEP);
+    /// Records samples periodically until the future is dropped.
+    pub async fn sample_periodically(state: Arc<ApiState>) -> Infallible {
+        let mut ticks = tokio::time::interval(SAMPLE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {
             ticks.tick().await;
             let state = Arc::clone(&state);
-            tokio::task::spawn_blocking(move || Self::sample(&state)).await.ok();
+            tokio::task::spawn_blocking(move || Self::record_sample(&state))
+                .await
+                .ok();
         }
     }
 }
 
-impl Sample {
-    fn take(state: &ApiState) -> Result<Self, Error> {
+impl MetricsSample {
+    fn collect(state: &ApiState) -> Result<Self, Error> {
         let service = &state.service;
         let (status, metrics) = (service.status()?, service.store_metrics()?);
         let bytes = |suffix: &str| {
@@ -279,8 +298,8 @@ impl Sample {
             reads_total: metrics.reads.iter().map(|reads| reads.load(Ordering::Relaxed)).sum(),
             log_bytes: status.log_bytes,
             database_bytes: bytes("") + bytes("-wal"),
-            resident_memory_bytes: metrics::memory().resident,
-            execute_duration_buckets: execute.read().counts.to_vec(),
+            resident_memory_bytes: metrics::read_memory_usage().resident,
+            execute_duration_buckets: execute.snapshot().counts.to_vec(),
             follower_lag_entries: status
                 .matched
                 .iter()
@@ -290,33 +309,38 @@ impl Sample {
     }
 }
 
-/// Answers the samples of the last 15 minutes.
-async fn history(request: &mut ApiRequest) -> ApiResponse {
+/// Returns the samples from the last 15 minutes.
+async fn handle_history(request: &mut ApiRequest) -> ApiResponse {
     let samples = request.state.history.0.lock().unwrap_or_else(PoisonError::into_inner);
-    let tree = json!({"step_s": STEP.as_secs(), "bounds_us": BOUNDS_US, "samples": *samples});
+    let tree = json!({"step_s": SAMPLE_INTERVAL.as_secs(), "bounds_us": BUCKET_BOUNDS_US, "samples": *samples});
     drop(samples);
-    ApiResponse::tree(&tree, request.params.flag("pretty"))
+    ApiResponse::json_value(&tree, request.params.has_flag("pretty"))
 }
 
-const MIT: &str = include_str!("../../../../LICENSE-MIT");
-const APACHE: &str = include_str!("../../../../LICENSE-APACHE");
-const LICENSES_HEAD: &str =
-    "Quorlite is licensed under either of the MIT License or the Apache License 2.0, at your choice.
-SQLite, which it contains, is in the public domain. The crates that it is built from are named in its Cargo.lock; each
-is under one of the licences that deny.toml lists.\n\n";
+const MIT_LICENSE: &str = include_str!("../../../../LICENSE-MIT");
+const APACHE_LICENSE: &str = include_str!("../../../../LICENSE-APACHE");
+const LICENSES_PREAMBLE: &str =
+    "Quorlite is licensed under either the MIT License or the Apache License 2.0, at your option.
+It includes SQLite, which is in the public domain. Its dependencies are listed in Cargo.lock, and each
+uses one of the licenses listed in deny.toml.
 
-/// The API in the form of OpenAPI.
-const OPENAPI: &str = include_str!("../openapi.yaml");
+";
+
+/// The OpenAPI description of this API.
+const OPENAPI_DOCUMENT: &str = include_str!("../openapi.yaml");
 
 /// The content type of YAML (RFC 9512).
-const YAML: &str = "application/yaml";
+const YAML_CONTENT_TYPE: &str = "application/yaml";
 
-async fn licenses(_: &mut ApiRequest) -> ApiResponse {
-    ApiResponse::text(StatusCode::OK, format!("{LICENSES_HEAD}{MIT}\n\n{APACHE}"))
+async fn handle_licenses(_: &mut ApiRequest) -> ApiResponse {
+    ApiResponse::text(
+        StatusCode::OK,
+        format!("{LICENSES_PREAMBLE}{MIT_LICENSE}\n\n{APACHE_LICENSE}"),
+    )
 }
 
-async fn openapi(_: &mut ApiRequest) -> ApiResponse {
-    let mut response = ApiResponse::text(StatusCode::OK, OPENAPI);
-    response.content_type = YAML;
+async fn handle_openapi(_: &mut ApiRequest) -> ApiResponse {
+    let mut response = ApiResponse::text(StatusCode::OK, OPENAPI_DOCUMENT);
+    response.content_type = YAML_CONTENT_TYPE;
     response
 }

@@ -1,5 +1,5 @@
-//! Shows the counters and measurements of this node in Prometheus' text form (`GET /metrics`). Every name is in
-//! docs/operations/monitoring.md.
+//! Exposes this node's metrics in the Prometheus text format (`GET /metrics`). Every metric is listed in
+//! docs/reference/metrics.md, and docs/operations/monitoring.md explains how to use them.
 
 use std::fmt::{self, Display, Write};
 use std::path::Path;
@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
 use hyper::StatusCode;
-use service::counters::{Archive, OPERATIONS, Upload};
+use service::counters::{CompletedBackup, LogArchiveStatus, OPERATION_NAMES};
 use service::node::{
-    BOUNDS_US, Config, DatabaseHealth, Histogram, LEVELS, Metrics, Role, StateHash, Status, level_name, panics,
-    sqlite_version,
+    BUCKET_BOUNDS_US, Config, DatabaseHealth, LatencyHistogram, NodeStatus, READ_LEVELS, Role, StateHash, StoreMetrics,
+    level_name, panic_counts, sqlite_version,
 };
 use service::{Error, Permission, Service, VERSION};
 
@@ -19,294 +19,323 @@ use crate::ApiState;
 use crate::endpoint::GET;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
-use crate::route::Match::Exactly;
-use crate::route::{Route, plain_route};
+use crate::route::PathMatch::Exactly;
+use crate::route::{ApiRoute, plain_route};
 
 #[cfg(test)]
 mod tests;
 
-/// The endpoints of this file.
+/// The routes handled by this module.
 #[rustfmt::skip]
-pub const ROUTES: &[Route] = &[
-    plain_route("/metrics", Exactly, GET, Permission::Status, |request| Box::pin(metrics(request))),
+pub const ROUTES: &[ApiRoute] = &[
+    plain_route("/metrics", Exactly, GET, Permission::Status, |request| Box::pin(handle_metrics(request))),
 ];
 
-async fn metrics(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_metrics(request: &mut ApiRequest) -> ApiResponse {
     let state = Arc::clone(&request.state);
-    // Sizes of files are read from the disk.
-    match tokio::task::spawn_blocking(move || page(&state)).await {
+    // Reading file sizes can block on disk I/O.
+    match tokio::task::spawn_blocking(move || render_metrics(&state)).await {
         Ok(text) => ApiResponse {
-            content_type: CONTENT_TYPE,
+            content_type: PROMETHEUS_CONTENT_TYPE,
             ..ApiResponse::text(StatusCode::OK, text)
         },
         Err(error) => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error),
     }
 }
 
-fn page(state: &ApiState) -> String {
-    let mut page = Page::default();
-    page.family("quorlite_info", Kind::Gauge, "Always 1; the release and SQLite's.");
-    page.sample(
+fn render_metrics(state: &ApiState) -> String {
+    let mut page = MetricsPage::default();
+    page.begin_family(
+        "quorlite_info",
+        MetricType::Gauge,
+        "Always 1; the labels contain the Quorlite and SQLite versions.",
+    );
+    page.write_sample(
         "quorlite_info",
         &[("version", VERSION), ("sqlite", sqlite_version())],
         1,
     );
-    of_process(&mut page);
-    of_disk(&mut page, &state.options.store);
-    of_requests(&mut page, state);
-    page.one(
-        "quorlite_users_file_refused",
-        Kind::Gauge,
-        "1 while the file of -auth has an error, so that the users of an older one are in force.",
-        u8::from(state.service.access().refused_file().is_some()),
+    write_process_metrics(&mut page);
+    write_disk_metrics(&mut page, &state.options.store);
+    write_request_metrics(&mut page, state);
+    page.write_unlabeled(
+        "quorlite_users_file_invalid",
+        MetricType::Gauge,
+        "1 if the -auth file is invalid and the previously loaded users are still active.",
+        u8::from(state.service.access().reload_error().is_some()),
     );
-    of_backups(&mut page, &state.service);
-    // Without a store the rest is left out.
-    of_store(&mut page, &state.service).ok();
+    write_backup_metrics(&mut page, &state.service);
+    // The remaining metrics are omitted until the store is open.
+    write_open_store_metrics(&mut page, &state.service).ok();
     page.into_text()
 }
 
-fn of_store(page: &mut Page, service: &Service) -> Result<(), Error> {
+fn write_open_store_metrics(page: &mut MetricsPage, service: &Service) -> Result<(), Error> {
     let status = service.status()?;
-    of_raft(page, &status);
-    of_stages(page, service, &*service.store_metrics()?);
-    of_database(page, service.readers_open()?, &status);
-    of_peers(page, service)
+    write_raft_metrics(page, &status);
+    write_store_metrics(page, service, &*service.store_metrics()?);
+    write_database_metrics(page, service.read_connection_counts()?, &status);
+    write_peer_metrics(page, service)
 }
 
-fn of_process(page: &mut Page) {
-    let memory = memory();
-    page.one(
+fn write_process_metrics(page: &mut MetricsPage) {
+    let memory = read_memory_usage();
+    page.write_unlabeled(
         "process_resident_memory_bytes",
-        Kind::Gauge,
-        "Memory in RAM.",
+        MetricType::Gauge,
+        "Resident memory size in bytes.",
         memory.resident,
     );
-    page.one(
+    page.write_unlabeled(
         "process_virtual_memory_bytes",
-        Kind::Gauge,
-        "Address space.",
+        MetricType::Gauge,
+        "Virtual memory size in bytes.",
         memory.virtual_size,
     );
-    page.one("process_open_fds", Kind::Gauge, "Open file descriptors.", open_files());
-    let panics = panics();
-    page.one(
+    page.write_unlabeled(
+        "process_open_fds",
+        MetricType::Gauge,
+        "Number of open file descriptors.",
+        count_open_files(),
+    );
+    let panics = panic_counts();
+    page.write_unlabeled(
         "quorlite_panics_total",
-        Kind::Counter,
-        "Panics of requests and tasks: faults of this program.",
+        MetricType::Counter,
+        "Total number of panics in requests and background tasks; each indicates a bug.",
         panics.count,
     );
     let name = "quorlite_task_panics_total";
-    page.family(name, Kind::Counter, "Those of tasks that run as long as the server.");
+    page.begin_family(
+        name,
+        MetricType::Counter,
+        "Total number of panics in long-running background tasks.",
+    );
     for (task, count) in panics.tasks {
-        page.sample(name, &[("task", task)], count);
+        page.write_sample(name, &[("task", task)], count);
     }
 }
 
-/// Writes the free space on the data directory's disk; left out where it is unknown.
-fn of_disk(page: &mut Page, store: &Config) {
-    let Some(free) = free_bytes(&store.dir) else {
+/// Writes the disk space metrics for the data directory, unless the free space is unknown.
+fn write_disk_metrics(page: &mut MetricsPage, store: &Config) {
+    let Some(free) = free_disk_bytes(&store.dir) else {
         return;
     };
-    page.one(
+    page.write_unlabeled(
         "quorlite_disk_free_bytes",
-        Kind::Gauge,
-        "Room on the disk of the data directory.",
+        MetricType::Gauge,
+        "Free disk space for the data directory in bytes.",
         free,
     );
-    page.one(
+    page.write_unlabeled(
         "quorlite_disk_watermark_bytes",
-        Kind::Gauge,
-        "With less room than this, writes are refused.",
+        MetricType::Gauge,
+        "Minimum free disk space in bytes required to accept writes.",
         store.disk_watermark,
     );
 }
 
-fn of_requests(page: &mut Page, state: &ApiState) {
+fn write_request_metrics(page: &mut MetricsPage, state: &ApiState) {
     let service = &state.service;
     let (counters, queue) = (service.counters(), service.queue());
     let name = "quorlite_http_events_total";
-    page.family(name, Kind::Counter, "The http map of /debug/vars, by its keys.");
+    page.begin_family(name, MetricType::Counter, "Counters from the http map of /debug/vars.");
     for (event, count) in counters.requests.all() {
-        page.sample(name, &[("event", event)], count);
+        page.write_sample(name, &[("event", event)], count);
     }
     let name = "quorlite_request_duration_seconds";
-    page.family(
+    page.begin_family(
         name,
-        Kind::Histogram,
-        "Requests that ran here, until their answer began.",
+        MetricType::Histogram,
+        "Time in seconds until the response starts, for requests executed on this node.",
     );
-    for (operation, durations) in OPERATIONS.iter().zip(&service.metrics().durations) {
-        histogram(page, name, &[("operation", operation)], durations);
+    for (operation, durations) in OPERATION_NAMES.iter().zip(&service.metrics().durations) {
+        write_histogram(page, name, &[("operation", operation)], durations);
     }
-    page.one(
+    page.write_unlabeled(
         "quorlite_reads_running",
-        Kind::Gauge,
-        "Reads that run or wait.",
+        MetricType::Gauge,
+        "Number of running or waiting reads.",
         service.reads().queries.count(),
     );
-    page.one(
+    page.write_unlabeled(
         "quorlite_reads_spilled_total",
-        Kind::Counter,
-        "Reads whose clients were slow and got the rest from a file.",
+        MetricType::Counter,
+        "Total number of reads whose results were spilled to disk for a slow client.",
         service.reads().spilled.load(Ordering::Relaxed),
     );
+    write_transaction_metrics(page, service);
+    page.write_unlabeled(
+        "quorlite_body_bytes",
+        MetricType::Gauge,
+        "Memory used by request bodies in bytes.",
+        state.reserved_body_bytes(),
+    );
+    page.write_unlabeled(
+        "quorlite_queue_requests",
+        MetricType::Gauge,
+        "Number of writes waiting in the write queue.",
+        queue.pending_count(),
+    );
+    page.write_unlabeled(
+        "quorlite_queue_bytes",
+        MetricType::Gauge,
+        "Memory used by the write queue in bytes.",
+        queue.reserved_bytes(),
+    );
+    let name = "quorlite_queue_events_total";
+    page.begin_family(name, MetricType::Counter, "Counters from the queue map of /debug/vars.");
+    for (event, count) in counters.queue.all() {
+        page.write_sample(name, &[("event", event)], count);
+    }
+}
+
+fn write_transaction_metrics(page: &mut MetricsPage, service: &Service) {
     let transactions = service.sessions().counts();
-    page.one(
+    page.write_unlabeled(
         "quorlite_transactions_open",
-        Kind::Gauge,
-        "Transactions over several requests that this node holds.",
+        MetricType::Gauge,
+        "Number of open interactive transactions on this node.",
         transactions.open,
     );
     let name = "quorlite_transactions_total";
-    page.family(name, Kind::Counter, "Those that have ended, by how they did.");
-    for (end, count) in [
+    page.begin_family(
+        name,
+        MetricType::Counter,
+        "Total number of finished interactive transactions, by outcome.",
+    );
+    for (outcome, count) in [
         ("committed", transactions.committed),
         ("rolled_back", transactions.rolled_back),
         ("conflict", transactions.conflicts),
         ("aborted", transactions.aborted),
     ] {
-        page.sample(name, &[("end", end)], count);
-    }
-    page.one(
-        "quorlite_body_bytes",
-        Kind::Gauge,
-        "Bytes of request bodies in memory.",
-        state.body_bytes(),
-    );
-    page.one(
-        "quorlite_queue_requests",
-        Kind::Gauge,
-        "Queued writes that wait.",
-        queue.waiting(),
-    );
-    page.one(
-        "quorlite_queue_bytes",
-        Kind::Gauge,
-        "What they take of the queue's room.",
-        queue.bytes(),
-    );
-    let name = "quorlite_queue_events_total";
-    page.family(name, Kind::Counter, "The queue map of /debug/vars, by its keys.");
-    for (event, count) in counters.queue.all() {
-        page.sample(name, &[("event", event)], count);
+        page.write_sample(name, &[("outcome", outcome)], count);
     }
 }
 
-/// Writes the state of automatic backups, on nodes that make them.
-fn of_backups(page: &mut Page, service: &Service) {
-    let Some(told) = service.auto_backup().read() else {
+/// Writes the automatic backup metrics, if backups are configured on this node.
+fn write_backup_metrics(page: &mut MetricsPage, service: &Service) {
+    let Some(backups) = service.auto_backup().current_state() else {
         return;
     };
     let name = "quorlite_auto_backup_events_total";
-    page.family(name, Kind::Counter, "The uploader map of /debug/vars, by its keys.");
+    page.begin_family(
+        name,
+        MetricType::Counter,
+        "Counters from the uploader map of /debug/vars.",
+    );
     for (event, count) in service.counters().uploader.all() {
-        page.sample(name, &[("event", event)], count);
+        page.write_sample(name, &[("event", event)], count);
     }
-    let since_1970 = |last: Upload| last.time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    page.one(
+    let unix_time = |last: CompletedBackup| last.time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    page.write_unlabeled(
         "quorlite_auto_backup_last_time_seconds",
-        Kind::Gauge,
-        "When this process last completed one, since 1970; 0 = never.",
-        told.last.map_or(0.0, |last| since_1970(last).as_secs_f64()),
+        MetricType::Gauge,
+        "Unix time of the last automatic backup completed by this process, or 0 if none.",
+        backups.last.map_or(0.0, |last| unix_time(last).as_secs_f64()),
     );
-    page.one(
-        "quorlite_auto_backup_sending_bytes",
-        Kind::Gauge,
-        "Bytes sent of the one that is under way.",
-        told.sending.unwrap_or(0),
+    page.write_unlabeled(
+        "quorlite_auto_backup_uploaded_bytes",
+        MetricType::Gauge,
+        "Bytes uploaded so far for the backup in progress.",
+        backups.uploaded_bytes.unwrap_or(0),
     );
-    page.one(
+    page.write_unlabeled(
         "quorlite_auto_backup_failing",
-        Kind::Gauge,
-        "1 while the last try has failed.",
-        u8::from(told.error.is_some()),
+        MetricType::Gauge,
+        "1 if the last automatic backup attempt failed.",
+        u8::from(backups.error.is_some()),
     );
-    if let Some(archive) = &told.archive {
-        of_archive(page, archive);
+    if let Some(archive) = &backups.archive {
+        write_archive_metrics(page, archive);
     }
 }
 
-/// Writes the state of the archive, on the leader.
-fn of_archive(page: &mut Page, archive: &Archive) {
+/// Writes the log archive metrics, which exist only on the leader.
+fn write_archive_metrics(page: &mut MetricsPage, archive: &LogArchiveStatus) {
     let age = |until: SystemTime| until.elapsed().unwrap_or_default().as_secs_f64();
-    page.one(
+    page.write_unlabeled(
         "quorlite_archive_age_seconds",
-        Kind::Gauge,
-        "Age of the newest state that can be restored; infinite = there is none yet.",
-        archive.whole_until.map_or(f64::INFINITY, age),
+        MetricType::Gauge,
+        "Age in seconds of the latest recoverable state in the log archive, or infinity if there is none.",
+        archive.restorable_until.map_or(f64::INFINITY, age),
     );
-    page.one(
+    page.write_unlabeled(
         "quorlite_archive_failing",
-        Kind::Gauge,
-        "1 while the archive is behind because something fails.",
+        MetricType::Gauge,
+        "1 if the log archive is behind because of an error.",
         u8::from(archive.error.is_some()),
     );
 }
 
-fn of_raft(page: &mut Page, status: &Status) {
-    use Kind::Counter;
-    use Kind::Gauge;
+fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
+    use MetricType::Counter;
+    use MetricType::Gauge;
     #[rustfmt::skip]
-    let singles: [(&str, Kind, &str, u64); 16] = [
-        ("quorlite_raft_is_leader", Gauge, "1 on the leader.", (status.role == Role::Leader).into()),
-        ("quorlite_raft_has_leader", Gauge, "1 while a leader is known.", status.leader.is_some().into()),
-        ("quorlite_ready", Gauge, "1 once the node is caught up.", status.ready.into()),
-        ("quorlite_raft_term", Gauge, "The current term.", status.term),
-        ("quorlite_raft_members", Gauge, "Nodes in the cluster.", status.members.len() as u64),
-        ("quorlite_raft_last_log_index", Gauge, "The last entry of the log.", status.last_log.0),
-        ("quorlite_raft_flushed_index", Gauge, "The last entry that is flushed here.", status.flushed),
-        ("quorlite_raft_committed_index", Gauge, "The last entry known to be committed.", status.committed),
-        ("quorlite_raft_applied_index", Gauge, "The last entry applied here.", status.applied.0),
-        ("quorlite_held_entry_index", Gauge, "The entry that this node holds, since it has ended the process; 0 = none.", status.held.unwrap_or(0)),
-        ("quorlite_raft_snapshot_index", Gauge, "The index of the last snapshot.", status.snapshot.0),
-        ("quorlite_raft_purged_index", Gauge, "The log starts after this index.", status.purged),
-        ("quorlite_log_bytes", Gauge, "Bytes of the log on disk.", status.log_bytes),
-        ("quorlite_log_flushes_total", Counter, "Flushes of the log.", status.log_flushes),
-        ("quorlite_snapshots_total", Counter, "Snapshots made.", status.snapshots),
-        ("quorlite_snapshots_installed_total", Counter, "Snapshots installed.", status.restores),
+    let unlabeled: [(&str, MetricType, &str, u64); 16] = [
+        ("quorlite_raft_is_leader", Gauge, "1 if this node is the leader.", (status.role == Role::Leader).into()),
+        ("quorlite_raft_has_leader", Gauge, "1 if this node knows which node is the leader.", status.leader.is_some().into()),
+        ("quorlite_ready", Gauge, "1 if this node has applied all entries committed before its startup and can serve requests.", status.ready.into()),
+        ("quorlite_raft_term", Gauge, "Current Raft term.", status.term),
+        ("quorlite_raft_members", Gauge, "Number of cluster members.", status.members.len() as u64),
+        ("quorlite_raft_last_log_index", Gauge, "Index of the last log entry.", status.last_log.0),
+        ("quorlite_raft_flushed_index", Gauge, "Index of the last entry synced to disk.", status.flushed),
+        ("quorlite_raft_committed_index", Gauge, "Index of the last known committed entry.", status.committed),
+        ("quorlite_raft_applied_index", Gauge, "Index of the last applied entry.", status.applied.0),
+        ("quorlite_blocked_entry_index", Gauge, "Index of the entry that is blocked because applying it crashed this node, or 0 if none.", status.blocked_entry.unwrap_or(0)),
+        ("quorlite_raft_snapshot_index", Gauge, "Index of the last snapshot.", status.snapshot.0),
+        ("quorlite_raft_purged_index", Gauge, "Index of the last purged log entry.", status.purged),
+        ("quorlite_log_bytes", Gauge, "Size of the Raft log on disk in bytes.", status.log_bytes),
+        ("quorlite_log_flushes_total", Counter, "Total number of log fsyncs.", status.log_flushes),
+        ("quorlite_snapshots_total", Counter, "Total number of snapshots taken.", status.snapshots),
+        ("quorlite_snapshots_installed_total", Counter, "Total number of snapshots installed.", status.restores),
     ];
-    for (name, kind, help, value) in singles {
-        page.one(name, kind, help, value);
+    for (name, kind, help, value) in unlabeled {
+        page.write_unlabeled(name, kind, help, value);
     }
-    of_soundness(page, &status.soundness);
+    write_health_metrics(page, &status.health);
     let contact = status.last_contact.map_or(f64::NAN, |since| since.as_secs_f64());
-    let help = "Since the leader was heard.";
-    page.one("quorlite_raft_last_contact_seconds", Gauge, help, contact);
+    let help = "Time in seconds since this node's last contact with the leader.";
+    page.write_unlabeled("quorlite_raft_last_contact_seconds", Gauge, help, contact);
     let name = "quorlite_raft_follower_lag_entries";
-    page.family(name, Gauge, "On the leader: entries that a follower does not have yet.");
+    page.begin_family(
+        name,
+        Gauge,
+        "Number of log entries by which each follower lags behind the leader; reported by the leader.",
+    );
     for (follower, matched) in &status.matched {
         let lag = status.last_log.0.saturating_sub(*matched);
-        page.sample(name, &[("follower", follower)], lag);
+        page.write_sample(name, &[("follower", follower)], lag);
     }
 }
 
-fn of_soundness(page: &mut Page, soundness: &DatabaseHealth) {
-    use Kind::Counter;
-    use Kind::Gauge;
-    let index = |mark: Option<StateHash>| mark.map_or(0, |mark| mark.index);
+fn write_health_metrics(page: &mut MetricsPage, health: &DatabaseHealth) {
+    use MetricType::Counter;
+    use MetricType::Gauge;
+    let index = |hash: Option<StateHash>| hash.map_or(0, |hash| hash.index);
     #[rustfmt::skip]
-    let singles: [(&str, Kind, &str, u64); 6] = [
-        ("quorlite_quarantined", Gauge, "1 while this node is in quarantine.", soundness.quarantine.is_some().into()),
-        ("quorlite_quarantines_total", Counter, "Times that it was.", soundness.quarantines),
-        ("quorlite_divergence_alarms_total", Counter, "Alarms: replicas differ.", soundness.alarms),
-        ("quorlite_reseeds_total", Counter, "Databases that ended a quarantine.", soundness.reseeds),
-        ("quorlite_effect_hash_index", Gauge, "The latest index at which effects are compared.", index(soundness.effect)),
-        ("quorlite_content_hash_index", Gauge, "The latest index at which contents are compared.", index(soundness.content)),
+    let unlabeled: [(&str, MetricType, &str, u64); 6] = [
+        ("quorlite_quarantined", Gauge, "1 if this node is quarantined.", health.quarantine.is_some().into()),
+        ("quorlite_quarantines_total", Counter, "Total number of quarantines.", health.quarantines),
+        ("quorlite_divergence_alarms_total", Counter, "Total number of replica divergence alarms.", health.alarms),
+        ("quorlite_resyncs_total", Counter, "Total number of resyncs that ended a quarantine.", health.resyncs),
+        ("quorlite_effect_hash_index", Gauge, "Log index of the latest rolling hash of write effects, which is used to detect divergence.", index(health.effect)),
+        ("quorlite_content_hash_index", Gauge, "Log index of the latest hash of the whole database, which is used to detect divergence.", index(health.content)),
     ];
-    for (name, kind, help, value) in singles {
-        page.one(name, kind, help, value);
+    for (name, kind, help, value) in unlabeled {
+        page.write_unlabeled(name, kind, help, value);
     }
 }
 
-fn of_stages(page: &mut Page, service: &Service, metrics: &Metrics) {
+fn write_store_metrics(page: &mut MetricsPage, service: &Service, metrics: &StoreMetrics) {
     let name = "quorlite_write_stage_duration_seconds";
-    page.family(
+    page.begin_family(
         name,
-        Kind::Histogram,
-        "The stages of a write (docs/operations/monitoring.md).",
+        MetricType::Histogram,
+        "Duration of each stage of a write in seconds; the stages are described in docs/operations/monitoring.md.",
     );
-    for (stage, histogram_of) in [
+    for (stage, durations) in [
         ("parse", &service.metrics().parse),
         ("queue", &metrics.queue),
         ("flush", &metrics.flush),
@@ -314,236 +343,243 @@ fn of_stages(page: &mut Page, service: &Service, metrics: &Metrics) {
         ("apply", &metrics.apply),
         ("reply", &metrics.reply),
     ] {
-        histogram(page, name, &[("stage", stage)], histogram_of);
+        write_histogram(page, name, &[("stage", stage)], durations);
     }
     let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
     let entries = count(&metrics.applied_entries);
-    page.one(
+    page.write_unlabeled(
         "quorlite_applied_entries_total",
-        Kind::Counter,
-        "Entries applied.",
+        MetricType::Counter,
+        "Total number of applied log entries.",
         entries,
     );
     let batches = count(&metrics.applied_batches);
-    page.one(
+    page.write_unlabeled(
         "quorlite_applied_batches_total",
-        Kind::Counter,
-        "SQLite transactions of apply.",
+        MetricType::Counter,
+        "Total number of apply batches (SQLite transactions).",
         batches,
     );
     let changes = count(&metrics.leader_changes);
-    page.one(
+    page.write_unlabeled(
         "quorlite_raft_leader_changes_total",
-        Kind::Counter,
-        "Changes of leader seen.",
+        MetricType::Counter,
+        "Total number of observed leader changes.",
         changes,
     );
     let won = count(&metrics.elections_won);
-    page.one(
+    page.write_unlabeled(
         "quorlite_raft_elections_won_total",
-        Kind::Counter,
-        "Times that this node began to lead.",
+        MetricType::Counter,
+        "Total number of times that this node became the leader.",
         won,
     );
     let name = "quorlite_reads_total";
-    page.family(
+    page.begin_family(
         name,
-        Kind::Counter,
-        "Reads that were confirmed or refused here, by level.",
+        MetricType::Counter,
+        "Total number of reads whose consistency level was checked by this node, including rejected reads.",
     );
-    for (level, reads) in LEVELS.iter().zip(&metrics.reads) {
-        page.sample(name, &[("level", level_name(*level))], count(reads));
+    for (level, reads) in READ_LEVELS.iter().zip(&metrics.reads) {
+        page.write_sample(name, &[("level", level_name(*level))], count(reads));
     }
     let name = "quorlite_read_confirm_duration_seconds";
-    page.family(name, Kind::Histogram, "Until a read may begin, by level.");
-    for (level, confirm) in LEVELS.iter().zip(&metrics.confirm) {
-        histogram(page, name, &[("level", level_name(*level))], confirm);
+    page.begin_family(
+        name,
+        MetricType::Histogram,
+        "Time in seconds that a read waits before it can start, by consistency level.",
+    );
+    for (level, confirm) in READ_LEVELS.iter().zip(&metrics.consistency_wait) {
+        write_histogram(page, name, &[("level", level_name(*level))], confirm);
     }
 }
 
-fn of_database(page: &mut Page, (open, most): (usize, usize), status: &Status) {
+fn write_database_metrics(page: &mut MetricsPage, (open, open_max): (usize, usize), status: &NodeStatus) {
     let bytes = |suffix: &str| {
         let mut path = status.database.clone().into_os_string();
         path.push(suffix);
         std::fs::metadata(path).map_or(0, |metadata| metadata.len())
     };
-    page.one(
+    page.write_unlabeled(
         "quorlite_database_bytes",
-        Kind::Gauge,
-        "Bytes of the database file.",
+        MetricType::Gauge,
+        "Size of the database file in bytes.",
         bytes(""),
     );
-    page.one(
+    page.write_unlabeled(
         "quorlite_wal_bytes",
-        Kind::Gauge,
-        "Bytes of its write-ahead log.",
+        MetricType::Gauge,
+        "Size of SQLite's write-ahead log in bytes.",
         bytes("-wal"),
     );
-    page.one(
+    page.write_unlabeled(
         "quorlite_readers_open",
-        Kind::Gauge,
-        "Reading connections that are open.",
+        MetricType::Gauge,
+        "Number of open read connections.",
         open,
     );
-    page.one(
+    page.write_unlabeled(
         "quorlite_readers_max",
-        Kind::Gauge,
-        "Reading connections at most; 0 = no limit.",
-        most,
+        MetricType::Gauge,
+        "Maximum number of read connections, or 0 if unlimited.",
+        open_max,
     );
 }
 
-fn of_peers(page: &mut Page, service: &Service) -> Result<(), Error> {
-    let counted = service.peer_counters()?;
+fn write_peer_metrics(page: &mut MetricsPage, service: &Service) -> Result<(), Error> {
+    let peers = service.peer_counters()?;
     for (name, help, counters) in [
         (
             "quorlite_cluster_events_total",
-            "The cluster map of /debug/vars, by its keys.",
-            counted.cluster,
+            "Counters from the cluster map of /debug/vars.",
+            peers.cluster,
         ),
         (
             "quorlite_proxy_events_total",
-            "The proxy map of /debug/vars, by its keys.",
+            "Counters from the proxy map of /debug/vars.",
             service.counters().proxy.all(),
         ),
         (
             "quorlite_mux_events_total",
-            "The mux map of /debug/vars, by its keys.",
-            counted.mux,
+            "Counters from the mux map of /debug/vars.",
+            peers.mux,
         ),
     ] {
-        page.family(name, Kind::Counter, help);
+        page.begin_family(name, MetricType::Counter, help);
         for (event, count) in counters {
-            page.sample(name, &[("event", event)], count);
+            page.write_sample(name, &[("event", event)], count);
         }
     }
     Ok(())
 }
 
-fn histogram(page: &mut Page, name: &str, labels: &[(&str, &str)], histogram: &Histogram) {
-    let observed = histogram.read();
-    page.histogram(name, labels, &BOUNDS_US, &observed.counts, observed.sum_us);
+fn write_histogram(page: &mut MetricsPage, name: &str, labels: &[(&str, &str)], histogram: &LatencyHistogram) {
+    let observed = histogram.snapshot();
+    page.write_histogram(name, labels, &BUCKET_BOUNDS_US, &observed.counts, observed.sum_us);
 }
 
-/// The content type of Prometheus' text form.
-const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+/// The content type of the Prometheus text format.
+const PROMETHEUS_CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// A page of metrics, family by family, in Prometheus' text form, version 0.0.4.
+/// Writes metric families in the Prometheus text format, version 0.0.4.
 ///
 /// Source: <https://prometheus.io/docs/instrumenting/exposition_formats/>.
 #[derive(Debug, Default)]
-struct Page(String);
+struct MetricsPage(String);
 
 /// The type of a metric family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
-    /// A value that only grows, from the start of the process.
+enum MetricType {
+    /// A value that only increases while the process runs.
     Counter,
     /// A value that goes up and down.
     Gauge,
-    /// Counts by size.
+    /// Counts of observations in buckets.
     Histogram,
 }
 
-impl Page {
-    /// Begins a family.
-    fn family(&mut self, name: &str, kind: Kind, help: &str) {
+impl MetricsPage {
+    /// Starts a metric family.
+    fn begin_family(&mut self, name: &str, kind: MetricType, help: &str) {
         let kind = match kind {
-            Kind::Counter => "counter",
-            Kind::Gauge => "gauge",
-            Kind::Histogram => "histogram",
+            MetricType::Counter => "counter",
+            MetricType::Gauge => "gauge",
+            MetricType::Histogram => "histogram",
         };
-        self.line(format_args!("# HELP {name} {help}"));
-        self.line(format_args!("# TYPE {name} {kind}"));
+        self.write_line(format_args!("# HELP {name} {help}"));
+        self.write_line(format_args!("# TYPE {name} {kind}"));
     }
 
-    /// Writes a sample of the family that was begun last.
-    fn sample(&mut self, name: &str, labels: &[(&str, &str)], value: impl Display) {
-        self.line(format_args!("{name}{} {value}", Labels(labels)));
+    /// Writes a sample of the current family.
+    fn write_sample(&mut self, name: &str, labels: &[(&str, &str)], value: impl Display) {
+        self.write_line(format_args!("{name}{} {value}", Labels(labels)));
     }
 
-    /// Writes a family of one sample without labels.
-    fn one(&mut self, name: &str, kind: Kind, help: &str, value: impl Display) {
-        self.family(name, kind, help);
-        self.sample(name, &[], value);
+    /// Writes a family that has a single sample without labels.
+    fn write_unlabeled(&mut self, name: &str, kind: MetricType, help: &str, value: impl Display) {
+        self.begin_family(name, kind, help);
+        self.write_sample(name, &[], value);
     }
 
-    /// Writes a histogram of the family that was begun last. `counts` has one more than `bounds_us`; times become
-    /// seconds.
-    fn histogram(&mut self, name: &str, labels: &[(&str, &str)], bounds_us: &[u64], counts: &[u64], sum_us: u64) {
+    /// Writes a histogram of the current family, converting microseconds to seconds. `counts` has one more element than
+    /// `bounds_us`, for the `+Inf` bucket.
+    fn write_histogram(&mut self, name: &str, labels: &[(&str, &str)], bounds_us: &[u64], counts: &[u64], sum_us: u64) {
         let mut total = 0;
-        for (place, count) in counts.iter().enumerate() {
+        for (position, count) in counts.iter().enumerate() {
             total += count;
             let bound = bounds_us
-                .get(place)
-                .map_or("+Inf".to_owned(), |us| seconds(*us).to_string());
+                .get(position)
+                .map_or("+Inf".to_owned(), |us| micros_to_seconds(*us).to_string());
             let mut labels = labels.to_vec();
             labels.push(("le", &bound));
-            self.line(format_args!("{name}_bucket{} {total}", Labels(&labels)));
+            self.write_line(format_args!("{name}_bucket{} {total}", Labels(&labels)));
         }
-        self.line(format_args!("{name}_sum{} {}", Labels(labels), seconds(sum_us)));
-        self.line(format_args!("{name}_count{} {total}", Labels(labels)));
+        self.write_line(format_args!(
+            "{name}_sum{} {}",
+            Labels(labels),
+            micros_to_seconds(sum_us)
+        ));
+        self.write_line(format_args!("{name}_count{} {total}", Labels(labels)));
     }
 
-    /// Returns the text.
     fn into_text(self) -> String {
         self.0
     }
 
-    fn line(&mut self, line: fmt::Arguments<'_>) {
-        // A string takes whatever is written to it.
+    fn write_line(&mut self, line: fmt::Arguments<'_>) {
+        // Writing to a `String` cannot fail.
         let _ = writeln!(self.0, "{line}");
     }
 }
 
-fn seconds(us: u64) -> f64 {
+fn micros_to_seconds(us: u64) -> f64 {
     us as f64 / 1e6
 }
 
-/// `{name="value",…}`, or nothing.
+/// Formats labels as `{name="value",…}`, or as an empty string if there are none.
 struct Labels<'a>(&'a [(&'a str, &'a str)]);
 
 impl Display for Labels<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, (name, value)) in self.0.iter().enumerate() {
+        for (position, (name, value)) in self.0.iter().enumerate() {
             let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-            write!(f, "{}{name}=\"{value}\"", if place == 0 { '{' } else { ',' })?;
+            write!(f, "{}{name}=\"{value}\"", if position == 0 { '{' } else { ',' })?;
         }
         f.write_str(if self.0.is_empty() { "" } else { "}" })
     }
 }
 
-/// The memory that the process uses, in bytes.
+/// The process's memory usage in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Memory {
-    /// In RAM.
+pub struct MemoryUsage {
+    /// The resident set size.
     pub resident: u64,
-    /// In the address space.
+    /// The size of the virtual address space.
     pub virtual_size: u64,
 }
 
-/// Reads the memory of this process from the system; 0 where it is unknown.
-pub fn memory() -> Memory {
-    let told = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    // Such as `VmRSS:	   11876 kB`.
+/// Reads this process's memory usage from `/proc`. Unavailable values are 0.
+pub fn read_memory_usage() -> MemoryUsage {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    // The lines look like `VmRSS:    11876 kB`.
     let bytes = |name: &str| {
-        let value = told.lines().find_map(|line| line.strip_prefix(name))?;
+        let value = status.lines().find_map(|line| line.strip_prefix(name))?;
         let kilobytes: u64 = value.split_whitespace().next()?.parse().ok()?;
         Some(kilobytes * 1024)
     };
-    Memory {
+    MemoryUsage {
         resident: bytes("VmRSS:").unwrap_or(0),
         virtual_size: bytes("VmSize:").unwrap_or(0),
     }
 }
 
-/// Returns the number of open file descriptors; 0 where it is unknown.
-fn open_files() -> usize {
+/// Returns the number of open file descriptors, or 0 if it is unavailable.
+fn count_open_files() -> usize {
     std::fs::read_dir("/proc/self/fd").map_or(0, Iterator::count)
 }
 
-/// Returns the free space on the disk of `dir`; `None` where it is unknown.
-pub fn free_bytes(dir: &Path) -> Option<u64> {
+/// Returns the free space on the file system that contains `dir`, or `None` if it is unavailable.
+pub fn free_disk_bytes(dir: &Path) -> Option<u64> {
     let disk = rustix::fs::statvfs(dir).ok()?;
     Some(disk.f_bavail.saturating_mul(disk.f_frsize))
 }

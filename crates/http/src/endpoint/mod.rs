@@ -1,9 +1,10 @@
-//! Endpoints: each is one function, and one line in the table `ROUTES` at the top of its file.
+//! The API endpoints. Each endpoint is a handler function plus one line in the `ROUTES` table at the top of its file.
 //!
-//! A new route also needs its path in `openapi.yaml` and in docs/reference/http-api.md, and a line in `PERMISSIONS`
-//! (`route/tests/route.rs`) at the same place in the order.
+//! When you add a route, also document its path in `openapi.yaml` and docs/reference/http-api.md, and add it to
+//! `PERMISSIONS` in `route/tests/route.rs`, which lists the routes in the same order as [`ROUTES`].
 //!
-//! An endpoint hands work for the leader to `service` as a [`service::Operation`], which is run here or forwarded.
+//! If a request must run on the leader, its handler passes a [`service::Operation`] to the service, which executes the
+//! operation locally or forwards it to the leader.
 
 pub(crate) mod changes;
 mod cluster;
@@ -18,14 +19,14 @@ mod transfer;
 use hyper::Method;
 
 use crate::libsql;
-use crate::route::Route;
+use crate::route::ApiRoute;
 
-/// The tables of all files. A request goes to the first route that matches its path, so an exact route stands before a
-/// prefix route that matches it as well.
-pub static ROUTES: &[&[Route]] = &[
+/// All route tables. The first matching route wins, so an exact route must come before any prefix route that also
+/// matches its path.
+pub static ROUTES: &[&[ApiRoute]] = &[
     transaction::ROUTES,
     sql::ROUTES,
-    libsql::ROOT,
+    libsql::ROOT_ROUTES,
     changes::ROUTES,
     console::ROUTES,
     transfer::ROUTES,
@@ -37,11 +38,12 @@ pub static ROUTES: &[&[Route]] = &[
 ];
 
 /// The path of the readiness check.
-pub const READYZ: &str = "/readyz";
+pub const READYZ_PATH: &str = "/readyz";
 
 const GET: &[Method] = &[Method::GET];
 const POST: &[Method] = &[Method::POST];
 const GET_POST: &[Method] = &[Method::GET, Method::POST];
 
-/// Methods of clients that only read the status: `curl -I`, `wget --spider`, HAProxy's `option httpchk`.
-const PROBE: &[Method] = &[Method::GET, Method::HEAD, Method::OPTIONS];
+/// The methods used by health checkers that read only the status code, such as `curl -I`, `wget --spider` and HAProxy's
+/// `option httpchk`.
+const PROBE_METHODS: &[Method] = &[Method::GET, Method::HEAD, Method::OPTIONS];

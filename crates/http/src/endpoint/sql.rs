@@ -1,82 +1,93 @@
-//! Runs statements: `/db/execute`, `/db/query`, and `/db/request` for both together. `/db/sql` only checks their syntax.
+//! The SQL endpoints: `/db/execute` for writes, `/db/query` for reads, `/db/request` for a mix of both, and `/db/sql`
+//! for syntax checks.
+//!
+//! A handler parses the body into statements, passes them to `service`, and encodes the results as JSON. A request with
+//! a transaction token runs in that interactive transaction instead.
 
 use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use command::request::{Kind, Statement, WriteReply};
-use command::rows::{CellRef, End, RowSink};
+use command::request::{RequestKind, Statement, WriteReply};
+use command::rows::{CellRef, ResultEnd, RowSink};
 use command::sql;
 use hyper::{Method, StatusCode};
-use service::counters::{add, count};
-use service::queue::{BODY_BYTES_MAX, QueueResult, Queued};
-use service::read::run_long;
-use service::{Answer, Error, FailureKind, HeldMemory, OUTCOME_UNKNOWN, Permission, Read, ReadLevel, Sql, Syntax};
+use service::counters::{add, increment};
+use service::queue::{BODY_BYTES_MAX, QueueResult, QueuedWrite};
+use service::read::run_cpu_bound;
+use service::{
+    Error, FailureKind, MemoryReservation, OUTCOME_UNKNOWN, OperationResponse, Permission, ReadConsistency, ReadLevel,
+    SqlRequest, SyntaxCheck,
+};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::{GET_POST, POST, transaction};
-use crate::json::reader::{self, Malformed};
-use crate::json::results::{Form, JsonRows, Results, SHOWN_INDEX, Style, Tail};
-use crate::json::writer::{self, Pretty, Writer};
-use crate::request::{ApiRequest, client_key};
+use crate::json::reader::{self, ParseError};
+use crate::json::results::{
+    ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter, VISIBLE_INDEX_QUERY,
+};
+use crate::json::writer::{self, JsonWriter, Pretty};
+use crate::request::{ApiRequest, parse_idempotency_key};
 use crate::response::{self, ApiResponse};
-use crate::route::Match::Prefix;
-use crate::route::{Route, json_route};
+use crate::route::PathMatch::Prefix;
+use crate::route::{ApiRoute, json_route};
 
-/// The endpoints of this file.
+/// The routes handled by this module.
 #[rustfmt::skip]
-pub const ROUTES: &[Route] = &[
-    json_route("/db/execute", Prefix, POST, Permission::Execute, |request| Box::pin(execute(request))),
-    json_route(QUERY, Prefix, GET_POST, Permission::Query, |request| Box::pin(query(request))),
-    json_route("/db/request", Prefix, POST, Permission::Request, |request| Box::pin(mixed(request))),
-    json_route("/db/sql", Prefix, GET_POST, Permission::Query, |request| Box::pin(analyze(request))),
+pub const ROUTES: &[ApiRoute] = &[
+    json_route("/db/execute", Prefix, POST, Permission::Execute, |request| Box::pin(handle_execute(request))),
+    json_route(QUERY_PATH, Prefix, GET_POST, Permission::Query, |request| Box::pin(handle_query(request))),
+    json_route("/db/request", Prefix, POST, Permission::Request, |request| Box::pin(handle_mixed_request(request))),
+    json_route("/db/sql", Prefix, GET_POST, Permission::Query, |request| Box::pin(handle_syntax_check(request))),
 ];
 
-/// The path of queries, which some answers depend on.
-const QUERY: &str = "/db/query";
+/// The path of the query endpoint, which is the only endpoint that encodes its results as [`ElementShape::Query`].
+const QUERY_PATH: &str = "/db/query";
 
-/// The error for a text that is not valid UTF-8.
-pub const INVALID_TEXT: &str = "string field contains invalid UTF-8";
+/// The error message for SQL text that is not valid UTF-8.
+pub const INVALID_UTF8_MESSAGE: &str = "string field contains invalid UTF-8";
 
-/// The error for a JSON body that is declared as text, as JavaScript's `fetch` does. It begins with SQLite's own text.
-const JSON_AS_TEXT: &str = "near \"[\": syntax error; this is JSON, and Content-Type: text/plain says that the body is one SQL \
-                            text: send Content-Type: application/json";
+/// The error message for a JSON body that was sent as `text/plain`, which is the default content type of JavaScript's
+/// `fetch`. The message starts with the error that SQLite would report.
+const JSON_AS_TEXT_MESSAGE: &str = "near \"[\": syntax error; the body looks like JSON, but Content-Type: text/plain means plain SQL; send \
+     Content-Type: application/json";
 
-/// Settings of a connection that end with their request. All are off unless a request or the cluster's settings say otherwise.
-const SETTINGS: [&str; 5] = [
-    FOREIGN_KEYS,
+/// Connection pragmas whose values last only until the end of the request. Each pragma is off unless the request or a
+/// cluster setting enables it.
+const REQUEST_SCOPED_PRAGMAS: [&str; 5] = [
+    FOREIGN_KEYS_PRAGMA,
     "recursive_triggers",
     "ignore_check_constraints",
     "legacy_alter_table",
     "case_sensitive_like",
 ];
 
-/// The one of [`SETTINGS`] that the cluster has a setting for.
-const FOREIGN_KEYS: &str = "foreign_keys";
+/// The only pragma in [`REQUEST_SCOPED_PRAGMAS`] that also has a cluster setting.
+const FOREIGN_KEYS_PRAGMA: &str = "foreign_keys";
 
-/// The source of a request's statements.
-enum Source {
+/// The unparsed statements of a request.
+enum RawStatements {
     /// A JSON body.
     Json(Bytes),
-    /// A single SQL text; empty means no statement at all.
+    /// Plain SQL text. An empty string contains no statements.
     Text(Bytes),
 }
 
-async fn execute(request: &mut ApiRequest) -> ApiResponse {
-    request.count(|requests| &requests.executions);
-    let transaction = match transaction::of(request) {
+async fn handle_execute(request: &mut ApiRequest) -> ApiResponse {
+    request.increment_counter(|requests| &requests.executions);
+    let transaction = match transaction::parse_optional_token(request) {
         Ok(transaction) => transaction,
         Err(response) => return *response,
     };
-    if request.params.flag("queue") && transaction.is_none() {
+    if request.params.has_flag("queue") && transaction.is_none() {
         return Box::pin(execute_queued(request)).await;
     }
     let source = match request.read_body().await {
-        Ok(body) if request.is_plain_text() => Source::Text(body),
-        Ok(body) => Source::Json(body),
+        Ok(body) if request.is_plain_text() => RawStatements::Text(body),
+        Ok(body) => RawStatements::Json(body),
         Err(response) => return response,
     };
-    let sql = match write(request, &source) {
+    let sql = match parse_write_request(request, &source) {
         Ok(sql) => sql,
         Err(response) => return *response,
     };
@@ -85,94 +96,121 @@ async fn execute(request: &mut ApiRequest) -> ApiResponse {
         sql.statements.len(),
     );
     if let Some(token) = transaction {
-        return Box::pin(transaction::run(request, token, sql, Kind::Execute)).await;
+        return Box::pin(transaction::run_in_transaction(
+            request,
+            token,
+            sql,
+            RequestKind::Execute,
+        ))
+        .await;
     }
-    let warnings = warnings(request, &sql.statements);
+    let warnings = pragma_warnings(request, &sql.statements);
     match request.service().execute(&request.caller, sql).await {
         Ok(served) => {
-            let response = results(request.params.style(), &served.answer, request.caller.began, warnings);
-            served_by(request, response, served.by.as_deref())
+            let response = make_write_response(
+                request.params.style(),
+                &served.response,
+                request.caller.started_at,
+                warnings,
+            );
+            with_served_by(request, response, served.served_by.as_deref())
         }
-        Err(error) => failed(request, &error),
+        Err(error) => error_response(request, &error),
     }
 }
 
-async fn query(request: &mut ApiRequest) -> ApiResponse {
-    request.count(|requests| &requests.queries);
-    let mut sql = match read_statements(request).await {
+async fn handle_query(request: &mut ApiRequest) -> ApiResponse {
+    request.increment_counter(|requests| &requests.queries);
+    let mut sql = match parse_read_request(request).await {
         Ok(sql) => sql,
         Err(response) => return *response,
     };
-    sql.atomic = request.params.flag("transaction");
+    sql.atomic = request.params.has_flag("transaction");
     sql.key = None;
     add(
         &request.service().counters().requests.query_stmts_rx,
         sql.statements.len(),
     );
-    match transaction::of(request) {
+    match transaction::parse_optional_token(request) {
         Ok(None) => {}
-        Ok(Some(_)) if sql.statements.iter().any(writes) => {
-            return ApiResponse::failure(StatusCode::BAD_REQUEST, WRITE_THROUGH_READ);
+        Ok(Some(_)) if sql.statements.iter().any(looks_like_write) => {
+            return ApiResponse::failure(StatusCode::BAD_REQUEST, WRITE_SENT_TO_QUERY_ENDPOINT);
         }
-        Ok(Some(token)) => return Box::pin(transaction::run(request, token, sql, Kind::Request)).await,
+        Ok(Some(token)) => {
+            return Box::pin(transaction::run_in_transaction(
+                request,
+                token,
+                sql,
+                RequestKind::Request,
+            ))
+            .await;
+        }
         Err(response) => return *response,
     }
-    let (style, began) = (request.params.style(), request.caller.began);
-    let warnings = warnings(request, &sql.statements);
-    let has_index = request.params.flag("shown_index");
-    if has_index && request.caller.identity.tables().is_some() {
-        let text = "shown_index is not for a user who may only query some tables: take raft_index of a strong read";
+    let (style, began) = (request.params.style(), request.caller.started_at);
+    let warnings = pragma_warnings(request, &sql.statements);
+    let wants_visible_index = request.params.has_flag("visible_index");
+    if wants_visible_index && request.caller.identity.tables().is_some() {
+        let text = "visible_index is not available to users who are restricted to specific tables; use the raft_index \
+             of a strong read instead";
         return ApiResponse::failure(StatusCode::BAD_REQUEST, text);
     }
-    if has_index {
-        sql.statements.insert(0, Statement::new(SHOWN_INDEX));
+    if wants_visible_index {
+        // Read the last visible log index in the same transaction as the client's statements, so that the index
+        // describes the same database snapshot as their results.
+        sql.statements.insert(0, Statement::new(VISIBLE_INDEX_QUERY));
         sql.atomic = true;
     }
-    let rows = || {
-        let rows = JsonRows::new(style, Form::Query, began).with_warnings(warnings.clone());
-        if has_index { rows.with_shown_index() } else { rows }
+    let make_encoder = || {
+        let encoder = JsonRowEncoder::new(style, ElementShape::Query, began).with_warnings(warnings.clone());
+        if wants_visible_index {
+            encoder.with_visible_index()
+        } else {
+            encoder
+        }
     };
-    match request.service().query(&request.caller, sql, rows).await {
-        Ok(served) => served_by(request, ApiResponse::json(served.answer), served.by.as_deref()),
-        Err(error) => failed(request, &error),
+    match request.service().query(&request.caller, sql, make_encoder).await {
+        Ok(served) => with_served_by(request, ApiResponse::json(served.response), served.served_by.as_deref()),
+        Err(error) => error_response(request, &error),
     }
 }
 
-const WRITE_THROUGH_READ: &str = "attempt to change database via query operation: send the writes of a transaction to /db/execute or \
-                                  /db/request";
+const WRITE_SENT_TO_QUERY_ENDPOINT: &str =
+    "attempt to change database via query operation: inside a transaction, send writes to /db/execute or /db/request";
 
-/// Checks whether a statement begins as writes do.
-fn writes(statement: &Statement) -> bool {
-    const VERBS: [&str; 7] = ["insert", "replace", "update", "delete", "create", "drop", "alter"];
-    sql::begins_with(&statement.sql, &VERBS)
+/// Checks whether a statement starts with a keyword that indicates a write.
+fn looks_like_write(statement: &Statement) -> bool {
+    const WRITE_KEYWORDS: [&str; 7] = ["insert", "replace", "update", "delete", "create", "drop", "alter"];
+    sql::begins_with(&statement.sql, &WRITE_KEYWORDS)
 }
 
-/// Reads the queries of a request: from `q`, or from the body.
+/// Parses the queries of a read request, from the `q` parameter or the body.
 ///
 /// # Errors
 ///
-/// The answer, also when there is nothing to do.
-pub async fn read_statements(request: &mut ApiRequest) -> Result<Sql, Box<ApiResponse>> {
+/// Returns the response to send if the request is invalid or has no statements.
+pub async fn parse_read_request(request: &mut ApiRequest) -> Result<SqlRequest, Box<ApiResponse>> {
     let source = if request.method == Method::GET {
-        Source::Text(request.params.bytes("q").unwrap_or_default().to_vec().into())
+        RawStatements::Text(request.params.bytes("q").unwrap_or_default().to_vec().into())
     } else {
         match request.read_body().await {
-            Ok(body) if request.is_plain_text() => Source::Text(body),
-            Ok(body) => Source::Json(body),
+            Ok(body) if request.is_plain_text() => RawStatements::Text(body),
+            Ok(body) => RawStatements::Json(body),
             Err(response) => return Err(Box::new(response)),
         }
     };
-    statements(request, &source)
+    parse_request(request, &source)
 }
 
-/// Runs reads and writes together. Like rqlite, it reads text bodies as JSON, and ignores `queue`.
-async fn mixed(request: &mut ApiRequest) -> ApiResponse {
-    request.count(|requests| &requests.requests);
+/// Handles `/db/request`, which mixes reads and writes. As in rqlite, this endpoint parses even `text/plain` bodies as
+/// JSON and ignores the `queue` parameter.
+async fn handle_mixed_request(request: &mut ApiRequest) -> ApiResponse {
+    request.increment_counter(|requests| &requests.requests);
     let source = match request.read_body().await {
-        Ok(body) => Source::Json(body),
+        Ok(body) => RawStatements::Json(body),
         Err(response) => return response,
     };
-    let sql = match write(request, &source) {
+    let sql = match parse_write_request(request, &source) {
         Ok(sql) => sql,
         Err(response) => return *response,
     };
@@ -180,73 +218,100 @@ async fn mixed(request: &mut ApiRequest) -> ApiResponse {
         &request.service().counters().requests.request_stmts_rx,
         sql.statements.len(),
     );
-    match transaction::of(request) {
+    match transaction::parse_optional_token(request) {
         Ok(None) => {}
-        Ok(Some(token)) => return Box::pin(transaction::run(request, token, sql, Kind::Request)).await,
+        Ok(Some(token)) => {
+            return Box::pin(transaction::run_in_transaction(
+                request,
+                token,
+                sql,
+                RequestKind::Request,
+            ))
+            .await;
+        }
         Err(response) => return *response,
     }
-    let warnings = warnings(request, &sql.statements);
-    let (style, began) = (request.params.style(), request.caller.began);
-    let rows = || JsonRows::new(style, Form::Mixed, began).with_warnings(warnings.clone());
-    match request.service().request(&request.caller, sql, rows).await {
+    let warnings = pragma_warnings(request, &sql.statements);
+    let (style, began) = (request.params.style(), request.caller.started_at);
+    let make_encoder = || JsonRowEncoder::new(style, ElementShape::Mixed, began).with_warnings(warnings.clone());
+    match request.service().request(&request.caller, sql, make_encoder).await {
         Ok(served) => {
-            let response = match served.answer {
-                Answer::Reply(reply) => results(style, &reply, began, warnings.clone()),
-                Answer::Body(rows) => ApiResponse::json(rows),
-                Answer::Transaction(_) => unreachable!("this request begins no transaction"),
+            let response = match served.response {
+                OperationResponse::Reply(reply) => make_write_response(style, &reply, began, warnings.clone()),
+                OperationResponse::Body(body) => ApiResponse::json(body),
+                OperationResponse::Transaction(_) => unreachable!(
+                    "only a request to begin a transaction returns a transaction response, and this request \
+                     executes SQL"
+                ),
             };
-            served_by(request, response, served.by.as_deref())
+            with_served_by(request, response, served.served_by.as_deref())
         }
-        Err(error) => failed(request, &error),
+        Err(error) => error_response(request, &error),
     }
 }
 
-/// Builds the answer to a write.
-pub fn results(style: Style, reply: &WriteReply, began: Instant, warnings: Vec<Option<String>>) -> ApiResponse {
+/// Builds the response to a write.
+pub fn make_write_response(
+    style: ResponseStyle,
+    reply: &WriteReply,
+    began: Instant,
+    warnings: Vec<Option<String>>,
+) -> ApiResponse {
     if let Some(failure) = &reply.error {
-        return response::reply_failed(style, failure);
+        return response::for_rejected_write(style, failure);
     }
-    let mut results = Results::new(style, Form::Mixed).with_warnings(warnings);
-    run_long(service::reply_bytes(reply) as u64, || results.reply(reply));
-    if results.lacks_memory {
-        return self::results(style, &service::sql::without_results(reply.index), began, Vec::new());
+    let mut results = ResultsWriter::new(style, ElementShape::Mixed).with_warnings(warnings);
+    run_cpu_bound(service::reply_bytes(reply) as u64, || results.write_reply(reply));
+    if results.is_out_of_memory {
+        // The encoded results do not fit in memory. The write has already been applied, so respond without its results
+        // instead of rejecting the request.
+        return self::make_write_response(
+            style,
+            &service::sql::reply_without_results(reply.index),
+            began,
+            Vec::new(),
+        );
     }
-    let tail = Tail {
+    let tail = ResponseTail {
         elapsed: began.elapsed(),
         index: reply.index,
-        ..Tail::default()
+        ..ResponseTail::default()
     };
-    let mut response = response::finish(results, &tail);
+    let mut response = response::finish_results(results, &tail);
     response.index = reply.index;
     response
 }
 
-/// Adds the address of the node that did the work to a successful answer.
-pub fn served_by(request: &ApiRequest, response: ApiResponse, leader: Option<&str>) -> ApiResponse {
+/// Adds the address of the node that executed the request to a successful response. `leader` is the leader's address if
+/// the request was forwarded, or `None` if this node executed it.
+pub fn with_served_by(request: &ApiRequest, response: ApiResponse, leader: Option<&str>) -> ApiResponse {
     if response.status != StatusCode::OK {
         return response;
     }
-    response.served_by(leader.unwrap_or(&request.state.options.advertised))
+    response.with_served_by(leader.unwrap_or(&request.state.options.advertised))
 }
 
-fn failed(request: &ApiRequest, error: &Error) -> ApiResponse {
+fn error_response(request: &ApiRequest, error: &Error) -> ApiResponse {
     if matches!(error.kind(), FailureKind::NoLeader | FailureKind::NoRedirect) {
-        count(&request.service().counters().requests.leader_not_found);
+        increment(&request.service().counters().requests.leader_not_found);
     }
-    response::sql(request, error)
+    response::sql_error(request, error)
 }
 
-/// Returns warnings for a request that only changes settings of its connection, one for each statement: the settings
-/// ended with the request. Object-relational mappers send such requests when they connect.
-fn warnings(request: &ApiRequest, statements: &[Statement]) -> Vec<Option<String>> {
-    // Most requests end here.
+/// Returns per-statement warnings if the request does nothing but set pragmas from [`REQUEST_SCOPED_PRAGMAS`], because
+/// these pragmas have no effect after the request ends. ORMs send such requests when they connect.
+fn pragma_warnings(request: &ApiRequest, statements: &[Statement]) -> Vec<Option<String>> {
+    // Fast path for most requests.
     if !statements
         .iter()
         .all(|statement| sql::begins_with(&statement.sql, &["pragma"]))
     {
         return Vec::new();
     }
-    let settings: Option<Vec<_>> = statements.iter().map(|statement| setting(&statement.sql)).collect();
+    let settings: Option<Vec<_>> = statements
+        .iter()
+        .map(|statement| parse_pragma(&statement.sql))
+        .collect();
     let has_foreign_keys = || {
         request
             .service()
@@ -254,31 +319,34 @@ fn warnings(request: &ApiRequest, statements: &[Statement]) -> Vec<Option<String
             .is_ok_and(|status| status.enforces_foreign_keys)
     };
     let warning = |(name, is_on): (&str, bool)| match name {
-        FOREIGN_KEYS if is_on == has_foreign_keys() => None,
-        FOREIGN_KEYS => {
+        FOREIGN_KEYS_PRAGMA if is_on == has_foreign_keys() => None,
+        FOREIGN_KEYS_PRAGMA => {
             let value = if is_on { "on" } else { "off" };
             Some(format!(
-                "this has ended with the request; to switch foreign keys {value} for good, run: \
+                "this setting lasts only for the current request; to turn foreign keys {value} permanently, run: \
                  quorlite settings set foreign_keys={value}"
             ))
         }
-        name => {
-            is_on.then(|| format!("this has ended with the request: send PRAGMA {name} together with what needs it"))
-        }
+        name => is_on.then(|| {
+            format!(
+                "this setting lasts only for the current request; send PRAGMA {name} together with the statements \
+                 that need it"
+            )
+        }),
     };
     settings.unwrap_or_default().into_iter().map(warning).collect()
 }
 
-/// Returns the setting in [`SETTINGS`] that a text changes, and whether it is switched on; `None` if the text does
-/// anything else.
-fn setting(text: &str) -> Option<(&'static str, bool)> {
-    let mut words = sql::words(text);
+/// Parses `text` as a statement that sets one of the [`REQUEST_SCOPED_PRAGMAS`]. Returns the pragma's name and whether
+/// the statement turns it on, or `None` for any other SQL.
+fn parse_pragma(text: &str) -> Option<(&'static str, bool)> {
+    let mut words = sql::tokenize(text);
     words.next().filter(|word| word.eq_ignore_ascii_case("pragma"))?;
     let mut name = words.next()?;
     if words.accept(".") {
         name = words.next()?;
     }
-    let name = SETTINGS
+    let name = REQUEST_SCOPED_PRAGMAS
         .iter()
         .find(|known| known.eq_ignore_ascii_case(sql::unquoted(name)))?;
     let is_call = words.accept("(");
@@ -294,116 +362,117 @@ fn setting(text: &str) -> Option<(&'static str, bool)> {
     words.next().is_none().then_some((name, is_on))
 }
 
-/// Reads the statements of a write.
-fn write(request: &ApiRequest, source: &Source) -> Result<Sql, Box<ApiResponse>> {
-    let mut sql = statements(request, source)?;
+/// Parses the statements of a write request, and determines whether they run in a single transaction.
+fn parse_write_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequest, Box<ApiResponse>> {
+    let mut sql = parse_request(request, source)?;
     let by_default = request.state.options.atomic_requests;
-    sql.atomic = request.params.flag("transaction") || request.params.atomic().unwrap_or(by_default);
+    sql.atomic = request.params.has_flag("transaction") || request.params.atomic().unwrap_or(by_default);
     Ok(sql)
 }
 
-/// Reads the statements of a request, its read options, and the client's key.
+/// Parses a request's statements, read options and idempotency key.
 ///
 /// # Errors
 ///
-/// The answer, also when there is nothing to do.
-fn statements(request: &ApiRequest, source: &Source) -> Result<Sql, Box<ApiResponse>> {
+/// Returns the response to send if the request is invalid or has no statements.
+fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequest, Box<ApiResponse>> {
     let statements = match source {
-        Source::Json(bytes) => reader::statements(bytes).map_err(|malformed| refused(&malformed))?,
-        Source::Text(bytes) if bytes.is_empty() => Vec::new(),
-        // No statement begins with a bracket.
-        Source::Text(bytes) if bytes.trim_ascii_start().starts_with(b"[") => {
-            return Err(Box::new(statement_failed(request, JSON_AS_TEXT)));
+        RawStatements::Json(bytes) => reader::parse_statements(bytes).map_err(|error| invalid_body_response(&error))?,
+        RawStatements::Text(bytes) if bytes.is_empty() => Vec::new(),
+        // No SQL statement starts with a bracket, so this must be JSON.
+        RawStatements::Text(bytes) if bytes.trim_ascii_start().starts_with(b"[") => {
+            return Err(Box::new(statement_failed_response(request, JSON_AS_TEXT_MESSAGE)));
         }
-        Source::Text(bytes) => match String::from_utf8_lossy(bytes) {
+        RawStatements::Text(bytes) => match String::from_utf8_lossy(bytes) {
             Cow::Borrowed(text) => vec![Statement::new(text)],
             Cow::Owned(_) => {
                 let style = request.params.style();
-                return Err(Box::new(response::request_failed(style, INVALID_TEXT, None)));
+                return Err(Box::new(response::request_failed(style, INVALID_UTF8_MESSAGE, None)));
             }
         },
     };
-    let (Source::Json(bytes) | Source::Text(bytes)) = source;
-    let key = client_key(&request.headers, || xxh3_64(bytes))?;
+    let (RawStatements::Json(bytes) | RawStatements::Text(bytes)) = source;
+    let key = parse_idempotency_key(&request.headers, || xxh3_64(bytes))?;
     if statements.is_empty() {
-        return Err(Box::new(nothing_to_do(request)));
+        return Err(Box::new(empty_request_response(request)));
     }
     request
         .service()
         .metrics()
         .parse
-        .observe(request.caller.began.elapsed());
-    Ok(Sql {
+        .observe(request.caller.started_at.elapsed());
+    Ok(SqlRequest {
         statements,
         atomic: false,
         key,
-        read: Some(read(request)),
-        db_timeout_us: request.params.db_timeout().map_or(0, micros),
-        qualify_columns: request.params.flag("qualify_columns"),
-        timings: request.params.flag("timings"),
-        application_tables: request.params.flag("run"),
+        read: Some(parse_read_consistency(request)),
+        db_timeout_us: request.params.db_timeout().map_or(0, to_nonzero_micros),
+        qualify_columns: request.params.has_flag("qualify_columns"),
+        timings: request.params.has_flag("timings"),
+        application_tables: request.params.has_flag("run"),
     })
 }
 
-/// Builds the answer to a request whose only statement failed before it ran.
-fn statement_failed(request: &ApiRequest, error: &str) -> ApiResponse {
-    let form = if request.uri.path().starts_with(QUERY) {
-        Form::Query
+/// Builds the response to a request whose only statement failed before it ran.
+fn statement_failed_response(request: &ApiRequest, error: &str) -> ApiResponse {
+    let shape = if request.uri.path().starts_with(QUERY_PATH) {
+        ElementShape::Query
     } else {
-        Form::Mixed
+        ElementShape::Mixed
     };
-    let mut results = Results::new(request.params.style(), form);
-    let _ = results.end(End::Failed(error.to_owned()), Duration::ZERO);
-    let tail = Tail {
-        elapsed: request.caller.began.elapsed(),
-        ..Tail::default()
+    let mut results = ResultsWriter::new(request.params.style(), shape);
+    let _ = results.end(ResultEnd::Failed(error.to_owned()), Duration::ZERO);
+    let tail = ResponseTail {
+        elapsed: request.caller.started_at.elapsed(),
+        ..ResponseTail::default()
     };
-    response::finish(results, &tail)
+    response::finish_results(results, &tail)
 }
 
-/// Answers a request without statements.
-fn nothing_to_do(request: &ApiRequest) -> ApiResponse {
+/// Builds the response to a request without statements.
+fn empty_request_response(request: &ApiRequest) -> ApiResponse {
     if let Err(error) = request.service().check_open() {
-        return response::sql(request, &error);
+        return response::sql_error(request, &error);
     }
-    let tail = Tail {
-        elapsed: request.caller.began.elapsed(),
-        ..Tail::default()
+    let tail = ResponseTail {
+        elapsed: request.caller.started_at.elapsed(),
+        ..ResponseTail::default()
     };
     response::without_results(request.params.style(), &tail)
 }
 
-fn read(request: &ApiRequest) -> Read {
+fn parse_read_consistency(request: &ApiRequest) -> ReadConsistency {
     let params = &request.params;
     let level = params.level();
-    Read {
+    ReadConsistency {
         level: level.into(),
         min_index: params.min_index(),
         wait_us: match level {
-            ReadLevel::Linearizable => micros(params.linearizable_timeout()),
+            ReadLevel::Linearizable => to_nonzero_micros(params.linearizable_timeout()),
             ReadLevel::None | ReadLevel::Weak | ReadLevel::Strong | ReadLevel::Auto => 0,
         },
-        freshness_us: params.freshness().map_or(0, micros),
-        freshness_strict: params.flag("freshness_strict"),
+        freshness_us: params.freshness().map_or(0, to_nonzero_micros),
+        freshness_strict: params.has_flag("freshness_strict"),
     }
 }
 
-fn micros(duration: Duration) -> u64 {
-    // 0 stands for an absent value.
+fn to_nonzero_micros(duration: Duration) -> u64 {
+    // Round up to 1, because 0 means that the value is absent.
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX).max(1)
 }
 
-/// The error for a request whose batch takes too long.
-const WAIT_TIMEOUT: &str = "queue wait timeout";
+/// The error message for a queued write with the `wait` parameter that times out before it is applied.
+const WAIT_TIMEOUT_MESSAGE: &str = "queue wait timeout";
 
-/// The error for a request for which the queue has no room.
-const FULL: &str = "too many queued writes; try again later";
+/// The error message when the write queue is full.
+const QUEUE_FULL_MESSAGE: &str = "too many queued writes; try again later";
 
-/// Queues a write (`POST /db/execute?queue`), which is answered before it is done unless the client sends `wait`.
+/// Queues a write (`POST /db/execute?queue`). The response is sent before the write is applied, unless the client sets
+/// `wait`.
 async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
-    request.count(|requests| &requests.queued_executions);
-    if !request.params.flag("noleader") && request.service().leader().is_none() {
-        request.count(|requests| &requests.leader_not_found);
+    request.increment_counter(|requests| &requests.queued_executions);
+    if !request.params.has_flag("noleader") && request.service().leader().is_none() {
+        request.increment_counter(|requests| &requests.leader_not_found);
         return response::retry_later(Error::from(FailureKind::NoLeader));
     }
     let body = match request.read_body().await {
@@ -411,103 +480,112 @@ async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
         Err(response) => return response,
     };
     let too_long = || {
-        let text = format!("a queued write is longer than {BODY_BYTES_MAX} bytes: split it into several");
+        let text = format!("queued write exceeds the limit of {BODY_BYTES_MAX} bytes; split it into several requests");
         ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text)
     };
     if body.len() > BODY_BYTES_MAX {
         return too_long();
     }
-    let statements = match queued_statements(request, &body) {
+    let statements = match parse_queued_statements(request, &body) {
         Ok(statements) => statements,
         Err(response) => return *response,
     };
-    // Counted as the log will count it, which must not refuse a write that was answered.
+    // Compute the size in the same way as the size limit for log entries does. Otherwise a write could be acknowledged
+    // here, and later be rejected as too large when its batch is proposed.
     let bytes = body.len() + statements.iter().map(Statement::overhead_bytes).sum::<usize>();
     if bytes > BODY_BYTES_MAX {
         return too_long();
     }
-    let Some(room) = request.service().queue().room(bytes) else {
-        return response::retry_later(FULL);
+    let Some(reservation) = request.service().queue().try_reserve(bytes) else {
+        return response::retry_later(QUEUE_FULL_MESSAGE);
     };
     drop(body);
     let deadline = tokio::time::Instant::now() + request.params.timeout();
     let queue = request.service().queue();
-    let push = queue.push(request.caller.identity.clone(), statements, room);
+    let push = queue.push(request.caller.identity.clone(), statements, reservation);
     match tokio::time::timeout_at(deadline, push).await {
-        Ok(Some(queued)) if request.params.flag("wait") => wait(request, queued, deadline).await,
+        Ok(Some(queued)) if request.params.has_flag("wait") => wait_for_queued_write(request, queued, deadline).await,
         Ok(Some(queued)) => {
-            let mut response = envelope(request, queued.sequence, None);
+            let mut response = queued_write_response(request, queued.sequence, None);
             response.is_volatile = true;
             response
         }
         Ok(None) => response::retry_later(Error::from(FailureKind::NoLeader)),
-        Err(_) => response::retry_later(FULL),
+        Err(_) => response::retry_later(QUEUE_FULL_MESSAGE),
     }
 }
 
-/// Reads the statements of a queued write. With `wait`, a body without statements marks a place in the queue.
-fn queued_statements(request: &ApiRequest, body: &Bytes) -> Result<Vec<Statement>, Box<ApiResponse>> {
-    let statements = match reader::statements(body) {
+/// Parses the statements of a queued write. With the `wait` parameter, the statement list may be empty; the request
+/// then just waits until all earlier queued writes have been applied.
+fn parse_queued_statements(request: &ApiRequest, body: &Bytes) -> Result<Vec<Statement>, Box<ApiResponse>> {
+    let statements = match reader::parse_statements(body) {
         Ok(statements) => statements,
-        Err(Malformed::Empty) if request.params.flag("wait") => Vec::new(),
-        Err(Malformed::Shape) if request.params.flag("wait") && body.trim_ascii() == b"null" => Vec::new(),
-        Err(malformed) => return Err(refused(&malformed)),
+        Err(ParseError::Empty) if request.params.has_flag("wait") => Vec::new(),
+        Err(ParseError::Shape) if request.params.has_flag("wait") && body.trim_ascii() == b"null" => Vec::new(),
+        Err(malformed) => return Err(invalid_body_response(&malformed)),
     };
-    service::sql::check(&statements)
-        .and_then(|()| service::sql::check_unconditional(&statements, "queued writes share a transaction"))
-        .map_err(|error| Box::new(response::sql(request, &error)))?;
+    service::sql::check_pragmas(&statements)
+        .and_then(|()| service::sql::check_no_row_conditions(&statements, "queued writes share a transaction"))
+        .map_err(|error| Box::new(response::sql_error(request, &error)))?;
     Ok(statements)
 }
 
-async fn wait(request: &ApiRequest, queued: Queued, deadline: tokio::time::Instant) -> ApiResponse {
+async fn wait_for_queued_write(
+    request: &ApiRequest,
+    queued: QueuedWrite,
+    deadline: tokio::time::Instant,
+) -> ApiResponse {
     let requests = &request.service().counters().requests;
-    count(&requests.queued_executions_wait);
+    increment(&requests.queued_executions_wait);
     match tokio::time::timeout_at(deadline, queued.done).await {
         Ok(Ok(QueueResult::Applied(index))) => {
-            let mut response = envelope(request, queued.sequence, None);
+            let mut response = queued_write_response(request, queued.sequence, None);
             response.index = index;
             response
         }
-        Ok(Ok(QueueResult::GivenUp { message, code })) => envelope(request, queued.sequence, Some((message, code))),
-        // The flusher ends with the process, and drops writes that it cannot complete.
+        Ok(Ok(QueueResult::Failed { message, code })) => {
+            queued_write_response(request, queued.sequence, Some((message, code)))
+        }
+        // The task that flushes the queue dropped this write without a result, which happens when the process is
+        // exiting.
         Ok(Err(_)) => response::request_failed(request.params.style(), "node is stopping", Some(OUTCOME_UNKNOWN)),
         Err(_) => {
-            count(&requests.queued_executions_wait_timeout);
-            ApiResponse::failure(StatusCode::REQUEST_TIMEOUT, WAIT_TIMEOUT)
+            increment(&requests.queued_executions_wait_timeout);
+            ApiResponse::failure(StatusCode::REQUEST_TIMEOUT, WAIT_TIMEOUT_MESSAGE)
         }
     }
 }
 
-fn envelope(request: &ApiRequest, sequence: u64, failed: Option<(String, String)>) -> ApiResponse {
+fn queued_write_response(request: &ApiRequest, sequence: u64, failed: Option<(String, String)>) -> ApiResponse {
     let (error, code) = failed.unzip();
-    let tail = Tail {
+    let tail = ResponseTail {
         error,
         code: code.filter(|code| !code.is_empty()).map(Cow::Owned),
-        elapsed: request.caller.began.elapsed(),
+        elapsed: request.caller.started_at.elapsed(),
         sequence,
-        ..Tail::default()
+        ..ResponseTail::default()
     };
     response::without_results(request.params.style(), &tail)
 }
 
-/// The error for a text without a statement.
-const NOTHING: &str = "EOF";
+/// The error message for SQL text that contains no statement. The text is rqlite's.
+const NO_STATEMENT_MESSAGE: &str = "EOF";
 
-/// Answers whether each text is valid SQL (`/db/sql`). The texts are prepared against the database as it is, and never
-/// run. The answer has them as they were sent: nothing rewrites them.
-async fn analyze(request: &mut ApiRequest) -> ApiResponse {
-    request.count(|requests| &requests.sql_analyze);
-    let statements = match analyzed_statements(request).await {
+/// Reports whether each statement is valid SQL (`/db/sql`). The statements are prepared against the current database
+/// but never executed. They are returned unchanged, because Quorlite does not rewrite SQL.
+async fn handle_syntax_check(request: &mut ApiRequest) -> ApiResponse {
+    request.increment_counter(|requests| &requests.sql_analyze);
+    let statements = match read_statements_to_check(request).await {
         Ok(statements) => statements,
         Err(response) => return *response,
     };
-    match request.service().syntax(statements).await {
-        Ok((statements, syntaxes)) => tell(request, &statements, &syntaxes),
-        Err(error) => response::sql(request, &error),
+    match request.service().check_syntax(statements).await {
+        Ok((statements, syntaxes)) => syntax_check_response(request, &statements, &syntaxes),
+        Err(error) => response::sql_error(request, &error),
     }
 }
 
-async fn analyzed_statements(request: &mut ApiRequest) -> Result<Vec<Statement>, Box<ApiResponse>> {
+async fn read_statements_to_check(request: &mut ApiRequest) -> Result<Vec<Statement>, Box<ApiResponse>> {
     if request.method == Method::GET {
         return match request.params.text("q") {
             Some(text) => Ok(vec![Statement::new(text)]),
@@ -518,27 +596,27 @@ async fn analyzed_statements(request: &mut ApiRequest) -> Result<Vec<Statement>,
         };
     }
     let body = request.read_body().await.map_err(Box::new)?;
-    reader::statements(&body).map_err(|malformed| refused(&malformed))
+    reader::parse_statements(&body).map_err(|error| invalid_body_response(&error))
 }
 
-/// Answers a request whose body is no list of statements.
-fn refused(malformed: &Malformed) -> Box<ApiResponse> {
-    let status = match malformed {
-        Malformed::TooMany => StatusCode::PAYLOAD_TOO_LARGE,
+/// Builds the error response for a body that is not a valid statement list.
+fn invalid_body_response(error: &ParseError) -> Box<ApiResponse> {
+    let status = match error {
+        ParseError::TooMany => StatusCode::PAYLOAD_TOO_LARGE,
         _ => StatusCode::BAD_REQUEST,
     };
-    Box::new(ApiResponse::failure(status, malformed.explained()))
+    Box::new(ApiResponse::failure(status, error.message_with_hint()))
 }
 
-fn tell(request: &ApiRequest, statements: &[Statement], syntaxes: &[Syntax]) -> ApiResponse {
-    let mut memory = HeldMemory::default();
-    // Each text stands in the answer twice, or with an error that may quote it.
+fn syntax_check_response(request: &ApiRequest, statements: &[Statement], syntaxes: &[SyntaxCheck]) -> ApiResponse {
+    let mut memory = MemoryReservation::default();
+    // Each statement appears in the response twice, or once along with an error that may quote it.
     let bytes = |statement: &Statement| 2 * writer::value_bytes_max(CellRef::Text(statement.sql.as_bytes()));
-    if let Err(refusal) = memory.try_set(statements.iter().map(bytes).sum()) {
-        return response::retry_later(refusal);
+    if let Err(out_of_memory) = memory.try_set(statements.iter().map(bytes).sum()) {
+        return response::retry_later(out_of_memory);
     }
     let style = request.params.style();
-    let mut json = Writer::new(Pretty::from(style.pretty));
+    let mut json = JsonWriter::new(Pretty::from(style.pretty));
     json.begin_object();
     json.key("results");
     json.begin_array();
@@ -547,15 +625,15 @@ fn tell(request: &ApiRequest, statements: &[Statement], syntaxes: &[Syntax]) -> 
         json.key("original");
         json.string(&statement.sql);
         match syntax {
-            Syntax::Sound => {
+            SyntaxCheck::Valid => {
                 json.key("rewritten");
                 json.string(&statement.sql);
             }
-            Syntax::Nothing => {
+            SyntaxCheck::Empty => {
                 json.key("error");
-                json.string(NOTHING);
+                json.string(NO_STATEMENT_MESSAGE);
             }
-            Syntax::Wrong(error) => {
+            SyntaxCheck::Invalid(error) => {
                 json.key("error");
                 json.string(error);
             }
@@ -565,7 +643,7 @@ fn tell(request: &ApiRequest, statements: &[Statement], syntaxes: &[Syntax]) -> 
     json.end_array();
     if style.timings {
         json.key("time");
-        json.value(|out| writer::push(out, writer::seconds(request.caller.began.elapsed())));
+        json.value(|out| writer::push_float(out, writer::to_seconds(request.caller.started_at.elapsed())));
     }
     json.end_object();
     ApiResponse::json(json.out)

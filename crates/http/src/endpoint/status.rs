@@ -1,4 +1,4 @@
-//! Shows the state of this node as one tree (`GET /status`): each section is a function.
+//! Reports the state of this node as a JSON tree (`GET /status`). Each section is built by its own function.
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
@@ -7,47 +7,48 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use command::request::Statement;
-use command::rows::{CellRef, Columns, End, RowSink};
+use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde_json::{Map, Value, json};
-use service::counters::{AutoBackup, Discovery, Source};
+use service::counters::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::node::{
-    Config, DatabaseHealth, KnownKeys, Member, Role, SOUND, StateHash, Status, panics, sqlite_version,
+    ClusterMember, Config, DatabaseHealth, INTACT, KnownKeys, NodeStatus, Role, StateHash, panic_counts, sqlite_version,
 };
 use service::{Error, Permission, Service, VERSION, duration};
 
 use crate::ApiState;
 use crate::endpoint::GET;
-use crate::endpoint::metrics::free_bytes;
+use crate::endpoint::metrics::free_disk_bytes;
 use crate::json::writer;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
-use crate::route::Match::Prefix;
-use crate::route::{Route, json_route};
-use crate::server::PROTOCOLS;
+use crate::route::PathMatch::Prefix;
+use crate::route::{ApiRoute, json_route};
+use crate::server::ALPN_PROTOCOLS;
 
 #[cfg(test)]
 mod tests;
 
-/// The endpoints of this file.
+/// The routes handled by this module.
 #[rustfmt::skip]
-pub const ROUTES: &[Route] = &[
-    json_route("/status", Prefix, GET, Permission::Status, |request| Box::pin(status(request))),
+pub const ROUTES: &[ApiRoute] = &[
+    json_route("/status", Prefix, GET, Permission::Status, |request| Box::pin(handle_status(request))),
 ];
 
-async fn status(request: &mut ApiRequest) -> ApiResponse {
-    request.count(|requests| &requests.num_status);
+async fn handle_status(request: &mut ApiRequest) -> ApiResponse {
+    request.increment_counter(|requests| &requests.num_status);
     let state = Arc::clone(&request.state);
-    // Sizes of files and SQLite's pragmas are read from the disk.
-    let gathered = tokio::task::spawn_blocking(move || gather(&state)).await;
+    // Reading file sizes and SQLite pragmas can block on disk I/O.
+    let gathered = tokio::task::spawn_blocking(move || collect_status(&state)).await;
     let tree = gathered.unwrap_or_else(|error| json!({"error": error.to_string()}));
     match request.params.text("key") {
-        Some(key) => ApiResponse::tree(&select(tree, &key), false),
-        None => ApiResponse::tree(&tree, request.params.flag("pretty")),
+        Some(key) => ApiResponse::json_value(&select_subtree(tree, &key), false),
+        None => ApiResponse::json_value(&tree, request.params.has_flag("pretty")),
     }
 }
 
-/// Returns the sub-tree at `a.b.c`. A value that ends the path early is returned as it is; a missing one is `{}`.
-fn select(mut tree: Value, key: &str) -> Value {
+/// Returns the subtree at a dotted path such as `store.raft.state`. If the path continues past a value that is not an
+/// object, returns that value. If a key is missing, returns `{}`.
+fn select_subtree(mut tree: Value, key: &str) -> Value {
     for name in key.split('.') {
         tree = match tree {
             Value::Object(mut members) => match members.remove(name) {
@@ -60,47 +61,47 @@ fn select(mut tree: Value, key: &str) -> Value {
     tree
 }
 
-fn gather(state: &ApiState) -> Value {
+fn collect_status(state: &ApiState) -> Value {
     let mut tree = Map::new();
-    tree.insert("build".to_owned(), build());
-    tree.insert("http".to_owned(), http(state));
-    tree.insert("node".to_owned(), node(state));
-    tree.insert("os".to_owned(), os());
-    tree.insert("runtime".to_owned(), runtime(state));
-    let Ok(store) = store(state) else {
+    tree.insert("build".to_owned(), build_section());
+    tree.insert("http".to_owned(), http_section(state));
+    tree.insert("node".to_owned(), node_section(state));
+    tree.insert("os".to_owned(), os_section());
+    tree.insert("runtime".to_owned(), runtime_section(state));
+    let Ok(store) = store_section(state) else {
         tree.insert("store".to_owned(), json!({"open": false}));
         return Value::Object(tree);
     };
     tree.insert("store".to_owned(), store);
-    tree.insert("cluster".to_owned(), cluster(state));
-    tree.insert("mux".to_owned(), mux(state));
-    tree.insert("network".to_owned(), network());
-    tree.insert("extensions".to_owned(), extensions(state));
-    if let Some(told) = state.service.auto_backup().read() {
-        tree.insert("auto_backups".to_owned(), auto_backups(&told));
+    tree.insert("cluster".to_owned(), cluster_section(state));
+    tree.insert("mux".to_owned(), mux_section(state));
+    tree.insert("network".to_owned(), network_section());
+    tree.insert("extensions".to_owned(), extensions_section(state));
+    if let Some(backups) = state.service.auto_backup().current_state() {
+        tree.insert("auto_backups".to_owned(), auto_backups_section(&backups));
     }
-    if let Some(section) = cdc(state) {
+    if let Some(section) = cdc_section(state) {
         tree.insert("cdc".to_owned(), section);
     }
-    if let Some(discovery) = state.service.search().discovery() {
-        tree.insert("disco".to_owned(), disco(&discovery));
+    if let Some(discovery) = state.service.cluster_search().discovery() {
+        tree.insert("disco".to_owned(), discovery_section(&discovery));
     }
-    if let Some(time) = state.last_backup() {
-        tree.insert("last_backup_time".to_owned(), json!(writer::time_text(time)));
+    if let Some(time) = state.last_backup_time() {
+        tree.insert("last_backup_time".to_owned(), json!(writer::format_time(time)));
     }
     Value::Object(tree)
 }
 
-/// Describes change data capture; `None` without `-cdc-config`.
-fn cdc(state: &ApiState) -> Option<Value> {
+/// Describes change data capture, or returns `None` if `-cdc-config` is not set.
+fn cdc_section(state: &ApiState) -> Option<Value> {
     let sink = state.service.cdc().sink()?;
     let changes = state.service.change_log().ok()?;
     let (delivered, waiting) = (changes.delivered(), changes.count_after(changes.delivered()).ok()?);
     let mut section = json!({
         "node_id": state.options.store.name,
-        "dir": changes.folder().display().to_string(),
+        "dir": changes.dir().display().to_string(),
         "highwater_mark": delivered,
-        "is_leader": state.service.leads(),
+        "is_leader": state.service.is_leader(),
         "sink": sink.endpoint,
         "fifo": {"has_next": waiting > 0, "length": waiting},
     });
@@ -113,41 +114,41 @@ fn cdc(state: &ApiState) -> Option<Value> {
     Some(section)
 }
 
-/// Returns the extensions that this node was started with. Those in force are in `store.sqlite3.extensions`.
-fn extensions(state: &ApiState) -> Value {
-    let told = state
+/// Describes the extensions available on this node. The enabled extensions are in `store.sqlite3.extensions`.
+fn extensions_section(state: &ApiState) -> Value {
+    let reported = state
         .service
         .status()
         .map(|status| status.extensions)
         .unwrap_or_default();
     let mut section = json!({
-        "dir": told.folder.display().to_string(),
-        "names": told.offered,
+        "dir": reported.dir.display().to_string(),
+        "names": reported.available,
     });
-    if let Some(reason) = told.waiting {
+    if let Some(reason) = reported.waiting {
         section["waiting"] = json!(reason);
     }
     section
 }
 
-fn auto_backups(told: &AutoBackup) -> Value {
-    let last = told.last;
+fn auto_backups_section(backups: &AutoBackupState) -> Value {
+    let last = backups.last;
     let mut section = json!({
-        "upload_destination": told.destination,
-        "upload_interval": duration::text(told.interval),
-        "last_upload_time": last.map_or(writer::NEVER.to_owned(), |last| writer::time_text(last.time)),
-        "last_upload_duration": duration::text(last.map_or(Duration::ZERO, |last| last.took)),
+        "upload_destination": backups.destination,
+        "upload_interval": duration::format_duration(backups.interval),
+        "last_upload_time": last.map_or(writer::ZERO_TIME.to_owned(), |last| writer::format_time(last.time)),
+        "last_upload_duration": duration::format_duration(last.map_or(Duration::ZERO, |last| last.duration)),
         "last_index": last.map_or(0, |last| last.index).to_string(),
     });
-    if let Some(bytes) = told.sending {
-        section["sending_bytes"] = json!(bytes);
+    if let Some(bytes) = backups.uploaded_bytes {
+        section["uploaded_bytes"] = json!(bytes);
     }
-    if let Some(error) = &told.error {
+    if let Some(error) = &backups.error {
         section["last_error"] = json!(error);
     }
-    if let Some(archive) = &told.archive {
+    if let Some(archive) = &backups.archive {
         section["archive"] = json!({
-            "whole_until": archive.whole_until.map(writer::time_text),
+            "recoverable_until": archive.restorable_until.map(writer::format_time),
             "last_index": archive.index.to_string(),
             "last_error": archive.error,
         });
@@ -155,7 +156,7 @@ fn auto_backups(told: &AutoBackup) -> Value {
     section
 }
 
-fn build() -> Value {
+fn build_section() -> Value {
     json!({
         "version": VERSION,
         "commit": option_env!("QUORLITE_COMMIT").unwrap_or("unknown"),
@@ -165,52 +166,52 @@ fn build() -> Value {
     })
 }
 
-fn http(state: &ApiState) -> Value {
+fn http_section(state: &ApiState) -> Value {
     let (options, queue) = (&state.options, state.service.queue());
     let mut section = json!({
         "bind_addr": options.bind,
-        "auth": if state.service.access().is_controlled() { "enabled" } else { "disabled" },
-        "tls": tls(options.tls.as_ref()),
+        "auth": if state.service.access().is_enabled() { "enabled" } else { "disabled" },
+        "tls": tls_section(options.tls.as_ref()),
         "queue": {"_default": {
             "max_size": queue.options.capacity,
             "batch_size": queue.options.batch_size,
-            "timeout": duration::text(queue.options.timeout),
-            "sequence_number": queue.sequence(),
+            "timeout": duration::format_duration(queue.options.timeout),
+            "sequence_number": queue.flushed_sequence(),
         }},
         "cluster": {
             "local_node_addr": options.store.address,
-            "timeout": duration::text(options.connect_timeout),
+            "timeout": duration::format_duration(options.connect_timeout),
         },
     });
     let connections = state.service.connections();
     if !connections.is_empty() {
-        section["cluster"]["conn_pool_stats"] = connections.into_iter().map(connection).collect();
+        section["cluster"]["conn_pool_stats"] = connections.into_iter().map(describe_peer_connection).collect();
     }
     if let Some(origin) = &options.allow_origin {
         section["allow_origin"] = json!(origin);
     }
-    if let Some(refused) = state.service.access().refused_file() {
-        section["auth_error"] = json!(refused.to_string());
+    if let Some(error) = state.service.access().reload_error() {
+        section["auth_error"] = json!(error.to_string());
     }
     section
 }
 
-fn tls(tls: Option<&net::tls::Options>) -> Value {
-    let Some(tls) = tls else {
+fn tls_section(options: Option<&net::tls::TlsOptions>) -> Value {
+    let Some(options) = options else {
         return json!({"enabled": "false"});
     };
     json!({
         "enabled": "true",
-        "client_auth": if tls.verifies_clients { "RequireAndVerifyClientCert" } else { "NoClientCert" },
-        "cert_file": tls.cert,
-        "key_file": tls.key,
-        "ca_file": tls.ca.as_deref().unwrap_or(Path::new("")),
-        "next_protos": PROTOCOLS,
+        "client_auth": if options.verifies_clients { "RequireAndVerifyClientCert" } else { "NoClientCert" },
+        "cert_file": options.cert,
+        "key_file": options.key,
+        "ca_file": options.ca.as_deref().unwrap_or(Path::new("")),
+        "next_protos": ALPN_PROTOCOLS,
     })
 }
 
-/// Describes the connection to one peer, by its address: all requests share it.
-fn connection((address, requests): (String, usize)) -> (String, Value) {
+/// Describes the connection to one peer, keyed by its address. All requests to the peer share one connection.
+fn describe_peer_connection((address, requests): (String, usize)) -> (String, Value) {
     let stats = json!({
         "idle": usize::from(requests == 0),
         "open_connections": 1,
@@ -219,15 +220,15 @@ fn connection((address, requests): (String, usize)) -> (String, Value) {
     (address, stats)
 }
 
-fn node(state: &ApiState) -> Value {
+fn node_section(state: &ApiState) -> Value {
     json!({
-        "start_time": writer::time_text(state.started),
-        "current_time": writer::time_text(SystemTime::now()),
-        "uptime": duration::text(state.started_at.elapsed()),
+        "start_time": writer::format_time(state.started),
+        "current_time": writer::format_time(SystemTime::now()),
+        "uptime": duration::format_duration(state.started_at.elapsed()),
     })
 }
 
-fn os() -> Value {
+fn os_section() -> Value {
     let path = std::env::current_exe().map(|path| path.display().to_string());
     json!({
         "pid": std::process::id(),
@@ -238,8 +239,8 @@ fn os() -> Value {
     })
 }
 
-fn runtime(state: &ApiState) -> Value {
-    let panics = panics();
+fn runtime_section(state: &ApiState) -> Value {
+    let panics = panic_counts();
     let cpus = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     json!({
         "GOARCH": match std::env::consts::ARCH {
@@ -258,24 +259,24 @@ fn runtime(state: &ApiState) -> Value {
     })
 }
 
-fn cluster(state: &ApiState) -> Value {
+fn cluster_section(state: &ApiState) -> Value {
     let mut section = json!({
         "addr": state.options.store.address,
         "api_addr": state.options.advertised,
         "https": state.options.tls.is_some().to_string(),
     });
-    if let Some(reason) = state.service.search().waiting() {
+    if let Some(reason) = state.service.cluster_search().waiting_reason() {
         section["waiting"] = json!(reason);
     }
     section
 }
 
-/// Describes how this node discovers others.
-fn disco(discovery: &Discovery) -> Value {
+/// Describes how this node discovers the other nodes, and the result of the last lookup.
+fn discovery_section(discovery: &DiscoveryStatus) -> Value {
     let mut section = match &discovery.source {
-        Source::Dns { name, port } => json!({"mode": "dns", "name": name, "port": port}),
-        Source::DnsSrv { name, service } => json!({"mode": "dns-srv", "name": name, "service": service}),
-        Source::Registry {
+        DiscoverySource::Dns { name, port } => json!({"mode": "dns", "name": name, "port": port}),
+        DiscoverySource::DnsSrv { name, service } => json!({"mode": "dns-srv", "name": name, "service": service}),
+        DiscoverySource::Registry {
             mode,
             register_interval,
             report_interval,
@@ -286,7 +287,7 @@ fn disco(discovery: &Discovery) -> Value {
         }),
     };
     if let Some(time) = discovery.last_contact {
-        section["last_contact"] = json!(writer::time_text(time));
+        section["last_contact"] = json!(writer::format_time(time));
     }
     if !discovery.last_addresses.is_empty() {
         section["last_addresses"] = json!(discovery.last_addresses);
@@ -297,20 +298,20 @@ fn disco(discovery: &Discovery) -> Value {
     section
 }
 
-fn mux(state: &ApiState) -> Value {
+fn mux_section(state: &ApiState) -> Value {
     json!({
         "addr": state.options.inter_node_bind,
-        "timeout": duration::text(state.options.connect_timeout),
+        "timeout": duration::format_duration(state.options.connect_timeout),
         "tls": if state.options.is_inter_node_tls { "enabled" } else { "disabled" },
         "handlers": "control append bulk service",
     })
 }
 
-/// Pragmas that a reader answers about its own connection.
-const PRAGMAS: [&str; 4] = ["busy_timeout", "foreign_keys", "journal_mode", "synchronous"];
+/// The pragmas whose values on a read connection are reported under `store.sqlite3.pragmas`.
+const CONNECTION_PRAGMAS: [&str; 4] = ["busy_timeout", "foreign_keys", "journal_mode", "synchronous"];
 
-/// Pragmas that a reader answers about the database.
-const SIZES: [&str; 5] = [
+/// The pragmas that are reported under `store.sqlite3.mem_stats`: page counts, the page size and the cache size.
+const SIZE_PRAGMAS: [&str; 5] = [
     "max_page_count",
     "page_count",
     "page_size",
@@ -318,56 +319,53 @@ const SIZES: [&str; 5] = [
     "freelist_count",
 ];
 
-/// Describes the current database: the file, and SQLite's settings and sizes.
-///
-/// # Errors
-///
-/// [`service::FailureKind::NotOpen`]
-fn database(service: &Service, status: &Status) -> Result<Value, Error> {
+/// Describes the database file and SQLite's settings and sizes. Fails if the store is not open.
+fn sqlite_section(service: &Service, status: &NodeStatus) -> Result<Value, Error> {
     let path = &status.database;
     let wal = with_suffix(path, "-wal");
     let bytes = file_bytes(path);
-    let answers = ask(service);
-    let answer = |name: &str| {
-        answers
+    let results = query_pragmas(service);
+    let first_value = |name: &str| {
+        results
             .get(name)
             .and_then(|rows| rows.first())
             .cloned()
             .unwrap_or_default()
     };
-    let sizes: Map<String, Value> = SIZES
+    let sizes: Map<String, Value> = SIZE_PRAGMAS
         .iter()
-        .map(|name| ((*name).to_owned(), json!(answer(name).parse::<i64>().unwrap_or(0))))
+        .map(|name| ((*name).to_owned(), json!(first_value(name).parse::<i64>().unwrap_or(0))))
         .collect();
-    let reader: Map<String, Value> = PRAGMAS
+    let reader: Map<String, Value> = CONNECTION_PRAGMAS
         .iter()
-        .map(|name| ((*name).to_owned(), json!(answer(name))))
+        .map(|name| ((*name).to_owned(), json!(first_value(name))))
         .collect();
-    let options = answers.get("compile_options").cloned().unwrap_or_default();
+    let options = results.get("compile_options").cloned().unwrap_or_default();
     Ok(json!({
         "version": sqlite_version(),
         "path": path.display().to_string(),
         "size": bytes,
         "db_size": bytes,
-        "db_size_friendly": size_text(bytes),
+        "db_size_friendly": format_size(bytes),
         "wal_size": file_bytes(&wal),
         "last_modified": path.metadata().and_then(|metadata| metadata.modified()).map_or_else(
             |_| String::new(),
-            writer::time_text,
+            writer::format_time,
         ),
         "compile_options": options,
-        "extensions": status.extensions.in_force,
+        "extensions": status.extensions.enabled,
         "mem_stats": sizes,
-        "conn_pool_stats": {"ro": pool(service.readers_open()?), "rw": pool((1, 1))},
+        "conn_pool_stats": {"ro": describe_pool(service.read_connection_counts()?), "rw": describe_pool((1, 1))},
         "transaction": {"ro": false, "rw": false},
-        "pragmas": {"ro": with_autocheckpoint(&reader), "rw": with_autocheckpoint(&reader)},
+        "pragmas": {"ro": with_wal_autocheckpoint(&reader), "rw": with_wal_autocheckpoint(&reader)},
     }))
 }
 
-/// Describes the connections of one kind. None waits in a queue, and none is closed for its age.
-fn pool((open, most): (usize, usize)) -> Value {
+/// Describes a connection pool in the format of Go's `sql.DBStats`, as rqlite does. Quorlite reports only the open and
+/// maximum connection counts; every connection is shown as idle, and the other counters are always zero.
+fn describe_pool((open, open_max): (usize, usize)) -> Value {
     json!({
-        "max_open_connections": most,
+        "max_open_connections": open_max,
         "open_connections": open,
         "in_use": 0,
         "idle": open,
@@ -379,8 +377,8 @@ fn pool((open, most): (usize, usize)) -> Value {
     })
 }
 
-/// Adds `wal_autocheckpoint`, which is off: only the checkpointer makes checkpoints.
-fn with_autocheckpoint(pragmas: &Map<String, Value>) -> Value {
+/// Adds `wal_autocheckpoint`, which is always 0 because Quorlite schedules WAL checkpoints itself.
+fn with_wal_autocheckpoint(pragmas: &Map<String, Value>) -> Value {
     let mut pragmas = pragmas.clone();
     pragmas.insert("wal_autocheckpoint".to_owned(), json!("0"));
     Value::Object(pragmas)
@@ -392,12 +390,12 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     PathBuf::from(name)
 }
 
-/// Runs the pragmas. Returns the first column of each answer, by the pragma's name; empty when the database cannot be
-/// read.
-fn ask(service: &Service) -> HashMap<&'static str, Vec<String>> {
-    let names: Vec<&'static str> = PRAGMAS
+/// Queries the pragmas, and returns the first column of each result by pragma name. The map is empty if the database
+/// cannot be read.
+fn query_pragmas(service: &Service) -> HashMap<&'static str, Vec<String>> {
+    let names: Vec<&'static str> = CONNECTION_PRAGMAS
         .iter()
-        .chain(&SIZES)
+        .chain(&SIZE_PRAGMAS)
         .copied()
         .chain(["compile_options"])
         .collect();
@@ -405,21 +403,21 @@ fn ask(service: &Service) -> HashMap<&'static str, Vec<String>> {
         .iter()
         .map(|name| Statement::new(format!("PRAGMA {name}")))
         .collect();
-    let mut answers = Answers::default();
-    if let Err(error) = service.look_up(&statements, None, &mut answers) {
-        tracing::debug!(%error, "database not asked");
+    let mut results = FirstColumnSink::default();
+    if let Err(error) = service.query_local(&statements, None, &mut results) {
+        tracing::debug!(%error, "could not query pragmas for /status");
     }
-    names.into_iter().zip(answers.done).collect()
+    names.into_iter().zip(results.done).collect()
 }
 
-/// Keeps the first column of every row.
+/// A row sink that collects the first column of every row.
 #[derive(Default)]
-struct Answers {
+struct FirstColumnSink {
     current: Vec<String>,
     done: Vec<Vec<String>>,
 }
 
-impl RowSink for Answers {
+impl RowSink for FirstColumnSink {
     fn columns(&mut self, _columns: &Columns) -> ControlFlow<()> {
         ControlFlow::Continue(())
     }
@@ -433,14 +431,14 @@ impl RowSink for Answers {
         ControlFlow::Continue(())
     }
 
-    fn end(&mut self, _end: End, _elapsed: Duration) -> ControlFlow<()> {
+    fn end(&mut self, _end: ResultEnd, _elapsed: Duration) -> ControlFlow<()> {
         self.done.push(std::mem::take(&mut self.current));
         ControlFlow::Continue(())
     }
 }
 
-/// Flags of an interface, by their bits in `/sys/class/net/NAME/flags`.
-const FLAGS: [(u32, &str); 6] = [
+/// Network interface flags and their bits in `/sys/class/net/NAME/flags`.
+const INTERFACE_FLAGS: [(u32, &str); 6] = [
     (0x1, "up"),
     (0x2, "broadcast"),
     (0x8, "loopback"),
@@ -449,14 +447,14 @@ const FLAGS: [(u32, &str); 6] = [
     (0x40, "running"),
 ];
 
-/// Describes the machine's network interfaces; empty where they are unknown.
-fn network() -> Value {
+/// Describes the machine's network interfaces. The list is empty if they cannot be determined.
+fn network_section() -> Value {
     let mut interfaces = Map::new();
     for found in if_addrs::get_if_addrs().unwrap_or_default() {
-        let address = format!("{}/{}", found.ip(), prefix(&found.addr));
+        let address = format!("{}/{}", found.ip(), prefix_length(&found.addr));
         let interface = interfaces
             .entry(found.name.clone())
-            .or_insert_with(|| interface(&found.name));
+            .or_insert_with(|| describe_interface(&found.name));
         if let Some(addresses) = interface["addresses"].as_array_mut() {
             addresses.push(json!({"address": address}));
         }
@@ -464,70 +462,67 @@ fn network() -> Value {
     json!({"interfaces": interfaces})
 }
 
-fn interface(name: &str) -> Value {
-    let read = |what: &str| {
-        let path = Path::new("/sys/class/net").join(name).join(what);
+fn describe_interface(name: &str) -> Value {
+    let read = |file: &str| {
+        let path = Path::new("/sys/class/net").join(name).join(file);
         std::fs::read_to_string(path).unwrap_or_default().trim().to_owned()
     };
     let bits = u32::from_str_radix(read("flags").trim_start_matches("0x"), 16).unwrap_or(0);
-    let flags: Vec<&str> = FLAGS
+    let flags: Vec<&str> = INTERFACE_FLAGS
         .iter()
         .filter(|(bit, _)| bits & bit != 0)
         .map(|(_, flag)| *flag)
         .collect();
     let hardware = read("address");
-    let is_none = hardware.bytes().all(|byte| byte == b'0' || byte == b':');
+    let is_all_zeros = hardware.bytes().all(|byte| byte == b'0' || byte == b':');
     json!({
         "flags": flags.join("|"),
-        "hardware_address": if is_none { "" } else { &hardware },
+        "hardware_address": if is_all_zeros { "" } else { &hardware },
         "addresses": [],
     })
 }
 
-fn prefix(address: &if_addrs::IfAddr) -> u8 {
+fn prefix_length(address: &if_addrs::IfAddr) -> u8 {
     match address {
         if_addrs::IfAddr::V4(v4) => v4.prefixlen,
         if_addrs::IfAddr::V6(v6) => v6.prefixlen,
     }
 }
 
-/// Describes an open store: consensus, membership, files.
-///
-/// # Errors
-///
-/// [`service::FailureKind::NotOpen`]
-fn store(state: &ApiState) -> Result<Value, Error> {
+/// Describes the store's consensus state, membership and files. Fails if the store is not open.
+fn store_section(state: &ApiState) -> Result<Value, Error> {
     let status = state.service.status()?;
     let config = &state.options.store;
-    // Tools that start nodes take one that names its leader for one that serves.
+    // Report the leader only once this node is ready, because deployment tools assume that a node with a leader can
+    // serve requests.
     let leader = status.leader.as_ref().filter(|_| status.ready);
-    let nodes: Vec<Value> = status.members.iter().map(member).collect();
-    let bytes = bytes_in(&config.dir);
+    let nodes: Vec<Value> = status.members.iter().map(describe_member).collect();
+    let bytes = dir_bytes(&config.dir);
     Ok(json!({
         "open": true,
         "ready": status.ready,
         "node_id": status.peer.name,
         "addr": status.peer.address,
-        "cluster_id": format!("{:016x}", status.cluster),
+        "cluster_id": format!("{:016x}", status.cluster_id),
         "leader": {
             "node_id": leader.map_or("", |leader| &leader.name),
             "addr": leader.map_or("", |leader| &leader.address),
         },
         "nodes": nodes,
-        "raft": raft(state, &status),
-        "divergence": divergence(&status.soundness),
-        "clocks_apart": clocks_apart(&status),
-        "idempotency_keys": idempotency_keys(&status.known_keys),
-        "checking_load": checking_load(&status),
+        "raft": raft_section(state, &status),
+        "divergence": divergence_section(&status.health),
+        "clock_skew": clock_skew_section(&status),
+        "idempotency_keys": idempotency_keys_section(&status.known_keys),
+        "load_check": load_check_section(&status),
         "fsm_index": status.applied.0,
         "fsm_term": status.applied.1,
         "db_applied_index": status.applied.0,
-        "apply_timeout": duration::text(config.apply_timeout),
-        "heartbeat_timeout": duration::text(config.election_timeout),
-        "election_timeout": duration::text(config.election_timeout),
-        "commit_timeout": duration::text(config.heartbeat_interval),
-        "reap_timeout": duration::text(config.reaping.voter),
-        "reap_read_only_timeout": duration::text(config.reaping.replica),
+        "apply_timeout": duration::format_duration(config.apply_timeout),
+        "heartbeat_timeout": duration::format_duration(config.election_timeout),
+        "election_timeout": duration::format_duration(config.election_timeout),
+        "commit_timeout": duration::format_duration(config.heartbeat_interval),
+        "reap_timeout": duration::format_duration(config.reap_timeouts.voter),
+        "reap_read_only_timeout": duration::format_duration(config.reap_timeouts.replica),
         "snapshot_interval": "0s",
         "snapshot_cas": {"owner": null},
         "no_freelist_sync": true,
@@ -535,19 +530,19 @@ fn store(state: &ApiState) -> Result<Value, Error> {
         "observer": {"observed": 0, "dropped": 0},
         "snapshot_threshold": config.snapshot_entries,
         "trailing_logs": config.snapshot_entries + config.snapshot_entries / 4,
-        "snapshot_store": snapshots(&config.dir, &status),
+        "snapshot_store": snapshot_store_section(&config.dir, &status),
         "dir": config.dir.display().to_string(),
         "dir_size": bytes,
-        "dir_size_friendly": size_text(bytes),
-        "disk": disk(config),
+        "dir_size_friendly": format_size(bytes),
+        "disk": disk_section(config),
         "cdc": {"enabled": state.service.cdc().sink().is_some(), "registered": state.service.captures_changes()?},
-        "db_conf": settings(&status),
-        "sqlite3": database(&state.service, &status)?,
+        "db_conf": db_conf_section(&status),
+        "sqlite3": sqlite_section(&state.service, &status)?,
     }))
 }
 
 /// Returns the settings that the database is opened with.
-fn settings(status: &Status) -> Value {
+fn db_conf_section(status: &NodeStatus) -> Value {
     let mut section = json!({"fk_constraints": status.enforces_foreign_keys});
     if !status.extensions.paths.is_empty() {
         section["extensions"] = json!(status.extensions.paths);
@@ -555,42 +550,43 @@ fn settings(status: &Status) -> Value {
     section
 }
 
-/// Describes the file that this node checks before loading it; `null` while there is none.
-fn checking_load(status: &Status) -> Value {
+/// Describes the uploaded database file that this node is validating before it loads the file, or returns `null` if no
+/// validation is in progress.
+fn load_check_section(status: &NodeStatus) -> Value {
     let Some(check) = status.load_check else {
         return Value::Null;
     };
     json!({
         "size": check.bytes,
-        "size_friendly": size_text(check.bytes),
-        "checking_for": duration::text(check.began.elapsed()),
+        "size_friendly": format_size(check.bytes),
+        "check_duration": duration::format_duration(check.started.elapsed()),
     })
 }
 
-/// Describes the free space on the data directory's disk, and the limit below which writes are refused; `null` where it
-/// is unknown.
-fn disk(config: &Config) -> Value {
-    let Some(free) = free_bytes(&config.dir) else {
+/// Describes the free disk space for the data directory, and the threshold below which writes are rejected. Returns
+/// `null` if the free space is unknown.
+fn disk_section(config: &Config) -> Value {
+    let Some(free) = free_disk_bytes(&config.dir) else {
         return Value::Null;
     };
     json!({
         "free": free,
-        "free_friendly": size_text(free),
-        "writes_stop_below": config.disk_watermark,
-        "writes_stop_below_friendly": size_text(config.disk_watermark),
+        "free_friendly": format_size(free),
+        "write_threshold": config.disk_watermark,
+        "write_threshold_friendly": format_size(config.disk_watermark),
     })
 }
 
-/// Checks whether a member votes. A future voter that still catches up does not vote yet.
-fn votes(member: &Member) -> bool {
+/// Checks whether a member currently votes. A node that joins as a voter does not vote until it has caught up.
+fn is_voter(member: &ClusterMember) -> bool {
     member.voter && !member.catching_up
 }
 
-fn member(member: &Member) -> Value {
+fn describe_member(member: &ClusterMember) -> Value {
     let mut node = json!({
         "id": member.peer.name,
         "addr": member.peer.address,
-        "suffrage": if votes(member) { "voter" } else { "nonvoter" },
+        "suffrage": if is_voter(member) { "voter" } else { "nonvoter" },
     });
     if member.catching_up {
         node["catching_up"] = json!(true);
@@ -598,10 +594,10 @@ fn member(member: &Member) -> Value {
     node
 }
 
-fn raft(state: &ApiState, status: &Status) -> Value {
+fn raft_section(state: &ApiState, status: &NodeStatus) -> Value {
     let config = &state.options.store;
-    let voters = status.members.iter().filter(|member| votes(member));
-    let is_other = |member: &&Member| member.peer.id != status.peer.id;
+    let voters = status.members.iter().filter(|member| is_voter(member));
+    let is_other = |member: &&ClusterMember| member.peer.id != status.peer.id;
     json!({
         "state": match status.role {
             Role::Leader => "Leader",
@@ -617,19 +613,19 @@ fn raft(state: &ApiState, status: &Status) -> Value {
         "commit_index": status.committed,
         "applied_index": status.applied.0,
         "applying_index": status.applying.map_or(0, |(index, _)| index),
-        "applying_for": duration::text(status.applying.map_or(Duration::ZERO, |(_, since)| since)),
-        "apply_waits_for": status.waiting.as_deref().unwrap_or_default(),
-        "held_index": status.held.unwrap_or(0),
+        "apply_duration": duration::format_duration(status.applying.map_or(Duration::ZERO, |(_, since)| since)),
+        "apply_wait_reason": status.apply_wait_reason.as_deref().unwrap_or_default(),
+        "blocked_index": status.blocked_entry.unwrap_or(0),
         "fsm_pending": status.committed.saturating_sub(status.applied.0),
         "last_snapshot_index": status.snapshot.0,
         "last_snapshot_term": status.snapshot.1,
         "purged_index": status.purged,
         "num_peers": voters.filter(is_other).count(),
         "last_contact": last_contact(status),
-        "latest_configuration": configuration(status),
+        "latest_configuration": format_membership(status),
         "latest_configuration_index": status.membership_index,
         "log_size": status.log_bytes,
-        "log_size_friendly": size_text(status.log_bytes),
+        "log_size_friendly": format_size(status.log_bytes),
         "protocol_version": 1,
         "protocol_version_min": 1,
         "protocol_version_max": 1,
@@ -638,42 +634,43 @@ fn raft(state: &ApiState, status: &Status) -> Value {
         "log_flushes": status.log_flushes,
         "config": {
             "LocalID": status.peer.name,
-            "HeartbeatTimeout": nanos(config.election_timeout),
-            "ElectionTimeout": nanos(config.election_timeout),
-            "CommitTimeout": nanos(config.heartbeat_interval),
+            "HeartbeatTimeout": to_nanos(config.election_timeout),
+            "ElectionTimeout": to_nanos(config.election_timeout),
+            "CommitTimeout": to_nanos(config.heartbeat_interval),
             "SnapshotThreshold": config.snapshot_entries,
             "LogLevel": state.options.log_level,
         },
     })
 }
 
-fn divergence(soundness: &DatabaseHealth) -> Value {
-    let mark =
-        |mark: Option<StateHash>| mark.map(|mark| json!({"index": mark.index, "hash": format!("{:016x}", mark.hash)}));
+fn divergence_section(health: &DatabaseHealth) -> Value {
+    let hash =
+        |hash: Option<StateHash>| hash.map(|hash| json!({"index": hash.index, "hash": format!("{:016x}", hash.hash)}));
     json!({
-        "quarantined": soundness.quarantine.is_some(),
-        "reason": soundness.quarantine.as_deref().unwrap_or_default(),
-        "alarms": soundness.alarms,
-        "last_alarm": soundness.last_alarm.as_deref().unwrap_or_default(),
-        "quarantines": soundness.quarantines,
-        "last_quarantine": soundness.last_quarantine,
-        "reseeds": soundness.reseeds,
-        "effect": mark(soundness.effect),
-        "content": mark(soundness.content),
-        "sound": soundness.check.map(|check| check.hash == SOUND),
+        "quarantined": health.quarantine.is_some(),
+        "reason": health.quarantine.as_deref().unwrap_or_default(),
+        "alarms": health.alarms,
+        "last_alarm": health.last_alarm.as_deref().unwrap_or_default(),
+        "quarantines": health.quarantines,
+        "last_quarantine": health.last_quarantine,
+        "resyncs": health.resyncs,
+        "effect": hash(health.effect),
+        "content": hash(health.content),
+        "intact": health.integrity_check.map(|check| check.hash == INTACT),
     })
 }
 
-/// Returns the seconds by which clocks are ahead of the others, by node id. Nodes whose clock is right are left out.
-fn clocks_apart(status: &Status) -> Value {
+/// Returns each node's clock skew in seconds, keyed by node ID. A positive value means that the node's clock is ahead.
+/// Nodes without significant skew are omitted.
+fn clock_skew_section(status: &NodeStatus) -> Value {
     let seconds = |(node, us): &(String, i64)| (node.clone(), json!(*us as f64 / 1e6));
-    Value::Object(status.clocks_apart_us.iter().map(seconds).collect())
+    Value::Object(status.clock_skews_us.iter().map(seconds).collect())
 }
 
-/// Describes how far back idempotency keys are known: all that were used after `known_since_index`.
-fn idempotency_keys(known: &KnownKeys) -> Value {
+/// Describes the retained idempotency keys, which include every key used after `known_since_index`.
+fn idempotency_keys_section(known: &KnownKeys) -> Value {
     let since = u64::try_from(known.since_us).ok().filter(|us| *us > 0);
-    let since = since.map(|us| writer::time_text(SystemTime::UNIX_EPOCH + Duration::from_micros(us)));
+    let since = since.map(|us| writer::format_time(SystemTime::UNIX_EPOCH + Duration::from_micros(us)));
     json!({
         "count": known.count,
         "known_since_index": known.since_index,
@@ -681,21 +678,21 @@ fn idempotency_keys(known: &KnownKeys) -> Value {
     })
 }
 
-/// Returns the time since the leader was heard; 0 on the leader itself, or `never`.
-fn last_contact(status: &Status) -> Value {
+/// Returns the time since the last contact with the leader: 0 on the leader itself, or `never` if there has been none.
+fn last_contact(status: &NodeStatus) -> Value {
     match (status.role, status.last_contact) {
         (Role::Leader, _) => json!(0),
         (Role::Follower | Role::Candidate | Role::Shutdown, None) => json!("never"),
-        (Role::Follower | Role::Candidate | Role::Shutdown, Some(since)) => json!(duration::text(since)),
+        (Role::Follower | Role::Candidate | Role::Shutdown, Some(since)) => json!(duration::format_duration(since)),
     }
 }
 
-fn configuration(status: &Status) -> String {
+fn format_membership(status: &NodeStatus) -> String {
     let members: Vec<String> = status
         .members
         .iter()
         .map(|member| {
-            let suffrage = if votes(member) { "Voter" } else { "Nonvoter" };
+            let suffrage = if is_voter(member) { "Voter" } else { "Nonvoter" };
             format!(
                 "{{Suffrage:{suffrage} ID:{} Address:{}}}",
                 member.peer.name, member.peer.address
@@ -705,8 +702,9 @@ fn configuration(status: &Status) -> String {
     format!("[{}]", members.join(" "))
 }
 
-/// Describes the snapshots. The database is its own snapshot: there is one, at the index that was last made durable.
-fn snapshots(dir: &Path, status: &Status) -> Value {
+/// Describes the Raft snapshots in rqlite's format. There is at most one, because the database file itself serves as
+/// the snapshot. The snapshot's ID has the form `TERM-INDEX`.
+fn snapshot_store_section(dir: &Path, status: &NodeStatus) -> Value {
     let (index, term) = status.snapshot;
     let ids: Vec<String> = (index > 0).then(|| format!("{term}-{index}")).into_iter().collect();
     json!({
@@ -716,32 +714,32 @@ fn snapshots(dir: &Path, status: &Status) -> Value {
     })
 }
 
-fn nanos(duration: Duration) -> u64 {
+fn to_nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// Returns a file's length; 0 if it is not there.
+/// Returns a file's size, or 0 if it does not exist.
 fn file_bytes(path: &Path) -> u64 {
     path.metadata().map_or(0, |metadata| metadata.len())
 }
 
-/// Returns the total size of all files below `dir`. Files that cannot be read count as 0 bytes.
-fn bytes_in(dir: &Path) -> u64 {
+/// Returns the total size of all files under `dir`. Unreadable files count as 0 bytes.
+fn dir_bytes(dir: &Path) -> u64 {
     let Ok(entries) = std::fs::read_dir(dir) else {
         return 0;
     };
     entries
         .flatten()
         .map(|entry| match entry.metadata() {
-            Ok(metadata) if metadata.is_dir() => bytes_in(&entry.path()),
+            Ok(metadata) if metadata.is_dir() => dir_bytes(&entry.path()),
             Ok(metadata) => metadata.len(),
             Err(_) => 0,
         })
         .sum()
 }
 
-/// Formats a number of bytes for people: `0 B`, `25 kB`, `4.2 MB`.
-fn size_text(bytes: u64) -> String {
+/// Formats a byte count in human-readable units, e.g. `0 B`, `25 kB` or `4.2 MB`.
+fn format_size(bytes: u64) -> String {
     const UNITS: [&str; 6] = ["B", "kB", "MB", "GB", "TB", "PB"];
     let mut value = bytes as f64;
     let mut unit = 0;

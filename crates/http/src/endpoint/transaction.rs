@@ -1,4 +1,6 @@
-//! Transactions over several requests: `/db/transaction` begins one, and answers the token that the others send in a header.
+//! Interactive transactions, which span several requests.
+//!
+//! `/db/transaction` begins a transaction and returns a token. Later requests send the token in a header.
 //!
 //! ```text
 //!  POST /db/transaction {"mode": "write"} ──► {"transaction": TOKEN}
@@ -7,185 +9,192 @@
 //! ```
 
 use bytes::Bytes;
-use command::request::{Changes, Kind, OutcomeKind, StatementResult, WriteReply};
-use command::sql::words;
+use command::request::{OutcomeKind, RequestKind, StatementResult, WriteCounters, WriteReply};
+use command::sql::tokenize;
 use hyper::StatusCode;
 use hyper::header::HeaderName;
 use serde::Deserialize;
-use service::session::{BeginTransaction, TransactionMode, TransactionReply, TransactionToken};
-use service::{Error, FailureKind, Permission, Served, Sql};
+use service::session::{BeginTransaction, SessionMode, TransactionReply, TransactionToken};
+use service::{Error, FailureKind, Permission, Served, SqlRequest};
 
 use crate::endpoint::{POST, sql};
-use crate::json::writer::{Pretty, Writer};
+use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::ApiRequest;
 use crate::response::{self, ApiResponse};
-use crate::route::Match::Exactly;
-use crate::route::{Route, json_route};
+use crate::route::PathMatch::Exactly;
+use crate::route::{ApiRoute, json_route};
 
-/// The endpoints of this file.
+/// The routes handled by this module.
 #[rustfmt::skip]
-pub const ROUTES: &[Route] = &[
-    json_route("/db/transaction", Exactly, POST, Permission::Query, |request| Box::pin(begin(request))),
-    json_route("/db/transaction/commit", Exactly, POST, Permission::Query, |request| Box::pin(commit(request))),
-    json_route("/db/transaction/rollback", Exactly, POST, Permission::Query, |request| Box::pin(rollback(request))),
+pub const ROUTES: &[ApiRoute] = &[
+    json_route("/db/transaction", Exactly, POST, Permission::Query, |request| Box::pin(handle_begin(request))),
+    json_route("/db/transaction/commit", Exactly, POST, Permission::Query, |request| Box::pin(handle_commit(request))),
+    json_route("/db/transaction/rollback", Exactly, POST, Permission::Query, |request| Box::pin(handle_rollback(request))),
 ];
 
-/// The header with the token of a transaction.
-static TRANSACTION: HeaderName = HeaderName::from_static("x-quorlite-transaction");
+/// The header that carries the transaction token.
+static TRANSACTION_HEADER: HeaderName = HeaderName::from_static("x-quorlite-transaction");
 
-/// The error for a body that is no begin of a transaction.
-const MODES: &str = "expected {\"mode\": MODE}, where MODE is one of deferred (the default), write, concurrent and read; \"foreign_keys\": true or \
-     false may be added";
+/// The error message for an invalid `/db/transaction` body.
+const INVALID_BEGIN_BODY_MESSAGE: &str = "expected {\"mode\": MODE}, where MODE is deferred (the default), write, concurrent or read, and optionally \
+     \"foreign_keys\": true or false";
 
-const KEYED: &str =
-    "an idempotency key has no effect on a statement of a transaction: without an answer, roll back and run it again";
+const KEY_IN_TRANSACTION_MESSAGE: &str = "an idempotency key has no effect inside a transaction; if you do not receive a response, roll back and retry \
+     the transaction";
 
-/// The body of a begin.
+/// The body of a `/db/transaction` request.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Begin {
+struct BeginBody {
     mode: Option<String>,
-    /// Whether foreign keys are enforced; the cluster's setting if absent.
+    /// Whether foreign keys are enforced. Defaults to the cluster setting.
     foreign_keys: Option<bool>,
 }
 
-async fn begin(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_begin(request: &mut ApiRequest) -> ApiResponse {
     let body = match request.read_short_body().await {
         Ok(body) => body,
         Err(response) => return response,
     };
-    let wanted = match body.trim_ascii() {
-        b"" => Some(Begin::default()),
+    let options = match body.trim_ascii() {
+        b"" => Some(BeginBody::default()),
         body => serde_json::from_slice(body).ok(),
     };
-    let begin = wanted.and_then(|wanted| {
-        let mode = TransactionMode::named(wanted.mode.as_deref().unwrap_or("deferred"))?;
+    let begin = options.and_then(|options| {
+        let mode = SessionMode::from_name(options.mode.as_deref().unwrap_or("deferred"))?;
         Some(BeginTransaction {
-            foreign_keys: wanted.foreign_keys,
+            foreign_keys: options.foreign_keys,
             ..BeginTransaction::new(mode)
         })
     });
     let Some(begin) = begin else {
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, MODES);
+        return ApiResponse::failure(StatusCode::BAD_REQUEST, INVALID_BEGIN_BODY_MESSAGE);
     };
     let begun = request.service().begin(&request.caller, begin);
     match begun.await {
         Ok(served) => {
-            let mut json = Writer::new(Pretty::from(request.params.flag("pretty")));
+            let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
             json.begin_object();
             json.key("transaction");
-            json.string(served.answer.token.unwrap_or_default().to_string());
+            json.string(served.response.token.unwrap_or_default().to_string());
             json.end_object();
-            sql::served_by(request, ApiResponse::json(json.out), served.by.as_deref())
+            sql::with_served_by(request, ApiResponse::json(json.out), served.served_by.as_deref())
         }
-        Err(error) => response::sql(request, &error),
+        Err(error) => response::sql_error(request, &error),
     }
 }
 
-async fn commit(request: &mut ApiRequest) -> ApiResponse {
-    let token = match token(request) {
+async fn handle_commit(request: &mut ApiRequest) -> ApiResponse {
+    let token = match parse_required_token(request) {
         Ok(token) => token,
         Err(response) => return *response,
     };
     match request.service().commit(&request.caller, token).await {
         Ok(served) => {
-            let mut json = Writer::new(Pretty::from(request.params.flag("pretty")));
+            let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
             json.begin_object();
             json.key("raft_index");
-            json.integer(served.answer.index);
+            json.integer(served.response.index);
             json.end_object();
             let mut response = ApiResponse::json(json.out);
-            response.index = served.answer.index;
-            sql::served_by(request, response, served.by.as_deref())
+            response.index = served.response.index;
+            sql::with_served_by(request, response, served.served_by.as_deref())
         }
-        Err(error) => response::sql(request, &error),
+        Err(error) => response::sql_error(request, &error),
     }
 }
 
-async fn rollback(request: &mut ApiRequest) -> ApiResponse {
-    let token = match token(request) {
+async fn handle_rollback(request: &mut ApiRequest) -> ApiResponse {
+    let token = match parse_required_token(request) {
         Ok(token) => token,
         Err(response) => return *response,
     };
     match request.service().rollback(&request.caller, token).await {
         Ok(_) => ApiResponse::json(Bytes::from_static(b"{}")),
-        Err(error) => response::sql(request, &error),
+        Err(error) => response::sql_error(request, &error),
     }
 }
 
-/// Returns the token in the request's header.
-///
-/// # Errors
-///
-/// The answer, if there is none or it is malformed.
-fn token(request: &ApiRequest) -> Result<TransactionToken, Box<ApiResponse>> {
-    let token = request.header(&TRANSACTION).ok_or_else(|| {
-        let text = "the header X-Quorlite-Transaction is missing: it has the token that /db/transaction has answered";
-        Error::new(FailureKind::Refused, text)
+/// Returns the transaction token from the `X-Quorlite-Transaction` header, or an error response if the header is
+/// missing or malformed.
+fn parse_required_token(request: &ApiRequest) -> Result<TransactionToken, Box<ApiResponse>> {
+    let token = request.header(&TRANSACTION_HEADER).ok_or_else(|| {
+        let text = "missing X-Quorlite-Transaction header; set it to the token returned by /db/transaction";
+        Error::new(FailureKind::Rejected, text)
     });
     let token = token.and_then(str::parse);
     token.map_err(|error| Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, error)))
 }
 
-/// Returns the token of the transaction in which the request runs, if it has one.
-///
-/// # Errors
-///
-/// The answer, if it is malformed.
-pub fn of(request: &ApiRequest) -> Result<Option<TransactionToken>, Box<ApiResponse>> {
-    if !request.headers.contains_key(&TRANSACTION) {
+/// Returns the request's transaction token if it has one, or an error response if the token is malformed.
+pub fn parse_optional_token(request: &ApiRequest) -> Result<Option<TransactionToken>, Box<ApiResponse>> {
+    if !request.headers.contains_key(&TRANSACTION_HEADER) {
         return Ok(None);
     }
-    token(request).map(Some)
+    parse_required_token(request).map(Some)
 }
 
-/// Runs statements in a transaction, with the results of `/db/execute` or `/db/request`. COMMIT and ROLLBACK end it if they
-/// come alone.
-pub async fn run(request: &ApiRequest, token: TransactionToken, sql: Sql, kind: Kind) -> ApiResponse {
+/// Runs statements in the interactive transaction identified by `token`, and returns results in the format of
+/// `/db/execute` or `/db/request`. A request that consists of a single COMMIT or ROLLBACK ends the transaction.
+pub async fn run_in_transaction(
+    request: &ApiRequest,
+    token: TransactionToken,
+    sql: SqlRequest,
+    kind: RequestKind,
+) -> ApiResponse {
     if sql.key.is_some() {
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, KEYED);
+        return ApiResponse::failure(StatusCode::BAD_REQUEST, KEY_IN_TRANSACTION_MESSAGE);
     }
     let statements = sql.statements;
     let (service, caller) = (request.service(), &request.caller);
     let only = match statements.as_slice() {
-        [only] => ending(&only.sql),
+        [only] => parse_transaction_end(&only.sql),
         _ => None,
     };
-    let ran = match only {
-        Some(Ending::Commit) => service.commit(caller, token).await.map(done),
-        Some(Ending::Rollback) => {
+    let result = match only {
+        Some(TransactionEnd::Commit) => service.commit(caller, token).await.map(with_empty_result),
+        Some(TransactionEnd::Rollback) => {
             let rolled_back = service.rollback(caller, token).await;
-            rolled_back.map(|answer| done(Served { answer, by: None }))
+            rolled_back.map(|outcome| {
+                with_empty_result(Served {
+                    response: outcome,
+                    served_by: None,
+                })
+            })
         }
         None => service.transact(caller, token, statements, kind).await,
     };
-    match ran {
-        Ok(Served { answer, by }) => {
+    match result {
+        Ok(Served {
+            response: outcome,
+            served_by: leader,
+        }) => {
             let reply = WriteReply {
-                outcomes: answer.results,
-                index: answer.index,
+                outcomes: outcome.results,
+                index: outcome.index,
                 error: None,
             };
-            let response = sql::results(request.params.style(), &reply, request.caller.began, Vec::new());
-            sql::served_by(request, response, by.as_deref())
+            let response =
+                sql::make_write_response(request.params.style(), &reply, request.caller.started_at, Vec::new());
+            sql::with_served_by(request, response, leader.as_deref())
         }
-        Err(error) => response::sql(request, &error),
+        Err(error) => response::sql_error(request, &error),
     }
 }
 
 /// A statement that ends a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Ending {
+enum TransactionEnd {
     Commit,
     Rollback,
 }
 
-/// Returns how a text ends the transaction, if it does nothing else.
-fn ending(text: &str) -> Option<Ending> {
-    let mut words = words(text);
+/// Parses `text` as a single COMMIT or ROLLBACK statement. Returns `None` for anything else.
+fn parse_transaction_end(text: &str) -> Option<TransactionEnd> {
+    let mut words = tokenize(text);
     let ending = match words.next()?.to_ascii_uppercase().as_str() {
-        "COMMIT" | "END" => Ending::Commit,
-        "ROLLBACK" => Ending::Rollback,
+        "COMMIT" | "END" => TransactionEnd::Commit,
+        "ROLLBACK" => TransactionEnd::Rollback,
         _ => return None,
     };
     words.accept("transaction");
@@ -193,9 +202,9 @@ fn ending(text: &str) -> Option<Ending> {
     words.next().is_none().then_some(ending)
 }
 
-/// Adds the result of the statement that has ended the transaction.
-fn done(mut served: Served<TransactionReply>) -> Served<TransactionReply> {
-    let nothing = OutcomeKind::Changes(Changes::default());
-    served.answer.results = vec![StatementResult::new(nothing)];
+/// Adds an empty result for the statement that ended the transaction.
+fn with_empty_result(mut served: Served<TransactionReply>) -> Served<TransactionReply> {
+    let nothing = OutcomeKind::Changes(WriteCounters::default());
+    served.response.results = vec![StatementResult::new(nothing)];
     served
 }

@@ -1,31 +1,31 @@
-//! Hands out whole databases, and takes them in.
+//! Endpoints that export and import whole databases.
 //!
-//! | endpoint | database |
+//! | endpoint | purpose |
 //! | --- | --- |
-//! | `GET /db/backup` | a copy of the leader's or, with `noleader`, of this node's; with `at`, a past state from the archive |
-//! | `GET /quorlite/archive` | lists the entries of the archive |
-//! | `POST /db/load` | a SQLite file or SQL text for every node, however long it is |
-//! | `POST /boot` | a file in the place of a lone node's database, around the log |
+//! | `GET /db/backup` | Downloads the leader's database, or this node's with `noleader`. `at` selects a point in time. |
+//! | `GET /quorlite/archive` | Lists the entries in the log archive. |
+//! | `POST /db/load` | Loads a SQLite file or SQL dump of any size on every node. |
+//! | `POST /boot` | Replaces the database of a single-node cluster, bypassing the log. |
 
 use std::fmt::Display;
 use std::time::SystemTime;
 
 use bytes::Bytes;
-use command::entry::Form;
-use command::request::{Key, WriteReply};
+use command::entry::LoadFormat;
+use command::request::{IdempotencyKey, WriteReply};
 use hyper::StatusCode;
 use serde_json::json;
-use service::operation::{Backup, BackupForm};
-use service::transfer::{ArchivedEntry, Source, WantedEntries};
-use service::{Boot, Error, FailureKind, Load, Permission, is_database};
+use service::operation::{BackupFormat, BackupRequest};
+use service::transfer::{ArchiveFilter, ArchivedEntrySummary, BackupSource};
+use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, is_database};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::endpoint::{GET, POST, sql, transaction};
 use crate::json::writer;
-use crate::request::{ApiRequest, Params, Pieces, Utf8, client_key};
+use crate::request::{ApiRequest, ChunkReader, Params, Utf8Validator, parse_idempotency_key};
 use crate::response::{self, ApiResponse};
-use crate::route::Match::{Exactly, Prefix};
-use crate::route::{Route, json_route, plain_route};
+use crate::route::PathMatch::{Exactly, Prefix};
+use crate::route::{ApiRoute, json_route, plain_route};
 
 #[cfg(test)]
 mod tests {
@@ -33,66 +33,71 @@ mod tests {
     mod load;
 }
 
-/// The endpoints of this file.
+/// The routes handled by this module.
 #[rustfmt::skip]
-pub const ROUTES: &[Route] = &[
-    plain_route("/db/backup", Prefix, GET, Permission::Backup, |request| Box::pin(backup(request))),
-    json_route("/quorlite/archive", Exactly, GET, Permission::Backup, |request| Box::pin(archive(request))),
-    json_route("/db/load", Prefix, POST, Permission::Load, |request| Box::pin(load(request))),
-    plain_route("/boot", Exactly, POST, Permission::Load, |request| Box::pin(boot(request))),
+pub const ROUTES: &[ApiRoute] = &[
+    plain_route("/db/backup", Prefix, GET, Permission::Backup, |request| Box::pin(handle_backup(request))),
+    json_route("/quorlite/archive", Exactly, GET, Permission::Backup, |request| Box::pin(handle_archive(request))),
+    json_route("/db/load", Prefix, POST, Permission::Load, |request| Box::pin(handle_load(request))),
+    plain_route("/boot", Exactly, POST, Permission::Load, |request| Box::pin(handle_boot(request))),
 ];
 
-/// Entries of the archive that are listed at a time.
-const ENTRIES_MAX: usize = 500;
+/// Maximum number of log archive entries per response.
+const ARCHIVE_ENTRIES_MAX: usize = 500;
 
-const OCTETS: &str = "application/octet-stream";
-const SQL: &str = "application/sql";
+const BINARY_CONTENT_TYPE: &str = "application/octet-stream";
+const SQL_CONTENT_TYPE: &str = "application/sql";
 
-/// A request for a kind of backup that does not exist.
+/// An invalid set of backup parameters.
 #[derive(Debug, thiserror::Error)]
-enum Invalid {
-    /// A combination of forms. Clients know the text.
+enum BackupParamError {
+    /// `vacuum` was combined with `fmt=sql` or `fmt=delete`. Clients depend on the exact message.
     #[error("invalid backup format")]
-    Combination,
-    /// A form.
-    #[error("fmt \"{0}\" is not known; there are binary, delete and sql")]
+    VacuumWithFormat,
+    /// The format is unknown.
+    #[error("unknown fmt \"{0}\"; valid formats are binary, delete and sql")]
     Format(String),
-    /// Some tables of a file.
-    #[error("tables selects what a dump holds: it needs fmt=sql")]
+    /// `tables` was used with a binary format.
+    #[error("the tables parameter requires fmt=sql")]
     Tables,
 }
 
-/// Hands out a backup.
-async fn backup(request: &mut ApiRequest) -> ApiResponse {
-    request.count(|requests| &requests.backups);
+/// Streams a backup.
+async fn handle_backup(request: &mut ApiRequest) -> ApiResponse {
+    request.increment_counter(|requests| &requests.backups);
     if let Err(error) = request.service().check_open() {
-        return response::operation(request, "", &error);
+        return response::operation_error(request, "", &error);
     }
-    let wanted = match wanted(&request.params) {
-        Ok(wanted) => wanted,
-        Err(invalid @ Invalid::Combination) => return ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, invalid),
+    let options = match parse_backup_options(&request.params) {
+        Ok(options) => options,
+        Err(invalid @ BackupParamError::VacuumWithFormat) => {
+            return ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, invalid);
+        }
         Err(invalid) => return ApiResponse::failure(StatusCode::BAD_REQUEST, invalid),
     };
-    let source = if request.params.flag("noleader") {
-        Source::Node
+    let source = if request.params.has_flag("noleader") {
+        BackupSource::Node
     } else {
-        Source::Cluster
+        BackupSource::Cluster
     };
-    let content_type = match wanted.form() {
-        BackupForm::Wal | BackupForm::Rollback | BackupForm::Compact => OCTETS,
-        BackupForm::Text => SQL,
+    let content_type = match options.form() {
+        BackupFormat::Wal | BackupFormat::Rollback | BackupFormat::Compact => BINARY_CONTENT_TYPE,
+        BackupFormat::Sql => SQL_CONTENT_TYPE,
     };
     let at = request.params.text("at");
-    let begun = match &at {
+    let started = match &at {
         Some(at) => {
-            let past = request.service().past_backup(&request.caller, wanted, at).await;
+            let past = request
+                .service()
+                .point_in_time_backup(&request.caller, options, at)
+                .await;
             past.map(|body| (body, 0))
         }
-        None => request.service().backup(&request.caller, wanted, source).await,
+        None => request.service().backup(&request.caller, options, source).await,
     };
-    match begun {
+    match started {
         Ok((body, index)) => {
-            request.state.backed_up(SystemTime::now());
+            request.state.record_backup(SystemTime::now());
             ApiResponse {
                 content_type,
                 index,
@@ -100,288 +105,307 @@ async fn backup(request: &mut ApiRequest) -> ApiResponse {
                 ..ApiResponse::empty(StatusCode::OK)
             }
         }
-        Err(error) if at.is_some() && error.kind() == FailureKind::Refused => {
+        Err(error) if at.is_some() && error.kind() == FailureKind::Rejected => {
             ApiResponse::failure(StatusCode::BAD_REQUEST, error)
         }
-        Err(error) => response::operation(request, "", &error),
+        Err(error) => response::operation_error(request, "", &error),
     }
 }
 
-/// Lists the entries of the archive, with their times.
-async fn archive(request: &mut ApiRequest) -> ApiResponse {
+/// Lists the entries in the log archive, with their timestamps.
+async fn handle_archive(request: &mut ApiRequest) -> ApiResponse {
     let text = |name| request.params.text(name).unwrap_or_default();
     let (since, at, contains) = (text("since"), text("at"), text("contains"));
-    let wanted = WantedEntries {
+    let filter = ArchiveFilter {
         since: &since,
         at: &at,
         contains: &contains,
-        count_max: ENTRIES_MAX,
+        count_max: ARCHIVE_ENTRIES_MAX,
     };
-    let listed = request.service().archived_entries(&request.caller, wanted);
+    let listed = request.service().list_archived_entries(&request.caller, filter);
     let entries = match tokio::time::timeout(request.caller.timeout, listed).await {
         Ok(Ok(entries)) => entries,
-        Ok(Err(error)) if error.kind() == FailureKind::Refused => {
+        Ok(Err(error)) if error.kind() == FailureKind::Rejected => {
             return ApiResponse::failure(StatusCode::BAD_REQUEST, error);
         }
-        Ok(Err(error)) => return response::operation(request, "", &error),
+        Ok(Err(error)) => return response::operation_error(request, "", &error),
         Err(_) => {
-            let text = "the archive has not answered in time: ask for less, with since and at, or set a longer timeout";
+            let text = "timed out reading the log archive; narrow the range with the since and at parameters, or increase \
+                 the timeout parameter";
             return ApiResponse::failure(StatusCode::GATEWAY_TIMEOUT, text);
         }
     };
-    let entry = |entry: &ArchivedEntry| {
-        let time = writer::time_text(entry.time);
+    let entry = |entry: &ArchivedEntrySummary| {
+        let time = writer::format_time(entry.time);
         json!({"index": entry.index, "time": time, "text": entry.text})
     };
     let tree = json!({
         "entries": entries.iter().map(entry).collect::<Vec<_>>(),
-        "has_more": entries.len() == ENTRIES_MAX,
+        "has_more": entries.len() == ARCHIVE_ENTRIES_MAX,
     });
-    ApiResponse::tree(&tree, request.params.flag("pretty"))
+    ApiResponse::json_value(&tree, request.params.has_flag("pretty"))
 }
 
-/// Returns the backup that the query string asks for.
-fn wanted(params: &Params) -> Result<Backup, Invalid> {
+/// Parses the backup options from the query string.
+fn parse_backup_options(params: &Params) -> Result<BackupRequest, BackupParamError> {
     let format = params.text("fmt").unwrap_or_default().to_lowercase();
-    let form = match (format.as_str(), params.flag("vacuum")) {
-        ("sql" | "delete", true) => return Err(Invalid::Combination),
-        ("sql", false) => BackupForm::Text,
-        ("delete", false) => BackupForm::Rollback,
-        ("" | "binary", true) => BackupForm::Compact,
-        ("" | "binary", false) => BackupForm::Wal,
-        (_, _) => return Err(Invalid::Format(format)),
+    let form = match (format.as_str(), params.has_flag("vacuum")) {
+        ("sql" | "delete", true) => return Err(BackupParamError::VacuumWithFormat),
+        ("sql", false) => BackupFormat::Sql,
+        ("delete", false) => BackupFormat::Rollback,
+        ("" | "binary", true) => BackupFormat::Compact,
+        ("" | "binary", false) => BackupFormat::Wal,
+        (_, _) => return Err(BackupParamError::Format(format)),
     };
-    let tables = tables(params);
-    if form != BackupForm::Text && !tables.is_empty() {
-        return Err(Invalid::Tables);
+    let tables = parse_tables(params);
+    if form != BackupFormat::Sql && !tables.is_empty() {
+        return Err(BackupParamError::Tables);
     }
-    Ok(Backup {
+    Ok(BackupRequest {
         form: form.into(),
         tables,
-        compress: params.flag("compress"),
+        compress: params.has_flag("compress"),
     })
 }
 
-fn tables(params: &Params) -> Vec<String> {
+fn parse_tables(params: &Params) -> Vec<String> {
     let text = params.text("tables").unwrap_or_default();
     let names = text.split(',').map(|name| name.trim().to_owned());
     names.filter(|name| !name.is_empty()).collect()
 }
 
-/// Minimum length of a file for `/boot`.
+/// Minimum file size for `/boot`.
 const BOOT_BYTES_MIN: usize = 32;
 
-/// The first bytes of a gzip file (RFC 1952).
-const GZIP: &[u8] = &[0x1f, 0x8b];
+/// The magic bytes of a gzip file (RFC 1952).
+const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 
-const NOTHING_SENT: &str = "the body is empty, so nothing was loaded; curl sends a file with --data-binary @FILE";
+const EMPTY_BODY_MESSAGE: &str =
+    "the body is empty, so nothing was loaded; to send a file with curl, use --data-binary @FILE";
 
-const COMPRESSED: &str = "the body is compressed with gzip; send what gunzip makes of it: \
-                          gunzip -c FILE | curl --data-binary @- URL";
+const GZIP_BODY_MESSAGE: &str =
+    "the body is compressed with gzip; decompress it first: gunzip -c FILE | curl --data-binary @- URL";
 
-/// The byte order marks that a text in UTF-16 may begin with.
-const UTF_16: [&[u8]; 2] = [&[0xff, 0xfe], &[0xfe, 0xff]];
+/// The UTF-16 byte order marks.
+const UTF_16_BOMS: [&[u8]; 2] = [&[0xff, 0xfe], &[0xfe, 0xff]];
 
-const IN_UTF_16: &str = "the text is in UTF-16, as PowerShell writes it by >; send it in UTF-8: \
-                         iconv -f UTF-16 -t UTF-8 FILE | curl --data-binary @- URL";
+const UTF_16_BODY_MESSAGE: &str = "the body is encoded as UTF-16, which PowerShell uses for > redirection; convert it to UTF-8: iconv -f UTF-16 \
+     -t UTF-8 FILE | curl --data-binary @- URL";
 
-/// The prefix of the leader's errors about a file, on a node that forwarded the file.
-const REMOTE: &str = "remote node failed to load: ";
+/// The prefix that a follower adds to the leader's error message when a forwarded load of a SQLite file fails.
+const REMOTE_ERROR_PREFIX: &str = "remote node failed to load: ";
 
 /// Loads a database on every node.
-async fn load(request: &mut ApiRequest) -> ApiResponse {
-    request.count(|requests| &requests.loads);
-    if !matches!(transaction::of(request), Ok(None)) {
-        let text = "a load cannot be part of a transaction: it takes effect by itself";
+async fn handle_load(request: &mut ApiRequest) -> ApiResponse {
+    request.increment_counter(|requests| &requests.loads);
+    if !matches!(transaction::parse_optional_token(request), Ok(None)) {
+        let text = "a load cannot be part of a transaction, because loads commit separately";
         return ApiResponse::failure(StatusCode::BAD_REQUEST, text);
     }
-    let mut pieces = Pieces::new(request.body.take());
-    let response = take(request, &mut pieces).await.unwrap_or_else(|response| *response);
+    let mut chunks = ChunkReader::new(request.body.take());
+    let response = load_from_body(request, &mut chunks)
+        .await
+        .unwrap_or_else(|response| *response);
+    // Drain the rest of the body, so that a client that is still sending receives the response. Skip this if the upload
+    // was redirected or does not fit on disk, because receiving all of it would waste time.
     if !response.status.is_redirection() && response.status != StatusCode::INSUFFICIENT_STORAGE {
-        pieces.drain().await;
+        chunks.drain().await;
     }
     response
 }
 
-/// Sends the pieces of a body to all nodes, and has them loaded.
-async fn take(request: &ApiRequest, pieces: &mut Pieces) -> Result<ApiResponse, Box<ApiResponse>> {
-    let operation = |error| Box::new(response::operation(request, "", &error));
-    let mut load = request.service().begin_load(&request.caller).await.map_err(operation)?;
-    check_room(request)?;
-    let Some(first) = pieces.next().await? else {
-        return Err(refuse(NOTHING_SENT));
+/// Replicates the request body to all nodes in chunks, and then makes every node load the uploaded data.
+async fn load_from_body(request: &ApiRequest, chunks: &mut ChunkReader) -> Result<ApiResponse, Box<ApiResponse>> {
+    let to_response = |error| Box::new(response::operation_error(request, "", &error));
+    let mut load = request
+        .service()
+        .begin_load(&request.caller)
+        .await
+        .map_err(to_response)?;
+    check_disk_space(request)?;
+    let Some(first) = chunks.next().await? else {
+        return Err(bad_request(EMPTY_BODY_MESSAGE));
     };
-    if first.starts_with(GZIP) {
-        return Err(refuse(COMPRESSED));
+    if first.starts_with(GZIP_MAGIC) {
+        return Err(bad_request(GZIP_BODY_MESSAGE));
     }
-    if UTF_16.iter().any(|begin| first.starts_with(begin)) {
-        return Err(refuse(IN_UTF_16));
+    if UTF_16_BOMS.iter().any(|bom| first.starts_with(bom)) {
+        return Err(bad_request(UTF_16_BODY_MESSAGE));
     }
     let form = match is_database(&first) {
-        true => Form::File,
-        false => Form::Text,
+        true => LoadFormat::File,
+        false => LoadFormat::Sql,
     };
-    if form == Form::File {
-        check_applications(request).await?;
+    if form == LoadFormat::File {
+        check_no_application_files(request).await?;
     }
-    match append_chunk(request, &mut load, first, pieces, form).await {
+    match append_chunks(request, &mut load, first, chunks, form).await {
         Ok(key) => {
-            let timeout = match request.params.flag("timeout") {
+            let timeout = match request.params.has_flag("timeout") {
                 true => request.caller.timeout,
-                false => load.end_time_max(),
+                false => load.default_finish_timeout(),
             };
-            load.timings = request.params.flag("timings");
+            load.timings = request.params.has_flag("timings");
             let finished = load.finish(form, key, timeout).await;
             Ok(match finished {
-                Ok(served) => loaded(request, form, &served.answer, served.by.as_deref()),
-                Err(error) => failed(request, form, &error),
+                Ok(served) => make_load_response(request, form, &served.response, served.served_by.as_deref()),
+                Err(error) => make_load_error_response(request, form, &error),
             })
         }
         Err(response) => {
-            load.give_up().await;
+            load.cancel().await;
             Err(response)
         }
     }
 }
 
-/// The refusal of a file that would replace those of applications.
-const HOLDS_APPLICATIONS: &str = "this cluster holds the files of applications under `quorlite run`, which would be replaced too: stop them, and send the file with ?force";
+/// The error message for a load that would overwrite the files of `quorlite run` applications.
+const WOULD_REPLACE_APPLICATIONS_MESSAGE: &str = "this cluster stores the files of `quorlite run` applications, and loading a database would replace those \
+     files; to load it anyway, stop the applications and repeat the request with ?force";
 
-/// Refuses a body that is too long for the disk, before the client sends it.
-fn check_room(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
-    let checked = request.service().check_room_for(request.length().unwrap_or(0) as u64);
+/// Rejects an upload whose `Content-Length` exceeds the available disk space, before any of the body is read.
+fn check_disk_space(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
+    let checked = request
+        .service()
+        .check_disk_space(request.content_length().unwrap_or(0) as u64);
     checked.map_err(|error| Box::new(ApiResponse::failure(StatusCode::INSUFFICIENT_STORAGE, error)))
 }
 
-/// Refuses to replace the files of applications under `quorlite run`, unless the client insists.
-async fn check_applications(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
-    if request.params.flag("force") {
+/// Rejects a load that would overwrite the files of `quorlite run` applications, unless `force` is set.
+async fn check_no_application_files(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
+    if request.params.has_flag("force") {
         return Ok(());
     }
-    match request.service().holds_applications().await {
-        Ok(true) => Err(refuse(HOLDS_APPLICATIONS)),
+    match request.service().has_application_files().await {
+        Ok(true) => Err(bad_request(WOULD_REPLACE_APPLICATIONS_MESSAGE)),
         Err(error) if error.kind() == FailureKind::Busy => {
             Err(Box::new(ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, error)))
         }
-        // A database that cannot be read may be replaced.
+        // If the current database cannot be read, allow the load, so that a corrupt database can be replaced.
         Ok(false) | Err(_) => Ok(()),
     }
 }
 
-fn refuse(text: &str) -> Box<ApiResponse> {
+fn bad_request(text: &str) -> Box<ApiResponse> {
     Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, text))
 }
 
-/// Sends all pieces to the nodes. Returns the client's key, whose hash covers the whole body.
-async fn append_chunk(
+/// Replicates `first` and the remaining chunks through the Raft log. For a SQL dump, also checks that the text is valid
+/// UTF-8. Returns the client's idempotency key, if any, with a hash of the whole body.
+async fn append_chunks(
     request: &ApiRequest,
-    load: &mut Load,
+    load: &mut LoadUpload,
     first: Bytes,
-    pieces: &mut Pieces,
-    form: Form,
-) -> Result<Option<Key>, Box<ApiResponse>> {
-    let invalid_text = |utf8: &Utf8| {
+    chunks: &mut ChunkReader,
+    form: LoadFormat,
+) -> Result<Option<IdempotencyKey>, Box<ApiResponse>> {
+    let invalid_text = |utf8: &Utf8Validator| {
         let text = match utf8.line() {
-            1 => sql::INVALID_TEXT.to_owned(),
-            line => format!("{} (line {line})", sql::INVALID_TEXT),
+            1 => sql::INVALID_UTF8_MESSAGE.to_owned(),
+            line => format!("{} (line {line})", sql::INVALID_UTF8_MESSAGE),
         };
         Box::new(response::request_failed(request.params.style(), &text, None))
     };
     let mut hasher = Xxh3::new();
-    let mut utf8 = Utf8::default();
+    let mut utf8 = Utf8Validator::default();
     let mut next = Some(first);
-    while let Some(piece) = next {
-        if form == Form::Text && !utf8.takes(&piece) {
+    while let Some(chunk) = next {
+        if form == LoadFormat::Sql && !utf8.validate(&chunk) {
             return Err(invalid_text(&utf8));
         }
-        hasher.update(&piece);
-        let gathered = load.append_chunk(piece).await;
-        gathered.map_err(|error| Box::new(response::operation(request, "", &error)))?;
-        next = pieces.next().await?;
+        hasher.update(&chunk);
+        let appended = load.append_chunk(chunk).await;
+        appended.map_err(|error| Box::new(response::operation_error(request, "", &error)))?;
+        next = chunks.next().await?;
     }
-    if form == Form::Text && !utf8.is_whole() {
+    if form == LoadFormat::Sql && !utf8.is_complete() {
         return Err(invalid_text(&utf8));
     }
-    client_key(&request.headers, || hasher.digest())
+    parse_idempotency_key(&request.headers, || hasher.digest())
 }
 
-fn loaded(request: &ApiRequest, form: Form, reply: &WriteReply, leader: Option<&str>) -> ApiResponse {
+fn make_load_response(request: &ApiRequest, form: LoadFormat, reply: &WriteReply, leader: Option<&str>) -> ApiResponse {
     match &reply.error {
-        Some(failure) if form == Form::File => {
-            let prefix = leader.map_or("", |_| REMOTE);
+        Some(failure) if form == LoadFormat::File => {
+            let prefix = leader.map_or("", |_| REMOTE_ERROR_PREFIX);
             let text = format!("{prefix}error swapping databases: {}", failure.message);
             ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, text)
         }
         Some(_) | None => {
-            let results = sql::results(request.params.style(), reply, request.caller.began, Vec::new());
-            sql::served_by(request, results, leader)
+            let results =
+                sql::make_write_response(request.params.style(), reply, request.caller.started_at, Vec::new());
+            sql::with_served_by(request, results, leader)
         }
     }
 }
 
-/// Answers a failed load: for a file with one line of text, for SQL text like a request.
-fn failed(request: &ApiRequest, form: Form, error: &Error) -> ApiResponse {
+/// Builds the error response for a failed load: one line of text for a SQLite file, or a JSON error for SQL text.
+fn make_load_error_response(request: &ApiRequest, form: LoadFormat, error: &Error) -> ApiResponse {
     match form {
-        Form::File | Form::Restore | Form::Boot if request.service().leads() => response::operation(request, "", error),
-        Form::File | Form::Restore | Form::Boot => response::operation(request, REMOTE, error),
-        Form::Text | Form::Nothing => response::sql(request, error),
+        LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot if request.service().is_leader() => {
+            response::operation_error(request, "", error)
+        }
+        LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot => {
+            response::operation_error(request, REMOTE_ERROR_PREFIX, error)
+        }
+        LoadFormat::Sql | LoadFormat::Cancel => response::sql_error(request, error),
     }
 }
 
-/// Replaces the database of a lone node.
-async fn boot(request: &mut ApiRequest) -> ApiResponse {
-    request.count(|requests| &requests.boot);
-    let mut pieces = Pieces::new(request.body.take());
-    match receive(request, &mut pieces).await {
+/// Replaces the database of a single-node cluster.
+async fn handle_boot(request: &mut ApiRequest) -> ApiResponse {
+    request.increment_counter(|requests| &requests.boot);
+    let mut chunks = ChunkReader::new(request.body.take());
+    match boot_from_body(request, &mut chunks).await {
         Ok(()) => ApiResponse::empty(StatusCode::OK),
         Err(response) if response.status == StatusCode::INSUFFICIENT_STORAGE => *response,
         Err(response) => {
-            pieces.drain().await;
+            chunks.drain().await;
             *response
         }
     }
 }
 
-async fn receive(request: &ApiRequest, pieces: &mut Pieces) -> Result<(), Box<ApiResponse>> {
-    let refused = |error| Box::new(refused(&error));
-    if request.service().leads() {
-        check_room(request)?;
+async fn boot_from_body(request: &ApiRequest, chunks: &mut ChunkReader) -> Result<(), Box<ApiResponse>> {
+    let to_response = |error| Box::new(boot_error_response(&error));
+    if request.service().is_leader() {
+        check_disk_space(request)?;
     }
-    let first = pieces.next().await?.unwrap_or_default();
-    check_applications(request).await?;
+    let first = chunks.next().await?.unwrap_or_default();
+    check_no_application_files(request).await?;
     let mut boot = begin_boot(request, &first)?;
     let mut next = Some(first);
-    while let Some(piece) = next {
-        boot = boot.write(piece).await.map_err(refused)?;
-        next = pieces.next().await?;
+    while let Some(chunk) = next {
+        boot = boot.write(chunk).await.map_err(to_response)?;
+        next = chunks.next().await?;
     }
-    boot.finish().await.map_err(refused)
+    boot.finish().await.map_err(to_response)
 }
 
-/// Begins a boot. First checks the size and kind of the file by its first bytes, and whether this node may be booted at
-/// all.
-fn begin_boot(request: &ApiRequest, first: &[u8]) -> Result<Boot, Box<ApiResponse>> {
+/// Starts a `/boot` import. Fails if `first`, the first chunk of the body, is not the start of a SQLite database, or if
+/// this node is not the leader of a single-node cluster.
+fn begin_boot(request: &ApiRequest, first: &[u8]) -> Result<BootUpload, Box<ApiResponse>> {
     if first.len() < BOOT_BYTES_MIN {
-        return Err(Box::new(unavailable("EOF")));
+        return Err(Box::new(unavailable_response("EOF")));
     }
-    if first.starts_with(GZIP) {
-        return Err(refuse(COMPRESSED));
+    if first.starts_with(GZIP_MAGIC) {
+        return Err(bad_request(GZIP_BODY_MESSAGE));
     }
     if !is_database(first) {
-        return Err(refuse("invalid SQLite data"));
+        return Err(bad_request("invalid SQLite data"));
     }
     let boot = request.service().begin_boot(&request.caller);
-    boot.map_err(|error| Box::new(refused(&error)))
+    boot.map_err(|error| Box::new(boot_error_response(&error)))
 }
 
-fn refused(error: &Error) -> ApiResponse {
+fn boot_error_response(error: &Error) -> ApiResponse {
     match error.kind() {
-        FailureKind::NoLeader => unavailable("not leader"),
-        FailureKind::Unfit => ApiResponse::failure(StatusCode::BAD_REQUEST, error),
-        _ => unavailable(error),
+        FailureKind::NoLeader => unavailable_response("not leader"),
+        FailureKind::InvalidDatabase => ApiResponse::failure(StatusCode::BAD_REQUEST, error),
+        _ => unavailable_response(error),
     }
 }
 
-fn unavailable(text: impl Display) -> ApiResponse {
+fn unavailable_response(text: impl Display) -> ApiResponse {
     ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, text)
 }

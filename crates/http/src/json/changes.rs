@@ -1,11 +1,13 @@
-//! Writes captured row changes as JSON, in the format of rqlite's change data capture.
+//! Encodes captured row changes as JSON, in rqlite's change data capture format.
 //!
-//! | message | when |
+//! | message | meaning |
 //! | --- | --- |
-//! | `{"index":812,"commit_timestamp":…,"events":[…]}` | rows have changed |
-//! | `{"schema":813,"sql":"…"}` | the schema has changed; in the change feed alone |
-//! | `{"reset":814}` | the whole database was replaced; in the change feed alone |
-//! | `{"gap":{"from":815,"to":820}}` | changes are no longer kept |
+//! | `{"index":812,"commit_timestamp":…,"events":[…]}` | rows changed |
+//! | `{"schema":813,"sql":"…"}` | the schema changed (change feed only) |
+//! | `{"reset":814}` | the whole database was replaced (change feed only) |
+//! | `{"gap":{"from":815,"to":820}}` | the changes of these entries are no longer retained |
+//!
+//! If a log entry produces several messages, they are numbered with `"part"`, and the final one has `"last":true`.
 
 use base64::engine::general_purpose::STANDARD;
 use command::changes::{Change, ChangeGroup, ChangeKind};
@@ -13,30 +15,31 @@ use command::request::Cell;
 use command::rows::CellRef;
 use service::changes::ChangeSelection;
 
-use crate::json::writer::{self, Pretty, Writer};
+use crate::json::writer::{self, JsonWriter, Pretty};
 
 #[cfg(test)]
 mod tests;
 
-/// Microseconds of a millisecond, in which timestamps are told.
-const MS_US: i64 = 1000;
+/// Microseconds per millisecond. Timestamps are reported in milliseconds.
+const US_PER_MS: i64 = 1000;
 
-/// Bytes of JSON for a change without its names and values, at most, if it is a message of its own.
-const CHANGE_BYTES_MAX: usize = 256;
+/// Upper bound on the JSON size of one change, excluding table names, column names and values. It includes the
+/// surrounding message, in case the change is sent on its own.
+const CHANGE_OVERHEAD_BYTES_MAX: usize = 256;
 
-/// Bytes of JSON for a number, at most.
+/// Maximum JSON size of a number.
 const NUMBER_BYTES_MAX: usize = 32;
 
 /// Selects the tables that a client sees.
 pub type TableFilter = Box<dyn Fn(&str) -> bool + Send + Sync>;
 
-/// The part of the changes that a client sees.
-pub struct View {
-    /// The tables.
+/// The subset of changes that a client sees.
+pub struct ChangeView {
+    /// Selects the visible tables.
     pub tables: TableFilter,
-    /// Shows changes of the schema, in the change feed.
-    pub has_schema: bool,
-    /// Leaves out the values of columns.
+    /// Whether the change feed includes schema changes.
+    pub includes_schema: bool,
+    /// Whether column values are omitted.
     pub row_ids_only: bool,
 }
 
@@ -45,32 +48,34 @@ pub struct View {
 pub struct FeedMessage {
     /// The message as JSON.
     pub json: Vec<u8>,
-    /// The entry after which a client can go on that has got this message; `None` within an entry.
+    /// The log index from which the client can resume after this message, or `None` if more messages for the same log
+    /// entry follow.
     pub resumes_after: Option<u64>,
 }
 
-/// Turns groups into the messages of one client's feed. Numbers the parts of an entry that has several.
-pub struct Feed {
-    /// The client's part of the changes.
-    pub view: View,
-    parts: Parts,
+/// Converts change groups into the messages of one client's change feed.
+pub struct FeedEncoder {
+    /// The changes that the client sees.
+    pub view: ChangeView,
+    parts: PartCounter,
 }
 
-/// Numbers the messages of an entry that has several. The default is the state between two entries.
+/// Numbers the messages of a log entry that produces more than one message. The default value means that no entry is in
+/// progress.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Parts {
-    /// Number of messages that were written of the entry whose end is still to come.
+pub struct PartCounter {
+    /// Number of messages written so far for the current, unfinished entry.
     count: u32,
 }
 
-impl Parts {
-    /// Checks whether `group` is the end of an entry of which a client has got the beginning.
-    fn ends_with(self, group: &ChangeGroup) -> bool {
+impl PartCounter {
+    /// Checks whether `group` completes an entry whose earlier parts the client has already received.
+    fn is_completed_by(self, group: &ChangeGroup) -> bool {
         self.count > 0 && !group.has_more
     }
 
-    /// Adds the number of a message, unless it is the only one of its entry.
-    fn write_next(&mut self, json: &mut Writer, is_last: bool) {
+    /// Writes the next part number, unless this is the entry's only message.
+    fn write_next(&mut self, json: &mut JsonWriter, is_last: bool) {
         if is_last && self.count == 0 {
             return;
         }
@@ -85,20 +90,22 @@ impl Parts {
     }
 }
 
-impl View {
+impl ChangeView {
     /// Creates a view of all changes.
     pub fn all() -> Self {
         Self {
             tables: Box::new(|_| true),
-            has_schema: true,
+            includes_schema: true,
             row_ids_only: false,
         }
     }
 
-    /// Writes the changes of rows in `group` as an object. Returns false, and writes nothing, if there are none to see.
-    pub fn write_group(&self, json: &mut Writer, group: &ChangeGroup, parts: &mut Parts) -> bool {
-        let rows: Vec<&Change> = self.rows(group).collect();
-        if rows.is_empty() && !parts.ends_with(group) {
+    /// Writes the visible row changes in `group` as a JSON object, and returns whether anything was written. If no
+    /// changes are visible, the object is written only if the client is still waiting for the last part of this log
+    /// entry.
+    pub fn write_group(&self, json: &mut JsonWriter, group: &ChangeGroup, parts: &mut PartCounter) -> bool {
+        let rows: Vec<&Change> = self.visible_rows(group).collect();
+        if rows.is_empty() && !parts.is_completed_by(group) {
             return false;
         }
         json.begin_object();
@@ -108,18 +115,18 @@ impl View {
         true
     }
 
-    fn rows<'g>(&'g self, group: &'g ChangeGroup) -> impl Iterator<Item = &'g Change> {
-        let is_seen =
+    fn visible_rows<'g>(&'g self, group: &'g ChangeGroup) -> impl Iterator<Item = &'g Change> {
+        let is_visible =
             |change: &&Change| change.kind() != ChangeKind::Schema && (self.tables)(table_name(group, change));
-        group.changes.iter().filter(is_seen)
+        group.changes.iter().filter(is_visible)
     }
 
-    fn write_rows(&self, json: &mut Writer, group: &ChangeGroup, rows: &[&Change]) {
+    fn write_rows(&self, json: &mut JsonWriter, group: &ChangeGroup, rows: &[&Change]) {
         json.key("index");
         json.integer(group.index);
-        if group.clock_us / MS_US != 0 {
+        if group.clock_us / US_PER_MS != 0 {
             json.key("commit_timestamp");
-            json.integer(group.clock_us / MS_US);
+            json.integer(group.clock_us / US_PER_MS);
         }
         json.key("events");
         json.begin_array();
@@ -127,7 +134,7 @@ impl View {
         json.end_array();
     }
 
-    fn write_event(&self, json: &mut Writer, group: &ChangeGroup, change: &Change) {
+    fn write_event(&self, json: &mut JsonWriter, group: &ChangeGroup, change: &Change) {
         json.begin_object();
         json.key("op");
         json.string(match change.kind() {
@@ -160,13 +167,13 @@ impl View {
     }
 }
 
-impl ChangeSelection for View {
-    fn has_values(&self, table: &str) -> bool {
+impl ChangeSelection for ChangeView {
+    fn needs_values(&self, table: &str) -> bool {
         !self.row_ids_only && (self.tables)(table)
     }
 
-    /// Returns twice the length of the JSON, which is copied once on its way out. Each row repeats the names of its table and
-    /// columns, so that short rows may have long JSON.
+    /// Returns twice the maximum size of the group's JSON, because the JSON is copied once before it is sent. Every row
+    /// repeats its table and column names, so even small rows can produce a lot of JSON.
     fn output_bytes(&self, group: &ChangeGroup) -> usize {
         let string_bytes = |text: &String| writer::string_bytes_max(text.as_bytes());
         let names: Vec<Option<(usize, usize)>> = (group.tables.iter())
@@ -177,7 +184,7 @@ impl ChangeSelection for View {
             .collect();
         let change_bytes = |change: &Change| {
             if change.kind() == ChangeKind::Schema {
-                return CHANGE_BYTES_MAX + string_bytes(&change.sql);
+                return CHANGE_OVERHEAD_BYTES_MAX + string_bytes(&change.sql);
             }
             let Some(Some((table, columns))) = names.get(change.table as usize) else {
                 return 0;
@@ -186,14 +193,14 @@ impl ChangeSelection for View {
                 .into_iter()
                 .filter(|cells| !cells.is_empty());
             let rows = rows.map(|cells| columns + cells.iter().map(cell_bytes_max).sum::<usize>());
-            CHANGE_BYTES_MAX + table + rows.sum::<usize>()
+            CHANGE_OVERHEAD_BYTES_MAX + table + rows.sum::<usize>()
         };
         let bytes = group.changes.iter().map(change_bytes);
         bytes.fold(0, usize::saturating_add).saturating_mul(2)
     }
 }
 
-/// Returns the bytes that [`write_cell`] writes at most.
+/// Returns the maximum number of bytes that [`write_cell`] writes.
 fn cell_bytes_max(cell: &Cell) -> usize {
     match cell.into() {
         CellRef::Null => "null".len(),
@@ -210,7 +217,7 @@ fn table_name<'g>(group: &'g ChangeGroup, change: &Change) -> &'g str {
         .map_or("", |table| table.name.as_str())
 }
 
-fn write_row(json: &mut Writer, columns: &[String], cells: &[Cell]) {
+fn write_row(json: &mut JsonWriter, columns: &[String], cells: &[Cell]) {
     json.begin_object();
     for (name, cell) in columns.iter().zip(cells) {
         json.key(name);
@@ -219,21 +226,21 @@ fn write_row(json: &mut Writer, columns: &[String], cells: &[Cell]) {
     json.end_object();
 }
 
-/// Writes a value by its storage class, whatever its column declares.
-pub fn write_cell(json: &mut Writer, cell: CellRef<'_>) {
+/// Writes a value according to its storage class, ignoring the column's declared type.
+pub fn write_cell(json: &mut JsonWriter, cell: CellRef<'_>) {
     match cell {
         CellRef::Null => json.null(),
         CellRef::Integer(value) => json.integer(value),
         // JSON has no infinity.
         CellRef::Real(value) if !value.is_finite() => json.null(),
-        CellRef::Real(value) => json.value(|out| writer::push(out, value)),
+        CellRef::Real(value) => json.value(|out| writer::push_float(out, value)),
         CellRef::Text(text) => json.string(text),
         CellRef::Blob(bytes) => json.value(|out| writer::push_base64(out, &STANDARD, bytes)),
     }
 }
 
-/// Writes that the changes of some entries are no longer kept.
-pub fn write_gap(json: &mut Writer, from: u64, to: u64) {
+/// Writes a gap message, which reports that the changes of some entries are no longer retained.
+pub fn write_gap(json: &mut JsonWriter, from: u64, to: u64) {
     json.begin_object();
     json.key("gap");
     json.begin_object();
@@ -245,19 +252,19 @@ pub fn write_gap(json: &mut Writer, from: u64, to: u64) {
     json.end_object();
 }
 
-impl Feed {
-    /// Creates the feed of a client.
-    pub fn new(view: View) -> Self {
+impl FeedEncoder {
+    /// Creates an encoder for one client.
+    pub fn new(view: ChangeView) -> Self {
         Self {
             view,
-            parts: Parts::default(),
+            parts: PartCounter::default(),
         }
     }
 
-    /// Returns the message that tells of a gap.
-    pub fn gap(&mut self, from: u64, to: u64) -> FeedMessage {
-        self.parts = Parts::default();
-        let mut json = Writer::new(Pretty::No);
+    /// Returns the message that reports a gap.
+    pub fn encode_gap(&mut self, from: u64, to: u64) -> FeedMessage {
+        self.parts = PartCounter::default();
+        let mut json = JsonWriter::new(Pretty::No);
         write_gap(&mut json, from, to);
         FeedMessage {
             json: json.out,
@@ -265,49 +272,49 @@ impl Feed {
         }
     }
 
-    /// Returns the messages for `group`. Rows and changes of the schema keep their order.
-    pub fn messages(&mut self, group: &ChangeGroup) -> Vec<FeedMessage> {
-        let mut pieces = Vec::<Piece<'_>>::new();
+    /// Returns the messages for `group`, preserving the order of row changes and schema changes.
+    pub fn encode_group(&mut self, group: &ChangeGroup) -> Vec<FeedMessage> {
+        let mut contents = Vec::<MessageContent<'_>>::new();
         if group.is_reset {
-            pieces.push(Piece::Reset);
+            contents.push(MessageContent::Reset);
         }
         for change in &group.changes {
             if change.kind() == ChangeKind::Schema {
-                if self.view.has_schema {
-                    pieces.push(Piece::Schema(&change.sql));
+                if self.view.includes_schema {
+                    contents.push(MessageContent::Schema(&change.sql));
                 }
             } else if (self.view.tables)(table_name(group, change)) {
-                match pieces.last_mut() {
-                    Some(Piece::Rows(rows)) => rows.push(change),
-                    _ => pieces.push(Piece::Rows(vec![change])),
+                match contents.last_mut() {
+                    Some(MessageContent::Rows(rows)) => rows.push(change),
+                    _ => contents.push(MessageContent::Rows(vec![change])),
                 }
             }
         }
-        if pieces.is_empty() && self.parts.ends_with(group) {
-            // The client waits for the end of this entry.
-            pieces.push(Piece::Rows(Vec::new()));
+        if contents.is_empty() && self.parts.is_completed_by(group) {
+            // No change in this group is visible, but the client is waiting for the entry's last part.
+            contents.push(MessageContent::Rows(Vec::new()));
         }
-        let count = pieces.len();
+        let count = contents.len();
         let mut messages = Vec::with_capacity(count);
-        for (place, piece) in pieces.into_iter().enumerate() {
-            let is_last = place + 1 == count && !group.has_more;
-            messages.push(self.message(group, &piece, is_last));
+        for (position, content) in contents.into_iter().enumerate() {
+            let is_last = position + 1 == count && !group.has_more;
+            messages.push(self.encode_message(group, &content, is_last));
         }
         messages
     }
 
-    fn message(&mut self, group: &ChangeGroup, piece: &Piece<'_>, is_last: bool) -> FeedMessage {
-        let mut json = Writer::new(Pretty::No);
+    fn encode_message(&mut self, group: &ChangeGroup, content: &MessageContent<'_>, is_last: bool) -> FeedMessage {
+        let mut json = JsonWriter::new(Pretty::No);
         json.begin_object();
-        match piece {
-            Piece::Rows(rows) => self.view.write_rows(&mut json, group, rows),
-            Piece::Schema(sql) => {
+        match content {
+            MessageContent::Rows(rows) => self.view.write_rows(&mut json, group, rows),
+            MessageContent::Schema(sql) => {
                 json.key("schema");
                 json.integer(group.index);
                 json.key("sql");
                 json.string(sql);
             }
-            Piece::Reset => {
+            MessageContent::Reset => {
                 json.key("reset");
                 json.integer(group.index);
             }
@@ -321,8 +328,7 @@ impl Feed {
     }
 }
 
-/// The content of one message.
-enum Piece<'g> {
+enum MessageContent<'g> {
     Rows(Vec<&'g Change>),
     Schema(&'g str),
     Reset,

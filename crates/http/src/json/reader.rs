@@ -1,11 +1,13 @@
-//! Reads request bodies: JSON straight into statements.
+//! Parses JSON request bodies directly into statements, without building a tree.
 //!
-//! A reader of its own, and not serde's, because the rules look at texts: a number is an integer if its literal is one,
-//! an error is judged by the first token, what follows the closing bracket does not count, and half a surrogate pair is
-//! U+FFFD rather than an error. No tree is built.
+//! This is a custom parser because serde cannot reproduce rqlite's behavior:
+//! * The form of a number literal determines its type, so `1` is an integer and `1.0` is a real.
+//! * The first token determines the error, so `{` is an invalid request rather than invalid JSON.
+//! * Anything after the closing bracket is ignored.
+//! * An unpaired surrogate becomes U+FFFD instead of an error.
 //!
 //! ```text
-//!  [ "SQL", ["SQL", value, {"name": value}, [0,255]], {"sql": "SQL", "params": […], "rows": 1}, … ]  anything
+//!  [ "SQL", ["SQL", value, {"name": value}, [0,255]], {"sql": "SQL", "params": […], "rows": 1}, … ]  ignored
 //!    └─ Statement::sql    └─ Parameter  └─ BLOB                                       └─ Statement::condition
 //! ```
 
@@ -18,86 +20,89 @@ use command::request::{Parameter, RowCondition, Statement, Value};
 #[cfg(test)]
 mod tests;
 
-/// The explanation for a body that is not a list of statements: the form, and an example of each kind of statement.
-const EXPECTED: &str = "expected a JSON array of statements, and a statement with parameters as an array of its own: \
-                        [\"SELECT 1\", [\"INSERT INTO t VALUES(?, ?)\", 7, \"x\"]]";
+/// The hint for a body that is not a statement list. Its example shows a plain and a parameterized statement.
+const STATEMENT_LIST_HINT: &str = "expected a JSON array of statements, with each parameterized statement in a nested array: [\"SELECT 1\", \
+     [\"INSERT INTO t VALUES(?, ?)\", 7, \"x\"]]";
 
-/// The explanation for a value that cannot be a parameter. Most often all parameters were put into a list of their own.
-const PARAMETERS: &str = "parameters stand beside the text of their statement, not in a list of their own, which would be a BLOB of \
-                          bytes (0 to 255): [[\"INSERT INTO t VALUES(?, ?)\", 7, \"x\"]]";
+/// The hint for an unsupported parameter value. The usual cause is that the client wrapped all parameters in an array.
+const PARAMETER_HINT: &str = "list the parameters directly after the SQL text, because a nested array is parsed as a BLOB of bytes (0 to \
+     255): [[\"INSERT INTO t VALUES(?, ?)\", 7, \"x\"]]";
 
-/// The explanation for an object that is no statement.
-const MEMBERS: &str = "a statement as an object has \"sql\", \"params\" if there are any, and \"rows\" or \"min_rows\", the number of \
-                       rows that it must change: {\"sql\": \"DELETE FROM t WHERE id=?\", \"params\": [7], \"rows\": 1}";
+/// The hint for an object that is not a valid statement.
+const STATEMENT_OBJECT_HINT: &str = "a statement object requires \"sql\" and may include \"params\" and either \"rows\" or \"min_rows\" (the number \
+     of rows that the statement must change): {\"sql\": \"DELETE FROM t WHERE id=?\", \"params\": [7], \"rows\": 1}";
 
-/// The most [`Statement::overhead_bytes`] of a request: half a million statements, or two million parameters.
+/// Maximum total [`Statement::overhead_bytes`] per request, which allows half a million statements or two million
+/// parameters.
 pub const OVERHEAD_BYTES_MAX: usize = 64 << 20;
 
-/// A body that is no list of statements.
+/// The reason why a request body is not a valid statement list.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Malformed {
-    /// No JSON.
+pub enum ParseError {
+    /// The body is not valid JSON.
     #[error("invalid JSON body")]
     Json,
-    /// JSON of another shape.
+    /// The JSON has an unexpected structure.
     #[error("invalid request")]
     Shape,
-    /// An object that is no statement.
+    /// An object is not a valid statement.
     #[error("invalid request")]
     Object,
-    /// A list of nothing.
+    /// The statement list is empty.
     #[error("no statements")]
     Empty,
-    /// A parameter of a kind that SQLite has no place for.
+    /// A parameter has a type that SQLite does not support.
     #[error("unsupported type {0:.1000}")]
     Unsupported(String),
-    /// A number that no double can hold.
+    /// A number is outside the range of a double.
     #[error("invalid number {0:.1000}")]
     Number(String),
-    /// More statements and parameters than [`OVERHEAD_BYTES_MAX`] allows.
-    #[error("too many statements or parameters in one request: split it into several")]
+    /// The statements and parameters exceed [`OVERHEAD_BYTES_MAX`].
+    #[error("too many statements or parameters in one request; split it into several requests")]
     TooMany,
 }
 
-impl Malformed {
-    /// Returns the text of the error, with the expected form where that explains it.
-    pub fn explained(&self) -> String {
+impl ParseError {
+    /// Returns the error message, followed by a hint about the expected format if there is one.
+    pub fn message_with_hint(&self) -> String {
         match self {
-            Self::Json | Self::Shape | Self::Empty => format!("{self}: {EXPECTED}"),
-            Self::Object => format!("{self}: {MEMBERS}"),
-            Self::Unsupported(_) => format!("{self}: {PARAMETERS}"),
+            Self::Json | Self::Shape | Self::Empty => format!("{self}: {STATEMENT_LIST_HINT}"),
+            Self::Object => format!("{self}: {STATEMENT_OBJECT_HINT}"),
+            Self::Unsupported(_) => format!("{self}: {PARAMETER_HINT}"),
             Self::Number(_) | Self::TooMany => self.to_string(),
         }
     }
 }
 
-/// Reads a JSON body.
+/// Parses a JSON body into statements.
 ///
 /// # Errors
 ///
-/// [`Malformed`]: the first thing that is wrong, in the order of the text.
-pub fn statements(body: &[u8]) -> Result<Vec<Statement>, Malformed> {
-    // Bytes that are no UTF-8 can only stand inside strings, where they become U+FFFD. Checking first avoids a copy.
+/// Returns the first error in the body.
+pub fn parse_statements(body: &[u8]) -> Result<Vec<Statement>, ParseError> {
+    // Replace invalid UTF-8 with U+FFFD. Outside of a string, that character then causes a syntax error. Valid UTF-8 is
+    // borrowed without a copy.
     let text = str::from_utf8(body).map_or_else(|_| String::from_utf8_lossy(body), Cow::Borrowed);
     let mut scanner = Scanner::new(&text);
-    if scanner.peek()? != Kind::Array {
-        scanner.token()?;
-        return Err(Malformed::Shape);
+    if scanner.peek()? != JsonKind::Array {
+        scanner.skip_token()?;
+        return Err(ParseError::Shape);
     }
-    scanner.open();
+    scanner.consume_opening_bracket();
     let mut statements = Vec::new();
     while scanner.next_item(b']', statements.is_empty())? {
-        scanner.count(Statement::OVERHEAD_BYTES)?;
-        statements.push(statement(&mut scanner)?);
+        scanner.add_overhead(Statement::OVERHEAD_BYTES)?;
+        statements.push(parse_statement(&mut scanner)?);
     }
     if statements.is_empty() {
-        Err(Malformed::Empty)
+        Err(ParseError::Empty)
     } else {
         Ok(statements)
     }
 }
 
-/// Counts the items of arrays and objects in a JSON text, by the commas and opening brackets outside of strings.
+/// Estimates the number of array items and object members by counting the commas and opening brackets outside of
+/// strings.
 pub fn count_items(json: &[u8]) -> usize {
     let (mut count, mut is_in_string, mut bytes) = (0, false, json.iter());
     while let Some(byte) = bytes.next() {
@@ -111,92 +116,96 @@ pub fn count_items(json: &[u8]) -> usize {
     count
 }
 
-fn statement(scanner: &mut Scanner<'_>) -> Result<Statement, Malformed> {
+fn parse_statement(scanner: &mut Scanner<'_>) -> Result<Statement, ParseError> {
     match scanner.peek()? {
-        Kind::String => Ok(Statement::new(scanner.string()?)),
-        Kind::Array => with_parameters(scanner),
-        Kind::Object => with_members(scanner),
-        Kind::Number | Kind::Bool | Kind::Null => {
-            scanner.skip()?;
-            Err(Malformed::Shape)
+        JsonKind::String => Ok(Statement::new(scanner.read_string()?)),
+        JsonKind::Array => parse_array_statement(scanner),
+        JsonKind::Object => parse_object_statement(scanner),
+        JsonKind::Number | JsonKind::Bool | JsonKind::Null => {
+            scanner.skip_value()?;
+            Err(ParseError::Shape)
         }
     }
 }
 
-fn with_parameters(scanner: &mut Scanner<'_>) -> Result<Statement, Malformed> {
-    scanner.open();
-    if !scanner.next_item(b']', true)? || scanner.peek()? != Kind::String {
-        return Err(Malformed::Shape);
+fn parse_array_statement(scanner: &mut Scanner<'_>) -> Result<Statement, ParseError> {
+    scanner.consume_opening_bracket();
+    if !scanner.next_item(b']', true)? || scanner.peek()? != JsonKind::String {
+        return Err(ParseError::Shape);
     }
-    let mut statement = Statement::new(scanner.string()?);
+    let mut statement = Statement::new(scanner.read_string()?);
     while scanner.next_item(b']', false)? {
-        parameter(scanner, &mut statement.parameters)?;
+        parse_parameter(scanner, &mut statement.parameters)?;
     }
     Ok(statement)
 }
 
-/// Reads a positional parameter, or an object of named ones.
-fn parameter(scanner: &mut Scanner<'_>, parameters: &mut Vec<Parameter>) -> Result<(), Malformed> {
-    if scanner.peek()? == Kind::Object {
-        return named(scanner, parameters);
+/// Parses a positional parameter or an object of named parameters.
+fn parse_parameter(scanner: &mut Scanner<'_>, parameters: &mut Vec<Parameter>) -> Result<(), ParseError> {
+    if scanner.peek()? == JsonKind::Object {
+        return parse_named_parameters(scanner, parameters);
     }
-    scanner.count(Statement::PARAMETER_OVERHEAD_BYTES)?;
-    parameters.push(Parameter::positional(value(scanner)?));
+    scanner.add_overhead(Statement::PARAMETER_OVERHEAD_BYTES)?;
+    parameters.push(Parameter::positional(parse_value(scanner)?));
     Ok(())
 }
 
-/// Reads a statement in the form of an object, which may have a condition.
-fn with_members(scanner: &mut Scanner<'_>) -> Result<Statement, Malformed> {
+/// Parses a statement in object form, which may have a row count condition.
+fn parse_object_statement(scanner: &mut Scanner<'_>) -> Result<Statement, ParseError> {
     let mut statement = Statement::default();
     let mut has_sql = false;
     let mut is_first = true;
-    scanner.open();
+    scanner.consume_opening_bracket();
     while scanner.next_item(b'}', is_first)? {
         is_first = false;
-        let name = scanner.member_name()?;
+        let name = scanner.read_member_name()?;
         match (name.as_ref(), scanner.peek()?) {
-            ("sql", Kind::String) => {
-                statement.sql = scanner.string()?.into_owned();
+            ("sql", JsonKind::String) => {
+                statement.sql = scanner.read_string()?.into_owned();
                 has_sql = true;
             }
-            ("params", Kind::Object) => named(scanner, &mut statement.parameters)?,
-            ("params", Kind::Array) => {
-                scanner.open();
+            ("params", JsonKind::Object) => parse_named_parameters(scanner, &mut statement.parameters)?,
+            ("params", JsonKind::Array) => {
+                scanner.consume_opening_bracket();
                 let mut is_first = true;
                 while scanner.next_item(b']', is_first)? {
                     is_first = false;
-                    parameter(scanner, &mut statement.parameters)?;
+                    parse_parameter(scanner, &mut statement.parameters)?;
                 }
             }
-            (name @ ("rows" | "min_rows"), Kind::Number) if statement.condition.is_none() => {
-                let min = scanner.number()?.parse().map_err(|_| Malformed::Object)?;
+            (name @ ("rows" | "min_rows"), JsonKind::Number) if statement.condition.is_none() => {
+                let min = scanner.read_number()?.parse().map_err(|_| ParseError::Object)?;
                 let max = (name == "rows").then_some(min);
                 statement.condition = Some(RowCondition { min, max });
             }
             _ => {
-                scanner.skip()?;
-                return Err(Malformed::Object);
+                scanner.skip_value()?;
+                return Err(ParseError::Object);
             }
         }
     }
-    if has_sql { Ok(statement) } else { Err(Malformed::Object) }
+    if has_sql {
+        Ok(statement)
+    } else {
+        Err(ParseError::Object)
+    }
 }
 
-/// Reads the members of an object, each as a named parameter; the last of a name wins.
-fn named(scanner: &mut Scanner<'_>, parameters: &mut Vec<Parameter>) -> Result<(), Malformed> {
+/// Parses each member of an object as a named parameter. For duplicate names, the last value wins.
+fn parse_named_parameters(scanner: &mut Scanner<'_>, parameters: &mut Vec<Parameter>) -> Result<(), ParseError> {
     let begin = parameters.len();
-    scanner.open();
+    scanner.consume_opening_bracket();
     while scanner.next_item(b'}', parameters.len() == begin)? {
-        let name = scanner.member_name()?;
-        scanner.count(Statement::PARAMETER_OVERHEAD_BYTES)?;
-        parameters.push(Parameter::named(name, value(scanner)?));
+        let name = scanner.read_member_name()?;
+        scanner.add_overhead(Statement::PARAMETER_OVERHEAD_BYTES)?;
+        parameters.push(Parameter::named(name, parse_value(scanner)?));
     }
-    drop_overridden(parameters, begin);
+    remove_duplicate_names(parameters, begin);
     Ok(())
 }
 
-/// Removes the parameters from `begin` on whose name comes again later, so that only the last of each name stays.
-fn drop_overridden(parameters: &mut Vec<Parameter>, begin: usize) {
+/// Deduplicates `parameters[begin..]`, keeping only the last parameter with each name.
+fn remove_duplicate_names(parameters: &mut Vec<Parameter>, begin: usize) {
     let names: HashSet<&str> = parameters[begin..]
         .iter()
         .map(|parameter| parameter.name.as_str())
@@ -214,43 +223,43 @@ fn drop_overridden(parameters: &mut Vec<Parameter>, begin: usize) {
     parameters.append(&mut kept);
 }
 
-fn value(scanner: &mut Scanner<'_>) -> Result<Option<Value>, Malformed> {
+fn parse_value(scanner: &mut Scanner<'_>) -> Result<Option<Value>, ParseError> {
     Ok(Some(match scanner.peek()? {
-        Kind::Null => {
-            scanner.skip()?;
+        JsonKind::Null => {
+            scanner.skip_value()?;
             return Ok(None);
         }
-        Kind::Bool => Value::Integer(i64::from(scanner.boolean()?)),
-        Kind::Number => number(scanner.number()?)?,
-        Kind::String => text(scanner.string()?),
-        Kind::Array => Value::Blob(bytes(scanner)?),
-        Kind::Object => {
-            scanner.skip()?;
-            return Err(Malformed::Unsupported("map[string]interface {}".to_owned()));
+        JsonKind::Bool => Value::Integer(i64::from(scanner.read_boolean()?)),
+        JsonKind::Number => number_to_value(scanner.read_number()?)?,
+        JsonKind::String => string_to_value(scanner.read_string()?),
+        JsonKind::Array => Value::Blob(parse_byte_array(scanner)?),
+        JsonKind::Object => {
+            scanner.skip_value()?;
+            return Err(ParseError::Unsupported("map[string]interface {}".to_owned()));
         }
     }))
 }
 
-/// Converts a literal: to an integer if it is one, otherwise to a double.
-fn number(literal: &str) -> Result<Value, Malformed> {
+/// Converts a number literal to an integer if possible, and to a double otherwise.
+fn number_to_value(literal: &str) -> Result<Value, ParseError> {
     if let Ok(value) = literal.parse() {
         return Ok(Value::Integer(value));
     }
     match literal.parse::<f64>() {
         Ok(value) if value.is_finite() => Ok(Value::Real(value)),
-        Ok(_) | Err(_) => Err(Malformed::Number(literal.to_owned())),
+        Ok(_) | Err(_) => Err(ParseError::Number(literal.to_owned())),
     }
 }
 
 /// Converts a string: `x'HEX'` is a BLOB, anything else is text.
-fn text(text: Cow<'_, str>) -> Value {
-    match blob_literal(&text) {
+fn string_to_value(text: Cow<'_, str>) -> Value {
+    match parse_blob_literal(&text) {
         Some(bytes) => Value::Blob(bytes.into()),
         None => Value::Text(text.into_owned()),
     }
 }
 
-fn blob_literal(text: &str) -> Option<Vec<u8>> {
+fn parse_blob_literal(text: &str) -> Option<Vec<u8>> {
     let literal = text.trim();
     let hex = literal
         .strip_prefix(['x', 'X'])?
@@ -264,44 +273,44 @@ fn blob_literal(text: &str) -> Option<Vec<u8>> {
     pairs.map(|pair| Some(digit(pair[0])? << 4 | digit(pair[1])?)).collect()
 }
 
-/// Reads an array of integers from 0 to 255.
-fn bytes(scanner: &mut Scanner<'_>) -> Result<Bytes, Malformed> {
-    scanner.open();
+/// Parses an array of integers from 0 to 255 as a BLOB.
+fn parse_byte_array(scanner: &mut Scanner<'_>) -> Result<Bytes, ParseError> {
+    scanner.consume_opening_bracket();
     let mut bytes = Vec::new();
     let mut is_first = true;
-    // The array is read to its end before its first wrong item is reported: it may yet turn out to be no JSON.
-    let mut wrong = None;
+    // Read the whole array before reporting an invalid item, because a later JSON syntax error takes precedence.
+    let mut first_invalid = None;
     while scanner.next_item(b']', is_first)? {
         is_first = false;
         let kind = scanner.peek()?;
         let item = match kind {
-            Kind::Number => {
-                let literal = scanner.number()?;
+            JsonKind::Number => {
+                let literal = scanner.read_number()?;
                 literal.parse().map_err(|_| literal.to_owned())
             }
-            Kind::String | Kind::Bool | Kind::Null | Kind::Array | Kind::Object => {
-                scanner.skip()?;
-                Err(kind.go_name().to_owned())
+            JsonKind::String | JsonKind::Bool | JsonKind::Null | JsonKind::Array | JsonKind::Object => {
+                scanner.skip_value()?;
+                Err(kind.go_type_name().to_owned())
             }
         };
         match item {
             Ok(byte) => bytes.push(byte),
-            Err(item) => wrong = wrong.or(Some(item)),
+            Err(item) => first_invalid = first_invalid.or(Some(item)),
         }
     }
-    match wrong {
-        Some(item) => Err(Malformed::Unsupported(item)),
+    match first_invalid {
+        Some(item) => Err(ParseError::Unsupported(item)),
         None => Ok(bytes.into()),
     }
 }
 
-/// Maximum depth of arrays and objects inside one another. Levels below the second are only skipped, without recursion,
-/// so this bounds time and not the stack.
-const DEPTH_MAX: usize = 10_000;
+/// Maximum nesting depth of arrays and objects in a skipped value. [`Scanner::skip_value`] does not recurse, so this
+/// limit bounds time and memory rather than stack use.
+const NESTING_DEPTH_MAX: usize = 10_000;
 
 /// The kind of a JSON value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+enum JsonKind {
     /// `[`
     Array,
     /// `{`
@@ -316,9 +325,9 @@ enum Kind {
     Null,
 }
 
-impl Kind {
-    /// Returns the name of this kind in error texts, which is the one in Go.
-    fn go_name(self) -> &'static str {
+impl JsonKind {
+    /// Returns the Go type name that rqlite uses for this kind in error messages.
+    fn go_type_name(self) -> &'static str {
         match self {
             Self::Array => "[]interface {}",
             Self::Object => "map[string]interface {}",
@@ -330,18 +339,18 @@ impl Kind {
     }
 }
 
-/// Reads the tokens of JSON, over a text that is valid UTF-8.
+/// A JSON tokenizer over valid UTF-8 text.
 ///
-/// Every method that reads begins where white space has been skipped, and leaves the scanner behind the token.
+/// Methods that read a token expect leading whitespace to have been skipped, and leave the scanner just after the
+/// token.
 struct Scanner<'a> {
     text: &'a str,
     at: usize,
-    /// The overhead of the statements and parameters so far.
+    /// Total memory overhead of the statements and parameters parsed so far; see [`OVERHEAD_BYTES_MAX`].
     overhead_bytes: usize,
 }
 
 impl<'a> Scanner<'a> {
-    /// Begins at the start of `text`.
     fn new(text: &'a str) -> Self {
         Self {
             text,
@@ -350,48 +359,48 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Counts the overhead of a statement or parameter that is about to be read.
-    fn count(&mut self, overhead_bytes: usize) -> Result<(), Malformed> {
+    /// Adds the overhead of the next statement or parameter, and checks the limit.
+    fn add_overhead(&mut self, overhead_bytes: usize) -> Result<(), ParseError> {
         self.overhead_bytes += overhead_bytes;
         match self.overhead_bytes <= OVERHEAD_BYTES_MAX {
             true => Ok(()),
-            false => Err(Malformed::TooMany),
+            false => Err(ParseError::TooMany),
         }
     }
 
-    /// Skips white space, and returns the kind of the value that begins there.
-    fn peek(&mut self) -> Result<Kind, Malformed> {
-        match self.byte()? {
-            b'[' => Ok(Kind::Array),
-            b'{' => Ok(Kind::Object),
-            b'"' => Ok(Kind::String),
-            b'-' | b'0'..=b'9' => Ok(Kind::Number),
-            b't' | b'f' => Ok(Kind::Bool),
-            b'n' => Ok(Kind::Null),
-            _ => Err(Malformed::Json),
+    /// Skips whitespace and returns the kind of the next value.
+    fn peek(&mut self) -> Result<JsonKind, ParseError> {
+        match self.peek_non_whitespace()? {
+            b'[' => Ok(JsonKind::Array),
+            b'{' => Ok(JsonKind::Object),
+            b'"' => Ok(JsonKind::String),
+            b'-' | b'0'..=b'9' => Ok(JsonKind::Number),
+            b't' | b'f' => Ok(JsonKind::Bool),
+            b'n' => Ok(JsonKind::Null),
+            _ => Err(ParseError::Json),
         }
     }
 
-    /// Reads one token: a bracket, or a whole scalar.
-    fn token(&mut self) -> Result<(), Malformed> {
+    /// Reads one token: an opening bracket or a complete scalar.
+    fn skip_token(&mut self) -> Result<(), ParseError> {
         match self.peek()? {
-            Kind::Array | Kind::Object => self.open(),
-            Kind::String => drop(self.string()?),
-            Kind::Number => drop(self.number()?),
-            Kind::Bool => drop(self.boolean()?),
-            Kind::Null => self.word("null")?,
+            JsonKind::Array | JsonKind::Object => self.consume_opening_bracket(),
+            JsonKind::String => drop(self.read_string()?),
+            JsonKind::Number => drop(self.read_number()?),
+            JsonKind::Bool => drop(self.read_boolean()?),
+            JsonKind::Null => self.expect_keyword("null")?,
         }
         Ok(())
     }
 
-    /// Steps into the array or object that begins here.
-    fn open(&mut self) {
+    /// Consumes the opening bracket of an array or object.
+    fn consume_opening_bracket(&mut self) {
         self.at += 1;
     }
 
-    /// Steps to the next item before `close`, over the comma; false once `close` has been read.
-    fn next_item(&mut self, close: u8, is_first: bool) -> Result<bool, Malformed> {
-        let byte = self.byte()?;
+    /// Advances past the comma to the next item. Returns false after consuming the closing bracket `close`.
+    fn next_item(&mut self, close: u8, is_first: bool) -> Result<bool, ParseError> {
+        let byte = self.peek_non_whitespace()?;
         if byte == close {
             self.at += 1;
             return Ok(false);
@@ -400,34 +409,34 @@ impl<'a> Scanner<'a> {
             return Ok(true);
         }
         if byte != b',' {
-            return Err(Malformed::Json);
+            return Err(ParseError::Json);
         }
         self.at += 1;
         // An item must follow a comma.
-        if self.byte()? == close {
-            Err(Malformed::Json)
+        if self.peek_non_whitespace()? == close {
+            Err(ParseError::Json)
         } else {
             Ok(true)
         }
     }
 
-    /// Reads a member's name and its colon.
-    fn member_name(&mut self) -> Result<Cow<'a, str>, Malformed> {
-        if self.byte()? != b'"' {
-            return Err(Malformed::Json);
+    /// Reads a member's name and the colon after it.
+    fn read_member_name(&mut self) -> Result<Cow<'a, str>, ParseError> {
+        if self.peek_non_whitespace()? != b'"' {
+            return Err(ParseError::Json);
         }
-        let name = self.string()?;
-        if self.byte()? != b':' {
-            return Err(Malformed::Json);
+        let name = self.read_string()?;
+        if self.peek_non_whitespace()? != b':' {
+            return Err(ParseError::Json);
         }
         self.at += 1;
         Ok(name)
     }
 
-    /// Reads a string; borrowed when it holds no escape.
-    fn string(&mut self) -> Result<Cow<'a, str>, Malformed> {
+    /// Reads a string, borrowing it from the input if it contains no escapes.
+    fn read_string(&mut self) -> Result<Cow<'a, str>, ParseError> {
         let begin = self.at + 1;
-        let (plain, at) = self.plain(begin)?;
+        let (plain, at) = self.scan_unescaped_text(begin)?;
         if self.text.as_bytes()[at] == b'"' {
             self.at = at + 1;
             return Ok(Cow::Borrowed(plain));
@@ -435,8 +444,8 @@ impl<'a> Scanner<'a> {
         let mut text = plain.to_owned();
         self.at = at;
         loop {
-            self.escape(&mut text)?;
-            let (plain, at) = self.plain(self.at)?;
+            self.read_escape(&mut text)?;
+            let (plain, at) = self.scan_unescaped_text(self.at)?;
             text.push_str(plain);
             self.at = at;
             if self.text.as_bytes()[at] == b'"' {
@@ -446,50 +455,51 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Reads the literal of a number.
-    fn number(&mut self) -> Result<&'a str, Malformed> {
+    /// Reads a number literal.
+    fn read_number(&mut self) -> Result<&'a str, ParseError> {
         let begin = self.at;
-        if self.ahead() == Some(b'-') {
+        if self.peek_byte() == Some(b'-') {
             self.at += 1;
         }
-        match self.ahead() {
+        match self.peek_byte() {
             Some(b'0') => self.at += 1,
-            _ => self.digits()?,
+            _ => self.skip_digits()?,
         }
-        if self.ahead() == Some(b'.') {
+        if self.peek_byte() == Some(b'.') {
             self.at += 1;
-            self.digits()?;
+            self.skip_digits()?;
         }
-        if let Some(b'e' | b'E') = self.ahead() {
+        if let Some(b'e' | b'E') = self.peek_byte() {
             self.at += 1;
-            if let Some(b'+' | b'-') = self.ahead() {
+            if let Some(b'+' | b'-') = self.peek_byte() {
                 self.at += 1;
             }
-            self.digits()?;
+            self.skip_digits()?;
         }
         Ok(&self.text[begin..self.at])
     }
 
     /// Reads `true` or `false`.
-    fn boolean(&mut self) -> Result<bool, Malformed> {
-        let value = self.ahead() == Some(b't');
-        self.word(if value { "true" } else { "false" })?;
+    fn read_boolean(&mut self) -> Result<bool, ParseError> {
+        let value = self.peek_byte() == Some(b't');
+        self.expect_keyword(if value { "true" } else { "false" })?;
         Ok(value)
     }
 
-    /// Reads any value, and drops it.
-    fn skip(&mut self) -> Result<(), Malformed> {
+    /// Skips a value of any kind, validating its syntax.
+    fn skip_value(&mut self) -> Result<(), ParseError> {
+        // An explicit stack of closing brackets replaces recursion, so deep nesting cannot overflow the call stack.
         let mut closers: Vec<u8> = Vec::new();
         loop {
             let kind = self.peek()?;
-            self.token()?;
+            self.skip_token()?;
             let mut is_first = false;
-            if let Kind::Array | Kind::Object = kind {
-                closers.push(if kind == Kind::Array { b']' } else { b'}' });
+            if let JsonKind::Array | JsonKind::Object = kind {
+                closers.push(if kind == JsonKind::Array { b']' } else { b'}' });
                 is_first = true;
             }
-            if closers.len() > DEPTH_MAX {
-                return Err(Malformed::Json);
+            if closers.len() > NESTING_DEPTH_MAX {
+                return Err(ParseError::Json);
             }
             loop {
                 let Some(close) = closers.last().copied() else {
@@ -497,7 +507,7 @@ impl<'a> Scanner<'a> {
                 };
                 if self.next_item(close, is_first)? {
                     if close == b'}' {
-                        self.member_name()?;
+                        self.read_member_name()?;
                     }
                     break;
                 }
@@ -507,19 +517,19 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Returns the text from `begin` up to a quote or a backslash, and the position of that.
-    fn plain(&self, begin: usize) -> Result<(&'a str, usize), Malformed> {
+    /// Returns the text from `begin` up to the next quote or backslash, and the position of that character.
+    fn scan_unescaped_text(&self, begin: usize) -> Result<(&'a str, usize), ParseError> {
         let rest = &self.text.as_bytes()[begin..];
         match rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | 0..0x20)) {
             Some(length) if rest[length] >= 0x20 => Ok((&self.text[begin..begin + length], begin + length)),
-            Some(_) | None => Err(Malformed::Json),
+            Some(_) | None => Err(ParseError::Json),
         }
     }
 
-    /// Reads the escape that begins here, and appends its character to `text`.
-    fn escape(&mut self, text: &mut String) -> Result<(), Malformed> {
+    /// Reads an escape sequence and appends its character to `text`.
+    fn read_escape(&mut self, text: &mut String) -> Result<(), ParseError> {
         self.at += 1;
-        let byte = self.ahead().ok_or(Malformed::Json)?;
+        let byte = self.peek_byte().ok_or(ParseError::Json)?;
         self.at += 1;
         text.push(match byte {
             b'"' | b'\\' | b'/' => char::from(byte),
@@ -528,35 +538,36 @@ impl<'a> Scanner<'a> {
             b'n' => '\n',
             b'r' => '\r',
             b't' => '\t',
-            b'u' => self.unicode()?,
-            _ => return Err(Malformed::Json),
+            b'u' => self.read_unicode_escape()?,
+            _ => return Err(ParseError::Json),
         });
         Ok(())
     }
 
-    /// Reads the four digits of `\u`, and those of a second half if this is a first; a lone half is U+FFFD.
-    fn unicode(&mut self) -> Result<char, Malformed> {
-        let unit = self.unit()?;
+    /// Reads the four hexadecimal digits of a `\u` escape. If they are a high surrogate, also reads the low surrogate
+    /// that follows. An unpaired surrogate becomes U+FFFD.
+    fn read_unicode_escape(&mut self) -> Result<char, ParseError> {
+        let unit = self.read_code_unit()?;
         if !(0xd800..0xdc00).contains(&unit) {
             return Ok(char::from_u32(unit).unwrap_or(char::REPLACEMENT_CHARACTER));
         }
-        let behind = self.at;
-        if self.text.as_bytes()[behind..].starts_with(b"\\u") {
+        let after_first = self.at;
+        if self.text.as_bytes()[after_first..].starts_with(b"\\u") {
             self.at += 2;
-            let second = self.unit()?;
+            let second = self.read_code_unit()?;
             if (0xdc00..0xe000).contains(&second) {
                 let scalar = 0x10000 + ((unit - 0xd800) << 10) + (second - 0xdc00);
                 return Ok(char::from_u32(scalar).unwrap_or(char::REPLACEMENT_CHARACTER));
             }
-            self.at = behind;
+            self.at = after_first;
         }
         Ok(char::REPLACEMENT_CHARACTER)
     }
 
-    fn unit(&mut self) -> Result<u32, Malformed> {
-        let digits = self.text.as_bytes().get(self.at..self.at + 4).ok_or(Malformed::Json)?;
+    fn read_code_unit(&mut self) -> Result<u32, ParseError> {
+        let digits = self.text.as_bytes().get(self.at..self.at + 4).ok_or(ParseError::Json)?;
         let unit = digits.iter().try_fold(0, |unit, digit| {
-            let digit = char::from(*digit).to_digit(16).ok_or(Malformed::Json)?;
+            let digit = char::from(*digit).to_digit(16).ok_or(ParseError::Json)?;
             Ok(unit << 4 | digit)
         })?;
         self.at += 4;
@@ -564,30 +575,30 @@ impl<'a> Scanner<'a> {
     }
 
     /// Reads one or more digits.
-    fn digits(&mut self) -> Result<(), Malformed> {
+    fn skip_digits(&mut self) -> Result<(), ParseError> {
         let rest = &self.text.as_bytes()[self.at..];
         let count = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
         self.at += count;
-        if count == 0 { Err(Malformed::Json) } else { Ok(()) }
+        if count == 0 { Err(ParseError::Json) } else { Ok(()) }
     }
 
-    fn word(&mut self, word: &str) -> Result<(), Malformed> {
-        if !self.text[self.at..].starts_with(word) {
-            return Err(Malformed::Json);
+    fn expect_keyword(&mut self, keyword: &str) -> Result<(), ParseError> {
+        if !self.text[self.at..].starts_with(keyword) {
+            return Err(ParseError::Json);
         }
-        self.at += word.len();
+        self.at += keyword.len();
         Ok(())
     }
 
-    /// Returns the next byte behind white space.
-    fn byte(&mut self) -> Result<u8, Malformed> {
-        while let Some(b' ' | b'\t' | b'\n' | b'\r') = self.ahead() {
+    /// Skips whitespace and returns the next byte without consuming it.
+    fn peek_non_whitespace(&mut self) -> Result<u8, ParseError> {
+        while let Some(b' ' | b'\t' | b'\n' | b'\r') = self.peek_byte() {
             self.at += 1;
         }
-        self.ahead().ok_or(Malformed::Json)
+        self.peek_byte().ok_or(ParseError::Json)
     }
 
-    fn ahead(&self) -> Option<u8> {
+    fn peek_byte(&self) -> Option<u8> {
         self.text.as_bytes().get(self.at).copied()
     }
 }

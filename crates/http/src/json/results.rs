@@ -1,177 +1,184 @@
-//! Writes the answers of the data endpoints piece by piece: envelope, elements, rows.
+//! Incrementally encodes statement results as JSON.
 //!
-//! [`JsonRows`] is the [`Encoder`] for reads. The replies of writes go through the same [`Results`], so that a result looks
-//! the same in both.
+//! [`JsonRowEncoder`] is the [`ResultEncoder`] for reads. It wraps the [`ResultsWriter`] that also encodes write
+//! replies, so a result looks the same in both cases.
 //!
 //! ```text
 //!  {"results":[ element, element … ],"error":…,"time":…,"sequence_number":…,"raft_index":…,"code":…}
-//!               │
-//!               └── begun at `columns`, rows at the first row, closed at `end`;
-//!                   fails while none of it has left: rewound and written as its error alone
-//!                   fails later: its arrays are closed, and its error comes after them
 //! ```
 //!
+//! Each statement produces one *element* of the `results` array. [`RowSink::columns`] opens the element, the column
+//! names and types are written when the first row arrives, and [`RowSink::end`] closes the element.
+//!
+//! A statement can fail partway through, e.g. with an integer overflow in row 100,000. If no part of its element has
+//! been sent, the writer rewinds and writes only the error. Otherwise the writer closes the open arrays and appends the
+//! error after the rows.
+//!
 //! Invariants:
-//! * No more than one chunk and one row is held in memory (D12).
-//! * What has left is the beginning of a valid document, whatever happens next.
+//! * A read keeps at most one chunk of output and one row in memory (D12).
+//! * The output sent so far is always a prefix of a valid document, regardless of later errors.
 
 use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use base64::engine::general_purpose::STANDARD;
-use command::request::{Changes, OutcomeKind, Rows, StatementResult, WriteReply};
-use command::rows::{CellRef, Columns, End, ReadEnd, RowSink};
-use service::read::{CHUNK_BYTES, COLUMNS_FACTOR};
-use service::{Encoder, HeldMemory, Unencodable};
+use command::request::{OutcomeKind, ResultSet, StatementResult, WriteCounters, WriteReply};
+use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
+use service::read::{CHUNK_BYTES, ENCODER_BYTES_PER_COLUMN_BYTE};
+use service::{EncodeError, MemoryReservation, ResultEncoder};
 
-use crate::json::writer::{self, Mark, OutOfRange, Pretty, Writer, push_string};
+use crate::json::writer::{self, JsonWriter, Mark, Pretty, TimeOutOfRange, push_string};
 
 #[cfg(test)]
 mod tests;
 
-/// The query for the last entry that the snapshot of a read shows.
-pub const SHOWN_INDEX: &str = "SELECT idx FROM sqlite_quorlite";
+/// A query that returns the index of the last log entry that is visible in the database snapshot of a read.
+pub const VISIBLE_INDEX_QUERY: &str = "SELECT idx FROM sqlite_quorlite";
 
-/// The format of an answer.
+/// Response formatting options from the query string.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Style {
-    /// Indented by four blanks.
+pub struct ResponseStyle {
+    /// Indent with four spaces.
     pub pretty: bool,
-    /// `time` in every element and at the top.
+    /// Include `time` in every element and at the top level.
     pub timings: bool,
-    /// Rows as objects.
+    /// Encode rows as objects.
     pub associative: bool,
-    /// BLOBs as arrays of integers.
+    /// Encode BLOBs as arrays of integers.
     pub blob_array: bool,
-    /// Columns as `table.column`.
+    /// Name columns as `table.column`.
     pub qualify_columns: bool,
-    /// `raft_index` at the top.
+    /// Include `raft_index` at the top level.
     pub raft_index: bool,
-    /// Dates as they are stored, and not in rqlite's form.
+    /// Return dates as stored, instead of converting them to rqlite's format.
     pub stored_dates: bool,
 }
 
-/// The form of the elements of failed reads.
+/// Determines the JSON shape of the `results` element for a statement that could not be prepared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
-    /// `/db/query`: always a query result.
+pub enum ElementShape {
+    /// `/db/query`: the element has the shape of a query result, so it includes `"rows":[]` in the associative format.
     Query,
-    /// `/db/execute`, `/db/request`: a statement that could not be prepared is an error alone.
+    /// `/db/execute` and `/db/request`: the element contains only the error.
     Mixed,
 }
 
-/// The members of an answer that follow the results.
+/// The top-level fields that follow `results` in a response.
 #[derive(Clone, Debug, Default)]
-pub struct Tail {
-    /// The request failed as a whole.
+pub struct ResponseTail {
+    /// The error message, if the whole request failed.
     pub error: Option<String>,
-    /// A machine-readable word for that failure.
+    /// A machine-readable code for that error.
     pub code: Option<Cow<'static, str>>,
-    /// Wall time of the request; shown with `timings`.
+    /// Wall-clock duration of the request; included with `timings`.
     pub elapsed: Duration,
-    /// The number of a queued write; 0 for what is not queued.
+    /// The sequence number of a queued write, or 0 for other requests.
     pub sequence: u64,
-    /// The log index of the request; shown with `raft_index`, unless it is 0.
+    /// The request's log index. It is reported as `raft_index` if the client set that parameter and the index is not 0.
     pub index: u64,
 }
 
-/// Writes one answer.
+/// Encodes the results of one request.
 #[derive(Debug)]
-pub struct Results {
-    json: Writer,
-    style: Style,
-    form: Form,
+pub struct ResultsWriter {
+    json: JsonWriter,
+    style: ResponseStyle,
+    shape: ElementShape,
     element: Option<Element>,
-    /// Set once a part of the answer was taken.
-    has_left: bool,
-    /// The error for a value that JSON cannot hold.
-    unencodable: Option<Unencodable>,
-    /// Warnings of the next elements without rows; see [`Self::with_warnings`].
+    /// Whether any output has been taken for sending.
+    has_sent_output: bool,
+    /// The error for a value that JSON cannot represent.
+    unencodable: Option<EncodeError>,
+    /// The warnings that have not been written yet; see [`Self::with_warnings`].
     warnings: std::vec::IntoIter<Option<String>>,
-    /// The text of a reply, which is in memory as a whole.
-    reply_memory: HeldMemory,
-    /// Whether [`Self::reply`] has stopped because the memory for reads is used up. The answer must not be finished then.
-    pub lacks_memory: bool,
+    /// Reserved memory for an encoded write reply, which is fully buffered.
+    reply_memory: MemoryReservation,
+    /// Whether [`Self::write_reply`] stopped because read memory is exhausted. If so, the output is incomplete and the
+    /// caller must discard it instead of calling [`Self::finish`].
+    pub is_out_of_memory: bool,
 }
 
-/// Writes the answer to a read whose request came at `began`.
+/// Encodes the response to a read as its rows arrive.
 #[derive(Debug)]
-pub struct JsonRows {
-    results: Results,
+pub struct JsonRowEncoder {
+    results: ResultsWriter,
     began: Instant,
-    /// Whether the result of [`SHOWN_INDEX`] is still to come, before those of the client.
-    awaits_index: bool,
-    shown_index: Option<u64>,
+    /// Whether the result of [`VISIBLE_INDEX_QUERY`], which precedes the client's results, is still pending.
+    is_visible_index_pending: bool,
+    visible_index: Option<u64>,
 }
 
-/// The element that is being written.
+/// The statement result that is being written.
 #[derive(Debug)]
 struct Element {
     columns: Vec<Column>,
-    /// The position where the element begins; `None` once a part of the element has left.
+    /// The position where the element starts, for rewinding after an error. `None` once part of the element has been
+    /// sent.
     mark: Option<Mark>,
     has_rows: bool,
-    failed: Option<String>,
+    error: Option<String>,
 }
 
-impl Results {
-    /// Begins an answer.
-    pub fn new(style: Style, form: Form) -> Self {
-        let mut json = Writer::new(Pretty::from(style.pretty));
+impl ResultsWriter {
+    /// Starts a response.
+    pub fn new(style: ResponseStyle, shape: ElementShape) -> Self {
+        let mut json = JsonWriter::new(Pretty::from(style.pretty));
         json.begin_object();
         json.key("results");
         json.begin_array();
         Self {
             json,
             style,
-            form,
+            shape,
             element: None,
-            has_left: false,
+            has_sent_output: false,
             unencodable: None,
             warnings: Vec::new().into_iter(),
-            reply_memory: HeldMemory::default(),
-            lacks_memory: false,
+            reply_memory: MemoryReservation::default(),
+            is_out_of_memory: false,
         }
     }
 
-    /// Adds a `warning` to the elements whose statements have no rows, one after the other.
+    /// Sets the `warning` fields of the results. Each successful result that has no columns takes the next item of
+    /// `warnings`, where `None` means no warning.
     #[must_use]
     pub fn with_warnings(self, warnings: Vec<Option<String>>) -> Self {
         let warnings = warnings.into_iter();
         Self { warnings, ..self }
     }
 
-    /// Writes the elements of a reply.
-    pub fn reply(&mut self, reply: &WriteReply) {
+    /// Writes one element for each statement result in `reply`.
+    pub fn write_reply(&mut self, reply: &WriteReply) {
         for outcome in &reply.outcomes {
-            if self.outcome(outcome).is_break() {
+            if self.write_outcome(outcome).is_break() {
                 return;
             }
         }
     }
 
-    /// Ends the answer, and returns the part that was not taken yet.
+    /// Completes the response and returns the output that has not been taken yet.
     ///
     /// # Errors
     ///
-    /// [`Unencodable`], as long as nothing was taken.
-    pub fn finish(mut self, tail: &Tail) -> Result<Vec<u8>, Unencodable> {
+    /// Returns [`EncodeError`] if a value could not be encoded and no output has been taken. If output has been taken,
+    /// the error is written into the current element instead.
+    pub fn finish(mut self, tail: &ResponseTail) -> Result<Vec<u8>, EncodeError> {
         if let Some(unencodable) = self.unencodable.take() {
-            if !self.has_left {
+            if !self.has_sent_output {
                 return Err(unencodable);
             }
             if let Some(element) = self.element.take() {
-                self.close_failed(element, &unencodable.to_string(), Duration::ZERO);
+                self.close_failed_element(element, &unencodable.to_string(), Duration::ZERO);
             }
         }
         self.json.end_array();
-        self.write_tail(tail);
+        self.write_trailing_fields(tail);
         self.json.end_object();
         Ok(self.json.out)
     }
 
-    fn write_tail(&mut self, tail: &Tail) {
+    fn write_trailing_fields(&mut self, tail: &ResponseTail) {
         if let Some(error) = &tail.error {
             self.json.key("error");
             self.json.string(error);
@@ -194,21 +201,22 @@ impl Results {
     fn write_time(&mut self, elapsed: Duration) {
         if self.style.timings && !elapsed.is_zero() {
             self.json.key("time");
-            self.json.value(|out| writer::push(out, writer::seconds(elapsed)));
+            self.json
+                .value(|out| writer::push_float(out, writer::to_seconds(elapsed)));
         }
     }
 
-    fn outcome(&mut self, outcome: &StatementResult) -> ControlFlow<()> {
-        let elapsed = Duration::from_nanos(outcome.elapsed_ns);
-        match &outcome.kind {
-            Some(OutcomeKind::Changes(changes)) => self.changes(*changes, elapsed),
-            Some(OutcomeKind::Rows(rows)) => self.rows(rows, elapsed),
+    fn write_outcome(&mut self, result: &StatementResult) -> ControlFlow<()> {
+        let elapsed = Duration::from_nanos(result.elapsed_ns);
+        match &result.kind {
+            Some(OutcomeKind::Changes(changes)) => self.write_changes(*changes, elapsed),
+            Some(OutcomeKind::Rows(rows)) => self.write_rows(rows, elapsed),
             Some(OutcomeKind::Error(text)) => {
-                self.count_reply(writer::string_bytes_max(text.as_bytes()))?;
-                self.end(End::Failed(text.clone()), Duration::ZERO)
+                self.reserve_reply_memory(writer::string_bytes_max(text.as_bytes()))?;
+                self.end(ResultEnd::Failed(text.clone()), Duration::ZERO)
             }
-            // This kind of result comes from a newer release.
-            None => self.changes(Changes::default(), elapsed),
+            // A result kind that this version does not know, sent by a node with a newer version.
+            None => self.write_changes(WriteCounters::default(), elapsed),
         }
     }
 
@@ -219,11 +227,11 @@ impl Results {
         }
     }
 
-    fn changes(&mut self, changes: Changes, elapsed: Duration) -> ControlFlow<()> {
+    fn write_changes(&mut self, counters: WriteCounters, elapsed: Duration) -> ControlFlow<()> {
         self.json.begin_object();
         for (key, value) in [
-            ("last_insert_id", changes.last_insert_id),
-            ("rows_affected", changes.rows_affected),
+            ("last_insert_id", counters.last_insert_id),
+            ("rows_affected", counters.rows_affected),
         ] {
             if value != 0 {
                 self.json.key(key);
@@ -240,36 +248,40 @@ impl Results {
         ControlFlow::Continue(())
     }
 
-    fn rows(&mut self, rows: &Rows, elapsed: Duration) -> ControlFlow<()> {
+    fn write_rows(&mut self, result_set: &ResultSet, elapsed: Duration) -> ControlFlow<()> {
         let columns = Columns {
-            names: rows.names.clone(),
-            types: rows.types.clone(),
+            names: result_set.names.clone(),
+            types: result_set.types.clone(),
             tables: Vec::new(),
         };
-        self.count_reply(columns.bytes() * COLUMNS_FACTOR)?;
+        self.reserve_reply_memory(columns.bytes() * ENCODER_BYTES_PER_COLUMN_BYTE)?;
         self.columns(&columns)?;
         let mut cells = Vec::new();
-        for row in &rows.rows {
+        for row in &result_set.rows {
             cells.clear();
             cells.extend(row.cells.iter().map(CellRef::from));
-            self.count_reply(self.row_bytes_max(&cells))?;
+            self.reserve_reply_memory(self.row_bytes_max(&cells))?;
             self.row(&cells)?;
         }
-        self.end(rows.error.clone().map_or(End::Complete, End::Failed), elapsed)
+        self.end(
+            result_set.error.clone().map_or(ResultEnd::Complete, ResultEnd::Failed),
+            elapsed,
+        )
     }
 
-    /// Counts the text of a reply so far, and `more` bytes, among the memory for reads. Stops if there is too little.
-    fn count_reply(&mut self, more: usize) -> ControlFlow<()> {
-        self.lacks_memory = self.reply_memory.try_set(self.json.out.len() + more).is_err();
-        match self.lacks_memory {
+    /// Reserves read memory for the output so far plus `more` bytes. Returns `Break` if there is not enough memory.
+    fn reserve_reply_memory(&mut self, more: usize) -> ControlFlow<()> {
+        self.is_out_of_memory = self.reply_memory.try_set(self.json.out.len() + more).is_err();
+        match self.is_out_of_memory {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         }
     }
 
-    /// Returns the bytes that [`Self::write_row`] writes at most for `cells`.
+    /// Returns the maximum number of bytes that [`Self::write_row`] writes for `cells`.
     fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
-        // Three digits and a comma; with `pretty` on a line of its own, at a depth of six.
+        // With `blob_array`, each byte takes up to three digits and a comma. With `pretty`, each byte is also on its
+        // own line, indented six levels.
         let array_item_bytes = if self.style.pretty { 29 } else { 4 };
         let columns = self.element.iter().flat_map(|element| &element.columns);
         let cell_bytes = |(column, cell): (&Column, &CellRef<'_>)| {
@@ -286,16 +298,17 @@ impl Results {
         columns.zip(cells).map(cell_bytes).sum()
     }
 
-    /// Writes columns and types, which are known once the first row is there or the result has ended without one.
+    /// Writes the column names and types. Call this only when the first row has arrived or the result has ended without
+    /// rows, because a column without a declared type reports the type of its first value.
     fn write_header(&mut self, columns: &[Column], first: Option<&[CellRef<'_>]>) {
         let cell = |at: usize| first.and_then(|cells| cells.get(at));
         if self.style.associative {
             if !columns.is_empty() {
                 self.json.key("types");
                 self.json.begin_object();
-                for at in in_order(columns) {
-                    self.json.rendered_key(&columns[*at].key);
-                    self.json.string(columns[*at].kind(cell(*at)));
+                for at in column_order(columns) {
+                    self.json.encoded_key(&columns[*at].key);
+                    self.json.string(columns[*at].type_name(cell(*at)));
                 }
                 self.json.end_object();
             }
@@ -311,7 +324,7 @@ impl Results {
             self.json.key("types");
             self.json.begin_array();
             for (at, column) in columns.iter().enumerate() {
-                self.json.string(column.kind(cell(at)));
+                self.json.string(column.type_name(cell(at)));
             }
             self.json.end_array();
         }
@@ -321,12 +334,12 @@ impl Results {
         }
     }
 
-    fn write_row(&mut self, columns: &[Column], cells: &[CellRef<'_>]) -> Result<(), Unwritable> {
+    fn write_row(&mut self, columns: &[Column], cells: &[CellRef<'_>]) -> Result<(), CellError> {
         if self.style.associative {
             self.json.begin_object();
-            for at in in_order(columns) {
+            for at in column_order(columns) {
                 let column = &columns[*at];
-                self.json.rendered_key(&column.key);
+                self.json.encoded_key(&column.key);
                 write_cell(&mut self.json, column, cells[*at], self.style.blob_array)?;
             }
             self.json.end_object();
@@ -340,7 +353,7 @@ impl Results {
         Ok(())
     }
 
-    fn close_complete(&mut self, element: Element, elapsed: Duration) {
+    fn close_successful_element(&mut self, element: Element, elapsed: Duration) {
         if !element.has_rows {
             self.write_header(&element.columns, None);
         }
@@ -354,7 +367,7 @@ impl Results {
         self.json.end_object();
     }
 
-    fn close_failed(&mut self, element: Element, error: &str, elapsed: Duration) {
+    fn close_failed_element(&mut self, element: Element, error: &str, elapsed: Duration) {
         match element.mark {
             Some(mark) => {
                 self.json.rewind(mark);
@@ -378,19 +391,19 @@ impl Results {
         }
     }
 
-    /// Takes the text written so far. It cannot be taken back any more.
-    fn take(&mut self) -> Vec<u8> {
+    /// Takes the output written so far for sending. The writer can no longer rewind into that output.
+    fn take_output(&mut self) -> Vec<u8> {
         if let Some(element) = &mut self.element {
             element.mark = None;
         }
-        self.has_left = true;
-        // The next chunk will be as long, and should not grow there step by step.
+        self.has_sent_output = true;
+        // The next chunk is likely to be the same size, so preallocate it.
         let length = self.json.out.len().min(2 * CHUNK_BYTES);
         let next = Vec::with_capacity(length + length / 8);
         std::mem::replace(&mut self.json.out, next)
     }
 
-    /// Writes a row, or takes back the part that was written.
+    /// Writes a row. If a value cannot be encoded, rewinds the partial row and records the error.
     fn add_row(&mut self, element: &mut Element, cells: &[CellRef<'_>]) -> ControlFlow<()> {
         let mark = self.json.mark();
         match self.write_row(&element.columns, cells) {
@@ -398,29 +411,29 @@ impl Results {
                 element.has_rows = true;
                 ControlFlow::Continue(())
             }
-            Err(Unwritable::Time(out_of_range)) => {
+            Err(CellError::Time(out_of_range)) => {
                 self.json.rewind(mark);
-                element.failed = Some(out_of_range.to_string());
+                element.error = Some(out_of_range.to_string());
                 ControlFlow::Continue(())
             }
-            Err(Unwritable::Number(value)) => {
+            Err(CellError::Number(value)) => {
                 self.json.rewind(mark);
-                self.unencodable = Some(Unencodable(format!("json: unsupported value: {value}")));
+                self.unencodable = Some(EncodeError(format!("json: unsupported value: {value}")));
                 ControlFlow::Break(())
             }
         }
     }
 }
 
-impl RowSink for Results {
+impl RowSink for ResultsWriter {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
         let mark = Some(self.json.mark());
         self.json.begin_object();
         self.element = Some(Element {
-            columns: Column::all(columns, self.style.stored_dates),
+            columns: Column::from_columns(columns, self.style.stored_dates),
             mark,
             has_rows: false,
-            failed: None,
+            error: None,
         });
         ControlFlow::Continue(())
     }
@@ -429,7 +442,7 @@ impl RowSink for Results {
         let Some(mut element) = self.element.take() else {
             return ControlFlow::Break(());
         };
-        if element.failed.is_none() {
+        if element.error.is_none() {
             if !element.has_rows {
                 self.write_header(&element.columns, Some(cells));
                 element.has_rows = true;
@@ -443,18 +456,20 @@ impl RowSink for Results {
         ControlFlow::Continue(())
     }
 
-    fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()> {
+    fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         match (self.element.take(), end) {
-            (Some(mut element), end) => match (element.failed.take(), end) {
-                (None, End::Complete) => self.close_complete(element, elapsed),
-                (Some(error), _) | (None, End::Failed(error)) => self.close_failed(element, &error, elapsed),
+            (Some(mut element), end) => match (element.error.take(), end) {
+                (None, ResultEnd::Complete) => self.close_successful_element(element, elapsed),
+                (Some(error), _) | (None, ResultEnd::Failed(error)) => {
+                    self.close_failed_element(element, &error, elapsed)
+                }
             },
             (None, end) => {
                 self.json.begin_object();
-                if self.form == Form::Query {
+                if self.shape == ElementShape::Query {
                     self.write_empty_rows();
                 }
-                if let End::Failed(error) = end {
+                if let ResultEnd::Failed(error) = end {
                     self.json.key("error");
                     self.json.string(error);
                 }
@@ -465,26 +480,26 @@ impl RowSink for Results {
     }
 }
 
-impl JsonRows {
-    /// Begins the answer to a read.
-    pub fn new(style: Style, form: Form, began: Instant) -> Self {
+impl JsonRowEncoder {
+    /// Starts the response to a read whose request arrived at `began`.
+    pub fn new(style: ResponseStyle, shape: ElementShape, began: Instant) -> Self {
         Self {
-            results: Results::new(style, form),
+            results: ResultsWriter::new(style, shape),
             began,
-            awaits_index: false,
-            shown_index: None,
+            is_visible_index_pending: false,
+            visible_index: None,
         }
     }
 
-    /// Takes the first result as that of [`SHOWN_INDEX`], and answers it as `raft_index`.
+    /// Treats the first result as the result of [`VISIBLE_INDEX_QUERY`], and reports it as `raft_index`.
     #[must_use]
-    pub fn with_shown_index(mut self) -> Self {
-        self.awaits_index = true;
+    pub fn with_visible_index(mut self) -> Self {
+        self.is_visible_index_pending = true;
         self.results.style.raft_index = true;
         self
     }
 
-    /// Adds warnings; see [`Results::with_warnings`].
+    /// Adds warnings; see [`ResultsWriter::with_warnings`].
     #[must_use]
     pub fn with_warnings(self, warnings: Vec<Option<String>>) -> Self {
         let results = self.results.with_warnings(warnings);
@@ -492,32 +507,32 @@ impl JsonRows {
     }
 }
 
-impl RowSink for JsonRows {
+impl RowSink for JsonRowEncoder {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
-        if self.awaits_index {
+        if self.is_visible_index_pending {
             return ControlFlow::Continue(());
         }
         self.results.columns(columns)
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        if let (true, [CellRef::Integer(index)]) = (self.awaits_index, cells) {
-            self.shown_index = u64::try_from(*index).ok();
+        if let (true, [CellRef::Integer(index)]) = (self.is_visible_index_pending, cells) {
+            self.visible_index = u64::try_from(*index).ok();
             return ControlFlow::Continue(());
         }
         self.results.row(cells)
     }
 
-    fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()> {
-        if std::mem::take(&mut self.awaits_index) {
+    fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
+        if std::mem::take(&mut self.is_visible_index_pending) {
             return ControlFlow::Continue(());
         }
         self.results.end(end, elapsed)
     }
 }
 
-impl Encoder for JsonRows {
-    fn pending(&self) -> usize {
+impl ResultEncoder for JsonRowEncoder {
+    fn pending_bytes(&self) -> usize {
         self.results.json.out.len()
     }
 
@@ -530,41 +545,42 @@ impl Encoder for JsonRows {
     }
 
     fn take(&mut self) -> Vec<u8> {
-        self.results.take()
+        self.results.take_output()
     }
 
-    fn finish(self, end: ReadEnd) -> Result<Vec<u8>, Unencodable> {
-        self.results.finish(&Tail {
+    fn finish(self, end: ReadEnd) -> Result<Vec<u8>, EncodeError> {
+        self.results.finish(&ResponseTail {
             error: end.error,
             elapsed: self.began.elapsed(),
-            index: self.shown_index.unwrap_or(end.index),
-            ..Tail::default()
+            index: self.visible_index.unwrap_or(end.index),
+            ..ResponseTail::default()
         })
     }
 }
 
-/// The reason why a value cannot be written.
+/// The reason why a value cannot be encoded.
 #[derive(Debug)]
-enum Unwritable {
-    /// A moment outside the calendar: its statement fails.
-    Time(OutOfRange),
-    /// An infinity, by its name in the message: the answer fails.
+enum CellError {
+    /// A timestamp is out of range. Only the statement that returned the timestamp fails.
+    Time(TimeOutOfRange),
+    /// A number is not finite, which fails the whole response. The string is `+Inf`, `-Inf` or `NaN`, for the error
+    /// message.
     Number(&'static str),
 }
 
-/// Writes one value as JSON: its storage class, seen through its column's declared type. After an error the writer
-/// holds a part of it.
-fn write_cell(json: &mut Writer, column: &Column, cell: CellRef<'_>, blob_array: bool) -> Result<(), Unwritable> {
+/// Writes one value according to its storage class and its column's declared type. After an error, the writer may
+/// contain partial output.
+fn write_cell(json: &mut JsonWriter, column: &Column, cell: CellRef<'_>, blob_array: bool) -> Result<(), CellError> {
     match cell {
         CellRef::Null => json.null(),
         CellRef::Integer(value) if column.is_boolean => json.boolean(value > 0),
         CellRef::Integer(value) if column.is_time => {
-            json.string(writer::time_from_integer(value).map_err(Unwritable::Time)?);
+            json.string(writer::format_integer_timestamp(value).map_err(CellError::Time)?);
         }
         CellRef::Integer(value) => json.integer(value),
-        CellRef::Real(value) if value.is_finite() => json.value(|out| writer::push(out, value)),
-        CellRef::Real(value) => return Err(Unwritable::Number(infinity(value))),
-        CellRef::Text(text) if column.is_time => json.string(writer::time_from_text(text)),
+        CellRef::Real(value) if value.is_finite() => json.value(|out| writer::push_float(out, value)),
+        CellRef::Real(value) => return Err(CellError::Number(non_finite_name(value))),
+        CellRef::Text(text) if column.is_time => json.string(writer::format_text_timestamp(text)),
         CellRef::Text(text) => json.string(text),
         CellRef::Blob(bytes) if column.is_text => json.string(bytes),
         CellRef::Blob(bytes) if blob_array => {
@@ -577,7 +593,7 @@ fn write_cell(json: &mut Writer, column: &Column, cell: CellRef<'_>, blob_array:
     Ok(())
 }
 
-fn infinity(value: f64) -> &'static str {
+fn non_finite_name(value: f64) -> &'static str {
     if value > 0.0 {
         "+Inf"
     } else if value < 0.0 {
@@ -587,28 +603,27 @@ fn infinity(value: f64) -> &'static str {
     }
 }
 
-/// A column of a result.
 #[derive(Debug)]
 struct Column {
-    /// The column's name as JSON, qualified if that was asked for.
+    /// The column's name as a JSON string, qualified with the table name if requested.
     key: Vec<u8>,
-    /// The column's name before it became JSON.
+    /// The unescaped name.
     name: String,
-    /// The column's declared type in lower case; empty where there is none.
+    /// The declared type in lowercase, or an empty string if there is none.
     declared: String,
-    /// Set if integers are truth values.
+    /// Whether integers are encoded as booleans.
     is_boolean: bool,
-    /// Set if integers and texts are times, which are shown in rqlite's form.
+    /// Whether integers and strings are converted to rqlite's timestamp format.
     is_time: bool,
-    /// Set if BLOBs are shown as text.
+    /// Whether BLOBs are encoded as text.
     is_text: bool,
-    /// Columns in the order of their keys, of several with one key the last; filled in the first column only.
+    /// The order of all columns in the associative format; see [`column_order`]. Stored only in the first column.
     order: Vec<usize>,
 }
 
 impl Column {
-    /// Returns all columns of a result. With `stored_dates` times are shown as they are stored.
-    fn all(columns: &Columns, stored_dates: bool) -> Vec<Self> {
+    /// Builds the columns of a result. With `stored_dates`, timestamps are not converted.
+    fn from_columns(columns: &Columns, stored_dates: bool) -> Vec<Self> {
         let mut all: Vec<Self> = columns
             .names
             .iter()
@@ -621,15 +636,15 @@ impl Column {
                 column
             })
             .collect();
-        let order = sorted(&all);
+        let order = positions_sorted_by_name(&all);
         if let Some(first) = all.first_mut() {
             first.order = order;
         }
         all
     }
 
-    /// Returns the type that is shown: the declared one, or that of the first row's value.
-    fn kind(&self, first: Option<&CellRef<'_>>) -> &str {
+    /// Returns the type to report: the declared type, or else the type of the value in the first row.
+    fn type_name(&self, first: Option<&CellRef<'_>>) -> &str {
         if !self.declared.is_empty() {
             return &self.declared;
         }
@@ -654,27 +669,28 @@ impl Column {
             declared: declared.to_owned(),
             is_boolean: declared == "boolean",
             is_time: matches!(declared, "date" | "datetime" | "timestamp"),
-            is_text: is_text(declared),
+            is_text: is_text_type(declared),
             order: Vec::new(),
         }
     }
 }
 
-/// Returns the places of a result's columns in ascending order of their names, of several with one name the last.
-fn in_order(columns: &[Column]) -> &[usize] {
+/// Returns the column positions sorted by name. For duplicate names, only the last column is included.
+fn column_order(columns: &[Column]) -> &[usize] {
     columns.first().map_or(&[], |first| &first.order)
 }
 
-fn sorted(columns: &[Column]) -> Vec<usize> {
+fn positions_sorted_by_name(columns: &[Column]) -> Vec<usize> {
+    // Starting in reverse order makes the stable sort and `dedup_by` keep the last column with each name.
     let mut order: Vec<usize> = (0..columns.len()).rev().collect();
     order.sort_by(|a, b| columns[*a].name.cmp(&columns[*b].name));
     order.dedup_by(|next, kept| columns[*next].name == columns[*kept].name);
     order
 }
 
-/// Checks whether BLOBs of a declared type are shown as text.
-fn is_text(declared: &str) -> bool {
-    const PREFIXES: [&str; 6] = [
+/// Checks whether BLOBs in a column of the declared type are encoded as text.
+fn is_text_type(declared: &str) -> bool {
+    const TEXT_TYPE_PREFIXES: [&str; 6] = [
         "varchar",
         "varying character",
         "nchar",
@@ -682,5 +698,5 @@ fn is_text(declared: &str) -> bool {
         "nvarchar",
         "clob",
     ];
-    matches!(declared, "" | "text" | "json") || PREFIXES.iter().any(|prefix| declared.starts_with(prefix))
+    matches!(declared, "" | "text" | "json") || TEXT_TYPE_PREFIXES.iter().any(|prefix| declared.starts_with(prefix))
 }

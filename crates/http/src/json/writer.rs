@@ -1,4 +1,7 @@
-//! Writes JSON piece by piece, in the texts of the specification: Go's escapes, indentation, numbers and times.
+//! An incremental JSON writer whose output matches rqlite's byte for byte.
+//!
+//! rqlite is written in Go, so this module follows Go's conventions for escapes, indentation, numbers and timestamps.
+//! For example, `<` is written as `\u003c`, the double 3.0 as `3`, and 10²¹ as `1e+21`.
 
 use std::time::{Duration, SystemTime};
 
@@ -13,25 +16,26 @@ mod tests {
     mod timestamp;
 }
 
-/// Room that a document begins with: most answers fit, and grow no further.
-const CAPACITY: usize = 512;
+/// Initial buffer capacity, which is enough for most responses.
+const INITIAL_CAPACITY: usize = 512;
 
-/// Writes one JSON document into a buffer that its owner may drain at any time.
+/// Writes one JSON document into a buffer that the caller may drain at any time.
 ///
-/// Adds commas, indentation and escapes. It does not check that calls nest; its callers are few and tested.
+/// The writer adds commas, indentation and escapes. The caller is responsible for nesting the calls correctly; the
+/// writer does not check this.
 #[derive(Debug, Default)]
-pub struct Writer {
+pub struct JsonWriter {
     /// Bytes that have been written and not yet drained.
     pub out: Vec<u8>,
     pretty: bool,
     depth: usize,
-    /// Set while the current container has no item.
+    /// Whether the current array or object is still empty.
     is_first: bool,
-    /// Set after a key, whose value comes next on the same line.
+    /// Whether a key was just written, so that its value follows on the same line.
     after_key: bool,
 }
 
-/// A position of a [`Writer`], to return to.
+/// A saved position that a [`JsonWriter`] can rewind to.
 #[derive(Clone, Copy, Debug)]
 pub struct Mark {
     length: usize,
@@ -39,11 +43,11 @@ pub struct Mark {
     is_first: bool,
 }
 
-impl Writer {
-    /// Creates a writer that indents by four blanks, or writes compactly.
+impl JsonWriter {
+    /// Creates a writer with compact or indented output.
     pub fn new(style: Pretty) -> Self {
         Self {
-            out: Vec::with_capacity(CAPACITY),
+            out: Vec::with_capacity(INITIAL_CAPACITY),
             pretty: style == Pretty::Yes,
             is_first: true,
             ..Self::default()
@@ -61,47 +65,47 @@ impl Writer {
 
     /// Begins an object.
     pub fn begin_object(&mut self) {
-        self.begin(b'{');
+        self.begin_container(b'{');
     }
 
     /// Ends an object.
     pub fn end_object(&mut self) {
-        self.end(b'}');
+        self.end_container(b'}');
     }
 
     /// Begins an array.
     pub fn begin_array(&mut self) {
-        self.begin(b'[');
+        self.begin_container(b'[');
     }
 
     /// Ends an array.
     pub fn end_array(&mut self) {
-        self.end(b']');
+        self.end_container(b']');
     }
 
     /// Writes an object's next key.
     pub fn key(&mut self, key: &str) {
-        self.separate();
+        self.write_separator();
         push_string(&mut self.out, key.as_bytes());
-        self.colon();
+        self.write_colon();
     }
 
-    /// Writes an object's next key, like [`Self::key`], from JSON that [`push_string`] has already rendered.
-    pub fn rendered_key(&mut self, key: &[u8]) {
-        self.separate();
+    /// Like [`Self::key`], for a key that [`push_string`] has already encoded.
+    pub fn encoded_key(&mut self, key: &[u8]) {
+        self.write_separator();
         self.out.extend_from_slice(key);
-        self.colon();
+        self.write_colon();
     }
 
-    /// Writes a string; bytes that are no UTF-8 become U+FFFD.
+    /// Writes a string. Invalid UTF-8 is replaced with U+FFFD.
     pub fn string(&mut self, text: impl AsRef<[u8]>) {
-        self.separate();
+        self.write_separator();
         push_string(&mut self.out, text.as_ref());
     }
 
     /// Writes an integer.
     pub fn integer(&mut self, value: impl itoa::Integer) {
-        self.separate();
+        self.write_separator();
         self.out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
     }
 
@@ -117,17 +121,18 @@ impl Writer {
 
     /// Writes a value that is already JSON.
     pub fn raw(&mut self, json: &[u8]) {
-        self.separate();
+        self.write_separator();
         self.out.extend_from_slice(json);
     }
 
-    /// Writes a value that `write` appends as JSON.
+    /// Writes a value by calling `write`, which must append valid JSON to the buffer.
     pub fn value(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
-        self.separate();
+        self.write_separator();
         write(&mut self.out);
     }
 
-    /// Writes a whole tree. Keys have their order in the map, which is that of bytes.
+    /// Writes a `serde_json` value. Object keys are written in bytewise sorted order, which is how `serde_json` stores
+    /// them.
     pub fn tree(&mut self, tree: &Value) {
         match tree {
             Value::Null => self.null(),
@@ -135,7 +140,7 @@ impl Writer {
             Value::Number(number) => match (number.as_i64(), number.as_u64(), number.as_f64()) {
                 (Some(value), _, _) => self.integer(value),
                 (None, Some(value), _) => self.integer(value),
-                (None, None, value) => self.value(|out| push(out, value.unwrap_or(0.0))),
+                (None, None, value) => self.value(|out| push_float(out, value.unwrap_or(0.0))),
             },
             Value::String(text) => self.string(text),
             Value::Array(items) => {
@@ -163,7 +168,7 @@ impl Writer {
         }
     }
 
-    /// Takes back everything since `mark`, none of which may have been drained.
+    /// Discards everything written since `mark`. The buffer must not have been drained in the meantime.
     pub fn rewind(&mut self, mark: Mark) {
         self.out.truncate(mark.length);
         self.depth = mark.depth;
@@ -171,14 +176,14 @@ impl Writer {
         self.after_key = false;
     }
 
-    fn begin(&mut self, bracket: u8) {
-        self.separate();
+    fn begin_container(&mut self, bracket: u8) {
+        self.write_separator();
         self.out.push(bracket);
         self.depth += 1;
         self.is_first = true;
     }
 
-    fn end(&mut self, bracket: u8) {
+    fn end_container(&mut self, bracket: u8) {
         self.depth -= 1;
         if !self.is_first {
             self.break_line();
@@ -187,13 +192,13 @@ impl Writer {
         self.is_first = false;
     }
 
-    fn colon(&mut self) {
+    fn write_colon(&mut self) {
         self.out.extend_from_slice(if self.pretty { b": " } else { b":" });
         self.after_key = true;
     }
 
-    /// Writes the comma and the line break that belong before a value or a key.
-    fn separate(&mut self) {
+    /// Writes the comma and line break that precede a value or key.
+    fn write_separator(&mut self) {
         if std::mem::take(&mut self.after_key) {
             return;
         }
@@ -213,12 +218,12 @@ impl Writer {
     }
 }
 
-/// The indentation of a document.
+/// Whether a document is indented.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pretty {
-    /// By four blanks.
+    /// Indent with four spaces.
     Yes,
-    /// No white space at all.
+    /// Write no whitespace.
     No,
 }
 
@@ -228,8 +233,9 @@ impl From<bool> for Pretty {
     }
 }
 
-/// The treatment that each byte needs: 0 = none, 1 = an escape, 2 = a look at the bytes around it.
-static ESCAPES: [u8; 256] = {
+/// How [`push_string`] handles each byte value: 0 = copy the byte, 1 = escape it, 2 = decode it as part of a multibyte
+/// UTF-8 sequence.
+static BYTE_CLASSES: [u8; 256] = {
     let mut table = [0; 256];
     let mut byte = 0;
     while byte < 0x20 {
@@ -249,21 +255,22 @@ static ESCAPES: [u8; 256] = {
     table
 };
 
-/// Returns the bytes that [`push_string`] appends at most for `text`.
+/// Returns the maximum number of bytes that [`push_string`] appends for `text`.
 pub fn string_bytes_max(text: &[u8]) -> usize {
-    // The longest escapes are `\u0000` for one byte, `\u2028` for three, and `\ufffd` for one that is no UTF-8.
-    let wide = if str::from_utf8(text).is_ok() { 2 } else { 6 };
+    // The worst cases are `\u0000` for one control byte, `\u2028` for a three-byte character, and `\ufffd` for one
+    // invalid byte.
+    let non_ascii_factor = if str::from_utf8(text).is_ok() { 2 } else { 6 };
     let bytes = text
         .iter()
-        .map(|byte| [1, 6, wide][usize::from(ESCAPES[usize::from(*byte)])]);
+        .map(|byte| [1, 6, non_ascii_factor][usize::from(BYTE_CLASSES[usize::from(*byte)])]);
     bytes.sum::<usize>() + 2
 }
 
-/// Returns the bytes that a value takes at most in JSON: a text as a string, a BLOB in base64. Includes room for the signs,
-/// indentation and tags around it.
+/// Returns the maximum JSON size of a value, with text encoded as a string and a BLOB as base64. Includes an allowance
+/// for surrounding punctuation, indentation and type tags.
 pub fn value_bytes_max(cell: CellRef<'_>) -> usize {
-    const AROUND_BYTES: usize = 64;
-    AROUND_BYTES
+    const OVERHEAD_BYTES: usize = 64;
+    OVERHEAD_BYTES
         + match cell {
             CellRef::Null | CellRef::Integer(_) | CellRef::Real(_) => 0,
             CellRef::Text(text) => string_bytes_max(text),
@@ -276,7 +283,7 @@ pub fn push_base64(out: &mut Vec<u8>, engine: &impl Engine, bytes: &[u8]) {
     out.push(b'"');
     let begin = out.len();
     out.resize(begin + bytes.len().div_ceil(3) * 4, 0);
-    // The room is what padded base64 takes, so this cannot fail.
+    // The buffer is large enough for padded base64, so this cannot fail.
     let written = engine.encode_slice(bytes, &mut out[begin..]).unwrap_or(0);
     out.truncate(begin + written);
     out.push(b'"');
@@ -287,7 +294,7 @@ pub fn push_string(out: &mut Vec<u8>, text: &[u8]) {
     out.reserve(text.len() + 2);
     out.push(b'"');
     let mut rest = text;
-    while let Some(at) = rest.iter().position(|byte| ESCAPES[usize::from(*byte)] != 0) {
+    while let Some(at) = rest.iter().position(|byte| BYTE_CLASSES[usize::from(*byte)] != 0) {
         let (plain, special) = rest.split_at(at);
         out.extend_from_slice(plain);
         rest = match special[0] {
@@ -295,7 +302,7 @@ pub fn push_string(out: &mut Vec<u8>, text: &[u8]) {
                 push_escape(out, byte);
                 &special[1..]
             }
-            _ => push_wide(out, special),
+            _ => push_non_ascii(out, special),
         };
     }
     out.extend_from_slice(rest);
@@ -320,12 +327,12 @@ fn push_escape(out: &mut Vec<u8>, byte: u8) {
     out.extend_from_slice(&[b'\\', short]);
 }
 
-/// Appends a run of bytes from 0x80 up, and returns the text behind it.
-fn push_wide<'a>(out: &mut Vec<u8>, text: &'a [u8]) -> &'a [u8] {
+/// Appends a run of non-ASCII bytes, and returns the remaining text.
+fn push_non_ascii<'a>(out: &mut Vec<u8>, text: &'a [u8]) -> &'a [u8] {
     let end = text.iter().position(|byte| *byte < 0x80).unwrap_or(text.len());
     let (run, rest) = text.split_at(end);
     for chunk in run.utf8_chunks() {
-        push_valid(out, chunk.valid());
+        push_valid_utf8(out, chunk.valid());
         for _ in chunk.invalid() {
             out.extend_from_slice(b"\\ufffd");
         }
@@ -333,8 +340,8 @@ fn push_wide<'a>(out: &mut Vec<u8>, text: &'a [u8]) -> &'a [u8] {
     rest
 }
 
-/// Appends `text`, and escapes U+2028 and U+2029 in it, which no script may see bare.
-fn push_valid(out: &mut Vec<u8>, text: &str) {
+/// Appends `text`, escaping U+2028 and U+2029, which are not safe in JavaScript source.
+fn push_valid_utf8(out: &mut Vec<u8>, text: &str) {
     let mut rest = text;
     while let Some(at) = rest.find(['\u{2028}', '\u{2029}']) {
         out.extend_from_slice(&rest.as_bytes()[..at]);
@@ -348,15 +355,15 @@ fn push_valid(out: &mut Vec<u8>, text: &str) {
     out.extend_from_slice(rest.as_bytes());
 }
 
-/// Doubles from here up are written with an exponent.
-const EXPONENT_FROM: f64 = 1e21;
+/// Doubles of at least this magnitude are written with an exponent.
+const FIXED_NOTATION_LIMIT: f64 = 1e21;
 
-/// Doubles below this are written with an exponent.
-const EXPONENT_BELOW: f64 = 1e-6;
+/// Nonzero doubles below this magnitude are written with an exponent.
+const FIXED_NOTATION_MIN: f64 = 1e-6;
 
-/// Appends a finite double in Go's form: the shortest digits that read back, no forced fraction, exponents only at the
-/// far ends.
-pub fn push(out: &mut Vec<u8>, value: f64) {
+/// Appends a finite double in Go's format: the shortest digits that round-trip, no trailing `.0`, and an exponent only
+/// for very large or very small values.
+pub fn push_float(out: &mut Vec<u8>, value: f64) {
     let mut buffer = zmij::Buffer::new();
     let text = buffer.format_finite(value);
     if let Some(whole) = text.strip_suffix(".0") {
@@ -365,10 +372,12 @@ pub fn push(out: &mut Vec<u8>, value: f64) {
     }
     let magnitude = value.abs();
     let has_exponent = text.contains('e');
-    if !has_exponent && (EXPONENT_BELOW..EXPONENT_FROM).contains(&magnitude) {
+    if !has_exponent && (FIXED_NOTATION_MIN..FIXED_NOTATION_LIMIT).contains(&magnitude) {
         out.extend_from_slice(text.as_bytes());
         return;
     }
+    // Slow path: the `zmij` crate switches to exponent notation at different thresholds than Go, so reformat its
+    // digits.
     let text = match text.strip_prefix('-') {
         Some(rest) => {
             out.push(b'-');
@@ -376,21 +385,22 @@ pub fn push(out: &mut Vec<u8>, value: f64) {
         }
         None => text,
     };
-    let (digits, point) = digits(text);
-    if (EXPONENT_BELOW..EXPONENT_FROM).contains(&magnitude) {
-        push_fixed(out, &digits, point);
+    let (digits, point) = significant_digits(text);
+    if (FIXED_NOTATION_MIN..FIXED_NOTATION_LIMIT).contains(&magnitude) {
+        push_fixed_notation(out, &digits, point);
     } else {
-        push_exponent(out, &digits, point);
+        push_exponent_notation(out, &digits, point);
     }
 }
 
 /// Converts a duration to seconds.
-pub fn seconds(duration: Duration) -> f64 {
+pub fn to_seconds(duration: Duration) -> f64 {
     duration.as_secs() as f64 + f64::from(duration.subsec_nanos()) / 1e9
 }
 
-/// Returns the significant digits of a positive decimal, and the position of its point: `0.d₁d₂… × 10^point`.
-fn digits(text: &str) -> (Vec<u8>, i32) {
+/// Returns the significant digits of a positive decimal number and the position of the decimal point relative to the
+/// first of them. For example, `12.5` yields `125` and 2, and `0.03` yields `3` and -1.
+fn significant_digits(text: &str) -> (Vec<u8>, i32) {
     let (mantissa, exponent) = text.split_once('e').unwrap_or((text, "0"));
     let exponent: i32 = exponent.parse().unwrap_or(0);
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
@@ -402,7 +412,7 @@ fn digits(text: &str) -> (Vec<u8>, i32) {
     (digits, point)
 }
 
-fn push_fixed(out: &mut Vec<u8>, digits: &[u8], point: i32) {
+fn push_fixed_notation(out: &mut Vec<u8>, digits: &[u8], point: i32) {
     match usize::try_from(point) {
         Ok(point) if point >= digits.len() => {
             out.extend_from_slice(digits);
@@ -421,7 +431,7 @@ fn push_fixed(out: &mut Vec<u8>, digits: &[u8], point: i32) {
     }
 }
 
-fn push_exponent(out: &mut Vec<u8>, digits: &[u8], point: i32) {
+fn push_exponent_notation(out: &mut Vec<u8>, digits: &[u8], point: i32) {
     out.push(digits[0]);
     if digits.len() > 1 {
         out.push(b'.');
@@ -432,67 +442,66 @@ fn push_exponent(out: &mut Vec<u8>, digits: &[u8], point: i32) {
     out.extend_from_slice(itoa::Buffer::new().format(exponent.unsigned_abs()).as_bytes());
 }
 
-/// The time that stands for an unreadable text.
-pub const NEVER: &str = "0001-01-01T00:00:00Z";
+/// Go's zero time, which is returned for text that cannot be parsed as a timestamp.
+pub const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 
-/// Integers of a greater magnitude count milliseconds, others seconds.
-const SECONDS_MAX: u64 = 1_000_000_000_000;
+/// The largest magnitude at which an integer timestamp is interpreted as seconds. Larger values are interpreted as
+/// milliseconds.
+const TIMESTAMP_SECONDS_MAX: u64 = 1_000_000_000_000;
 
 const SECONDS_PER_DAY: i64 = 86_400;
 
-/// A time outside of the years that RFC 3339 can write.
+/// A timestamp whose year cannot be represented in RFC 3339.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Time.MarshalText: year outside of range [0,9999]")]
-pub struct OutOfRange;
+pub struct TimeOutOfRange;
 
-/// Formats the integer of a `date`, `datetime` or `timestamp` column: seconds or milliseconds since 1970.
-///
-/// # Errors
-///
-/// [`OutOfRange`].
-pub fn time_from_integer(value: i64) -> Result<String, OutOfRange> {
-    let (seconds, nanoseconds) = if value.unsigned_abs() > SECONDS_MAX {
+/// Formats an integer from a `date`, `datetime` or `timestamp` column, which is in seconds or milliseconds since the
+/// Unix epoch.
+pub fn format_integer_timestamp(value: i64) -> Result<String, TimeOutOfRange> {
+    let (seconds, nanoseconds) = if value.unsigned_abs() > TIMESTAMP_SECONDS_MAX {
         (value.div_euclid(1000), value.rem_euclid(1000) as u32 * 1_000_000)
     } else {
         (value, 0)
     };
-    Ok(moment(seconds, nanoseconds)?.text())
+    Ok(date_time_from_unix(seconds, nanoseconds)?.to_rfc3339())
 }
 
-/// Formats a time of this machine's clock, to the nanosecond.
-pub fn time_text(time: SystemTime) -> String {
+/// Formats a system time as RFC 3339, with nanosecond precision.
+pub fn format_time(time: SystemTime) -> String {
     let since = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let seconds = i64::try_from(since.as_secs()).unwrap_or(i64::MAX);
-    moment(seconds, since.subsec_nanos()).map_or_else(|_| NEVER.to_owned(), |moment| moment.text())
+    date_time_from_unix(seconds, since.subsec_nanos())
+        .map_or_else(|_| ZERO_TIME.to_owned(), |date_time| date_time.to_rfc3339())
 }
 
-/// Formats the text of a `date`, `datetime` or `timestamp` column as Go's `time` package would. Reads the forms that
-/// SQLite's users write; any other text becomes [`NEVER`].
-pub fn time_from_text(text: &[u8]) -> String {
+/// Formats text from a `date`, `datetime` or `timestamp` column as Go's `time` package would. Accepts the formats that
+/// are commonly used with SQLite; any other text becomes [`ZERO_TIME`].
+pub fn format_text_timestamp(text: &[u8]) -> String {
     let text = text.strip_suffix(b"Z").unwrap_or(text);
-    Moment::read(text).map_or_else(|| NEVER.to_owned(), |moment| moment.text())
+    DateTime::parse(text).map_or_else(|| ZERO_TIME.to_owned(), |date_time| date_time.to_rfc3339())
 }
 
-fn moment(seconds: i64, nanosecond: u32) -> Result<Moment, OutOfRange> {
-    let (year, month, day) = civil_of(seconds.div_euclid(SECONDS_PER_DAY));
+fn date_time_from_unix(seconds: i64, nanosecond: u32) -> Result<DateTime, TimeOutOfRange> {
+    let (year, month, day) = civil_from_days(seconds.div_euclid(SECONDS_PER_DAY));
     if !(0..=9999).contains(&year) {
-        return Err(OutOfRange);
+        return Err(TimeOutOfRange);
     }
-    let of_day = seconds.rem_euclid(SECONDS_PER_DAY) as u32;
-    Ok(Moment {
+    let second_of_day = seconds.rem_euclid(SECONDS_PER_DAY) as u32;
+    Ok(DateTime {
         year: year as u32,
         month,
         day,
-        hour: of_day / 3600,
-        minute: of_day / 60 % 60,
-        second: of_day % 60,
+        hour: second_of_day / 3600,
+        minute: second_of_day / 60 % 60,
+        second: second_of_day % 60,
         nanosecond,
         zone: Zone::Utc,
     })
 }
 
-/// A date and time, with its zone.
-struct Moment {
+/// A date and time with a time zone.
+struct DateTime {
     year: u32,
     month: u32,
     day: u32,
@@ -508,13 +517,13 @@ enum Zone {
     Offset { sign: u8, hour: u32, minute: u32 },
 }
 
-impl Moment {
-    fn read(text: &[u8]) -> Option<Self> {
-        let mut rest = Rest(text);
-        let mut moment = Self {
-            year: rest.number(4)?,
-            month: rest.after(b"-")?.number(2)?,
-            day: rest.after(b"-")?.number(2)?,
+impl DateTime {
+    fn parse(text: &[u8]) -> Option<Self> {
+        let mut rest = TimeParser(text);
+        let mut date_time = Self {
+            year: rest.read_number(4)?,
+            month: rest.skip_separator(b"-")?.read_number(2)?,
+            day: rest.skip_separator(b"-")?.read_number(2)?,
             hour: 0,
             minute: 0,
             second: 0,
@@ -522,22 +531,22 @@ impl Moment {
             zone: Zone::Utc,
         };
         if !rest.0.is_empty() {
-            moment.read_time(rest.after(b" T")?)?;
+            date_time.parse_time(rest.skip_separator(b" T")?)?;
         }
-        (rest.0.is_empty() && moment.is_valid()).then_some(moment)
+        (rest.0.is_empty() && date_time.is_valid()).then_some(date_time)
     }
 
-    fn read_time(&mut self, rest: &mut Rest<'_>) -> Option<()> {
-        self.hour = rest.hour()?;
-        self.minute = rest.after(b":")?.number(2)?;
+    fn parse_time(&mut self, rest: &mut TimeParser<'_>) -> Option<()> {
+        self.hour = rest.read_hour()?;
+        self.minute = rest.skip_separator(b":")?.read_number(2)?;
         if rest.0.is_empty() {
             return Some(());
         }
-        self.second = rest.after(b":")?.number(2)?;
-        self.nanosecond = rest.fraction();
+        self.second = rest.skip_separator(b":")?.read_number(2)?;
+        self.nanosecond = rest.read_fraction();
         if let [sign @ (b'+' | b'-'), tail @ ..] = rest.0 {
-            *rest = Rest(tail);
-            let (hour, minute) = (rest.number(2)?, rest.after(b":")?.number(2)?);
+            *rest = TimeParser(tail);
+            let (hour, minute) = (rest.read_number(2)?, rest.skip_separator(b":")?.read_number(2)?);
             let is_utc = hour == 0 && minute == 0;
             self.zone = if is_utc {
                 Zone::Utc
@@ -558,14 +567,14 @@ impl Moment {
             Zone::Offset { hour, minute, .. } => hour < 24 && minute < 60,
         };
         (1..=12).contains(&self.month)
-            && (1..=days_in(self.year, self.month)).contains(&self.day)
+            && (1..=days_in_month(self.year, self.month)).contains(&self.day)
             && self.hour < 24
             && self.minute < 60
             && self.second < 60
             && zone_ok
     }
 
-    fn text(&self) -> String {
+    fn to_rfc3339(&self) -> String {
         let mut text = format!(
             "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}",
             self.year, self.month, self.day, self.hour, self.minute, self.second
@@ -586,12 +595,12 @@ impl Moment {
     }
 }
 
-/// The part of a text that is still to be read.
-struct Rest<'a>(&'a [u8]);
+/// The unparsed remainder of a timestamp.
+struct TimeParser<'a>(&'a [u8]);
 
-impl<'a> Rest<'a> {
+impl<'a> TimeParser<'a> {
     /// Reads exactly `width` digits.
-    fn number(&mut self, width: usize) -> Option<u32> {
+    fn read_number(&mut self, width: usize) -> Option<u32> {
         let (digits, rest) = self.0.split_at_checked(width)?;
         let value = digits.iter().try_fold(0, |value, byte| {
             byte.is_ascii_digit().then(|| value * 10 + u32::from(byte - b'0'))
@@ -601,19 +610,19 @@ impl<'a> Rest<'a> {
     }
 
     /// Reads one or two digits.
-    fn hour(&mut self) -> Option<u32> {
-        self.number(2).or_else(|| self.number(1))
+    fn read_hour(&mut self) -> Option<u32> {
+        self.read_number(2).or_else(|| self.read_number(1))
     }
 
-    /// Skips one of `separators`.
-    fn after(&mut self, separators: &[u8]) -> Option<&mut Rest<'a>> {
+    /// Consumes the next byte, which must be one of `separators`.
+    fn skip_separator(&mut self, separators: &[u8]) -> Option<&mut TimeParser<'a>> {
         let (first, rest) = self.0.split_first()?;
         self.0 = rest;
         separators.contains(first).then_some(self)
     }
 
-    /// Reads a fraction of a second in nanoseconds, if there is one. Digits beyond the ninth do not count.
-    fn fraction(&mut self) -> u32 {
+    /// Reads an optional fractional second and returns it in nanoseconds. Digits after the ninth are ignored.
+    fn read_fraction(&mut self) -> u32 {
         let [b'.' | b',', tail @ ..] = self.0 else {
             return 0;
         };
@@ -629,7 +638,7 @@ impl<'a> Rest<'a> {
     }
 }
 
-fn days_in(year: u32, month: u32) -> u32 {
+fn days_in_month(year: u32, month: u32) -> u32 {
     let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
     match month {
         2 if is_leap => 29,
@@ -639,10 +648,10 @@ fn days_in(year: u32, month: u32) -> u32 {
     }
 }
 
-/// Returns the date of a day counted from 1970-01-01, in the proleptic Gregorian calendar.
+/// Converts days since 1970-01-01 to a date in the proleptic Gregorian calendar.
 ///
 /// Source: Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms", `civil_from_days`.
-fn civil_of(days: i64) -> (i64, u32, u32) {
+fn civil_from_days(days: i64) -> (i64, u32, u32) {
     let shifted = days + 719_468;
     let era = shifted.div_euclid(146_097);
     let day_of_era = shifted.rem_euclid(146_097);

@@ -1,11 +1,11 @@
-//! Reads the messages of Hrana, libSQL's protocol: JSON into operations.
+//! Parses Hrana's JSON messages into requests.
 //!
 //! ```text
 //!  {"baton":…, "requests":[{"type":"execute","stmt":{"sql":…,"args":[…]}}, …]}   /v2/pipeline, /v3/pipeline
 //!  {"baton":…, "batch":{"steps":[{"condition":…,"stmt":…}, …]}}                  /v3/cursor
 //! ```
 //!
-//! A field that is missing and one that is `null` mean the same. Unknown fields are ignored.
+//! A missing field is equivalent to `null`. Unknown fields are ignored.
 
 use std::collections::BTreeMap;
 
@@ -18,8 +18,8 @@ use serde_json::value::RawValue;
 
 use crate::json::reader::count_items;
 
-/// Base64 as clients expect it: read with and without padding, written without. `libsql-client-go` reads padded text as
-/// nothing.
+/// The Base64 codec for BLOBs. It accepts input with or without padding, but never writes padding, because
+/// `libsql-client-go` decodes a padded value as an empty BLOB.
 pub const BASE64: GeneralPurpose = GeneralPurpose::new(
     &STANDARD,
     GeneralPurposeConfig::new()
@@ -27,41 +27,42 @@ pub const BASE64: GeneralPurpose = GeneralPurpose::new(
         .with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-/// The levels of conditions inside one another.
+/// Maximum nesting depth of a batch step's condition.
 const CONDITION_DEPTH_MAX: usize = 32;
 
-/// Bytes of one message. An error of `serde` quotes a string in full, with up to six bytes for each.
-const BYTES_MAX: usize = 32 << 20;
+/// Maximum size of a request body or WebSocket message. This limit also bounds the memory for error messages: a `serde`
+/// error quotes the offending string in full, using up to six bytes per input byte.
+const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
-/// Items of arrays and objects in one message. Each takes up to some hundred bytes once it is parsed.
-const ITEMS_MAX: usize = 1_000_000;
+/// Maximum number of array and object items in a message. Each parsed item uses up to a few hundred bytes.
+const JSON_ITEMS_MAX: usize = 1_000_000;
 
-/// A request that breaks the protocol, and is answered with status 400 as a whole.
+/// A protocol violation, which fails the whole request with status 400.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0:.1000}")]
-pub struct Invalid(pub String);
+pub struct HranaProtocolError(pub String);
 
-/// The body of a pipeline.
+/// The body of a pipeline request.
 #[derive(Debug, Deserialize)]
-pub struct Pipeline<'j> {
-    /// The stream to go on with; `None` begins one.
+pub struct PipelineBody<'j> {
+    /// The baton of the stream to continue, as returned by the previous response; `None` opens a new stream.
     pub baton: Option<String>,
     #[serde(borrow)]
     requests: Option<Vec<RequestJson<'j>>>,
 }
 
-/// The body of a cursor.
+/// The body of a `/v3/cursor` or `/v1/batch` request.
 #[derive(Debug, Deserialize)]
-pub struct Cursor<'j> {
-    /// The stream to go on with; `None` begins one.
+pub struct CursorBody<'j> {
+    /// The baton of the stream to continue, as returned by the previous response; `None` opens a new stream.
     pub baton: Option<String>,
     #[serde(borrow)]
     batch: BatchJson<'j>,
 }
 
-/// The body of version 1 for one statement.
+/// The body of a `/v1/execute` request.
 #[derive(Debug, Deserialize)]
-pub struct Execute<'j> {
+pub struct ExecuteBody<'j> {
     #[serde(borrow)]
     stmt: StatementJson<'j>,
 }
@@ -70,27 +71,27 @@ pub struct Execute<'j> {
 #[derive(Clone, Debug, PartialEq)]
 pub enum StreamRequest {
     /// Runs one statement.
-    Execute(Statement),
-    /// Runs statements under conditions.
-    Batch(Vec<Step>),
-    /// Runs a text of many statements, up to the first error.
-    Sequence(Text),
-    /// Describes the first statement of a text.
-    Describe(Text),
-    /// Stores a text under a number.
+    Execute(HranaStatement),
+    /// Runs a list of conditional statements.
+    Batch(Vec<BatchStep>),
+    /// Runs a multi-statement SQL string, stopping at the first error.
+    Sequence(SqlSource),
+    /// Describes the first statement of a SQL string.
+    Describe(SqlSource),
+    /// Stores a SQL string under an ID.
     StoreSql(i32, String),
-    /// Forgets the text of this number.
+    /// Removes the stored SQL with this ID.
     CloseSql(i32),
-    /// Returns whether no transaction is open.
+    /// Reports whether the stream is in autocommit mode, i.e. no transaction is open.
     GetAutocommit,
-    /// Ends the stream.
+    /// Closes the stream.
     Close,
-    /// Ends the stream of a WebSocket.
+    /// Closes a stream on a WebSocket.
     CloseStream,
 }
 
 impl StreamRequest {
-    /// Returns the name of this request, which is that of its response.
+    /// Returns the request's type name. The response carries the same name.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Execute(_) => "execute",
@@ -105,107 +106,110 @@ impl StreamRequest {
         }
     }
 
-    /// Returns the bytes of all texts that this request names by their numbers in `texts`.
-    pub fn stored_bytes(&self, texts: &BTreeMap<i32, String>) -> usize {
+    /// Returns the total size of the stored SQL that this request references.
+    pub fn stored_bytes(&self, stored_sql: &BTreeMap<i32, String>) -> usize {
         match self {
-            Self::Execute(statement) => statement.text.stored_bytes(texts),
-            Self::Batch(steps) => steps.iter().map(|step| step.statement.text.stored_bytes(texts)).sum(),
-            Self::Sequence(text) | Self::Describe(text) => text.stored_bytes(texts),
+            Self::Execute(statement) => statement.text.stored_bytes(stored_sql),
+            Self::Batch(steps) => steps
+                .iter()
+                .map(|step| step.statement.text.stored_bytes(stored_sql))
+                .sum(),
+            Self::Sequence(text) | Self::Describe(text) => text.stored_bytes(stored_sql),
             Self::StoreSql(..) | Self::CloseSql(_) | Self::GetAutocommit | Self::Close | Self::CloseStream => 0,
         }
     }
 
-    /// Replaces the numbers of texts by the texts themselves, as far as `texts` has them.
-    pub fn insert_texts(&mut self, texts: &BTreeMap<i32, String>) {
-        let insert = |text: &mut Text| {
-            if let Text::Stored(id) = text
-                && let Some(sql) = texts.get(id)
+    /// Replaces SQL IDs with the stored SQL. Unknown IDs are left unchanged.
+    pub fn resolve_stored_sql(&mut self, stored_sql: &BTreeMap<i32, String>) {
+        let resolve = |text: &mut SqlSource| {
+            if let SqlSource::Stored(id) = text
+                && let Some(sql) = stored_sql.get(id)
             {
-                *text = Text::Sql(sql.clone());
+                *text = SqlSource::Inline(sql.clone());
             }
         };
         match self {
-            Self::Execute(statement) => insert(&mut statement.text),
-            Self::Batch(steps) => steps.iter_mut().for_each(|step| insert(&mut step.statement.text)),
-            Self::Sequence(text) | Self::Describe(text) => insert(text),
+            Self::Execute(statement) => resolve(&mut statement.text),
+            Self::Batch(steps) => steps.iter_mut().for_each(|step| resolve(&mut step.statement.text)),
+            Self::Sequence(text) | Self::Describe(text) => resolve(text),
             Self::StoreSql(..) | Self::CloseSql(_) | Self::GetAutocommit | Self::Close | Self::CloseStream => {}
         }
     }
 }
 
-/// A message from the client of a WebSocket.
+/// A message from a WebSocket client.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SocketMessage {
-    /// Logs in, with a token if there is one.
+    /// Authenticates, optionally with a token.
     Hello(Option<String>),
-    /// Sends a request, with a number that its answer repeats.
+    /// A request and its ID. The response carries the same ID.
     Request(i32, SocketRequest),
 }
 
 /// A request on a WebSocket.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SocketRequest {
-    /// Opens a stream of this number.
+    /// Opens a stream with this ID.
     OpenStream(i32),
-    /// Stores a text for all streams.
+    /// Stores a SQL string for all streams on the connection.
     StoreSql(i32, String),
-    /// Forgets a text.
+    /// Removes a stored SQL string.
     CloseSql(i32),
-    /// Sends a request to the stream of this number.
+    /// A request for the stream with this ID.
     OnStream(i32, StreamRequest),
 }
 
-/// A SQL text, or the number of a stored one.
+/// A SQL string, or a reference to a stored one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Text {
-    /// The text itself.
-    Sql(String),
-    /// The number of a text that the stream has stored.
+pub enum SqlSource {
+    /// The SQL itself.
+    Inline(String),
+    /// The ID of stored SQL.
     Stored(i32),
 }
 
-impl Text {
-    /// Returns the length of the text in `texts` that this names by its number; 0 for any other.
-    pub fn stored_bytes(&self, texts: &BTreeMap<i32, String>) -> usize {
+impl SqlSource {
+    /// Returns the length of the referenced SQL in `stored_sql`, or 0 if the SQL is inline or the ID is unknown.
+    pub fn stored_bytes(&self, stored_sql: &BTreeMap<i32, String>) -> usize {
         match self {
-            Self::Stored(id) => texts.get(id).map_or(0, String::len),
-            Self::Sql(_) => 0,
+            Self::Stored(id) => stored_sql.get(id).map_or(0, String::len),
+            Self::Inline(_) => 0,
         }
     }
 }
 
 /// A statement with its arguments.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Statement {
-    /// The text.
-    pub text: Text,
+pub struct HranaStatement {
+    /// The statement's SQL.
+    pub text: SqlSource,
     /// The arguments: all positional, or all named.
     pub parameters: Vec<Parameter>,
-    /// Whether there are arguments of both kinds, which fails the statement.
+    /// Whether both positional and named arguments were given, which is an error.
     pub has_mixed_arguments: bool,
 }
 
-/// A statement of a batch.
+/// One step of a batch.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Step {
-    /// The condition; `None` is always true.
-    pub condition: Option<Condition>,
+pub struct BatchStep {
+    /// The condition for running the step; `None` always runs it.
+    pub condition: Option<StepCondition>,
     /// The statement.
-    pub statement: Statement,
+    pub statement: HranaStatement,
 }
 
-/// A condition on the steps before.
+/// A condition on the outcome of earlier steps.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Condition {
+pub enum StepCondition {
     /// The step ran and succeeded.
     Ok(usize),
-    /// The step did not succeed. A step that was skipped counts as well.
+    /// The step failed or was skipped.
     Error(usize),
-    /// The opposite.
+    /// The inner condition is false.
     Not(Box<Self>),
-    /// All of them.
+    /// All conditions are true.
     And(Vec<Self>),
-    /// At least one of them.
+    /// At least one condition is true.
     Or(Vec<Self>),
     /// No transaction is open.
     IsAutocommit,
@@ -221,12 +225,12 @@ struct RequestJson<'j> {
     batch: Option<BatchJson<'j>>,
     sql: Option<String>,
     sql_id: Option<i32>,
-    /// The stream, on a WebSocket.
+    /// The stream ID. Only used on a WebSocket.
     stream_id: Option<i32>,
 }
 
 #[derive(Debug, Deserialize)]
-struct SocketJson<'j> {
+struct SocketMessageJson<'j> {
     #[serde(rename = "type")]
     kind: String,
     jwt: Option<String>,
@@ -242,11 +246,11 @@ struct StatementJson<'j> {
     #[serde(borrow)]
     args: Option<Vec<ValueJson<'j>>>,
     #[serde(borrow)]
-    named_args: Option<Vec<NamedJson<'j>>>,
+    named_args: Option<Vec<NamedArgumentJson<'j>>>,
 }
 
 #[derive(Debug, Deserialize)]
-struct NamedJson<'j> {
+struct NamedArgumentJson<'j> {
     name: String,
     #[serde(borrow)]
     value: ValueJson<'j>,
@@ -256,7 +260,7 @@ struct NamedJson<'j> {
 struct ValueJson<'j> {
     #[serde(rename = "type")]
     kind: String,
-    /// The literal, since `serde_json` does not read every double exactly.
+    /// Kept as raw JSON because `serde_json` does not parse every double exactly.
     #[serde(borrow)]
     value: Option<&'j RawValue>,
     base64: Option<String>,
@@ -284,91 +288,71 @@ struct ConditionJson {
     conds: Option<Vec<Self>>,
 }
 
-/// Reads a body.
-///
-/// # Errors
-///
-/// [`Invalid`], with the place in the text.
-pub fn parse<'j, T: Deserialize<'j>>(body: &'j [u8]) -> Result<T, Invalid> {
-    let text = str::from_utf8(body).map_err(|_| Invalid("the body is not valid UTF-8".to_owned()))?;
-    if body.len() > BYTES_MAX {
-        return Err(Invalid(format!(
-            "the body is longer than {BYTES_MAX} bytes: split it into several requests"
+/// Parses a request body or WebSocket message. The message of a JSON syntax error includes the error's position.
+pub fn parse_message<'j, T: Deserialize<'j>>(body: &'j [u8]) -> Result<T, HranaProtocolError> {
+    let text = str::from_utf8(body).map_err(|_| HranaProtocolError("request body is not valid UTF-8".to_owned()))?;
+    if body.len() > MESSAGE_BYTES_MAX {
+        return Err(HranaProtocolError(format!(
+            "request body exceeds {MESSAGE_BYTES_MAX} bytes; split it into several requests"
         )));
     }
-    if body.len() > ITEMS_MAX && count_items(body) > ITEMS_MAX {
-        let text =
-            format!("the body has more than {ITEMS_MAX} items in arrays and objects: split it into several requests");
-        return Err(Invalid(text));
+    // Each item takes at least one byte, so a short body does not need to be counted.
+    if body.len() > JSON_ITEMS_MAX && count_items(body) > JSON_ITEMS_MAX {
+        let text = format!(
+            "request body has more than {JSON_ITEMS_MAX} array and object items; split it into several requests"
+        );
+        return Err(HranaProtocolError(text));
     }
-    serde_json::from_str(text).map_err(|error| {
-        Invalid(format!(
-            "the body is no request of this protocol: {:.900}",
-            error.to_string()
-        ))
-    })
+    serde_json::from_str(text)
+        .map_err(|error| HranaProtocolError(format!("invalid Hrana request: {:.900}", error.to_string())))
 }
 
-impl Pipeline<'_> {
-    /// Returns the requests.
-    ///
-    /// # Errors
-    ///
-    /// [`Invalid`], for the first that breaks the protocol.
-    pub fn requests(self) -> Result<Vec<StreamRequest>, Invalid> {
+impl PipelineBody<'_> {
+    /// Validates and returns the requests.
+    pub fn into_requests(self) -> Result<Vec<StreamRequest>, HranaProtocolError> {
         let requests = self.requests.unwrap_or_default();
-        requests.into_iter().map(RequestJson::read).collect()
+        requests.into_iter().map(RequestJson::parse).collect()
     }
 }
 
-impl Cursor<'_> {
-    /// Returns the steps.
-    ///
-    /// # Errors
-    ///
-    /// [`Invalid`], for the first that breaks the protocol.
-    pub fn steps(self) -> Result<Vec<Step>, Invalid> {
-        self.batch.read()
+impl CursorBody<'_> {
+    /// Validates and returns the steps.
+    pub fn into_steps(self) -> Result<Vec<BatchStep>, HranaProtocolError> {
+        self.batch.parse()
     }
 }
 
 impl SocketMessage {
-    /// Reads a message.
-    ///
-    /// # Errors
-    ///
-    /// [`Invalid`], if it breaks the protocol.
-    pub fn read(text: &str) -> Result<Self, Invalid> {
-        let message: SocketJson<'_> = parse(text.as_bytes())?;
+    /// Parses and validates a message.
+    pub fn parse(text: &str) -> Result<Self, HranaProtocolError> {
+        let message: SocketMessageJson<'_> = parse_message(text.as_bytes())?;
         match (message.kind.as_str(), message.request_id, message.request) {
             ("hello", _, _) => Ok(Self::Hello(message.jwt)),
-            ("request", Some(id), Some(request)) => Ok(Self::Request(id, request.read_for_socket()?)),
-            ("request", _, _) => Err(Invalid("a request needs request_id and request".to_owned())),
-            (kind, _, _) => Err(Invalid(format!("there is no message of type {kind:?}"))),
+            ("request", Some(id), Some(request)) => Ok(Self::Request(id, request.parse_for_socket()?)),
+            ("request", _, _) => Err(HranaProtocolError(
+                "a message of type \"request\" requires the fields request_id and request".to_owned(),
+            )),
+            (kind, _, _) => Err(HranaProtocolError(format!("unknown message type {kind:?}"))),
         }
     }
 }
 
-impl Execute<'_> {
-    /// Returns the statement.
-    ///
-    /// # Errors
-    ///
-    /// [`Invalid`], if it breaks the protocol.
-    pub fn statement(self) -> Result<Statement, Invalid> {
-        self.stmt.read()
+impl ExecuteBody<'_> {
+    /// Validates and returns the statement.
+    pub fn into_statement(self) -> Result<HranaStatement, HranaProtocolError> {
+        self.stmt.parse()
     }
 }
 
 impl RequestJson<'_> {
-    /// Reads a request on a WebSocket, where texts belong to all streams.
-    fn read_for_socket(self) -> Result<SocketRequest, Invalid> {
+    /// Parses a WebSocket request. On a WebSocket, stored SQL belongs to the connection instead of a stream.
+    fn parse_for_socket(self) -> Result<SocketRequest, HranaProtocolError> {
         let stream = self.stream_id;
-        let stream = || stream.ok_or_else(|| Invalid("the request needs stream_id".to_owned()));
+        let stream = || stream.ok_or_else(|| HranaProtocolError("request requires stream_id".to_owned()));
         Ok(match self.kind.as_str() {
             "open_stream" => SocketRequest::OpenStream(stream()?),
             "close_stream" => SocketRequest::OnStream(stream()?, StreamRequest::CloseStream),
-            _ => match self.read()? {
+            _ => match self.parse()? {
                 StreamRequest::StoreSql(id, sql) => SocketRequest::StoreSql(id, sql),
                 StreamRequest::CloseSql(id) => SocketRequest::CloseSql(id),
                 request => SocketRequest::OnStream(stream()?, request),
@@ -376,7 +360,7 @@ impl RequestJson<'_> {
         })
     }
 
-    fn read(self) -> Result<StreamRequest, Invalid> {
+    fn parse(self) -> Result<StreamRequest, HranaProtocolError> {
         let Self {
             kind,
             stmt,
@@ -385,12 +369,12 @@ impl RequestJson<'_> {
             sql_id,
             stream_id: _,
         } = self;
-        let missing = |field: &str| Invalid(format!("a request of type {kind} needs {field}"));
+        let missing = |field: &str| HranaProtocolError(format!("request of type {kind} requires {field}"));
         Ok(match kind.as_str() {
-            "execute" => StreamRequest::Execute(stmt.ok_or_else(|| missing("stmt"))?.read()?),
-            "batch" => StreamRequest::Batch(batch.ok_or_else(|| missing("batch"))?.read()?),
-            "sequence" => StreamRequest::Sequence(text(sql, sql_id)?),
-            "describe" => StreamRequest::Describe(text(sql, sql_id)?),
+            "execute" => StreamRequest::Execute(stmt.ok_or_else(|| missing("stmt"))?.parse()?),
+            "batch" => StreamRequest::Batch(batch.ok_or_else(|| missing("batch"))?.parse()?),
+            "sequence" => StreamRequest::Sequence(parse_sql_source(sql, sql_id)?),
+            "describe" => StreamRequest::Describe(parse_sql_source(sql, sql_id)?),
             "store_sql" => StreamRequest::StoreSql(
                 sql_id.ok_or_else(|| missing("sql_id"))?,
                 sql.ok_or_else(|| missing("sql"))?,
@@ -398,83 +382,88 @@ impl RequestJson<'_> {
             "close_sql" => StreamRequest::CloseSql(sql_id.ok_or_else(|| missing("sql_id"))?),
             "get_autocommit" => StreamRequest::GetAutocommit,
             "close" => StreamRequest::Close,
-            _ => return Err(Invalid(format!("there is no request of type {kind:?}"))),
+            _ => return Err(HranaProtocolError(format!("unknown request type {kind:?}"))),
         })
     }
 }
 
-fn text(sql: Option<String>, sql_id: Option<i32>) -> Result<Text, Invalid> {
+fn parse_sql_source(sql: Option<String>, sql_id: Option<i32>) -> Result<SqlSource, HranaProtocolError> {
     match (sql, sql_id) {
-        (Some(sql), None) => Ok(Text::Sql(sql)),
-        (None, Some(id)) => Ok(Text::Stored(id)),
-        (Some(_), Some(_)) => Err(Invalid("there must be sql or sql_id, not both".to_owned())),
-        (None, None) => Err(Invalid("there must be sql or sql_id".to_owned())),
+        (Some(sql), None) => Ok(SqlSource::Inline(sql)),
+        (None, Some(id)) => Ok(SqlSource::Stored(id)),
+        (Some(_), Some(_)) => Err(HranaProtocolError("sql and sql_id are mutually exclusive".to_owned())),
+        (None, None) => Err(HranaProtocolError("either sql or sql_id is required".to_owned())),
     }
 }
 
 impl BatchJson<'_> {
-    fn read(self) -> Result<Vec<Step>, Invalid> {
+    fn parse(self) -> Result<Vec<BatchStep>, HranaProtocolError> {
         let steps = self.steps.unwrap_or_default().into_iter().enumerate();
-        let read = |(place, step): (usize, StepJson<'_>)| {
-            Ok(Step {
-                condition: step.condition.map(|condition| condition.read(place, 0)).transpose()?,
-                statement: step.stmt.read()?,
+        let parse_step = |(step_index, step): (usize, StepJson<'_>)| {
+            Ok(BatchStep {
+                condition: step
+                    .condition
+                    .map(|condition| condition.parse(step_index, 0))
+                    .transpose()?,
+                statement: step.stmt.parse()?,
             })
         };
-        steps.map(read).collect()
+        steps.map(parse_step).collect()
     }
 }
 
 impl ConditionJson {
-    /// Reads the condition of the step at `place`.
-    fn read(self, place: usize, depth: usize) -> Result<Condition, Invalid> {
+    /// Parses the condition of the step at index `step_index`.
+    fn parse(self, step_index: usize, depth: usize) -> Result<StepCondition, HranaProtocolError> {
         if depth > CONDITION_DEPTH_MAX {
-            return Err(Invalid("the conditions of a step nest too deeply".to_owned()));
+            return Err(HranaProtocolError("step conditions are nested too deeply".to_owned()));
         }
         let step = || match self.step {
-            Some(step) if step < place => Ok(step),
-            Some(step) => Err(Invalid(format!(
-                "the condition of step {place} names step {step}, which does not come before it"
+            Some(step) if step < step_index => Ok(step),
+            Some(step) => Err(HranaProtocolError(format!(
+                "condition of step {step_index} refers to step {step}, which is not an earlier step"
             ))),
-            None => Err(Invalid(format!("the condition of step {place} names no step"))),
+            None => Err(HranaProtocolError(format!(
+                "condition of step {step_index} does not specify a step"
+            ))),
         };
-        let all = |conditions: Option<Vec<Self>>| {
+        let parse_all = |conditions: Option<Vec<Self>>| {
             let conditions = conditions.unwrap_or_default().into_iter();
             conditions
-                .map(|condition| condition.read(place, depth + 1))
+                .map(|condition| condition.parse(step_index, depth + 1))
                 .collect::<Result<Vec<_>, _>>()
         };
         Ok(match self.kind.as_str() {
-            "ok" => Condition::Ok(step()?),
-            "error" => Condition::Error(step()?),
+            "ok" => StepCondition::Ok(step()?),
+            "error" => StepCondition::Error(step()?),
             "not" => {
-                let inner = self
-                    .cond
-                    .ok_or_else(|| Invalid("a condition \"not\" needs cond".to_owned()))?;
-                Condition::Not(Box::new(inner.read(place, depth + 1)?))
+                let inner = self.cond.ok_or_else(|| {
+                    HranaProtocolError("condition of type \"not\" requires the field cond".to_owned())
+                })?;
+                StepCondition::Not(Box::new(inner.parse(step_index, depth + 1)?))
             }
-            "and" => Condition::And(all(self.conds)?),
-            "or" => Condition::Or(all(self.conds)?),
-            "is_autocommit" => Condition::IsAutocommit,
-            kind => return Err(Invalid(format!("there is no condition of type {kind:?}"))),
+            "and" => StepCondition::And(parse_all(self.conds)?),
+            "or" => StepCondition::Or(parse_all(self.conds)?),
+            "is_autocommit" => StepCondition::IsAutocommit,
+            kind => return Err(HranaProtocolError(format!("unknown condition type {kind:?}"))),
         })
     }
 }
 
 impl StatementJson<'_> {
-    fn read(self) -> Result<Statement, Invalid> {
+    fn parse(self) -> Result<HranaStatement, HranaProtocolError> {
         let (args, named) = (self.args.unwrap_or_default(), self.named_args.unwrap_or_default());
         let has_mixed_arguments = !args.is_empty() && !named.is_empty();
         let mut parameters = Vec::with_capacity(args.len() + named.len());
         for value in args {
-            parameters.push(Parameter::positional(value.read()?));
+            parameters.push(Parameter::positional(value.parse()?));
         }
         for argument in named {
             let name = argument.name.trim_start_matches([':', '@', '$']);
-            parameters.push(Parameter::named(name, argument.value.read()?));
+            parameters.push(Parameter::named(name, argument.value.parse()?));
         }
-        Ok(Statement {
-            text: text(self.sql, self.sql_id)?,
+        Ok(HranaStatement {
+            text: parse_sql_source(self.sql, self.sql_id)?,
             parameters,
             has_mixed_arguments,
         })
@@ -482,25 +471,25 @@ impl StatementJson<'_> {
 }
 
 impl ValueJson<'_> {
-    fn read(self) -> Result<Option<Value>, Invalid> {
+    fn parse(self) -> Result<Option<Value>, HranaProtocolError> {
         let literal = self.value.map_or("null", RawValue::get);
-        let wrong = || Invalid(format!("{literal} is no value of type {}", self.kind));
+        let invalid_value = || HranaProtocolError(format!("{literal} is not a valid value of type {}", self.kind));
         Ok(Some(match self.kind.as_str() {
             "null" => return Ok(None),
             "integer" => {
-                let digits: String = serde_json::from_str(literal).map_err(|_| wrong())?;
-                Value::Integer(digits.parse().map_err(|_| wrong())?)
+                let digits: String = serde_json::from_str(literal).map_err(|_| invalid_value())?;
+                Value::Integer(digits.parse().map_err(|_| invalid_value())?)
             }
-            // A number in JSON is one for Rust as well. JavaScript writes infinities and NaN as null.
+            // JavaScript serializes infinities and NaN as null. Any other JSON number is also valid Rust float syntax.
             "float" if literal == "null" => return Ok(None),
-            "float" => Value::Real(literal.parse().map_err(|_| wrong())?),
-            "text" => Value::Text(serde_json::from_str(literal).map_err(|_| wrong())?),
+            "float" => Value::Real(literal.parse().map_err(|_| invalid_value())?),
+            "text" => Value::Text(serde_json::from_str(literal).map_err(|_| invalid_value())?),
             "blob" => {
                 let bytes = BASE64.decode(self.base64.unwrap_or_default());
-                let bytes = bytes.map_err(|_| Invalid("the base64 of a blob cannot be read".to_owned()))?;
+                let bytes = bytes.map_err(|_| HranaProtocolError("invalid base64 in blob value".to_owned()))?;
                 Value::Blob(bytes.into())
             }
-            kind => return Err(Invalid(format!("there is no value of type {kind:?}"))),
+            kind => return Err(HranaProtocolError(format!("unknown value type {kind:?}"))),
         }))
     }
 }

@@ -1,15 +1,16 @@
-//! Serves libSQL's protocol, Hrana, beside rqlite's API: its clients find here what they expect of their own server.
+//! Serves Hrana, the libSQL wire protocol, alongside the rqlite-compatible API, so that unmodified libSQL clients can
+//! connect.
 //!
 //! ```text
-//!  /v2/pipeline, /v3/pipeline, /v3/cursor ─┐
-//!  socket: WebSocket ──────────────────────┼─► message ─► stream ─► service
-//!  old: /, /v1/execute, /v1/batch ─────────┘                └─► results: JSON as the clients read it
+//!  /v2/pipeline, /v3/pipeline, /v3/cursor ────┐
+//!  socket: WebSocket ─────────────────────────┼─► message ─► stream ─► service
+//!  legacy: /, /v1/execute, /v1/batch ─────────┘                └─► results: Hrana's JSON format
 //! ```
 //!
-//! `docs/connecting/connection-strings.md` says which clients are known to work, and what differs.
+//! `docs/connecting/connection-strings.md` lists the tested clients and the differences from libSQL.
 
+mod legacy;
 mod message;
-mod old;
 mod results;
 pub mod socket;
 mod statement;
@@ -20,86 +21,88 @@ use std::sync::Arc;
 use futures_util::StreamExt;
 use futures_util::stream::{iter, unfold};
 use hyper::{Method, StatusCode};
-use service::{Body, Caller, HeldMemory, Permission};
+use service::{Caller, MemoryReservation, Permission, ResponseBody};
 use tokio::sync::mpsc;
 
 use crate::ApiState;
-use crate::libsql::message::{Cursor, Invalid, Pipeline, Step, StreamRequest};
-use crate::libsql::results::{Form, Results, StatementError};
-use crate::libsql::stream::Stream;
+use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody, StreamRequest};
+use crate::libsql::results::{HranaError, ResultFormat, ResultWriter};
+use crate::libsql::stream::HranaStream;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
-use crate::route::Match::Exactly;
-use crate::route::{Route, json_route, plain_route};
+use crate::route::PathMatch::Exactly;
+use crate::route::{ApiRoute, json_route, plain_route};
 
 #[cfg(test)]
 mod tests;
 
-/// The endpoints of this folder.
+/// The libSQL endpoints.
 #[rustfmt::skip]
-pub const ROUTES: &[Route] = &[
-    json_route("/v2/pipeline", Exactly, POST, Permission::Query, |request| Box::pin(pipeline(request))),
-    json_route("/v3/pipeline", Exactly, POST, Permission::Query, |request| Box::pin(pipeline(request))),
-    json_route("/v3/cursor", Exactly, POST, Permission::Query, |request| Box::pin(cursor(request))),
-    json_route("/v1/execute", Exactly, POST, Permission::Query, |request| Box::pin(old::execute(request))),
-    json_route("/v1/batch", Exactly, POST, Permission::Query, |request| Box::pin(old::batch(request))),
-    plain_route("/version", Exactly, GET, Permission::Public, |_| Box::pin(async { old::version() })),
-    plain_route("/v2", Exactly, GET, Permission::Public, |_| Box::pin(async { is_spoken("2") })),
-    plain_route("/v3", Exactly, GET, Permission::Public, |_| Box::pin(async { is_spoken("3") })),
+pub const ROUTES: &[ApiRoute] = &[
+    json_route("/v2/pipeline", Exactly, POST, Permission::Query, |request| Box::pin(handle_pipeline(request))),
+    json_route("/v3/pipeline", Exactly, POST, Permission::Query, |request| Box::pin(handle_pipeline(request))),
+    json_route("/v3/cursor", Exactly, POST, Permission::Query, |request| Box::pin(handle_cursor(request))),
+    json_route("/v1/execute", Exactly, POST, Permission::Query, |request| Box::pin(legacy::handle_execute(request))),
+    json_route("/v1/batch", Exactly, POST, Permission::Query, |request| Box::pin(legacy::handle_batch(request))),
+    plain_route("/version", Exactly, GET, Permission::Public, |_| Box::pin(async { legacy::version_response() })),
+    plain_route("/v2", Exactly, GET, Permission::Public, |_| Box::pin(async { version_probe_response("2") })),
+    plain_route("/v3", Exactly, GET, Permission::Public, |_| Box::pin(async { version_probe_response("3") })),
     plain_route("/health", Exactly, GET, Permission::Public, |_| Box::pin(async { ApiResponse::empty(StatusCode::OK) })),
 ];
 
-/// The endpoint on the path of the console, which only this method reaches.
-pub const ROOT: &[Route] = &[json_route("/", Exactly, POST, Permission::Query, |request| {
-    Box::pin(old::statements(request))
+/// The legacy `POST /` endpoint. Requests to `/` with other methods go to the web console.
+pub const ROOT_ROUTES: &[ApiRoute] = &[json_route("/", Exactly, POST, Permission::Query, |request| {
+    Box::pin(legacy::handle_statements(request))
 })];
 
 const GET: &[Method] = &[Method::GET];
 const POST: &[Method] = &[Method::POST];
 
-/// The content type of JSON. `@libsql/client` compares it exactly before it reads an error.
-const JSON: &str = "application/json";
+/// The JSON content type. `@libsql/client` parses an error response only if it has exactly this content type.
+const JSON_CONTENT_TYPE: &str = "application/json";
 
-/// The content type of a cursor's lines.
-const LINES: &str = "text/plain";
+/// The content type of a cursor response, which has one JSON object per line.
+const CURSOR_CONTENT_TYPE: &str = "text/plain";
 
-/// Answers a client that asks for a version of the protocol.
-fn is_spoken(version: &str) -> ApiResponse {
+/// Responds to a client's probe for a protocol version.
+fn version_probe_response(version: &str) -> ApiResponse {
     ApiResponse::text(
         StatusCode::OK,
-        format!("this server speaks version {version} of Hrana over HTTP\n"),
+        format!("this server supports Hrana over HTTP version {version}\n"),
     )
 }
 
-/// Runs requests on a stream, one after another. A failed one does not stop the others.
-async fn pipeline(request: &mut ApiRequest) -> ApiResponse {
+/// Handles `/v2/pipeline` and `/v3/pipeline`: runs the requests on one stream, in order. A failed request does not stop
+/// later requests.
+async fn handle_pipeline(request: &mut ApiRequest) -> ApiResponse {
     let body = match request.read_body().await {
         Ok(body) => body,
         Err(response) => return response,
     };
-    let read = message::parse(&body).and_then(|message: Pipeline<'_>| {
-        let stream = Stream::open(request.service(), &request.caller, message.baton.as_deref())?;
-        Ok((stream, message.requests()?))
+    let parsed = message::parse_message(&body).and_then(|message: PipelineBody<'_>| {
+        let stream = HranaStream::open(request.service(), &request.caller, message.baton.as_deref())?;
+        Ok((stream, message.into_requests()?))
     });
-    let (mut stream, requests) = match read {
-        Ok(read) => read,
-        Err(invalid) => return refused(&invalid),
+    let (mut stream, requests) = match parsed {
+        Ok(parsed) => parsed,
+        Err(protocol_error) => return protocol_error_response(&protocol_error),
     };
     let mut out = b"{\"results\":[".to_vec();
-    let (mut memory, mut room) = (HeldMemory::default(), Ok(()));
-    for (place, request) in requests.into_iter().enumerate() {
-        // Once one request is refused, all are: it may have been a BEGIN.
-        room = room.and_then(|()| memory.try_set(out.len()));
-        if place > 0 {
+    let (mut memory, mut reserved) = (MemoryReservation::default(), Ok(()));
+    for (index, request) in requests.into_iter().enumerate() {
+        // Once a memory reservation fails, reject all later requests too. The rejected request may have been a BEGIN,
+        // and the statements that follow a BEGIN must not run outside their transaction.
+        reserved = reserved.and_then(|()| memory.try_set(out.len()));
+        if index > 0 {
             out.push(b',');
         }
         let start = out.len();
         out.extend_from_slice(b"{\"type\":\"ok\",\"response\":");
-        let answered = match &room {
-            Err(message) if request != StreamRequest::Close => Err(StatementError::new("RESPONSE_TOO_LARGE", message)),
-            _ => stream.answer(request, &mut out).await,
+        let result = match &reserved {
+            Err(message) if request != StreamRequest::Close => Err(HranaError::new("RESPONSE_TOO_LARGE", message)),
+            _ => stream.handle_request(request, &mut out).await,
         };
-        if let Err(error) = answered {
+        if let Err(error) = result {
             out.truncate(start);
             out.extend_from_slice(b"{\"type\":\"error\",\"error\":");
             error.write(&mut out);
@@ -108,76 +111,84 @@ async fn pipeline(request: &mut ApiRequest) -> ApiResponse {
     }
     let baton = stream.baton().map_or("null".to_owned(), |baton| format!("\"{baton}\""));
     out.extend_from_slice(format!("],\"baton\":{baton},\"base_url\":null}}").as_bytes());
-    answered(JSON, out)
+    ok_response(JSON_CONTENT_TYPE, out)
 }
 
-/// Runs a batch, and answers with a line for each row.
-async fn cursor(request: &mut ApiRequest) -> ApiResponse {
+/// Handles `/v3/cursor`: runs a batch and responds with one line of JSON per row.
+async fn handle_cursor(request: &mut ApiRequest) -> ApiResponse {
     let body = match request.read_body().await {
         Ok(body) => body,
         Err(response) => return response,
     };
-    let read = message::parse(&body).and_then(|message: Cursor<'_>| {
-        let stream = Stream::open(request.service(), &request.caller, message.baton.as_deref())?;
-        Ok((stream, message.steps()?))
+    let parsed = message::parse_message(&body).and_then(|message: CursorBody<'_>| {
+        let stream = HranaStream::open(request.service(), &request.caller, message.baton.as_deref())?;
+        Ok((stream, message.into_steps()?))
     });
-    let (mut stream, steps) = match read {
-        Ok(read) => read,
-        Err(invalid) => return refused(&invalid),
+    let (mut stream, steps) = match parsed {
+        Ok(parsed) => parsed,
+        Err(error) => return protocol_error_response(&error),
     };
-    if stream.is_kept_by(&steps) {
+    if stream.is_unchanged_by(&steps) {
         let (state, caller) = (Arc::clone(&request.state), request.caller.clone());
-        return stream_cursor(state, caller, stream.into_state(), steps).await;
+        return stream_cursor_response(state, caller, stream.into_state(), steps).await;
     }
-    let mut results = Results::new(Form::Cursor);
-    stream.batch(steps, &mut results).await;
-    let mut lines = first_line(&stream);
+    let mut results = ResultWriter::new(ResultFormat::Cursor);
+    stream.run_batch(steps, &mut results).await;
+    let mut lines = cursor_first_line(&stream);
     lines.append(&mut results.json);
-    lines.extend_from_slice(LAST_LINE);
-    answered(LINES, lines)
+    lines.extend_from_slice(CURSOR_LAST_LINE);
+    ok_response(CURSOR_CONTENT_TYPE, lines)
 }
 
-/// The last line of a cursor.
-const LAST_LINE: &[u8] = b"{\"type\":\"replication_index\",\"replication_index\":null}\n";
+/// The last line of a cursor response.
+const CURSOR_LAST_LINE: &[u8] = b"{\"type\":\"replication_index\",\"replication_index\":null}\n";
 
-/// Returns the first line of a cursor, which has the baton for the next request.
-fn first_line(stream: &Stream<'_>) -> Vec<u8> {
+/// Returns the first line of a cursor response, which contains the baton (the encoded stream state) for the next
+/// request.
+fn cursor_first_line(stream: &HranaStream<'_>) -> Vec<u8> {
     let baton = stream.baton().unwrap_or_default();
     format!("{{\"baton\":\"{baton}\",\"base_url\":null}}\n").into_bytes()
 }
 
-/// Parts of an answer that wait for the client. While there are more, its reads wait.
-const CHUNKS_MAX: usize = 2;
+/// Maximum number of response chunks buffered for the client. Reads wait while the buffer is full.
+const BUFFERED_CHUNKS_MAX: usize = 2;
 
-/// Answers a cursor whose batch does not change the stream: a long answer leaves while its rows are read.
-async fn stream_cursor(state: Arc<ApiState>, caller: Caller, stream: stream::State, steps: Vec<Step>) -> ApiResponse {
-    let (sender, mut chunks) = mpsc::channel(CHUNKS_MAX);
-    let mut results = Results::in_chunks(sender.clone());
+/// Streams a cursor response while its rows are being read. The baton (the encoded state of the Hrana stream) is sent
+/// before any step has run, so `steps` must not change that state.
+async fn stream_cursor_response(
+    state: Arc<ApiState>,
+    caller: Caller,
+    stream: stream::StreamState,
+    steps: Vec<BatchStep>,
+) -> ApiResponse {
+    let (sender, mut chunks) = mpsc::channel(BUFFERED_CHUNKS_MAX);
+    let mut results = ResultWriter::streaming(sender.clone());
     let mut work = Box::pin(async move {
-        let mut stream = Stream::resume(&state.service, &caller, stream);
-        results.json = first_line(&stream);
-        stream.batch(steps, &mut results).await;
-        results.json.extend_from_slice(LAST_LINE);
+        let mut stream = HranaStream::resume(&state.service, &caller, stream);
+        results.json = cursor_first_line(&stream);
+        stream.run_batch(steps, &mut results).await;
+        results.json.extend_from_slice(CURSOR_LAST_LINE);
         results.json
     });
+    // If the batch finishes before the first chunk is full, send a complete body instead of streaming.
     let first = tokio::select! {
         biased;
-        whole = &mut work => return answered(LINES, whole),
+        body = &mut work => return ok_response(CURSOR_CONTENT_TYPE, body),
         first = chunks.recv() => first,
     };
     tokio::spawn(async move {
         let rest = work.await;
-        // The client may have gone.
+        // The client may have disconnected.
         sender.send(Ok(rest.into())).await.ok();
     });
     let rest = unfold(chunks, |mut chunks| async move { Some((chunks.recv().await?, chunks)) });
     ApiResponse {
-        payload: Body::Stream(Box::pin(iter(first).chain(rest))).into(),
-        ..answered(LINES, Vec::new())
+        payload: ResponseBody::Stream(Box::pin(iter(first).chain(rest))).into(),
+        ..ok_response(CURSOR_CONTENT_TYPE, Vec::new())
     }
 }
 
-fn answered(content_type: &'static str, body: Vec<u8>) -> ApiResponse {
+fn ok_response(content_type: &'static str, body: Vec<u8>) -> ApiResponse {
     ApiResponse {
         content_type,
         payload: body.into(),
@@ -185,12 +196,13 @@ fn answered(content_type: &'static str, body: Vec<u8>) -> ApiResponse {
     }
 }
 
-/// Answers a request that breaks the protocol. Clients look for the text in different fields.
-fn refused(invalid: &Invalid) -> ApiResponse {
-    let text = invalid.to_string();
+/// Returns the response for a protocol violation. The message appears in both `error` and `message`, because different
+/// clients read different fields.
+fn protocol_error_response(error: &HranaProtocolError) -> ApiResponse {
+    let text = error.to_string();
     let body = serde_json::json!({ "error": text, "message": text, "code": "HRANA_PROTO_ERROR" });
     ApiResponse {
         status: StatusCode::BAD_REQUEST,
-        ..answered(JSON, body.to_string().into_bytes())
+        ..ok_response(JSON_CONTENT_TYPE, body.to_string().into_bytes())
     }
 }

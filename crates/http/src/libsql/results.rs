@@ -1,8 +1,11 @@
-//! Writes the results of statements as JSON: as one value in a pipeline, as lines in a cursor.
+//! Encodes statement results as Hrana JSON.
+//!
+//! A pipeline response has one JSON value per statement, which is `null` if the statement failed or was skipped. A
+//! cursor response has one line per event, and no lines for a skipped statement.
 //!
 //! ```text
-//!  pipeline  {"cols":[…],"rows":[…],"affected_row_count":1,"last_insert_rowid":"7",…}  or null
-//!  cursor    {"type":"step_begin",…} {"type":"row",…} {"type":"step_end",…}            or nothing
+//!  pipeline  {"cols":[…],"rows":[…],"affected_row_count":1,"last_insert_rowid":"7",…}
+//!  cursor    {"type":"step_begin",…} {"type":"row",…} {"type":"step_end",…}
 //! ```
 
 use std::borrow::Cow;
@@ -10,83 +13,84 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use bytes::Bytes;
-use command::request::{Changes, OutcomeKind, Rows, StatementResult, Value};
-use command::rows::{CellRef, Columns, End, Replayed, RowSink, replay};
+use command::request::{OutcomeKind, ResultSet, StatementResult, Value, WriteCounters};
+use command::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowSink, replay};
 use futures_util::StreamExt;
-use service::read::{COLUMNS_FACTOR, run_long};
-use service::{Body, Broken, Error, FailureKind, HeldMemory, held};
+use service::read::{ENCODER_BYTES_PER_COLUMN_BYTE, run_cpu_bound};
+use service::{Error, FailureKind, MemoryReservation, ResponseBody, TruncatedBody, into_reserved_bytes};
 use tokio::sync::mpsc;
 
 use crate::json::writer::{push_base64, push_string, string_bytes_max, value_bytes_max};
-use crate::libsql::message::{BASE64, Condition};
-use crate::libsql::statement::{Counts, StatementClass};
+use crate::libsql::message::{BASE64, StepCondition};
+use crate::libsql::statement::{ReportedCounters, StatementClass};
 
-/// Bytes of the results in one answer, as far as they are in memory until the last statement has run.
+/// Maximum size of the results buffered in memory for a response.
 const RESULTS_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// Bytes of results from which on they are sent, if the answer may leave in parts.
+/// Chunk size for a streaming response.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// The text for results that are too long.
-const TOO_LONG: &str = "the results are longer than 64 MiB: read them in parts, with LIMIT";
+/// The error message for results that exceed [`RESULTS_BYTES_MAX`].
+const RESULTS_TOO_LARGE_MESSAGE: &str = "results exceed 64 MiB; use LIMIT and OFFSET to read fewer rows per request";
 
-/// Characters of an error that are kept when memory is short.
+/// Error messages are truncated to this many characters when memory is low.
 const SHORT_ERROR_CHARS: usize = 100;
 
-/// A part of an answer.
-pub type Chunk = Result<Bytes, Broken>;
+/// One chunk of a streaming response.
+pub type CursorChunk = Result<Bytes, TruncatedBody>;
 
-/// The error of a statement, as programs see it.
+/// An error in the form that Hrana clients receive.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StatementError {
-    /// The text; SQLite's own stands in it unchanged.
+pub struct HranaError {
+    /// The error message. SQLite's own message is included unchanged.
     pub message: String,
-    /// The code, which programs compare.
+    /// The machine-readable error code.
     pub code: &'static str,
 }
 
-/// The counters that a result contains.
+/// The change counters that are reported with a statement's result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counters {
+pub struct ResultCounters {
     /// The number of changed rows.
     pub rows: i64,
     /// The last rowid, after an INSERT.
     pub rowid: Option<i64>,
 }
 
-/// The form in which results are written.
+/// The output format for results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
-    /// Values, separated by commas.
+pub enum ResultFormat {
+    /// Comma-separated JSON values.
     Pipeline,
-    /// Lines, each an object.
+    /// One JSON object per line.
     Cursor,
 }
 
-/// The results of statements, one after another.
+/// Encodes the results of a sequence of statements.
 ///
-/// As a [`RowSink`] it receives the results of reads, which have no counters: each is complete with its `end`.
+/// The results of reads arrive through the [`RowSink`] implementation. The results of writes are added with
+/// [`add_result`], which also reports their counters.
 #[derive(Debug)]
-pub struct Results {
-    /// The results so far.
+pub struct ResultWriter {
+    /// The encoded results so far.
     pub json: Vec<u8>,
-    form: Form,
-    /// The end of each statement so far: `None` for one that was skipped.
-    pub ends: Vec<Option<Result<(), StatementError>>>,
-    /// The start in `json` of the result that is being written.
-    open_at: Option<usize>,
+    format: ResultFormat,
+    /// The outcome of each statement so far; `None` for a skipped statement.
+    pub outcomes: Vec<Option<Result<(), HranaError>>>,
+    /// The offset in `json` of the result that is being written.
+    current_start: Option<usize>,
     /// The number of rows in the result that is being written.
     rows: usize,
-    /// The number of results to come that are not the client's.
-    ignored: usize,
-    /// Takes the results as they grow long; `None` if they are sent as a whole.
-    chunks: Option<mpsc::Sender<Chunk>>,
-    /// Bytes of the messages in `ends`, as JSON.
+    /// The number of upcoming results to discard because they come from internal statements.
+    results_to_discard: usize,
+    /// Receives full chunks; `None` if the response is not streamed.
+    chunks: Option<mpsc::Sender<CursorChunk>>,
+    /// The JSON-encoded size of the error messages in `outcomes`.
     errors_bytes: usize,
-    memory: HeldMemory,
+    memory: MemoryReservation,
 }
 
-impl StatementError {
+impl HranaError {
     /// Creates an error.
     pub fn new(code: &'static str, message: impl Into<String>) -> Self {
         Self {
@@ -95,8 +99,8 @@ impl StatementError {
         }
     }
 
-    /// Creates the error for a message of SQLite, whose code follows from the text.
-    pub fn of_sqlite(text: &str) -> Self {
+    /// Creates an error from a SQLite message, inferring the code from its text.
+    pub fn from_sqlite(text: &str) -> Self {
         const CODES: [(&str, &str); 14] = [
             ("constraint failed", "SQLITE_CONSTRAINT"),
             ("not enough args to execute query", "ARGS_INVALID"),
@@ -113,8 +117,8 @@ impl StatementError {
             ("execute timeout", "SQLITE_INTERRUPT"),
             ("not authorized", "SQLITE_AUTH"),
         ];
-        const AT_A_PLACE: [&str; 3] = ["no such ", "ambiguous column name", "has no column named"];
-        if AT_A_PLACE.iter().any(|part| text.contains(part)) {
+        const INPUT_ERRORS: [&str; 3] = ["no such ", "ambiguous column name", "has no column named"];
+        if INPUT_ERRORS.iter().any(|part| text.contains(part)) {
             return Self::new("SQL_INPUT_ERROR", format!("SQL input error: {text}"));
         }
         let code = CODES.iter().find(|(part, _)| text.contains(part));
@@ -124,7 +128,7 @@ impl StatementError {
         )
     }
 
-    /// Appends the error as an object.
+    /// Appends the error as a JSON object.
     pub fn write(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(b"{\"message\":");
         push_string(out, self.message.as_bytes());
@@ -137,7 +141,7 @@ impl StatementError {
         out.push(b'}');
     }
 
-    /// Returns SQLite's extended code, where the text leaves no doubt about it.
+    /// Returns SQLite's extended error code, if the message identifies it unambiguously.
     fn extended_code(&self) -> Option<&'static str> {
         const CODES: [(&str, &str); 4] = [
             ("UNIQUE constraint failed", "SQLITE_CONSTRAINT_UNIQUE"),
@@ -150,11 +154,11 @@ impl StatementError {
     }
 }
 
-impl From<Error> for StatementError {
+impl From<Error> for HranaError {
     fn from(error: Error) -> Self {
         let code = match error.kind() {
-            FailureKind::Refused | FailureKind::NoTable => return Self::of_sqlite(&error.message),
-            // Certain: nothing was done. Programs try again on this code.
+            FailureKind::Rejected | FailureKind::NoSuchTable => return Self::from_sqlite(&error.message),
+            // The operation definitely had no effect. Clients retry on this code.
             FailureKind::NoLeader
             | FailureKind::NoRedirect
             | FailureKind::Redirect
@@ -166,7 +170,7 @@ impl From<Error> for StatementError {
             FailureKind::DiskFull => "SQLITE_FULL",
             FailureKind::TooLarge => "SQLITE_TOOBIG",
             FailureKind::Unauthorized => "SQLITE_AUTH",
-            // Certain: the transaction had no effect, and can run again.
+            // The transaction definitely had no effect and can be retried.
             FailureKind::TransactionConflict => "SQLITE_BUSY",
             FailureKind::TransactionAborted => "TRANSACTION_TIMEOUT",
             FailureKind::Unknown => "TRANSACTION_UNKNOWN",
@@ -176,99 +180,99 @@ impl From<Error> for StatementError {
     }
 }
 
-impl Results {
-    /// Begins without results.
-    pub fn new(form: Form) -> Self {
+impl ResultWriter {
+    /// Creates an empty writer.
+    pub fn new(format: ResultFormat) -> Self {
         Self {
             json: Vec::new(),
-            form,
-            ends: Vec::new(),
-            open_at: None,
+            format,
+            outcomes: Vec::new(),
+            current_start: None,
             rows: 0,
-            ignored: 0,
+            results_to_discard: 0,
             chunks: None,
             errors_bytes: 0,
-            memory: HeldMemory::default(),
+            memory: MemoryReservation::default(),
         }
     }
 
-    /// Begins without results. Sends them to `chunks` as they grow long, but for the last ones.
-    pub fn in_chunks(chunks: mpsc::Sender<Chunk>) -> Self {
+    /// Creates a cursor writer that sends full chunks to `chunks`. The final partial chunk remains in `json`.
+    pub fn streaming(chunks: mpsc::Sender<CursorChunk>) -> Self {
         Self {
             chunks: Some(chunks),
-            ..Self::new(Form::Cursor)
+            ..Self::new(ResultFormat::Cursor)
         }
     }
 
-    /// Sends the results so far if they are long, and waits until there is room for more. Returns false once the client has gone.
+    /// Sends the buffer if it has reached the chunk size, waiting for channel capacity. Returns false if the client has
+    /// disconnected.
     pub async fn flush(&mut self) -> bool {
         match &self.chunks {
             Some(chunks) if self.json.len() >= CHUNK_BYTES => {
                 self.memory.set(0);
-                chunks.send(Ok(held(std::mem::take(&mut self.json)))).await.is_ok()
+                chunks
+                    .send(Ok(into_reserved_bytes(std::mem::take(&mut self.json))))
+                    .await
+                    .is_ok()
             }
             _ => true,
         }
     }
 
-    /// Drops the next `count` results, which are those of statements that the client did not send.
-    pub fn ignore(&mut self, count: usize) {
-        self.ignored = count;
+    /// Discards the next `count` results, which come from statements that the client did not send.
+    pub fn discard_next(&mut self, count: usize) {
+        self.results_to_discard = count;
     }
 
-    /// Returns all results as JSON, separated by commas.
-    ///
-    /// # Errors
-    ///
-    /// That of the first statement that failed.
-    pub fn into_whole(self) -> Result<Vec<u8>, StatementError> {
-        match self.ends.into_iter().flatten().find_map(Result::err) {
+    /// Returns all results as comma-separated JSON, or the error of the first failed statement.
+    pub fn into_json(self) -> Result<Vec<u8>, HranaError> {
+        match self.outcomes.into_iter().flatten().find_map(Result::err) {
             Some(error) => Err(error),
             None => Ok(self.json),
         }
     }
 
-    /// Checks whether the statement at `place` has succeeded.
-    pub fn is_ok(&self, place: usize) -> bool {
-        matches!(self.ends.get(place), Some(Some(Ok(()))))
+    /// Returns whether the statement at `index` succeeded.
+    pub fn is_ok(&self, index: usize) -> bool {
+        matches!(self.outcomes.get(index), Some(Some(Ok(()))))
     }
 
     /// Records a statement that did not run.
-    pub fn skip(&mut self) {
-        self.separate();
-        if self.form == Form::Pipeline {
+    pub fn record_skipped(&mut self) {
+        self.push_separator();
+        if self.format == ResultFormat::Pipeline {
             self.json.extend_from_slice(b"null");
         }
-        self.ends.push(None);
+        self.outcomes.push(None);
     }
 
     /// Adds a result without columns.
-    pub fn done(&mut self, counters: Counters) {
-        self.begin(&Columns::default());
-        self.complete(counters);
+    pub fn push_empty_result(&mut self, counters: ResultCounters) {
+        self.begin_result(&Columns::default());
+        self.complete_result(counters);
     }
 
-    /// Adds a result of one row with one column.
-    pub fn value(&mut self, name: &str, value: CellRef<'_>) {
+    /// Adds a result with one row and one column.
+    pub fn push_single_value(&mut self, name: &str, value: CellRef<'_>) {
         let columns = Columns {
             names: vec![name.to_owned()],
             types: vec![String::new()],
             tables: Vec::new(),
         };
-        self.begin(&columns);
+        self.begin_result(&columns);
         self.push_row(&[value]);
-        self.complete(Counters::default());
+        self.complete_result(ResultCounters::default());
     }
 
-    /// Completes the result whose rows were received.
-    pub fn complete(&mut self, counters: Counters) {
-        if self.ignored > 0 {
-            self.ignored -= 1;
+    /// Completes the current result after its last row.
+    pub fn complete_result(&mut self, counters: ResultCounters) {
+        if self.results_to_discard > 0 {
+            self.results_to_discard -= 1;
             return;
         }
         let rowid = counters.rowid.map(|rowid| rowid.to_string());
-        match self.form {
-            Form::Pipeline => {
+        match self.format {
+            ResultFormat::Pipeline => {
                 let rowid = rowid.map_or(Cow::Borrowed("null"), |rowid| format!("\"{rowid}\"").into());
                 self.push(&format!(
                     "],\"affected_row_count\":{rows},\"last_insert_rowid\":{rowid},\"replication_index\":null,\
@@ -276,169 +280,170 @@ impl Results {
                     rows = counters.rows
                 ));
             }
-            // Here the rowid is a number.
-            Form::Cursor => self.push(&format!(
+            // Unlike in a pipeline, the rowid is a JSON number here.
+            ResultFormat::Cursor => self.push(&format!(
                 "{{\"type\":\"step_end\",\"affected_row_count\":{},\"last_insert_rowid\":{}}}\n",
                 counters.rows,
                 rowid.as_deref().unwrap_or("null")
             )),
         }
-        self.open_at = None;
-        self.ends.push(Some(Ok(())));
+        self.current_start = None;
+        self.outcomes.push(Some(Ok(())));
     }
 
-    /// Ends the present result, or the one that would come next, with an error.
-    pub fn fail(&mut self, mut error: StatementError) {
-        if self.ignored > 0 {
-            self.ignored -= 1;
+    /// Records an error for the statement whose result is being written, or for the next statement if no result is in
+    /// progress.
+    pub fn record_error(&mut self, mut error: HranaError) {
+        if self.results_to_discard > 0 {
+            self.results_to_discard -= 1;
             return;
         }
         self.errors_bytes += string_bytes_max(error.message.as_bytes());
-        if self.errors_bytes > HeldMemory::STEP_BYTES && self.count(0).is_err() {
+        if self.errors_bytes > MemoryReservation::STEP_BYTES && self.reserve_memory(0).is_err() {
             error.message = error.message.chars().take(SHORT_ERROR_CHARS).collect();
         }
-        match (self.form, self.open_at.take()) {
-            (Form::Pipeline, Some(start)) => {
+        match (self.format, self.current_start.take()) {
+            (ResultFormat::Pipeline, Some(start)) => {
                 self.json.truncate(start);
                 self.push("null");
             }
-            (Form::Pipeline, None) => {
-                self.separate();
+            (ResultFormat::Pipeline, None) => {
+                self.push_separator();
                 self.push("null");
             }
-            (Form::Cursor, _) => {
-                let step = self.ends.len();
+            (ResultFormat::Cursor, _) => {
+                let step = self.outcomes.len();
                 self.push(&format!("{{\"type\":\"step_error\",\"step\":{step},\"error\":"));
                 error.write(&mut self.json);
                 self.push("}\n");
             }
         }
-        self.ends.push(Some(Err(error)));
+        self.outcomes.push(Some(Err(error)));
     }
 
     fn push(&mut self, text: &str) {
         self.json.extend_from_slice(text.as_bytes());
     }
 
-    fn separate(&mut self) {
-        if self.form == Form::Pipeline && !self.ends.is_empty() {
+    fn push_separator(&mut self) {
+        if self.format == ResultFormat::Pipeline && !self.outcomes.is_empty() {
             self.json.push(b',');
         }
     }
 
-    /// Counts the results so far, and `more` bytes, among the memory for reads.
-    ///
-    /// # Errors
-    ///
-    /// The message for the client.
-    fn count(&mut self, more: usize) -> Result<(), String> {
+    /// Reserves read memory for the buffered results plus `additional_bytes`. The error is a message for the client.
+    fn reserve_memory(&mut self, additional_bytes: usize) -> Result<(), String> {
         match self.json.len() + self.errors_bytes {
-            bytes if bytes > RESULTS_BYTES_MAX => Err(TOO_LONG.to_owned()),
-            bytes => self.memory.try_set(bytes + more),
+            bytes if bytes > RESULTS_BYTES_MAX => Err(RESULTS_TOO_LARGE_MESSAGE.to_owned()),
+            bytes => self.memory.try_set(bytes + additional_bytes),
         }
     }
 
-    /// Begins a result, if there is memory for its columns. Fails like [`Self::count`].
-    fn try_begin(&mut self, columns: &Columns) -> Result<(), String> {
-        if self.ignored == 0 && !columns.names.is_empty() {
-            self.count(columns.bytes() * COLUMNS_FACTOR)?;
+    /// Begins a result if there is memory for its columns. Fails like [`Self::reserve_memory`].
+    fn try_begin_result(&mut self, columns: &Columns) -> Result<(), String> {
+        if self.results_to_discard == 0 && !columns.names.is_empty() {
+            self.reserve_memory(columns.bytes() * ENCODER_BYTES_PER_COLUMN_BYTE)?;
         }
-        self.begin(columns);
+        self.begin_result(columns);
         Ok(())
     }
 
-    /// Appends a row, if there is memory for it. Fails like [`Self::count`].
+    /// Appends a row if there is memory for it. Fails like [`Self::reserve_memory`].
     fn try_push_row(&mut self, cells: &[CellRef<'_>]) -> Result<(), String> {
-        if self.ignored == 0 {
+        if self.results_to_discard == 0 {
             let bytes = cells.iter().copied().map(value_bytes_max).sum();
-            self.count(bytes)?;
+            self.reserve_memory(bytes)?;
             self.json.reserve(bytes);
         }
         self.push_row(cells);
         Ok(())
     }
 
-    /// Ends the present result with an error if it was refused memory.
-    fn stop_if_refused(&mut self, counted: Result<(), String>) -> ControlFlow<()> {
-        let Err(message) = counted else {
+    /// If `reserved` is an error, records it as the current statement's error and stops the read.
+    fn stop_if_out_of_memory(&mut self, reserved: Result<(), String>) -> ControlFlow<()> {
+        let Err(message) = reserved else {
             return ControlFlow::Continue(());
         };
-        self.fail(StatementError::new("RESPONSE_TOO_LARGE", message));
+        self.record_error(HranaError::new("RESPONSE_TOO_LARGE", message));
         ControlFlow::Break(())
     }
 
-    fn begin(&mut self, columns: &Columns) {
+    fn begin_result(&mut self, columns: &Columns) {
         self.rows = 0;
-        if self.ignored > 0 {
+        if self.results_to_discard > 0 {
             return;
         }
-        self.separate();
-        self.open_at = Some(self.json.len());
-        match self.form {
-            Form::Pipeline => self.push("{\"cols\":["),
-            Form::Cursor => {
-                let step = self.ends.len();
+        self.push_separator();
+        self.current_start = Some(self.json.len());
+        match self.format {
+            ResultFormat::Pipeline => self.push("{\"cols\":["),
+            ResultFormat::Cursor => {
+                let step = self.outcomes.len();
                 self.push(&format!("{{\"type\":\"step_begin\",\"step\":{step},\"cols\":["));
             }
         }
         write_columns(&mut self.json, columns);
-        self.push(match self.form {
-            Form::Pipeline => "],\"rows\":[",
-            Form::Cursor => "]}\n",
+        self.push(match self.format {
+            ResultFormat::Pipeline => "],\"rows\":[",
+            ResultFormat::Cursor => "]}\n",
         });
     }
 
     fn push_row(&mut self, cells: &[CellRef<'_>]) {
-        if self.ignored > 0 {
+        if self.results_to_discard > 0 {
             return;
         }
-        if self.form == Form::Cursor {
+        if self.format == ResultFormat::Cursor {
             self.push("{\"type\":\"row\",\"row\":");
         } else if self.rows > 0 {
             self.json.push(b',');
         }
         self.json.push(b'[');
-        for (place, cell) in cells.iter().enumerate() {
-            if place > 0 {
+        for (index, cell) in cells.iter().enumerate() {
+            if index > 0 {
                 self.json.push(b',');
             }
             write_value(&mut self.json, *cell);
         }
-        self.push(if self.form == Form::Cursor { "]}\n" } else { "]" });
+        self.push(if self.format == ResultFormat::Cursor {
+            "]}\n"
+        } else {
+            "]"
+        });
         self.rows += 1;
     }
 }
 
-impl RowSink for Results {
+impl RowSink for ResultWriter {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
-        let counted = self.try_begin(columns);
-        self.stop_if_refused(counted)
+        let reserved = self.try_begin_result(columns);
+        self.stop_if_out_of_memory(reserved)
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        let counted = self.try_push_row(cells);
-        self.stop_if_refused(counted)
+        let reserved = self.try_push_row(cells);
+        self.stop_if_out_of_memory(reserved)
     }
 
-    fn end(&mut self, end: End, _: Duration) -> ControlFlow<()> {
+    fn end(&mut self, end: ResultEnd, _: Duration) -> ControlFlow<()> {
         match end {
-            End::Complete => self.complete(Counters::default()),
-            End::Failed(text) => self.fail(StatementError::of_sqlite(&text)),
+            ResultEnd::Complete => self.complete_result(ResultCounters::default()),
+            ResultEnd::Failed(text) => self.record_error(HranaError::from_sqlite(&text)),
         }
         ControlFlow::Continue(())
     }
 }
 
 /// Appends the result of a batch.
-pub fn write_batch(results: &Results, out: &mut Vec<u8>) {
+pub fn write_batch_result(results: &ResultWriter, out: &mut Vec<u8>) {
     out.extend_from_slice(b"{\"step_results\":[");
     out.extend_from_slice(&results.json);
     out.extend_from_slice(b"],\"step_errors\":[");
-    for (place, end) in results.ends.iter().enumerate() {
-        if place > 0 {
+    for (index, outcome) in results.outcomes.iter().enumerate() {
+        if index > 0 {
             out.push(b',');
         }
-        match end {
+        match outcome {
             Some(Err(error)) => error.write(out),
             Some(Ok(())) | None => out.extend_from_slice(b"null"),
         }
@@ -446,14 +451,14 @@ pub fn write_batch(results: &Results, out: &mut Vec<u8>) {
     out.extend_from_slice(b"],\"replication_index\":null}");
 }
 
-/// Appends the columns of a result, without the brackets around them.
+/// Appends a result's columns, without the enclosing brackets.
 pub fn write_columns(out: &mut Vec<u8>, columns: &Columns) {
-    for (place, name) in columns.names.iter().enumerate() {
-        out.extend_from_slice(if place > 0 { b",{\"name\":" } else { b"{\"name\":" });
+    for (index, name) in columns.names.iter().enumerate() {
+        out.extend_from_slice(if index > 0 { b",{\"name\":" } else { b"{\"name\":" });
         push_string(out, name.as_bytes());
         out.extend_from_slice(b",\"decltype\":");
-        match columns.types.get(place).filter(|declared| !declared.is_empty()) {
-            // In capitals, as most schemas write them: the service knows them in lower case only.
+        match columns.types.get(index).filter(|declared| !declared.is_empty()) {
+            // The service reports types in lower case. Convert them to upper case, which most schemas use.
             Some(declared) => push_string(out, declared.to_uppercase().as_bytes()),
             None => out.extend_from_slice(b"null"),
         }
@@ -472,7 +477,7 @@ fn write_value(out: &mut Vec<u8>, cell: CellRef<'_>) {
         CellRef::Real(value) => {
             out.extend_from_slice(b"{\"type\":\"float\",\"value\":");
             if value.is_finite() {
-                // A whole number keeps its `.0`, by which clients know a double.
+                // A whole number keeps its `.0`, which clients use to recognize a double.
                 out.extend_from_slice(zmij::Buffer::new().format_finite(value).as_bytes());
             } else {
                 out.extend_from_slice(b"null");
@@ -492,40 +497,41 @@ fn write_value(out: &mut Vec<u8>, cell: CellRef<'_>) {
     }
 }
 
-/// Adds the results of reads.
+/// Decodes a read's row stream into `results`.
 ///
 /// # Errors
 ///
-/// The answer broke off, or the last read failed.
-pub async fn show(body: Body, results: &mut Results) -> Result<(), Error> {
+/// Fails if the stream is truncated or the read as a whole failed.
+pub async fn add_read_results(body: ResponseBody, results: &mut ResultWriter) -> Result<(), Error> {
     let mut chunks = match body {
-        Body::Whole(bytes) => return show_chunk(&bytes, results).map(drop),
-        Body::Stream(chunks) => chunks,
+        ResponseBody::Complete(bytes) => return add_read_chunk(&bytes, results).map(drop),
+        ResponseBody::Stream(chunks) => chunks,
     };
     while let Some(chunk) = chunks.next().await {
-        let chunk = chunk.map_err(|broken| Error::new(FailureKind::Failed, broken.to_string()))?;
-        if show_chunk(&chunk, results)? || !results.flush().await {
+        let chunk = chunk.map_err(|error| Error::new(FailureKind::Failed, error.to_string()))?;
+        if add_read_chunk(&chunk, results)? || !results.flush().await {
             break;
         }
     }
     Ok(())
 }
 
-/// Shows a piece of the results of reads. Returns whether it was the last.
-fn show_chunk(chunk: &[u8], results: &mut Results) -> Result<bool, Error> {
-    // Only a long row makes a chunk much longer than usual.
-    let replayed = run_long(chunk.len() as u64 / 8, || replay(chunk, results));
+/// Decodes one chunk of a row stream into `results`. Returns true if the read has ended or was stopped.
+fn add_read_chunk(chunk: &[u8], results: &mut ResultWriter) -> Result<bool, Error> {
+    // Divide the size by 8 so that `run_cpu_bound` decodes chunks of normal size inline. Only a chunk that contains a
+    // large row then exceeds the inline threshold.
+    let replayed = run_cpu_bound(chunk.len() as u64 / 8, || replay(chunk, results));
     match replayed.map_err(|malformed| Error::new(FailureKind::Failed, malformed.to_string()))? {
-        Replayed::More => Ok(false),
-        Replayed::Stopped => Ok(true),
-        Replayed::Ended(end) => end
+        ReplayProgress::More => Ok(false),
+        ReplayProgress::Stopped => Ok(true),
+        ReplayProgress::Ended(end) => end
             .error
-            .map_or(Ok(true), |error| Err(Error::new(FailureKind::Refused, error))),
+            .map_or(Ok(true), |error| Err(Error::new(FailureKind::Rejected, error))),
     }
 }
 
-/// Returns the only value of a result, if that is an integer.
-pub fn integer(outcome: &StatementResult) -> Option<i64> {
+/// Returns the first column of a result's first row, if that value is an integer.
+pub fn first_integer(outcome: &StatementResult) -> Option<i64> {
     let Some(OutcomeKind::Rows(rows)) = &outcome.kind else {
         return None;
     };
@@ -535,26 +541,26 @@ pub fn integer(outcome: &StatementResult) -> Option<i64> {
     }
 }
 
-/// Adds the result of a statement that went through the log or ran in a transaction. `rowid` is the last one after it, if that is
-/// known.
-pub fn add(outcome: &StatementResult, class: &StatementClass, rowid: Option<i64>, results: &mut Results) {
+/// Adds the result of a statement that went through the log or ran in a transaction. `rowid` is the last inserted rowid
+/// after the statement, if known.
+pub fn add_result(outcome: &StatementResult, class: &StatementClass, rowid: Option<i64>, results: &mut ResultWriter) {
     match &outcome.kind {
-        Some(OutcomeKind::Error(text)) => results.fail(StatementError::of_sqlite(text)),
+        Some(OutcomeKind::Error(text)) => results.record_error(HranaError::from_sqlite(text)),
         Some(OutcomeKind::Rows(rows)) => add_rows(rows, class, rowid, results),
-        Some(OutcomeKind::Changes(changes)) => results.done(counters(class, *changes)),
-        // This kind of result comes from a newer release.
-        None => results.done(Counters::default()),
+        Some(OutcomeKind::Changes(changes)) => results.push_empty_result(reported_counters(class, *changes)),
+        // A result kind that this version does not know, sent by a node with a newer version.
+        None => results.push_empty_result(ResultCounters::default()),
     }
 }
 
-fn add_rows(rows: &Rows, class: &StatementClass, rowid: Option<i64>, results: &mut Results) {
+fn add_rows(rows: &ResultSet, class: &StatementClass, rowid: Option<i64>, results: &mut ResultWriter) {
     let columns = Columns {
         names: rows.names.clone(),
         types: rows.types.clone(),
         tables: Vec::new(),
     };
     let mut cells = Vec::new();
-    let mut counted = results.try_begin(&columns).and_then(|()| {
+    let mut reserved = results.try_begin_result(&columns).and_then(|()| {
         rows.rows.iter().try_for_each(|row| {
             cells.clear();
             cells.extend(row.cells.iter().map(CellRef::from));
@@ -562,45 +568,52 @@ fn add_rows(rows: &Rows, class: &StatementClass, rowid: Option<i64>, results: &m
         })
     });
     if matches!(class, StatementClass::Write(_)) {
-        counted = counted.map_err(|message| format!("the statement has run, but its rows are not returned: {message}"));
+        reserved = reserved
+            .map_err(|message| format!("the statement was executed, but its rows could not be returned: {message}"));
     }
-    if results.stop_if_refused(counted).is_break() {
+    if results.stop_if_out_of_memory(reserved).is_break() {
         return;
     }
     match (&rows.error, class) {
-        (Some(error), _) => results.fail(StatementError::of_sqlite(error)),
-        // RETURNING has a row for each row that was changed.
-        (None, StatementClass::Write(counts @ (Counts::Rows | Counts::RowsAndRowid))) => results.complete(Counters {
-            rows: i64::try_from(rows.rows.len()).unwrap_or(i64::MAX),
-            rowid: rowid.filter(|_| *counts == Counts::RowsAndRowid),
-        }),
-        (None, _) => results.complete(Counters::default()),
+        (Some(error), _) => results.record_error(HranaError::from_sqlite(error)),
+        // RETURNING produces one row per changed row.
+        (None, StatementClass::Write(reported @ (ReportedCounters::Rows | ReportedCounters::RowsAndRowid))) => results
+            .complete_result(ResultCounters {
+                rows: i64::try_from(rows.rows.len()).unwrap_or(i64::MAX),
+                rowid: rowid.filter(|_| *reported == ReportedCounters::RowsAndRowid),
+            }),
+        (None, _) => results.complete_result(ResultCounters::default()),
     }
 }
 
-/// Returns the counters that belong to a statement. SQLite keeps those of an earlier one where it has none.
-fn counters(class: &StatementClass, changes: Changes) -> Counters {
+/// Returns only the counters that this kind of statement sets. For example, after an UPDATE, SQLite's
+/// `last_insert_rowid()` still has the value from an earlier INSERT.
+fn reported_counters(class: &StatementClass, changes: WriteCounters) -> ResultCounters {
     match class {
-        StatementClass::Write(Counts::Rows) => Counters {
+        StatementClass::Write(ReportedCounters::Rows) => ResultCounters {
             rows: changes.rows_affected,
             rowid: None,
         },
-        StatementClass::Write(Counts::RowsAndRowid) => Counters {
+        StatementClass::Write(ReportedCounters::RowsAndRowid) => ResultCounters {
             rows: changes.rows_affected,
             rowid: Some(changes.last_insert_id),
         },
-        _ => Counters::default(),
+        _ => ResultCounters::default(),
     }
 }
 
-/// Checks whether a condition holds, as far as the steps before have run.
-pub fn holds(condition: &Condition, results: &Results, is_autocommit: bool) -> bool {
+/// Evaluates a step's condition against the outcomes of the preceding steps.
+pub fn evaluate_condition(condition: &StepCondition, results: &ResultWriter, is_autocommit: bool) -> bool {
     match condition {
-        Condition::Ok(step) => results.is_ok(*step),
-        Condition::Error(step) => !results.is_ok(*step),
-        Condition::Not(inner) => !holds(inner, results, is_autocommit),
-        Condition::And(all) => all.iter().all(|inner| holds(inner, results, is_autocommit)),
-        Condition::Or(any) => any.iter().any(|inner| holds(inner, results, is_autocommit)),
-        Condition::IsAutocommit => is_autocommit,
+        StepCondition::Ok(step) => results.is_ok(*step),
+        StepCondition::Error(step) => !results.is_ok(*step),
+        StepCondition::Not(inner) => !evaluate_condition(inner, results, is_autocommit),
+        StepCondition::And(all) => all
+            .iter()
+            .all(|inner| evaluate_condition(inner, results, is_autocommit)),
+        StepCondition::Or(any) => any
+            .iter()
+            .any(|inner| evaluate_condition(inner, results, is_autocommit)),
+        StepCondition::IsAutocommit => is_autocommit,
     }
 }

@@ -1,15 +1,15 @@
-//! Serves the protocol over WebSocket: many streams on one connection, in versions 1 and 2.
+//! Serves Hrana versions 1 and 2 over WebSocket, which multiplexes many streams on one connection.
 //!
 //! ```text
 //!  socket ─► read ─┬─ stream 0: its requests in order ─┐
 //!                  └─ stream 1: …                      ├─► write ─► socket
 //! ```
 //!
-//! Streams run at the same time, so that one that waits for its turn to write does not hold up the one that has it.
-//! A connection that ends closes its streams, and undoes their transactions.
+//! Streams run concurrently, so a stream that is waiting for the write lock cannot block the stream that holds the
+//! lock. When the connection closes, its streams are closed and their transactions are rolled back.
 //!
-//! Invariant: until a client has logged in, it has [`LOGIN_TIME_MAX`] and [`LOGIN_BYTES_MAX`]. After that, what it sends and what
-//! it has not read counts among the memory for reads.
+//! Invariant: an unauthenticated client is limited by [`LOGIN_TIMEOUT`] and [`LOGIN_BYTES_MAX`]. After authentication,
+//! the client's requests and unread responses count against the read memory budget.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -29,7 +29,7 @@ use hyper::http::request::Parts;
 use hyper::upgrade::OnUpgrade;
 use hyper::{Method, StatusCode};
 use hyper_util::rt::TokioIo;
-use service::{Caller, Credentials, HeldMemory, Identity, Permission, UnlessLeader};
+use service::{Caller, CallerIdentity, Credentials, MemoryReservation, NonLeaderPolicy, Permission};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit, mpsc};
 use tokio_tungstenite::WebSocketStream;
@@ -40,64 +40,65 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
 use crate::ApiState;
-use crate::connection_limits::Busy;
+use crate::connection_limits::BusyGuard;
 use crate::libsql::message::{SocketMessage, SocketRequest, StreamRequest};
-use crate::libsql::results::StatementError;
-use crate::libsql::stream::{self, Stream as Connected, TEXTS_BYTES_MAX};
-use crate::request::TIMEOUT;
-use crate::request::parsing_overhead;
+use crate::libsql::results::HranaError;
+use crate::libsql::stream::{self, HranaStream as Connected, STORED_SQL_BYTES_MAX};
+use crate::request::DEFAULT_TIMEOUT;
+use crate::request::estimate_parsing_overhead;
 use crate::response::ApiResponse;
 
-/// The versions that are spoken, as subprotocols, the best first.
-const VERSIONS: [&str; 2] = ["hrana2", "hrana1"];
+/// The supported WebSocket subprotocols, in order of preference.
+const SUBPROTOCOLS: [&str; 2] = ["hrana2", "hrana1"];
 
-/// Time after which a socket is closed whose client has not logged in.
-const LOGIN_TIME_MAX: Duration = Duration::from_secs(10);
+/// How long a client has to authenticate before its socket is closed.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Bytes after which a socket is closed whose client has not logged in.
+/// Maximum number of bytes that a client may send before it authenticates.
 const LOGIN_BYTES_MAX: usize = 32 * 1024;
 
-/// Bytes that are read from a socket at a time.
-const READ_BYTES: usize = 8 * 1024;
+/// Size of the socket's read buffer.
+const READ_BUFFER_BYTES: usize = 8 * 1024;
 
-/// Bytes of a frame. Long answers leave in several: the library keeps a buffer as large as the longest one.
+/// Maximum size of an outgoing frame. Large responses are fragmented, because tungstenite retains a buffer as large as
+/// the largest frame.
 const FRAME_BYTES_MAX: usize = 64 * 1024;
 
-/// Bytes of the requests that wait on all streams of a socket. While there are more, nothing is read from the socket.
-const WAITING_BYTES_MAX: u32 = 256 * 1024;
+/// Maximum total size of the requests queued on a socket's streams. Reading from the socket pauses at this limit.
+const QUEUED_BYTES_MAX: u32 = 256 * 1024;
 
-/// WebSockets whose clients are logged in at a time. Further logins are refused.
+/// Maximum number of authenticated WebSockets. Further logins are rejected.
 const SOCKETS_MAX: usize = 1024;
 
-/// Streams of one socket. Clients open one for each transaction, and as many as they run statements at the same time.
+/// Maximum number of streams per socket. Clients open a stream for each transaction and for each concurrent statement.
 const STREAMS_MAX: usize = 256;
 
-/// Requests of one stream that wait. While there are more, nothing is read from the socket.
-const REQUESTS_MAX: usize = 64;
+/// Maximum number of queued requests per stream. Reading from the socket pauses at this limit.
+const QUEUED_REQUESTS_MAX: usize = 64;
 
-/// Answers that wait for the client. While there are more, its streams wait.
-const ANSWERS_MAX: usize = 16;
+/// Maximum number of responses buffered for the client. Streams wait while the buffer is full.
+const BUFFERED_RESPONSES_MAX: usize = 16;
 
-/// Checks whether a request asks for a WebSocket.
+/// Returns whether a request is a WebSocket upgrade.
 pub fn is_upgrade(head: &Parts) -> bool {
     let upgrade = head.headers.get(UPGRADE).map(HeaderValue::as_bytes);
     head.method == Method::GET && upgrade.is_some_and(|upgrade| upgrade.eq_ignore_ascii_case(b"websocket"))
 }
 
-/// Accepts a WebSocket. Its client logs in with the first message.
-pub fn accept(state: &Arc<ApiState>, head: &mut Parts, client: Option<SocketAddr>) -> ApiResponse {
+/// Accepts a WebSocket upgrade. The client authenticates with its first message.
+pub fn accept_upgrade(state: &Arc<ApiState>, head: &mut Parts, client: Option<SocketAddr>) -> ApiResponse {
     let (Some(key), Some(upgrade)) = (
         head.headers.get(SEC_WEBSOCKET_KEY),
         head.extensions.remove::<OnUpgrade>(),
     ) else {
         return ApiResponse::failure(
             StatusCode::BAD_REQUEST,
-            "a WebSocket needs HTTP/1.1 and the header Sec-WebSocket-Key",
+            "WebSocket upgrade requires HTTP/1.1 and the Sec-WebSocket-Key header",
         );
     };
-    let accepted = HeaderValue::from_str(&derive_accept_key(key.as_bytes()));
-    let Ok(accepted) = accepted else {
-        unreachable!("base64 is valid in a header")
+    let accept_key = HeaderValue::from_str(&derive_accept_key(key.as_bytes()));
+    let Ok(accept_key) = accept_key else {
+        unreachable!("Sec-WebSocket-Accept is Base64, which is always a valid HTTP header value")
     };
     let offered = head.headers.get_all(SEC_WEBSOCKET_PROTOCOL).iter();
     let offered: Vec<&str> = offered
@@ -108,38 +109,39 @@ pub fn accept(state: &Arc<ApiState>, head: &mut Parts, client: Option<SocketAddr
     let mut headers = HeaderMap::new();
     headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
     headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
-    headers.insert(SEC_WEBSOCKET_ACCEPT, accepted);
-    if let Some(version) = VERSIONS.iter().find(|version| offered.contains(version)) {
+    headers.insert(SEC_WEBSOCKET_ACCEPT, accept_key);
+    if let Some(version) = SUBPROTOCOLS.iter().find(|version| offered.contains(version)) {
         headers.insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(version));
     }
     let state = Arc::clone(state);
-    let busy = head.extensions.remove::<Busy>();
+    let busy = head.extensions.remove::<BusyGuard>();
     tokio::spawn(async move {
         let _busy = busy;
         match upgrade.await {
-            Ok(socket) => serve(state, TokioIo::new(socket), client).await,
-            Err(error) => tracing::debug!(%error, "no WebSocket"),
+            Ok(socket) => serve_websocket(state, TokioIo::new(socket), client).await,
+            Err(error) => tracing::debug!(%error, "WebSocket upgrade failed"),
         }
     });
     ApiResponse::empty(StatusCode::SWITCHING_PROTOCOLS).with_headers(headers)
 }
 
-/// The places of the sockets whose clients are logged in.
-static PLACES: Semaphore = Semaphore::const_new(SOCKETS_MAX);
+/// One permit for each authenticated socket.
+static SOCKET_PERMITS: Semaphore = Semaphore::const_new(SOCKETS_MAX);
 
 /// State that a [`Connection`] shares with its [`MeteredSocket`].
 #[derive(Default)]
-struct Meter {
+struct SocketMeter {
     is_logged_in: AtomicBool,
-    /// Bytes that were received since the last whole message, or since the start while nobody is logged in.
+    /// Bytes received since the last complete message or, before authentication, since the socket opened.
     bytes: AtomicUsize,
 }
 
-/// A socket that fails when it receives more of a message than there is memory for.
+/// A socket wrapper that counts incoming bytes. A read fails if an unauthenticated client has sent more than
+/// [`LOGIN_BYTES_MAX`], or if the current message does not fit in the read memory budget.
 struct MeteredSocket<S> {
     socket: S,
-    meter: Arc<Meter>,
-    memory: HeldMemory,
+    meter: Arc<SocketMeter>,
+    memory: MemoryReservation,
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for MeteredSocket<S> {
@@ -176,47 +178,47 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for MeteredSocket<S> {
     }
 }
 
-/// Time without a message after which the client must answer a ping. After a second one it is gone.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+/// Idle time before the server sends a ping. If the client stays silent for another interval, the connection is closed.
+const PING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Serves a socket until one side closes it.
-async fn serve(
+async fn serve_websocket(
     state: Arc<ApiState>,
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     client: Option<SocketAddr>,
 ) {
-    let meter = Arc::<Meter>::default();
+    let meter = Arc::<SocketMeter>::default();
     let socket = MeteredSocket {
         socket,
         meter: Arc::clone(&meter),
-        memory: HeldMemory::default(),
+        memory: MemoryReservation::default(),
     };
-    let config = WebSocketConfig::default().read_buffer_size(READ_BYTES);
+    let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES);
     let socket = WebSocketStream::from_raw_socket(socket, Role::Server, Some(config)).await;
     let (writer, reader) = socket.split();
-    let (answers, waiting) = mpsc::channel(ANSWERS_MAX);
+    let (responses, receiver) = mpsc::channel(BUFFERED_RESPONSES_MAX);
     let connection = Connection {
         state,
         client,
-        identity: Err(StatementError::new(
+        identity: Err(HranaError::new(
             "AUTH_HEADER_NOT_FOUND",
-            "the first message must be hello",
+            "not authenticated; the first message must be a hello message",
         )),
-        place: None,
+        socket_permit: None,
         meter,
-        room: Arc::new(Semaphore::new(WAITING_BYTES_MAX as usize)),
-        texts: BTreeMap::new(),
-        texts_memory: HeldMemory::default(),
+        queue_capacity: Arc::new(Semaphore::new(QUEUED_BYTES_MAX as usize)),
+        stored_sql: BTreeMap::new(),
+        stored_sql_memory: MemoryReservation::default(),
         streams: HashMap::new(),
-        answers,
+        responses,
     };
-    tokio::join!(connection.read(reader), write(writer, waiting));
+    tokio::join!(connection.read_messages(reader), write_responses(writer, receiver));
 }
 
-/// Sends answers until all streams have ended, or the client has gone.
-async fn write(mut writer: impl Sink<Message> + Unpin, mut answers: mpsc::Receiver<Message>) {
-    while let Some(answer) = answers.recv().await {
-        for frame in frames(answer) {
+/// Sends responses until all streams have ended or the client disconnects.
+async fn write_responses(mut writer: impl Sink<Message> + Unpin, mut responses: mpsc::Receiver<Message>) {
+    while let Some(response) = responses.recv().await {
+        for frame in split_into_frames(response) {
             if writer.send(frame).await.is_err() {
                 return;
             }
@@ -225,8 +227,8 @@ async fn write(mut writer: impl Sink<Message> + Unpin, mut answers: mpsc::Receiv
     writer.close().await.ok();
 }
 
-/// Splits a long text into frames.
-fn frames(message: Message) -> Vec<Message> {
+/// Splits a large text message into frames.
+fn split_into_frames(message: Message) -> Vec<Message> {
     let mut rest: Bytes = match message {
         Message::Text(text) if text.len() > FRAME_BYTES_MAX => text.into(),
         whole => return vec![whole],
@@ -234,9 +236,9 @@ fn frames(message: Message) -> Vec<Message> {
     let mut frames = Vec::new();
     while !rest.is_empty() {
         let kind = if frames.is_empty() { Data::Text } else { Data::Continue };
-        let piece = rest.split_to(rest.len().min(FRAME_BYTES_MAX));
+        let fragment = rest.split_to(rest.len().min(FRAME_BYTES_MAX));
         frames.push(Message::Frame(Frame::message(
-            piece,
+            fragment,
             OpCode::Data(kind),
             rest.is_empty(),
         )));
@@ -244,59 +246,59 @@ fn frames(message: Message) -> Vec<Message> {
     frames
 }
 
-/// A request on its way to its stream.
+/// A request that is queued for its stream.
 struct QueuedRequest {
     id: i32,
     request: StreamRequest,
-    /// The client's permissions when the request came.
-    identity: Identity,
-    /// Its part of [`WAITING_BYTES_MAX`].
-    room: Option<OwnedSemaphorePermit>,
-    memory: HeldMemory,
+    /// The client's permissions when the request arrived.
+    identity: CallerIdentity,
+    /// This request's share of [`QUEUED_BYTES_MAX`].
+    permit: Option<OwnedSemaphorePermit>,
+    memory: MemoryReservation,
 }
 
-/// The reading half of a socket.
+/// The state of a WebSocket connection, owned by the task that reads from it.
 struct Connection {
     state: Arc<ApiState>,
     client: Option<SocketAddr>,
-    /// The client as it has logged in, or the reason why it has not.
-    identity: Result<Identity, StatementError>,
-    /// The place among [`SOCKETS_MAX`], from the first login on.
-    place: Option<SemaphorePermit<'static>>,
-    meter: Arc<Meter>,
-    /// Room for requests that wait, in bytes.
-    room: Arc<Semaphore>,
-    /// Texts that the client has stored: they belong to all streams.
-    texts: BTreeMap<i32, String>,
-    texts_memory: HeldMemory,
-    /// Streams by their numbers; each runs in a task of its own.
+    /// The authenticated client, or the authentication error.
+    identity: Result<CallerIdentity, HranaError>,
+    /// This socket's share of [`SOCKETS_MAX`], acquired at the first successful login.
+    socket_permit: Option<SemaphorePermit<'static>>,
+    meter: Arc<SocketMeter>,
+    /// Limits the total size of queued requests, with one permit per byte.
+    queue_capacity: Arc<Semaphore>,
+    /// Stored SQL by ID, shared by all streams.
+    stored_sql: BTreeMap<i32, String>,
+    stored_sql_memory: MemoryReservation,
+    /// Streams by ID. Each runs in its own task.
     streams: HashMap<i32, mpsc::Sender<QueuedRequest>>,
-    answers: mpsc::Sender<Message>,
+    responses: mpsc::Sender<Message>,
 }
 
 impl Connection {
-    /// Reads messages until the client closes the socket, breaks the protocol, or has gone.
-    async fn read(mut self, mut messages: impl Stream<Item = Result<Message, Error>> + Unpin) {
-        let (began, mut is_silent) = (tokio::time::Instant::now(), false);
+    /// Reads messages until the client closes the socket, violates the protocol or times out.
+    async fn read_messages(mut self, mut messages: impl Stream<Item = Result<Message, Error>> + Unpin) {
+        let (opened_at, mut is_ping_pending) = (tokio::time::Instant::now(), false);
         loop {
-            let time_max = match self.place {
-                Some(_) => SILENCE_MAX,
-                None => LOGIN_TIME_MAX.saturating_sub(began.elapsed()),
+            let timeout = match self.socket_permit {
+                Some(_) => PING_INTERVAL,
+                None => LOGIN_TIMEOUT.saturating_sub(opened_at.elapsed()),
             };
-            let message = match tokio::time::timeout(time_max, messages.next()).await {
+            let message = match tokio::time::timeout(timeout, messages.next()).await {
                 Ok(Some(Ok(message))) => message,
                 Ok(Some(Err(_)) | None) => return,
-                Err(_) if is_silent || self.place.is_none() => return,
+                Err(_) if is_ping_pending || self.socket_permit.is_none() => return,
                 Err(_) => {
-                    is_silent = true;
-                    if self.answers.send(Message::Ping(Bytes::new())).await.is_err() {
+                    is_ping_pending = true;
+                    if self.responses.send(Message::Ping(Bytes::new())).await.is_err() {
                         return;
                     }
                     continue;
                 }
             };
-            is_silent = false;
-            if self.place.is_some() {
+            is_ping_pending = false;
+            if self.socket_permit.is_some() {
                 self.meter.bytes.store(0, Ordering::Relaxed);
             }
             let text = match &message {
@@ -304,93 +306,100 @@ impl Connection {
                 Message::Close(_) => return,
                 _ => continue,
             };
-            let answer = match SocketMessage::read(text) {
+            let response = match SocketMessage::parse(text) {
                 Ok(SocketMessage::Hello(token)) => Some(self.log_in(token).await),
                 Ok(SocketMessage::Request(id, request)) => {
-                    let bytes = text.len() + parsing_overhead(text.as_bytes());
-                    self.request(id, request, bytes).await
+                    let bytes = text.len() + estimate_parsing_overhead(text.as_bytes());
+                    self.handle_request(id, request, bytes).await
                 }
                 Err(invalid) => {
-                    tracing::debug!(%invalid, "WebSocket closed");
+                    tracing::debug!(%invalid, "closing WebSocket after a protocol error");
                     return;
                 }
             };
-            if let Some(answer) = answer
-                && self.answers.send(answer).await.is_err()
+            if let Some(response) = response
+                && self.responses.send(response).await.is_err()
             {
                 return;
             }
         }
     }
 
+    /// Handles a `hello` message, and returns the response.
     async fn log_in(&mut self, token: Option<String>) -> Message {
-        self.admit(token.filter(|token| !token.is_empty()).map(Credentials::token))
+        self.authenticate(token.filter(|token| !token.is_empty()).map(Credentials::token))
             .await;
-        if self.identity.is_ok() && self.place.is_none() {
-            self.place = PLACES.try_acquire().ok();
-            self.meter.is_logged_in.store(self.place.is_some(), Ordering::Relaxed);
-            if self.place.is_none() {
-                let message = "too many WebSockets to this node: close idle ones";
-                self.identity = Err(StatementError::new("SQLITE_BUSY", message));
+        if self.identity.is_ok() && self.socket_permit.is_none() {
+            self.socket_permit = SOCKET_PERMITS.try_acquire().ok();
+            self.meter
+                .is_logged_in
+                .store(self.socket_permit.is_some(), Ordering::Relaxed);
+            if self.socket_permit.is_none() {
+                let message = "too many WebSocket connections to this node; close idle connections";
+                self.identity = Err(HranaError::new("SQLITE_BUSY", message));
             }
         }
         match &self.identity {
             Ok(_) => Message::text("{\"type\":\"hello_ok\"}"),
-            Err(error) => with_error(b"{\"type\":\"hello_error\",\"error\":".to_vec(), error),
+            Err(error) => finish_message_with_error(b"{\"type\":\"hello_error\",\"error\":".to_vec(), error),
         }
     }
 
-    async fn admit(&mut self, shown: Option<Credentials>) {
+    async fn authenticate(&mut self, credentials: Option<Credentials>) {
         let access = self.state.service.access();
-        let admitted = access.admit(shown, Permission::Query, self.client).await;
-        self.identity = admitted.map_err(|denied| StatementError::new("AUTH_JWT_INVALID", denied.to_string()));
+        let authorized = access.authorize(credentials, Permission::Query, self.client).await;
+        self.identity = authorized.map_err(|denied| HranaError::new("AUTH_JWT_INVALID", denied.to_string()));
     }
 
-    /// Takes a request whose message had `bytes`. Returns the answer, unless a stream will send it.
-    async fn request(&mut self, id: i32, request: SocketRequest, bytes: usize) -> Option<Message> {
+    /// Handles a request whose message size is `bytes`. Returns the response, or `None` if the request was queued and
+    /// its stream's task will respond.
+    async fn handle_request(&mut self, id: i32, hrana_request: SocketRequest, bytes: usize) -> Option<Message> {
         if let Ok(identity) = &self.identity {
-            // The file of users may have changed.
-            self.admit(identity.credentials().cloned()).await;
+            // Authenticate again, because the users file may have changed.
+            self.authenticate(identity.credentials().cloned()).await;
         }
         let identity = match &self.identity {
             Ok(identity) => identity.clone(),
-            Err(error) => return Some(failed(id, error)),
+            Err(error) => return Some(error_response(id, error)),
         };
-        let name = match request {
+        let name = match hrana_request {
             SocketRequest::OpenStream(_) if self.streams.len() >= STREAMS_MAX => {
-                let message = format!("a WebSocket has {STREAMS_MAX} streams at most: close some");
-                return Some(failed(id, &StatementError::new("STREAMS_TOO_MANY", message)));
+                let message = format!("too many streams on this WebSocket (limit {STREAMS_MAX}); close unused streams");
+                return Some(error_response(id, &HranaError::new("STREAMS_TOO_MANY", message)));
             }
-            SocketRequest::OpenStream(number) => {
-                let (requests, waiting) = mpsc::channel(REQUESTS_MAX);
-                self.streams.insert(number, requests);
-                let (state, answers) = (Arc::clone(&self.state), self.answers.clone());
-                tokio::spawn(run_stream(state, (identity, self.client), waiting, answers));
+            SocketRequest::OpenStream(target_id) => {
+                let (requests, receiver) = mpsc::channel(QUEUED_REQUESTS_MAX);
+                self.streams.insert(target_id, requests);
+                let (state, responses) = (Arc::clone(&self.state), self.responses.clone());
+                tokio::spawn(run_stream(state, (identity, self.client), receiver, responses));
                 "open_stream"
             }
-            SocketRequest::StoreSql(number, text) => {
-                let bytes = self.texts.values().map(String::len).sum::<usize>() + text.len();
-                if bytes > TEXTS_BYTES_MAX || self.texts_memory.try_set(bytes).is_err() {
-                    let error = StatementError::new("SQL_STORE_TOO_LARGE", "too much SQL is stored: close some of it");
-                    return Some(failed(id, &error));
+            SocketRequest::StoreSql(target_id, text) => {
+                let bytes = self.stored_sql.values().map(String::len).sum::<usize>() + text.len();
+                if bytes > STORED_SQL_BYTES_MAX || self.stored_sql_memory.try_set(bytes).is_err() {
+                    let error = HranaError::new(
+                        "SQL_STORE_TOO_LARGE",
+                        "stored SQL exceeds the size limit; remove unused statements with close_sql",
+                    );
+                    return Some(error_response(id, &error));
                 }
-                self.texts.insert(number, text);
+                self.stored_sql.insert(target_id, text);
                 "store_sql"
             }
-            SocketRequest::CloseSql(number) => {
-                self.texts.remove(&number);
+            SocketRequest::CloseSql(target_id) => {
+                self.stored_sql.remove(&target_id);
                 "close_sql"
             }
-            SocketRequest::OnStream(number, request) => {
+            SocketRequest::OnStream(target_id, hrana_request) => {
                 let queued = QueuedRequest {
                     id,
-                    request,
+                    request: hrana_request,
                     identity,
-                    room: None,
-                    memory: HeldMemory::default(),
+                    permit: None,
+                    memory: MemoryReservation::default(),
                 };
-                let sent = self.send(number, queued, bytes).await;
-                return sent.err().map(|error| failed(id, &error));
+                let sent = self.queue_on_stream(target_id, queued, bytes).await;
+                return sent.err().map(|error| error_response(id, &error));
             }
         };
         Some(Message::text(format!(
@@ -398,52 +407,59 @@ impl Connection {
         )))
     }
 
-    /// Sends a request whose message had `bytes` to the stream `number`, once there is room for it.
-    async fn send(&mut self, number: i32, mut queued: QueuedRequest, bytes: usize) -> Result<(), StatementError> {
-        let bytes = bytes + queued.request.stored_bytes(&self.texts);
-        let too_large = |message| StatementError::new("SQLITE_TOOBIG", message);
+    /// Queues a request on the stream `stream_id`, waiting for capacity if necessary. `bytes` is the size of its
+    /// message.
+    async fn queue_on_stream(
+        &mut self,
+        stream_id: i32,
+        mut queued: QueuedRequest,
+        bytes: usize,
+    ) -> Result<(), HranaError> {
+        let bytes = bytes + queued.request.stored_bytes(&self.stored_sql);
+        let too_large = |message| HranaError::new("SQLITE_TOOBIG", message);
         queued.memory.try_set(bytes).map_err(too_large)?;
-        queued.request.insert_texts(&self.texts);
-        let share = bytes.min(WAITING_BYTES_MAX as usize) as u32;
-        queued.room = Arc::clone(&self.room).acquire_many_owned(share).await.ok();
+        // Resolve SQL IDs now, because a `close_sql` may arrive before the request runs.
+        queued.request.resolve_stored_sql(&self.stored_sql);
+        let share = bytes.min(QUEUED_BYTES_MAX as usize) as u32;
+        queued.permit = Arc::clone(&self.queue_capacity).acquire_many_owned(share).await.ok();
         let stream = match queued.request {
-            StreamRequest::CloseStream => self.streams.remove(&number),
-            _ => self.streams.get(&number).cloned(),
+            StreamRequest::CloseStream => self.streams.remove(&stream_id),
+            _ => self.streams.get(&stream_id).cloned(),
         };
-        let expired = || StatementError::new("STREAM_EXPIRED", format!("there is no stream {number}"));
+        let expired = || HranaError::new("STREAM_EXPIRED", format!("stream {stream_id} does not exist"));
         stream.ok_or_else(expired)?.send(queued).await.map_err(|_| expired())
     }
 }
 
-/// Runs the requests of one stream, until it is closed or its socket has gone.
+/// Runs one stream's requests until the stream or its socket is closed.
 async fn run_stream(
     state: Arc<ApiState>,
-    (identity, client): (Identity, Option<SocketAddr>),
+    (identity, client): (CallerIdentity, Option<SocketAddr>),
     mut requests: mpsc::Receiver<QueuedRequest>,
-    answers: mpsc::Sender<Message>,
+    responses: mpsc::Sender<Message>,
 ) {
     let caller = |identity| Caller {
         client,
-        began: Instant::now(),
-        timeout: TIMEOUT,
-        unless_leader: UnlessLeader::Forward,
+        started_at: Instant::now(),
+        timeout: DEFAULT_TIMEOUT,
+        non_leader_policy: NonLeaderPolicy::Forward,
         identity,
     };
-    let mut stream = stream::State::default();
+    let mut stream = stream::StreamState::default();
     while let Some(queued) = requests.recv().await {
-        drop(queued.room);
+        drop(queued.permit);
         let (id, request, caller) = (queued.id, queued.request, caller(queued.identity));
         let mut resumed = Connected::resume(&state.service, &caller, stream);
         let mut out = format!("{{\"type\":\"response_ok\",\"request_id\":{id},\"response\":").into_bytes();
-        let answer = match resumed.answer(request, &mut out).await {
+        let response = match resumed.handle_request(request, &mut out).await {
             Ok(()) => {
                 out.push(b'}');
-                text(out)
+                text_message(out)
             }
-            Err(error) => failed(id, &error),
+            Err(error) => error_response(id, &error),
         };
         stream = resumed.into_state();
-        if answers.send(answer).await.is_err() {
+        if responses.send(response).await.is_err() {
             break;
         }
     }
@@ -451,20 +467,20 @@ async fn run_stream(
     Connected::resume(&state.service, &caller, stream).close().await;
 }
 
-/// Returns the answer to a request that failed.
-fn failed(id: i32, error: &StatementError) -> Message {
-    let begin = format!("{{\"type\":\"response_error\",\"request_id\":{id},\"error\":");
-    with_error(begin.into_bytes(), error)
+/// Returns the response for a failed request.
+fn error_response(id: i32, error: &HranaError) -> Message {
+    let prefix = format!("{{\"type\":\"response_error\",\"request_id\":{id},\"error\":");
+    finish_message_with_error(prefix.into_bytes(), error)
 }
 
-/// Ends a message with an error.
-fn with_error(mut out: Vec<u8>, error: &StatementError) -> Message {
+/// Appends `error` and the closing brace to the partial JSON message in `out`.
+fn finish_message_with_error(mut out: Vec<u8>, error: &HranaError) -> Message {
     error.write(&mut out);
     out.push(b'}');
-    text(out)
+    text_message(out)
 }
 
-fn text(json: Vec<u8>) -> Message {
-    // What is written is UTF-8: other bytes of a database are replaced.
-    Message::Text(service::held(json).try_into().unwrap_or_default())
+fn text_message(json: Vec<u8>) -> Message {
+    // The JSON is always valid UTF-8, because invalid bytes from the database are replaced.
+    Message::Text(service::into_reserved_bytes(json).try_into().unwrap_or_default())
 }

@@ -1,7 +1,8 @@
-//! Splits SQL text into statements, and recognises those that concern the stream: transactions and settings.
+//! Splits SQL text into statements, and identifies the statements that affect the Hrana stream itself: transaction
+//! control and settings.
 //!
-//! Looks at the words of a text only. A text that is misjudged runs through the log instead of on a reader, which is slower
-//! and not wrong: SQLite decides what it does.
+//! Classification uses only the statement's tokens. A read that is misclassified as a write goes through the Raft log
+//! instead of a read connection. That is slower but still correct, because SQLite decides what the statement does.
 
 use std::collections::HashSet;
 
@@ -10,10 +11,10 @@ use command::sql::{self, unquoted};
 #[cfg(test)]
 mod tests;
 
-/// The role of a statement on its stream.
+/// How a stream handles a statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StatementClass {
-    /// `BEGIN`, of whatever kind.
+    /// `BEGIN` in any mode.
     Begin(BeginMode),
     /// `COMMIT`, `END`
     Commit,
@@ -21,30 +22,30 @@ pub enum StatementClass {
     Rollback,
     /// `SAVEPOINT`, with its name in lower case.
     Savepoint(String),
-    /// `RELEASE`, with the name of the savepoint.
+    /// `RELEASE`, with the savepoint name.
     Release(String),
-    /// `ROLLBACK TO`, with the name of the savepoint.
+    /// `ROLLBACK TO`, with the savepoint name.
     RollbackTo(String),
-    /// `PRAGMA name=value` for one of [`SETTINGS`].
+    /// `PRAGMA name=value` for one of [`STREAM_SETTINGS`].
     Set(&'static str, bool),
-    /// `PRAGMA name` for one of [`SETTINGS`].
+    /// `PRAGMA name` for one of [`STREAM_SETTINGS`].
     Get(&'static str),
-    /// `PRAGMA name=value` for one of [`WITHOUT_EFFECT`].
+    /// `PRAGMA name=value` for one of [`IGNORED_PRAGMAS`].
     Ignored(&'static str),
-    /// A statement that only reads.
+    /// A read-only statement.
     Read,
-    /// Any other statement, with the counters that its result has.
-    Write(Counts),
+    /// Any other statement, with the counters that its result reports.
+    Write(ReportedCounters),
 }
 
 impl StatementClass {
-    /// Checks whether the statement concerns the database, and not its stream.
-    pub fn is_for_database(&self) -> bool {
+    /// Returns whether the statement runs against the database, as opposed to controlling the stream.
+    pub fn runs_on_database(&self) -> bool {
         matches!(self, Self::Read | Self::Write(_) | Self::Ignored(_))
     }
 }
 
-/// The kind of a transaction.
+/// The mode of a `BEGIN` statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BeginMode {
     /// `BEGIN`, `BEGIN DEFERRED`
@@ -57,10 +58,10 @@ pub enum BeginMode {
     Read,
 }
 
-/// The counters that belong to a statement's result.
+/// Which counters a statement's result reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Counts {
-    /// None: the statement changes the schema or a setting.
+pub enum ReportedCounters {
+    /// No counters: the statement changes the schema or a setting.
     Nothing,
     /// The number of changed rows.
     Rows,
@@ -68,8 +69,8 @@ pub enum Counts {
     RowsAndRowid,
 }
 
-/// Settings that a stream keeps, and that hold for its writes. SQLite keeps them for a connection.
-pub const SETTINGS: [&str; 5] = [
+/// The boolean PRAGMAs that a stream stores and applies to its writes. In SQLite they are per-connection settings.
+pub const STREAM_SETTINGS: [&str; 5] = [
     FOREIGN_KEYS,
     "ignore_check_constraints",
     "legacy_alter_table",
@@ -77,11 +78,12 @@ pub const SETTINGS: [&str; 5] = [
     "case_sensitive_like",
 ];
 
-/// The setting that decides whether foreign keys are enforced. On when a stream begins, as in libSQL.
+/// The PRAGMA that enables foreign key enforcement. As in libSQL, it is on by default.
 pub const FOREIGN_KEYS: &str = "foreign_keys";
 
-/// PRAGMAs whose value the node chooses. Setting one changes nothing, and returns the present value.
-const WITHOUT_EFFECT: [&str; 18] = [
+/// PRAGMAs that only the server may set. If a client sets one, the statement has no effect and returns the current
+/// value.
+const IGNORED_PRAGMAS: [&str; 18] = [
     "analysis_limit",
     "auto_vacuum",
     "busy_timeout",
@@ -102,53 +104,61 @@ const WITHOUT_EFFECT: [&str; 18] = [
     "wal_autocheckpoint",
 ];
 
-/// Words that make a statement with `WITH` a write.
-const CHANGES: [&str; 4] = ["INSERT", "REPLACE", "UPDATE", "DELETE"];
+/// Keywords that make a `WITH` statement a write.
+const WRITE_KEYWORDS: [&str; 4] = ["INSERT", "REPLACE", "UPDATE", "DELETE"];
 
-/// Functions whose results belong to a connection.
-const COUNTERS: [&str; 3] = ["last_insert_rowid", "changes", "total_changes"];
+/// SQL functions that return per-connection counters.
+const COUNTER_FUNCTIONS: [&str; 3] = ["last_insert_rowid", "changes", "total_changes"];
 
-/// Returns the class of the only statement in `text`.
-pub fn classify(text: &str) -> StatementClass {
-    let mut words = sql::words(text);
+/// Classifies `text`, which must contain a single statement.
+pub fn classify_sql(text: &str) -> StatementClass {
+    let mut words = sql::tokenize(text);
     let first = words.next().unwrap_or_default().to_ascii_uppercase();
     match first.as_str() {
         "SELECT" | "VALUES" | "EXPLAIN" => StatementClass::Read,
-        "INSERT" | "REPLACE" => StatementClass::Write(Counts::RowsAndRowid),
-        "UPDATE" | "DELETE" => StatementClass::Write(Counts::Rows),
-        "WITH" => match change(words) {
+        "INSERT" | "REPLACE" => StatementClass::Write(ReportedCounters::RowsAndRowid),
+        "UPDATE" | "DELETE" => StatementClass::Write(ReportedCounters::Rows),
+        "WITH" => match find_write_keyword(words) {
             None => StatementClass::Read,
-            Some(change) if change.eq_ignore_ascii_case("INSERT") => StatementClass::Write(Counts::RowsAndRowid),
-            Some(_) => StatementClass::Write(Counts::Rows),
+            Some(keyword) if keyword.eq_ignore_ascii_case("INSERT") => {
+                StatementClass::Write(ReportedCounters::RowsAndRowid)
+            }
+            Some(_) => StatementClass::Write(ReportedCounters::Rows),
         },
-        "BEGIN" => StatementClass::Begin(begin_mode(words)),
+        "BEGIN" => StatementClass::Begin(parse_begin_mode(words)),
         "COMMIT" | "END" => StatementClass::Commit,
-        "ROLLBACK" if words.any(|word| word.eq_ignore_ascii_case("TO")) => StatementClass::RollbackTo(savepoint(words)),
+        "ROLLBACK" if words.any(|word| word.eq_ignore_ascii_case("TO")) => {
+            StatementClass::RollbackTo(parse_savepoint_name(words))
+        }
         "ROLLBACK" => StatementClass::Rollback,
-        "SAVEPOINT" => StatementClass::Savepoint(savepoint(words)),
-        "RELEASE" => StatementClass::Release(savepoint(words)),
-        "PRAGMA" => pragma(words),
-        _ => StatementClass::Write(Counts::Nothing),
+        "SAVEPOINT" => StatementClass::Savepoint(parse_savepoint_name(words)),
+        "RELEASE" => StatementClass::Release(parse_savepoint_name(words)),
+        "PRAGMA" => classify_pragma(words),
+        _ => StatementClass::Write(ReportedCounters::Nothing),
     }
 }
 
-/// Returns the word that makes a statement a write. `replace()` is a function, too.
-fn change(mut words: sql::Words<'_>) -> Option<&str> {
+/// Returns the keyword that makes a statement a write. `REPLACE` counts only before `INTO`, because `replace()` is also
+/// a function.
+fn find_write_keyword(mut words: sql::Tokens<'_>) -> Option<&str> {
     loop {
         let word = words.next()?;
         let is_function = word.eq_ignore_ascii_case("REPLACE") && !words.accept("INTO");
-        if !is_function && CHANGES.iter().any(|change| word.eq_ignore_ascii_case(change)) {
+        if !is_function && WRITE_KEYWORDS.iter().any(|keyword| word.eq_ignore_ascii_case(keyword)) {
             return Some(word);
         }
     }
 }
 
-/// Checks whether a statement asks for the counters of its connection.
-pub fn asks_counters(text: &str) -> bool {
-    COUNTERS.iter().any(|function| sql::mentions(text, function))
+/// Returns whether a statement mentions a per-connection counter function such as `last_insert_rowid()`. A column with
+/// the same name also matches.
+pub fn uses_connection_counters(text: &str) -> bool {
+    COUNTER_FUNCTIONS
+        .iter()
+        .any(|function| sql::contains_word(text, function))
 }
 
-fn begin_mode(mut words: sql::Words<'_>) -> BeginMode {
+fn parse_begin_mode(mut words: sql::Tokens<'_>) -> BeginMode {
     words.accept("TRANSACTION");
     let mode = words.next().unwrap_or_default().to_ascii_uppercase();
     match mode.as_str() {
@@ -159,19 +169,19 @@ fn begin_mode(mut words: sql::Words<'_>) -> BeginMode {
     }
 }
 
-/// Reads the name of a savepoint. Letters have no case in it.
-fn savepoint(mut words: sql::Words<'_>) -> String {
+/// Parses a savepoint name. Names are case-insensitive.
+fn parse_savepoint_name(mut words: sql::Tokens<'_>) -> String {
     words.accept("SAVEPOINT");
     unquoted(words.next().unwrap_or_default()).to_ascii_lowercase()
 }
 
-/// Checks whether a text is an INSERT that returns rows.
-pub fn is_returning_insert(text: &str) -> bool {
-    let mut words = sql::words(text);
+/// Returns whether `text` is an INSERT or REPLACE with a RETURNING clause.
+pub fn is_insert_with_returning(text: &str) -> bool {
+    let mut words = sql::tokenize(text);
     (words.accept("INSERT") || words.accept("REPLACE")) && words.any(|word| word.eq_ignore_ascii_case("RETURNING"))
 }
 
-fn pragma(mut words: sql::Words<'_>) -> StatementClass {
+fn classify_pragma(mut words: sql::Tokens<'_>) -> StatementClass {
     let mut name = words.next().unwrap_or_default();
     if words.accept(".") {
         name = words.next().unwrap_or_default();
@@ -179,90 +189,102 @@ fn pragma(mut words: sql::Words<'_>) -> StatementClass {
     let name = unquoted(name);
     let known = |names: &[&'static str]| names.iter().find(|known| known.eq_ignore_ascii_case(name)).copied();
     let is_set = words.accept("=") || words.accept("(");
-    match (known(&SETTINGS), known(&WITHOUT_EFFECT)) {
-        (Some(setting), _) if is_set => StatementClass::Set(setting, is_on(words.next().unwrap_or_default())),
+    match (known(&STREAM_SETTINGS), known(&IGNORED_PRAGMAS)) {
+        (Some(setting), _) if is_set => {
+            StatementClass::Set(setting, parse_pragma_bool(words.next().unwrap_or_default()))
+        }
         (Some(setting), _) => StatementClass::Get(setting),
         (None, Some(name)) if is_set => StatementClass::Ignored(name),
-        // The names that are left are those of tables, or belong to the database: `PRAGMA table_info(t)`, `user_version=5`.
-        _ if is_set && !is_question(name) => StatementClass::Write(Counts::Nothing),
-        _ if name.eq_ignore_ascii_case("optimize") => StatementClass::Write(Counts::Nothing),
+        // Any other argument is either an object name, as in `table_info(t)`, or a value to store, as in
+        // `user_version=5`.
+        _ if is_set && !is_introspection_pragma(name) => StatementClass::Write(ReportedCounters::Nothing),
+        _ if name.eq_ignore_ascii_case("optimize") => StatementClass::Write(ReportedCounters::Nothing),
         _ => StatementClass::Read,
     }
 }
 
-/// Checks whether a PRAGMA with an argument asks for something.
-fn is_question(name: &str) -> bool {
+/// Returns whether a PRAGMA is read-only even though it takes an argument.
+fn is_introspection_pragma(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
-    let endings = ["_info", "_xinfo", "_list", "_check"];
-    endings.iter().any(|ending| name.ends_with(ending))
+    let suffixes = ["_info", "_xinfo", "_list", "_check"];
+    suffixes.iter().any(|suffix| name.ends_with(suffix))
 }
 
-/// Reads a truth value like SQLite does in a PRAGMA.
-fn is_on(value: &str) -> bool {
+/// Parses a boolean PRAGMA value as SQLite does.
+fn parse_pragma_bool(value: &str) -> bool {
     let value = unquoted(value).to_ascii_lowercase();
     matches!(value.as_str(), "on" | "yes" | "true") || value.parse::<i64>().is_ok_and(|number| number != 0)
 }
 
-/// Returns the names of a statement's parameters, with their prefix characters; empty for a plain `?`.
+/// Returns the names of a statement's parameters, including their prefix characters. A plain `?` has an empty name.
 ///
-/// Returns `None` if there are more than SQLite allows.
-pub fn parameters(text: &str) -> Option<Vec<String>> {
+/// Returns `None` if there are more parameters than SQLite allows.
+pub fn parameter_names(text: &str) -> Option<Vec<String>> {
     const PARAMETERS_MAX: usize = 32_766;
-    let (mut found, mut names) = (Vec::new(), HashSet::new());
-    let mut words = sql::words(text);
-    while found.len() <= PARAMETERS_MAX {
-        let at = text.len() - words.rest().len();
-        let Some(word) = words.next() else { return Some(found) };
+    let (mut parameters, mut seen) = (Vec::new(), HashSet::new());
+    let mut words = sql::tokenize(text);
+    while parameters.len() <= PARAMETERS_MAX {
+        let position = text.len() - words.rest().len();
+        let Some(word) = words.next() else {
+            return Some(parameters);
+        };
         let name = match word {
             "?" | ":" | "@" => {
-                let follows = &text[at + word.len()..];
-                let end = follows.find(|letter: char| !letter.is_alphanumeric() && letter != '_');
-                format!("{word}{}", &follows[..end.unwrap_or(follows.len())])
+                let tail = &text[position + word.len()..];
+                let end = tail.find(|character: char| !character.is_alphanumeric() && character != '_');
+                format!("{word}{}", &tail[..end.unwrap_or(tail.len())])
             }
             _ if word.starts_with('$') => word.to_owned(),
             _ => continue,
         };
         if name == "?" {
-            found.push(String::new());
-        } else if names.insert(name.clone()) {
-            found.push(name);
+            parameters.push(String::new());
+        } else if seen.insert(name.clone()) {
+            parameters.push(name);
         }
     }
     None
 }
 
-/// Splits `text` into its statements, without their semicolons.
+/// Splits `text` into statements, without their trailing semicolons.
 ///
-/// Semicolons in the body of a trigger end nothing: a trigger ends with `;` `END` `;`.
-pub fn split(text: &str) -> impl Iterator<Item = &str> {
-    let mut words = sql::words(text);
+/// A semicolon inside a trigger body does not end the statement. A trigger ends at `; END ;`.
+pub fn split_statements(text: &str) -> impl Iterator<Item = &str> {
+    let mut words = sql::tokenize(text);
     std::iter::from_fn(move || {
         let mut start = text.len() - words.rest().len();
-        // The first three words of the statement, and the last two.
-        let mut first: Vec<&str> = Vec::new();
-        let mut last = ("", "");
+        // The statement's first three tokens and last two tokens.
+        let mut first_tokens: Vec<&str> = Vec::new();
+        let mut last_tokens = ("", "");
         loop {
-            let at = text.len() - words.rest().len();
+            let position = text.len() - words.rest().len();
             let Some(word) = words.next() else {
-                return (!first.is_empty()).then(|| text[start..].trim_end());
+                return (!first_tokens.is_empty()).then(|| text[start..].trim_end());
             };
-            let ends_trigger = last.0 == ";" && last.1.eq_ignore_ascii_case("END");
-            if word == ";" && (!is_trigger(&first) || ends_trigger) {
-                if !first.is_empty() {
-                    return Some(text[start..at].trim_end());
+            let ends_trigger = last_tokens.0 == ";" && last_tokens.1.eq_ignore_ascii_case("END");
+            if word == ";" && (!is_create_trigger(&first_tokens) || ends_trigger) {
+                if !first_tokens.is_empty() {
+                    return Some(text[start..position].trim_end());
                 }
                 start = text.len() - words.rest().len();
                 continue;
             }
-            if first.len() < 3 {
-                first.push(word);
+            if first_tokens.len() < 3 {
+                first_tokens.push(word);
             }
-            last = (last.1, word);
+            last_tokens = (last_tokens.1, word);
         }
     })
 }
 
-fn is_trigger(first: &[&str]) -> bool {
-    let is = |at: usize, word: &str| first.get(at).is_some_and(|found| found.eq_ignore_ascii_case(word));
-    is(0, "CREATE") && (is(1, "TRIGGER") || (is(1, "TEMP") || is(1, "TEMPORARY")) && is(2, "TRIGGER"))
+/// Returns whether the first tokens of a statement are `CREATE [TEMP | TEMPORARY] TRIGGER`.
+fn is_create_trigger(first_tokens: &[&str]) -> bool {
+    let is_keyword_at = |position: usize, word: &str| {
+        first_tokens
+            .get(position)
+            .is_some_and(|found| found.eq_ignore_ascii_case(word))
+    };
+    is_keyword_at(0, "CREATE")
+        && (is_keyword_at(1, "TRIGGER")
+            || (is_keyword_at(1, "TEMP") || is_keyword_at(1, "TEMPORARY")) && is_keyword_at(2, "TRIGGER"))
 }

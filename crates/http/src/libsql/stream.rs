@@ -1,144 +1,153 @@
-//! Runs requests on a stream: the connection to a database as the protocol has it.
+//! Runs requests on a stream, which is Hrana's equivalent of a database connection.
 //!
-//! A stream is no object on the server. Its state is in the baton, which the client gets with each answer and sends with the next
-//! request: settings, stored texts, and the token of an open transaction. So a stream never expires, goes on after a restart,
-//! and any node can continue it.
+//! The server keeps no state for a stream. The state is encoded in the baton, which the client receives with each
+//! response and sends with its next request. The baton contains the stream's settings, its stored SQL and the token of
+//! any open transaction. A stream therefore never expires, survives restarts, and can continue on any node.
 //!
 //! ```text
-//!  no transaction open ─┬─ a statement ────────────────► Service: a write of its own, or a read
+//!  no transaction open ─┬─ a single statement ──────────► Service: one write or read
 //!                       ├─ BEGIN … COMMIT in one batch ─► Service: one atomic write
-//!                       └─ BEGIN alone, SAVEPOINT ──────► Service: a transaction, by its token
+//!                       └─ BEGIN alone, SAVEPOINT ──────► Service: an interactive transaction
 //! ```
 //!
-//! A transaction that was lost stays open for its client: each statement fails until ROLLBACK or COMMIT, as in PostgreSQL.
-//! Otherwise the rest of its statements would be committed one by one.
+//! If the server aborts a transaction, e.g. after a timeout, the transaction stays open from the client's point of
+//! view. As in PostgreSQL, every statement fails until ROLLBACK or COMMIT. Otherwise the transaction's remaining
+//! statements would be committed individually.
 //!
-//! The baton is not signed: it allows nothing that its client could not send anyway.
+//! The baton is not signed, because it grants nothing that the client could not request directly.
 
 use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use command::request::{Kind, OutcomeKind, Parameter, ReadLevel, SessionCounters, Statement, StatementResult};
+use command::request::{OutcomeKind, Parameter, ReadLevel, RequestKind, SessionCounters, Statement, StatementResult};
 use command::rows::{CellRef, RowEncoder};
 use command::sql;
 use serde::{Deserialize, Serialize};
-use service::session::{BeginTransaction, TransactionMode, TransactionReply, TransactionToken};
-use service::{Answer, Caller, Error, FailureKind, HeldMemory, Read, Service, Sql, StatementDescription};
+use service::session::{BeginTransaction, SessionMode, TransactionReply, TransactionToken};
+use service::{
+    Caller, Error, FailureKind, MemoryReservation, OperationResponse, ReadConsistency, Service, SqlRequest,
+    StatementDescription,
+};
 
 use crate::json::writer::push_string;
-use crate::libsql::message::{self, Condition, Invalid, Step, StreamRequest, Text};
+use crate::libsql::message::{self, BatchStep, HranaProtocolError, SqlSource, StepCondition, StreamRequest};
 use crate::libsql::results::{
-    Counters, Form, Results, StatementError, add, holds, integer, show, write_batch, write_columns,
+    HranaError, ResultCounters, ResultFormat, ResultWriter, add_read_results, add_result, evaluate_condition,
+    first_integer, write_batch_result, write_columns,
 };
 use crate::libsql::statement::{
-    BeginMode, Counts, FOREIGN_KEYS, SETTINGS, StatementClass, asks_counters, classify, is_returning_insert,
-    parameters, split,
+    BeginMode, FOREIGN_KEYS, ReportedCounters, STREAM_SETTINGS, StatementClass, classify_sql, is_insert_with_returning,
+    parameter_names, split_statements, uses_connection_counters,
 };
 
-/// Bytes of the texts that a stream stores. They travel with each of its requests.
-pub const TEXTS_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Maximum total size of a stream's stored SQL, which is sent in the baton with every request.
+pub const STORED_SQL_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-const NESTED: &str = "cannot start a transaction within a transaction";
+const NESTED_TRANSACTION_ERROR: &str = "cannot start a transaction within a transaction";
 
-/// Returns the rowid of the INSERT before it, whose own result has rows in place of counters.
-const LAST_ROWID: &str = "SELECT last_insert_rowid()";
+/// The statement that is added after an INSERT with RETURNING to fetch the last rowid. The INSERT's own result contains
+/// rows instead of counters.
+const LAST_ROWID_SQL: &str = "SELECT last_insert_rowid()";
 
-/// A stream, while one HTTP request uses it.
-pub struct Stream<'r> {
+/// A Hrana stream, bound to the service and the caller for the duration of one request.
+pub struct HranaStream<'r> {
     service: &'r Service,
     caller: &'r Caller,
-    state: State,
+    state: StreamState,
     is_closed: bool,
 }
 
-/// The state that a baton carries.
+/// The stream state that is encoded in a baton.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct State {
-    /// The settings that are on: a bit for each of [`SETTINGS`].
+pub struct StreamState {
+    /// A bit mask of the enabled [`STREAM_SETTINGS`].
     #[serde(rename = "s")]
     settings: u8,
-    /// Stored texts by their numbers.
+    /// Stored SQL by ID.
     #[serde(rename = "q", default, skip_serializing_if = "BTreeMap::is_empty")]
-    texts: BTreeMap<i32, String>,
+    stored_sql: BTreeMap<i32, String>,
     /// The token of the open transaction.
     #[serde(rename = "t", default, skip_serializing_if = "Option::is_none")]
     transaction: Option<String>,
-    /// The open savepoints of a transaction that SAVEPOINT has begun, the outermost first: to release that one is to commit.
+    /// The names of the open savepoints, outermost first. Tracked only if SAVEPOINT started the transaction, because
+    /// releasing the outermost savepoint then commits the transaction.
     #[serde(rename = "p", default, skip_serializing_if = "Vec::is_empty")]
     savepoints: Vec<String>,
-    /// Whether a COMMIT has failed and ended its transaction. Clients then send a ROLLBACK, which must succeed.
+    /// Whether a failed COMMIT just ended the transaction. Clients follow up with a ROLLBACK, which must succeed.
     #[serde(rename = "f", default, skip_serializing_if = "std::ops::Not::not")]
-    has_failed: bool,
+    commit_failed: bool,
     /// `last_insert_rowid()`, `changes()` and `total_changes()`.
     #[serde(rename = "c", default, skip_serializing_if = "Option::is_none")]
     counters: Option<(i64, i64, i64)>,
 }
 
-impl Default for State {
+impl Default for StreamState {
     fn default() -> Self {
         Self {
             settings: setting_bit(FOREIGN_KEYS),
-            texts: BTreeMap::new(),
+            stored_sql: BTreeMap::new(),
             transaction: None,
             savepoints: Vec::new(),
-            has_failed: false,
+            commit_failed: false,
             counters: None,
         }
     }
 }
 
-impl State {
-    /// Records that no transaction is open any more.
+impl StreamState {
+    /// Clears the transaction state.
     fn end_transaction(&mut self) {
         self.transaction = None;
         self.savepoints.clear();
     }
 
-    /// Checks whether `name` is the savepoint that has begun the transaction, and none within it.
-    fn is_outermost(&self, name: &str) -> bool {
+    /// Returns whether `name` resolves to the savepoint that started the transaction, and not to a nested savepoint
+    /// with the same name.
+    fn is_outermost_savepoint(&self, name: &str) -> bool {
         self.savepoints.iter().rposition(|open| open == name) == Some(0)
     }
 
-    /// Follows the savepoints of a transaction that one has begun.
-    fn follow(&mut self, class: &StatementClass) {
+    /// Updates the savepoint stack after a successful statement. The stack is only tracked if SAVEPOINT started the
+    /// transaction.
+    fn track_savepoints(&mut self, class: &StatementClass) {
         let (StatementClass::Savepoint(name) | StatementClass::Release(name) | StatementClass::RollbackTo(name)) =
             class
         else {
             return;
         };
-        let place = self.savepoints.iter().rposition(|open| open == name);
-        match (class, place) {
+        let index = self.savepoints.iter().rposition(|open| open == name);
+        match (class, index) {
             (StatementClass::Savepoint(_), _) if !self.savepoints.is_empty() => self.savepoints.push(name.clone()),
-            (StatementClass::Release(_), Some(place)) => self.savepoints.truncate(place),
-            (StatementClass::RollbackTo(_), Some(place)) => self.savepoints.truncate(place + 1),
+            (StatementClass::Release(_), Some(index)) => self.savepoints.truncate(index),
+            (StatementClass::RollbackTo(_), Some(index)) => self.savepoints.truncate(index + 1),
             _ => {}
         }
     }
 }
 
-/// A statement that is ready to run.
+/// A validated and classified statement.
 #[derive(Clone, Debug)]
-struct Ready {
+struct ClassifiedStatement {
     statement: Statement,
     class: StatementClass,
 }
 
-impl Ready {
-    /// Checks whether the statement can run outside of a transaction, or in one request with others.
-    fn fits_unit(&self) -> bool {
-        self.class.is_for_database() && !asks_counters(&self.statement.sql)
+impl ClassifiedStatement {
+    /// Returns whether the statement can run without an interactive transaction, alone or batched with others.
+    fn is_batchable(&self) -> bool {
+        self.class.runs_on_database() && !uses_connection_counters(&self.statement.sql)
     }
 }
 
-impl<'r> Stream<'r> {
-    /// Begins a stream.
+impl<'r> HranaStream<'r> {
+    /// Opens a new stream.
     pub fn new(service: &'r Service, caller: &'r Caller) -> Self {
-        Self::resume(service, caller, State::default())
+        Self::resume(service, caller, StreamState::default())
     }
 
-    /// Continues a stream from its state.
-    pub fn resume(service: &'r Service, caller: &'r Caller, state: State) -> Self {
+    /// Resumes a stream from its state.
+    pub fn resume(service: &'r Service, caller: &'r Caller, state: StreamState) -> Self {
         Self {
             service,
             caller,
@@ -147,65 +156,58 @@ impl<'r> Stream<'r> {
         }
     }
 
-    /// Continues the stream of `baton`, or begins one.
-    ///
-    /// # Errors
-    ///
-    /// [`Invalid`], for a text that is no baton.
-    pub fn open(service: &'r Service, caller: &'r Caller, baton: Option<&str>) -> Result<Self, Invalid> {
+    /// Resumes the stream encoded in `baton`, or opens a new stream if there is no baton.
+    pub fn open(service: &'r Service, caller: &'r Caller, baton: Option<&str>) -> Result<Self, HranaProtocolError> {
         let mut stream = Self::new(service, caller);
         if let Some(baton) = baton {
             let state = URL_SAFE_NO_PAD.decode(baton).ok();
-            let state = state.and_then(|state| message::parse(&state).ok());
-            stream.state =
-                state.ok_or_else(|| Invalid("this baton is not from this server: begin without one".to_owned()))?;
+            let state = state.and_then(|state| message::parse_message(&state).ok());
+            stream.state = state.ok_or_else(|| {
+                HranaProtocolError("invalid baton; open a new stream by omitting the baton".to_owned())
+            })?;
         }
         Ok(stream)
     }
 
     /// Returns the baton for the next request; `None` once the stream is closed.
     pub fn baton(&self) -> Option<String> {
-        // A map with numbers as keys is valid JSON.
+        // Serialization cannot fail, because `serde_json` accepts integer map keys.
         let state = serde_json::to_vec(&self.state).unwrap_or_default();
         (!self.is_closed).then(|| URL_SAFE_NO_PAD.encode(state))
     }
 
-    /// Checks whether `steps` leave the state as it is, so that the baton is known before they have run.
-    pub fn is_kept_by(&self, steps: &[Step]) -> bool {
-        let keeps = |step: &Step| {
-            let text = self.text(step.statement.text.clone()).unwrap_or_default();
+    /// Returns whether `steps` leave the stream's state unchanged, so that the baton is known before they run.
+    pub fn is_unchanged_by(&self, steps: &[BatchStep]) -> bool {
+        let is_stateless = |step: &BatchStep| {
+            let text = self.resolve_sql(step.statement.text.clone()).unwrap_or_default();
             let is_read = matches!(
-                classify(&text),
+                classify_sql(&text),
                 StatementClass::Get(_) | StatementClass::Read | StatementClass::Ignored(_)
             );
-            is_read && !asks_counters(&text)
+            is_read && !uses_connection_counters(&text)
         };
-        self.state.transaction.is_none() && !self.state.has_failed && steps.iter().all(keeps)
+        self.state.transaction.is_none() && !self.state.commit_failed && steps.iter().all(is_stateless)
     }
 
     /// Returns the state, for the next request.
-    pub fn into_state(self) -> State {
+    pub fn into_state(self) -> StreamState {
         self.state
     }
 
-    /// Runs a request, and appends its response.
-    ///
-    /// # Errors
-    ///
-    /// The request's; then `out` is as it was.
-    pub async fn answer(&mut self, request: StreamRequest, out: &mut Vec<u8>) -> Result<(), StatementError> {
+    /// Runs a request and appends its response to `out`. On error, `out` is unchanged.
+    pub async fn handle_request(&mut self, request: StreamRequest, out: &mut Vec<u8>) -> Result<(), HranaError> {
         let start = out.len();
         out.extend_from_slice(format!("{{\"type\":\"{}\"", request.name()).as_bytes());
-        let answered = self.respond(request, out).await;
-        match answered {
+        let result = self.write_response_fields(request, out).await;
+        match result {
             Ok(()) => out.push(b'}'),
             Err(_) => out.truncate(start),
         }
-        answered
+        result
     }
 
     /// Runs a request, and appends the fields of its response.
-    async fn respond(&mut self, request: StreamRequest, out: &mut Vec<u8>) -> Result<(), StatementError> {
+    async fn write_response_fields(&mut self, request: StreamRequest, out: &mut Vec<u8>) -> Result<(), HranaError> {
         match request {
             StreamRequest::Execute(statement) => {
                 let result = self.execute(statement).await?;
@@ -213,38 +215,40 @@ impl<'r> Stream<'r> {
                 out.extend_from_slice(&result);
             }
             StreamRequest::Batch(steps) => {
-                let mut results = Results::new(Form::Pipeline);
-                self.batch(steps, &mut results).await;
+                let mut results = ResultWriter::new(ResultFormat::Pipeline);
+                self.run_batch(steps, &mut results).await;
                 out.extend_from_slice(b",\"result\":");
-                write_batch(&results, out);
+                write_batch_result(&results, out);
             }
             StreamRequest::Sequence(text) => {
-                let text = self.text(text)?;
-                for statement in split(&text) {
-                    let mut results = Results::new(Form::Pipeline);
-                    self.run(ready(Statement::new(statement)), &mut results).await;
-                    if let Some(Some(Err(error))) = results.ends.pop() {
+                let text = self.resolve_sql(text)?;
+                for statement in split_statements(&text) {
+                    let mut results = ResultWriter::new(ResultFormat::Pipeline);
+                    self.run_statement(classify_statement(Statement::new(statement)), &mut results)
+                        .await;
+                    if let Some(Some(Err(error))) = results.outcomes.pop() {
                         return Err(error);
                     }
                 }
             }
             StreamRequest::Describe(text) => {
-                let text = self.text(text)?;
-                self.describe(&text, out).await?;
+                let text = self.resolve_sql(text)?;
+                self.describe_statement(&text, out).await?;
             }
             StreamRequest::StoreSql(id, text) => {
-                let bytes: usize = self.state.texts.values().map(String::len).sum();
-                if bytes + text.len() > TEXTS_BYTES_MAX {
-                    return Err(StatementError::new(
+                let bytes: usize = self.state.stored_sql.values().map(String::len).sum();
+                if bytes + text.len() > STORED_SQL_BYTES_MAX {
+                    return Err(HranaError::new(
                         "SQL_STORE_TOO_LARGE",
                         format!(
-                            "a stream stores {TEXTS_BYTES_MAX} bytes of SQL at most: send this text with its statement"
+                            "stored SQL exceeds the limit of {STORED_SQL_BYTES_MAX} bytes per stream; send the SQL \
+                             with the statement instead"
                         ),
                     ));
                 }
-                self.state.texts.insert(id, text);
+                self.state.stored_sql.insert(id, text);
             }
-            StreamRequest::CloseSql(id) => drop(self.state.texts.remove(&id)),
+            StreamRequest::CloseSql(id) => drop(self.state.stored_sql.remove(&id)),
             StreamRequest::GetAutocommit => {
                 let is_autocommit = self.state.transaction.is_none();
                 out.extend_from_slice(format!(",\"is_autocommit\":{is_autocommit}").as_bytes());
@@ -254,143 +258,155 @@ impl<'r> Stream<'r> {
         Ok(())
     }
 
-    /// Ends the stream, and undoes its transaction if one is open.
+    /// Closes the stream and rolls back any open transaction.
     pub async fn close(&mut self) {
         self.is_closed = true;
-        if let Ok(Some(token)) = self.token() {
-            // One that cannot be reached ends when its time is over.
+        if let Ok(Some(token)) = self.transaction_token() {
+            // If the rollback fails, the transaction eventually times out.
             self.service.rollback(self.caller, token).await.ok();
             self.state.end_transaction();
         }
     }
 
-    /// Runs one statement, and returns its result as JSON.
-    ///
-    /// # Errors
-    ///
-    /// The statement's.
-    pub async fn execute(&mut self, statement: message::Statement) -> Result<Vec<u8>, StatementError> {
-        let mut results = Results::new(Form::Pipeline);
-        let ready = self.prepare(statement)?;
-        self.run(ready, &mut results).await;
-        match results.ends.pop().flatten() {
+    /// Runs one statement and returns its result as JSON.
+    pub async fn execute(&mut self, statement: message::HranaStatement) -> Result<Vec<u8>, HranaError> {
+        let mut results = ResultWriter::new(ResultFormat::Pipeline);
+        let classified = self.validate_statement(statement)?;
+        self.run_statement(classified, &mut results).await;
+        match results.outcomes.pop().flatten() {
             Some(Err(error)) => Err(error),
             Some(Ok(())) | None => Ok(results.json),
         }
     }
 
-    /// Runs statements that succeed or fail together, and returns their results as JSON, separated by commas. [`Self::close`] must
-    /// follow.
+    /// Runs statements atomically and returns their results as comma-separated JSON. The caller must call
+    /// [`Self::close`] afterward.
     ///
     /// # Errors
     ///
-    /// That of the first statement that fails, or of their COMMIT.
-    pub async fn together(&mut self, statements: Vec<message::Statement>) -> Result<Vec<u8>, StatementError> {
-        let unit = statements.into_iter().map(|statement| self.prepare(statement));
-        let unit = unit.collect::<Result<Vec<_>, _>>()?;
-        let mut results = Results::new(Form::Pipeline);
-        if unit.iter().all(Ready::fits_unit) {
-            self.send(unit, true, &mut results).await?;
-            return results.into_whole();
+    /// Returns the error of the first failed statement, or of the COMMIT.
+    pub async fn execute_atomically(
+        &mut self,
+        statements: Vec<message::HranaStatement>,
+    ) -> Result<Vec<u8>, HranaError> {
+        let group = statements
+            .into_iter()
+            .map(|statement| self.validate_statement(statement));
+        let group = group.collect::<Result<Vec<_>, _>>()?;
+        let mut results = ResultWriter::new(ResultFormat::Pipeline);
+        if group.iter().all(ClassifiedStatement::is_batchable) {
+            self.run_autocommit(group, true, &mut results).await?;
+            return results.into_json();
         }
-        let begins = |ready: &Ready| matches!(ready.class, StatementClass::Begin(_) | StatementClass::Savepoint(_));
-        // Who begins a transaction also says whether it is committed.
-        let has_begin = unit.iter().any(begins);
-        for ready in unit {
-            if !has_begin && ready.class.is_for_database() && self.state.transaction.is_none() {
+        let begins_transaction = |classified: &ClassifiedStatement| {
+            matches!(
+                classified.class,
+                StatementClass::Begin(_) | StatementClass::Savepoint(_)
+            )
+        };
+        // A client that sends its own BEGIN is also responsible for the COMMIT.
+        let has_begin = group.iter().any(begins_transaction);
+        for classified in group {
+            if !has_begin && classified.class.runs_on_database() && self.state.transaction.is_none() {
                 self.begin(BeginMode::Deferred).await?;
             }
-            self.run(ready, &mut results).await;
-            if !results.is_ok(results.ends.len() - 1) {
+            self.run_statement(classified, &mut results).await;
+            if !results.is_ok(results.outcomes.len() - 1) {
                 break;
             }
         }
-        let json = results.into_whole()?;
-        match self.token()? {
+        let json = results.into_json()?;
+        match self.transaction_token()? {
             Some(token) if !has_begin => self.commit(token).await.map(|()| json),
             _ => Ok(json),
         }
     }
 
-    /// Runs the steps of a batch whose conditions hold.
-    pub async fn batch(&mut self, steps: Vec<Step>, results: &mut Results) {
-        // Each step gets its own copy of a stored text.
+    /// Runs each step of a batch whose condition is true.
+    pub async fn run_batch(&mut self, steps: Vec<BatchStep>, results: &mut ResultWriter) {
+        // Each step gets its own copy of any stored SQL, so reserve memory for the copies.
         let stored = steps
             .iter()
-            .map(|step| step.statement.text.stored_bytes(&self.state.texts));
-        let mut memory = HeldMemory::default();
+            .map(|step| step.statement.text.stored_bytes(&self.state.stored_sql));
+        let mut memory = MemoryReservation::default();
         if let Err(message) = memory.try_set(stored.sum()) {
-            let error = StatementError::new("SQLITE_TOOBIG", message);
-            return steps.iter().for_each(|_| results.fail(error.clone()));
+            let error = HranaError::new("SQLITE_TOOBIG", message);
+            return steps.iter().for_each(|_| results.record_error(error.clone()));
         }
         let (conditions, statements): (Vec<_>, Vec<_>) =
             steps.into_iter().map(|step| (step.condition, step.statement)).unzip();
-        let mut ready: Vec<_> = statements
+        let mut classified: Vec<_> = statements
             .into_iter()
-            .map(|statement| Some(self.prepare(statement)))
+            .map(|statement| Some(self.validate_statement(statement)))
             .collect();
-        let mut place = 0;
-        while place < ready.len() {
+        let mut index = 0;
+        while index < classified.len() {
             let is_autocommit = self.state.transaction.is_none();
-            let condition = conditions[place].as_ref();
-            if !condition.is_none_or(|condition| holds(condition, results, is_autocommit)) {
-                results.skip();
+            let condition = conditions[index].as_ref();
+            if !condition.is_none_or(|condition| evaluate_condition(condition, results, is_autocommit)) {
+                results.record_skipped();
             } else if is_autocommit
-                && let Some(commit) = unit_end(&conditions, &ready, place)
-                && ready[place + 1..commit]
+                && let Some(commit) = find_atomic_block_end(&conditions, &classified, index)
+                && classified[index + 1..commit]
                     .iter()
                     .flatten()
                     .flatten()
-                    .all(Ready::fits_unit)
+                    .all(ClassifiedStatement::is_batchable)
             {
-                let unit = ready[place + 1..commit]
+                // Fast path: run a whole BEGIN ... COMMIT block as one atomic write instead of an interactive
+                // transaction.
+                let group = classified[index + 1..commit]
                     .iter_mut()
-                    .filter_map(|ready| ready.take()?.ok());
-                self.unit(unit.collect(), results).await;
-                place = commit + 1;
+                    .filter_map(|classified| classified.take()?.ok());
+                self.run_atomic_block(group.collect(), results).await;
+                index = commit + 1;
             } else {
-                match ready[place].take() {
-                    Some(Ok(ready)) => self.run(ready, results).await,
-                    Some(Err(error)) => results.fail(error),
-                    None => unreachable!("each step runs once"),
+                match classified[index].take() {
+                    Some(Ok(classified)) => self.run_statement(classified, results).await,
+                    Some(Err(error)) => results.record_error(error),
+                    None => {
+                        unreachable!("each batch step runs only once, so its statement cannot have been taken already")
+                    }
                 }
             }
-            place += 1;
+            index += 1;
         }
     }
 
-    /// Runs the statements between a BEGIN and its COMMIT as one atomic write. Adds the results of BEGIN, the statements,
-    /// COMMIT, and the ROLLBACK that follows for the case of a failure.
-    async fn unit(&mut self, unit: Vec<Ready>, results: &mut Results) {
-        results.done(Counters::default());
-        let statements = results.ends.len()..results.ends.len() + unit.len();
+    /// Runs the statements between BEGIN and COMMIT as one atomic write. Adds results for the BEGIN, each statement,
+    /// the COMMIT, and the conditional ROLLBACK step after the COMMIT.
+    async fn run_atomic_block(&mut self, block: Vec<ClassifiedStatement>, results: &mut ResultWriter) {
+        results.push_empty_result(ResultCounters::default());
+        let statements = results.outcomes.len()..results.outcomes.len() + block.len();
         let commit = statements.end;
-        let committed = self.send(unit, true, results).await;
+        let committed = self.run_autocommit(block, true, results).await;
         match committed {
-            Err(error) => results.fail(error),
-            Ok(()) if statements.into_iter().all(|place| results.is_ok(place)) => results.done(Counters::default()),
-            Ok(()) => results.skip(),
+            Err(error) => results.record_error(error),
+            Ok(()) if statements.into_iter().all(|index| results.is_ok(index)) => {
+                results.push_empty_result(ResultCounters::default())
+            }
+            Ok(()) => results.record_skipped(),
         }
         if results.is_ok(commit) {
-            results.skip();
+            results.record_skipped();
         } else {
-            results.done(Counters::default());
+            results.push_empty_result(ResultCounters::default());
         }
     }
 
     /// Runs one statement, and adds its result.
-    async fn run(&mut self, ready: Ready, results: &mut Results) {
-        let has_failed = std::mem::take(&mut self.state.has_failed);
-        let token = match self.token() {
+    async fn run_statement(&mut self, classified: ClassifiedStatement, results: &mut ResultWriter) {
+        let commit_just_failed = std::mem::take(&mut self.state.commit_failed);
+        let token = match self.transaction_token() {
             Ok(token) => token,
-            Err(error) => return results.fail(error.into()),
+            Err(error) => return results.record_error(error.into()),
         };
-        let done = match (&ready.class, token) {
+        let result = match (&classified.class, token) {
             (StatementClass::Get(name), _) => {
                 let is_on = self.state.settings & setting_bit(name) != 0;
-                return results.value(name, CellRef::Integer(is_on.into()));
+                return results.push_single_value(name, CellRef::Integer(is_on.into()));
             }
-            // As in SQLite, it has no effect within a transaction.
+            // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
             (StatementClass::Set(FOREIGN_KEYS, _), Some(_)) => Ok(()),
             (StatementClass::Set(name, is_on), token) => {
                 let bit = setting_bit(name);
@@ -400,53 +416,53 @@ impl<'r> Stream<'r> {
                     self.state.settings & !bit
                 };
                 match token {
-                    Some(token) => return self.transact(token, ready, results).await,
+                    Some(token) => return self.run_in_transaction(token, classified, results).await,
                     None => Ok(()),
                 }
             }
-            (StatementClass::Begin(_), Some(_)) => Err(StatementError::of_sqlite(NESTED)),
+            (StatementClass::Begin(_), Some(_)) => Err(HranaError::from_sqlite(NESTED_TRANSACTION_ERROR)),
             (StatementClass::Begin(mode), None) => self.begin(*mode).await,
             (StatementClass::Commit, Some(token)) => self.commit(token).await,
-            (StatementClass::Release(name), Some(token)) if self.state.is_outermost(name) => self.commit(token).await,
+            (StatementClass::Release(name), Some(token)) if self.state.is_outermost_savepoint(name) => {
+                self.commit(token).await
+            }
             (StatementClass::Rollback, Some(token)) => self.rollback(token).await,
-            (_, Some(token)) => return self.transact(token, ready, results).await,
-            (StatementClass::Savepoint(_), None) => return self.begin_savepoint(ready, results).await,
-            (StatementClass::Rollback | StatementClass::RollbackTo(_), None) if has_failed => Ok(()),
+            (_, Some(token)) => return self.run_in_transaction(token, classified, results).await,
+            (StatementClass::Savepoint(_), None) => return self.begin_savepoint(classified, results).await,
+            (StatementClass::Rollback | StatementClass::RollbackTo(_), None) if commit_just_failed => Ok(()),
             (StatementClass::Rollback, None) => {
-                Err(StatementError::of_sqlite("cannot rollback - no transaction is active"))
+                Err(HranaError::from_sqlite("cannot rollback - no transaction is active"))
             }
-            (StatementClass::Commit, None) => {
-                Err(StatementError::of_sqlite("cannot commit - no transaction is active"))
-            }
+            (StatementClass::Commit, None) => Err(HranaError::from_sqlite("cannot commit - no transaction is active")),
             (StatementClass::Release(name) | StatementClass::RollbackTo(name), None) => {
-                Err(StatementError::of_sqlite(&format!("no such savepoint: {name}")))
+                Err(HranaError::from_sqlite(&format!("no such savepoint: {name}")))
             }
             (StatementClass::Read | StatementClass::Write(_) | StatementClass::Ignored(_), None) => {
-                let sent = match ready.fits_unit() {
-                    true => self.send(vec![ready], false, results).await,
-                    false => self.send_alone(ready, results).await,
+                let sent = match classified.is_batchable() {
+                    true => self.run_autocommit(vec![classified], false, results).await,
+                    false => self.run_in_own_transaction(classified, results).await,
                 };
-                return sent.unwrap_or_else(|error| results.fail(error));
+                return sent.unwrap_or_else(|error| results.record_error(error));
             }
         };
-        match done {
-            Ok(()) => results.done(Counters::default()),
-            Err(error) => results.fail(error),
+        match result {
+            Ok(()) => results.push_empty_result(ResultCounters::default()),
+            Err(error) => results.record_error(error),
         }
     }
 
     /// Returns the token of the open transaction.
-    fn token(&self) -> Result<Option<TransactionToken>, Error> {
+    fn transaction_token(&self) -> Result<Option<TransactionToken>, Error> {
         self.state.transaction.as_deref().map(str::parse).transpose()
     }
 
-    /// Begins a transaction with the settings of this stream.
-    async fn begin(&mut self, mode: BeginMode) -> Result<(), StatementError> {
+    /// Begins a transaction with this stream's settings.
+    async fn begin(&mut self, mode: BeginMode) -> Result<(), HranaError> {
         let mode = match mode {
-            BeginMode::Deferred => TransactionMode::Deferred,
-            BeginMode::Write => TransactionMode::Write,
-            BeginMode::Concurrent => TransactionMode::Concurrent,
-            BeginMode::Read => TransactionMode::Read,
+            BeginMode::Deferred => SessionMode::Deferred,
+            BeginMode::Write => SessionMode::Write,
+            BeginMode::Concurrent => SessionMode::Concurrent,
+            BeginMode::Read => SessionMode::Read,
         };
         let counters = self
             .state
@@ -461,124 +477,146 @@ impl<'r> Stream<'r> {
             foreign_keys: Some(self.state.settings & setting_bit(FOREIGN_KEYS) != 0),
             ..BeginTransaction::new(mode)
         };
-        let reply = self.service.begin(self.caller, begin).await?.answer;
-        self.keep(&reply);
-        let settings: Vec<Statement> = self.settings().into_iter().skip(1).collect();
+        let reply = self.service.begin(self.caller, begin).await?.response;
+        self.update_from_reply(&reply);
+        // Skip `foreign_keys`, which is the first setting and was passed with the BEGIN.
+        let settings: Vec<Statement> = self.setting_pragmas().into_iter().skip(1).collect();
         if let (Some(token), false) = (reply.token, settings.is_empty()) {
-            let served = self.service.transact(self.caller, token, settings, Kind::Request);
-            self.keep(&served.await?.answer);
+            let served = self
+                .service
+                .transact(self.caller, token, settings, RequestKind::Request);
+            self.update_from_reply(&served.await?.response);
         }
         Ok(())
     }
 
-    /// Begins a transaction with a savepoint, which SQLite does where none is open.
-    async fn begin_savepoint(&mut self, ready: Ready, results: &mut Results) {
-        let StatementClass::Savepoint(name) = &ready.class else {
+    /// Handles a SAVEPOINT outside a transaction by beginning a transaction, as SQLite does.
+    async fn begin_savepoint(&mut self, classified: ClassifiedStatement, results: &mut ResultWriter) {
+        let StatementClass::Savepoint(name) = &classified.class else {
             return;
         };
         let name = name.clone();
         if let Err(error) = self.begin(BeginMode::Deferred).await {
-            return results.fail(error);
+            return results.record_error(error);
         }
-        if let Ok(Some(token)) = self.token() {
-            self.transact(token, ready, results).await;
+        if let Ok(Some(token)) = self.transaction_token() {
+            self.run_in_transaction(token, classified, results).await;
         }
-        if results.is_ok(results.ends.len() - 1) {
+        if results.is_ok(results.outcomes.len() - 1) {
             self.state.savepoints = vec![name];
-        } else if let Ok(Some(token)) = self.token() {
-            // One that is left over ends when its time is over.
+        } else if let Ok(Some(token)) = self.transaction_token() {
+            // If the rollback fails, the transaction eventually times out.
             self.rollback(token).await.ok();
         }
     }
 
-    /// Commits the transaction. It stays open only if a foreign key is violated.
-    async fn commit(&mut self, token: TransactionToken) -> Result<(), StatementError> {
+    /// Commits the transaction. After a failed commit, the transaction stays open only if the failure was a deferred
+    /// foreign key violation.
+    async fn commit(&mut self, token: TransactionToken) -> Result<(), HranaError> {
         match self.service.commit(self.caller, token).await {
             Ok(served) => {
                 self.state.end_transaction();
-                self.keep(&served.answer);
+                self.update_from_reply(&served.response);
                 Ok(())
             }
             Err(error) => {
-                if error.kind() != FailureKind::Refused {
+                if error.kind() != FailureKind::Rejected {
                     self.state.end_transaction();
-                    self.state.has_failed = true;
+                    self.state.commit_failed = true;
                 }
                 Err(error.into())
             }
         }
     }
 
-    /// Undoes the transaction, also one that was lost.
-    async fn rollback(&mut self, token: TransactionToken) -> Result<(), StatementError> {
+    /// Rolls back the transaction. The stream returns to autocommit mode even if the rollback fails, e.g. because the
+    /// node that runs the transaction is unreachable.
+    async fn rollback(&mut self, token: TransactionToken) -> Result<(), HranaError> {
         self.state.end_transaction();
         let reply = self.service.rollback(self.caller, token).await?;
-        self.keep(&reply);
+        self.update_from_reply(&reply);
         Ok(())
     }
 
     /// Runs a statement in the open transaction.
-    async fn transact(&mut self, token: TransactionToken, ready: Ready, results: &mut Results) {
-        let statements = vec![ready.statement];
-        let served = self.service.transact(self.caller, token, statements, Kind::Request);
+    async fn run_in_transaction(
+        &mut self,
+        token: TransactionToken,
+        classified: ClassifiedStatement,
+        results: &mut ResultWriter,
+    ) {
+        let statements = vec![classified.statement];
+        let served = self
+            .service
+            .transact(self.caller, token, statements, RequestKind::Request);
         match served.await {
             Ok(served) => {
-                let reply = served.answer;
-                self.keep(&reply);
+                let reply = served.response;
+                self.update_from_reply(&reply);
                 let rowid = reply.counters.map(|counters| counters.last_insert_rowid);
                 match reply.results.first() {
-                    Some(result) => add(result, &ready.class, rowid, results),
-                    None => results.done(Counters::default()),
+                    Some(result) => add_result(result, &classified.class, rowid, results),
+                    None => results.push_empty_result(ResultCounters::default()),
                 }
-                if results.is_ok(results.ends.len() - 1) {
-                    self.state.follow(&ready.class);
+                if results.is_ok(results.outcomes.len() - 1) {
+                    self.state.track_savepoints(&classified.class);
                 }
             }
-            Err(error) => results.fail(error.into()),
+            Err(error) => results.record_error(error.into()),
         }
     }
 
-    /// Runs a statement that asks for the counters of its connection, outside of a transaction: in one of its own, which begins with
-    /// the counters of this stream.
+    /// Runs a statement that calls a function such as `last_insert_rowid()` while no transaction is open. The statement
+    /// gets its own interactive transaction, because only a transaction can be initialized with this stream's counters.
     ///
     /// # Errors
     ///
-    /// That of the transaction; `results` has nothing of the statement then.
-    async fn send_alone(&mut self, ready: Ready, results: &mut Results) -> Result<(), StatementError> {
-        let mode = match ready.class {
+    /// Fails if the transaction fails, in which case nothing is added to `results`.
+    async fn run_in_own_transaction(
+        &mut self,
+        classified: ClassifiedStatement,
+        results: &mut ResultWriter,
+    ) -> Result<(), HranaError> {
+        let mode = match classified.class {
             StatementClass::Read => BeginMode::Read,
             _ => BeginMode::Deferred,
         };
         self.begin(mode).await?;
-        let Some(token) = self.token()? else { return Ok(()) };
-        let statements = vec![ready.statement];
-        let served = self.service.transact(self.caller, token, statements, Kind::Request);
+        let Some(token) = self.transaction_token()? else {
+            return Ok(());
+        };
+        let statements = vec![classified.statement];
+        let served = self
+            .service
+            .transact(self.caller, token, statements, RequestKind::Request);
         let reply = match served.await {
-            Ok(served) => served.answer,
+            Ok(served) => served.response,
             Err(error) => {
                 self.rollback(token).await.ok();
                 return Err(error.into());
             }
         };
-        self.keep(&reply);
+        self.update_from_reply(&reply);
         let result = reply.results.into_iter().next().unwrap_or_default();
         let has_failed = matches!(result.kind, Some(OutcomeKind::Error(_)));
-        // Also after a failure, which may leave rows: as it would by itself.
+        // Commit even if the statement failed. In SQLite's autocommit mode, a failed statement such as `INSERT OR FAIL`
+        // can also leave changes behind.
         let committed = self.commit(token).await;
-        self.state.has_failed = false;
+        self.state.commit_failed = false;
         if let (Err(error), false) = (committed, has_failed) {
-            // A violated foreign key leaves it open.
+            // A foreign key violation leaves the transaction open.
             self.rollback(token).await.ok();
             return Err(error);
         }
         let rowid = reply.counters.map(|counters| counters.last_insert_rowid);
-        add(&result, &ready.class, rowid, results);
+        add_result(&result, &classified.class, rowid, results);
         Ok(())
     }
 
-    /// Counts the rows of a statement that ran outside of a transaction, for [`Self::send_alone`].
-    fn count(&mut self, outcome: &StatementResult, class: &StatementClass, rowid: Option<i64>) {
-        let StatementClass::Write(counts @ (Counts::Rows | Counts::RowsAndRowid)) = class else {
+    /// Updates the stream's counters after a statement that ran outside a transaction, so that a later call to a
+    /// function such as `last_insert_rowid()` returns the right value.
+    fn update_counters(&mut self, outcome: &StatementResult, class: &StatementClass, rowid: Option<i64>) {
+        let StatementClass::Write(reported @ (ReportedCounters::Rows | ReportedCounters::RowsAndRowid)) = class else {
             return;
         };
         let (changes, rowid) = match &outcome.kind {
@@ -586,14 +624,14 @@ impl<'r> Stream<'r> {
             Some(OutcomeKind::Rows(rows)) => (i64::try_from(rows.rows.len()).unwrap_or(i64::MAX), rowid),
             Some(OutcomeKind::Error(_)) | None => return,
         };
-        let (last, _, total) = self.state.counters.unwrap_or_default();
-        let has_rowid = *counts == Counts::RowsAndRowid && changes > 0;
-        let last = rowid.filter(|_| has_rowid).unwrap_or(last);
-        self.state.counters = Some((last, changes, total.saturating_add(changes)));
+        let (last_rowid, _, total) = self.state.counters.unwrap_or_default();
+        let has_rowid = *reported == ReportedCounters::RowsAndRowid && changes > 0;
+        let last_rowid = rowid.filter(|_| has_rowid).unwrap_or(last_rowid);
+        self.state.counters = Some((last_rowid, changes, total.saturating_add(changes)));
     }
 
-    /// Stores what a reply says of the transaction.
-    fn keep(&mut self, reply: &TransactionReply) {
+    /// Stores the transaction token and counters from a reply.
+    fn update_from_reply(&mut self, reply: &TransactionReply) {
         if let Some(token) = reply.token {
             self.state.transaction = Some(token.to_string());
         }
@@ -602,135 +640,150 @@ impl<'r> Stream<'r> {
         }
     }
 
-    /// Runs statements outside of a transaction. `is_atomic` says that they succeed or fail together. Adds a result for each.
+    /// Runs statements outside an interactive transaction, and adds a result for each. If `is_atomic` is set, they
+    /// succeed or fail together.
     ///
     /// # Errors
     ///
-    /// All statements succeeded, but not their COMMIT.
-    async fn send(&mut self, unit: Vec<Ready>, is_atomic: bool, results: &mut Results) -> Result<(), StatementError> {
-        if unit.is_empty() {
+    /// Fails only if all statements succeeded but their COMMIT failed.
+    async fn run_autocommit(
+        &mut self,
+        group: Vec<ClassifiedStatement>,
+        is_atomic: bool,
+        results: &mut ResultWriter,
+    ) -> Result<(), HranaError> {
+        if group.is_empty() {
             return Ok(());
         }
-        let end = results.ends.len() + unit.len();
-        let only_reads = unit.iter().all(|ready| ready.class == StatementClass::Read);
+        let end = results.outcomes.len() + group.len();
+        let only_reads = group.iter().all(|classified| classified.class == StatementClass::Read);
         let sent = if only_reads {
-            self.read(unit, results).await.map(|()| Ok(()))
+            self.run_reads(group, results).await.map(|()| Ok(()))
         } else {
-            self.write(unit, is_atomic, results).await
+            self.run_writes(group, is_atomic, results).await
         };
         let committed = sent.unwrap_or_else(|error| {
-            if results.ends.len() < end {
-                results.fail(error.into());
+            if results.outcomes.len() < end {
+                results.record_error(error.into());
             }
             Ok(())
         });
-        while results.ends.len() < end {
-            results.skip();
+        while results.outcomes.len() < end {
+            results.record_skipped();
         }
         committed
     }
 
-    /// Runs reads, which see one snapshot.
-    async fn read(&self, unit: Vec<Ready>, results: &mut Results) -> Result<(), Error> {
-        let statements: Vec<Statement> = unit.into_iter().map(|ready| ready.statement).collect();
-        let sql = sql(statements);
+    /// Runs reads on a single snapshot.
+    async fn run_reads(&self, group: Vec<ClassifiedStatement>, results: &mut ResultWriter) -> Result<(), Error> {
+        let statements: Vec<Statement> = group.into_iter().map(|classified| classified.statement).collect();
+        let sql = make_linearizable_request(statements);
         let served = self.service.query(self.caller, sql, RowEncoder::default).await?;
-        show(served.answer, results).await
+        add_read_results(served.response, results).await
     }
 
-    /// Runs statements of which at least one writes.
-    async fn write(
+    /// Runs statements that include at least one write. The outer error means that the request could not be run. The
+    /// inner error means that the write failed as a whole, which is reported as a failed COMMIT.
+    async fn run_writes(
         &mut self,
-        unit: Vec<Ready>,
+        group: Vec<ClassifiedStatement>,
         is_atomic: bool,
-        results: &mut Results,
-    ) -> Result<Result<(), StatementError>, Error> {
-        // VACUUM must stand alone.
-        let is_alone = matches!(unit.as_slice(), [ready] if sql::begins_with(&ready.statement.sql, &["vacuum"]));
-        let mut statements = if is_alone { Vec::new() } else { self.settings() };
-        let own = statements.len();
+        results: &mut ResultWriter,
+    ) -> Result<Result<(), HranaError>, Error> {
+        // VACUUM must be the only statement in its request, so do not prepend the stream's PRAGMAs.
+        let is_vacuum =
+            matches!(group.as_slice(), [classified] if sql::begins_with(&classified.statement.sql, &["vacuum"]));
+        let mut statements = if is_vacuum { Vec::new() } else { self.setting_pragmas() };
+        let internal_count = statements.len();
         let mut needs_rows = false;
-        let mut classes = Vec::with_capacity(unit.len());
-        for Ready { statement, class } in unit {
-            let is_returning = is_returning_insert(&statement.sql);
+        let mut classes = Vec::with_capacity(group.len());
+        for ClassifiedStatement { statement, class } in group {
+            let is_returning = is_insert_with_returning(&statement.sql);
             needs_rows |= is_returning || class == StatementClass::Read;
             statements.push(statement);
-            statements.extend(is_returning.then(|| Statement::new(LAST_ROWID)));
+            statements.extend(is_returning.then(|| Statement::new(LAST_ROWID_SQL)));
             classes.push((class, is_returning));
         }
-        let sql = Sql {
+        let sql = SqlRequest {
             atomic: is_atomic,
-            ..sql(statements)
+            ..make_linearizable_request(statements)
         };
         let reply = if needs_rows {
             match self
                 .service
                 .request(self.caller, sql, RowEncoder::default)
                 .await?
-                .answer
+                .response
             {
-                Answer::Reply(reply) => reply,
-                Answer::Body(body) => {
-                    results.ignore(own);
-                    return show(body, results).await.map(Ok);
+                OperationResponse::Reply(reply) => reply,
+                OperationResponse::Body(body) => {
+                    results.discard_next(internal_count);
+                    return add_read_results(body, results).await.map(Ok);
                 }
-                Answer::Transaction(_) => unreachable!("this request begins no transaction"),
+                OperationResponse::Transaction(_) => unreachable!(
+                    "only a request to begin a transaction returns a transaction response, and this request \
+                     executes SQL"
+                ),
             }
         } else {
-            self.service.execute(self.caller, sql).await?.answer
+            self.service.execute(self.caller, sql).await?.response
         };
         if let Some(failure) = reply.error {
-            classes.iter().for_each(|_| results.done(Counters::default()));
-            return Ok(Err(StatementError::of_sqlite(&failure.message)));
+            classes
+                .iter()
+                .for_each(|_| results.push_empty_result(ResultCounters::default()));
+            return Ok(Err(HranaError::from_sqlite(&failure.message)));
         }
-        let mut outcomes = reply.outcomes.iter().skip(own);
+        let mut outcomes = reply.outcomes.iter().skip(internal_count);
         for (class, is_returning) in &classes {
             let Some(outcome) = outcomes.next() else { break };
             let rowid = if *is_returning {
-                outcomes.next().and_then(integer)
+                outcomes.next().and_then(first_integer)
             } else {
                 None
             };
-            add(outcome, class, rowid, results);
-            self.count(outcome, class, rowid);
+            add_result(outcome, class, rowid, results);
+            self.update_counters(outcome, class, rowid);
         }
         Ok(Ok(()))
     }
 
-    /// Returns the statements that give a write the settings of this stream.
-    fn settings(&self) -> Vec<Statement> {
+    /// Returns the PRAGMA statements that apply this stream's settings to a write.
+    fn setting_pragmas(&self) -> Vec<Statement> {
         let is_on = |name: &str| self.state.settings & setting_bit(name) != 0;
-        let changed = SETTINGS.iter().filter(|name| is_on(name) || **name == FOREIGN_KEYS);
+        let changed = STREAM_SETTINGS
+            .iter()
+            .filter(|name| is_on(name) || **name == FOREIGN_KEYS);
         changed
             .map(|name| Statement::new(format!("PRAGMA {name}={}", if is_on(name) { "ON" } else { "OFF" })))
             .collect()
     }
 
     /// Describes the first statement of `text`.
-    async fn describe(&mut self, text: &str, out: &mut Vec<u8>) -> Result<(), StatementError> {
+    async fn describe_statement(&mut self, text: &str, out: &mut Vec<u8>) -> Result<(), HranaError> {
         if self.caller.identity.tables().is_some() {
-            let text = "a user who may only query some tables cannot have statements described";
+            let text = "users restricted to specific tables cannot describe statements";
             return Err(Error::new(FailureKind::Unauthorized, text).into());
         }
-        let first = split(text).next().unwrap_or_default();
-        let description = match classify(first) {
-            class if class.is_for_database() => {
+        let first = split_statements(text).next().unwrap_or_default();
+        let description = match classify_sql(first) {
+            class if class.runs_on_database() => {
                 let described = self.service.describe_statement(self.caller, first).await;
-                match (described, self.token()?) {
-                    // It may name a table that only this transaction has.
-                    (Err(_), Some(token)) => self.describe_within(token, first, &class).await?,
+                match (described, self.transaction_token()?) {
+                    // The statement may refer to a table that exists only in this transaction.
+                    (Err(_), Some(token)) => self.describe_in_transaction(token, first, &class).await?,
                     (described, _) => described?,
                 }
             }
-            // They run here, or in a transaction, and have no parameters.
+            // Transaction control statements and settings have no parameters or columns.
             _ => StatementDescription {
                 is_readonly: true,
                 ..StatementDescription::default()
             },
         };
         out.extend_from_slice(b",\"result\":{\"params\":[");
-        for (place, name) in description.parameters.iter().enumerate() {
-            out.extend_from_slice(if place > 0 { b",{\"name\":" } else { b"{\"name\":" });
+        for (index, name) in description.parameters.iter().enumerate() {
+            out.extend_from_slice(if index > 0 { b",{\"name\":" } else { b"{\"name\":" });
             match name.as_str() {
                 "" => out.extend_from_slice(b"null"),
                 name => push_string(out, name.as_bytes()),
@@ -747,15 +800,15 @@ impl<'r> Stream<'r> {
         Ok(())
     }
 
-    /// Describes a statement as the open transaction sees the schema. Of a write only the parameters are known.
-    async fn describe_within(
+    /// Describes a statement using the open transaction's schema. For a write, only the parameters can be determined.
+    async fn describe_in_transaction(
         &mut self,
         token: TransactionToken,
         text: &str,
         class: &StatementClass,
-    ) -> Result<StatementDescription, StatementError> {
+    ) -> Result<StatementDescription, HranaError> {
         let mut description = StatementDescription {
-            parameters: parameters(text).ok_or_else(|| StatementError::of_sqlite("too many SQL variables"))?,
+            parameters: parameter_names(text).ok_or_else(|| HranaError::from_sqlite("too many SQL variables"))?,
             is_readonly: *class == StatementClass::Read,
             ..StatementDescription::default()
         };
@@ -767,110 +820,115 @@ impl<'r> Stream<'r> {
             };
             let served = self
                 .service
-                .transact(self.caller, token, vec![statement], Kind::Request);
-            let reply = served.await?.answer;
-            self.keep(&reply);
+                .transact(self.caller, token, vec![statement], RequestKind::Request);
+            let reply = served.await?.response;
+            self.update_from_reply(&reply);
             match reply.results.into_iter().next().and_then(|result| result.kind) {
                 Some(OutcomeKind::Rows(rows)) => {
                     description.columns.names = rows.names;
                     description.columns.types = rows.types;
                 }
-                Some(OutcomeKind::Error(error)) => return Err(StatementError::of_sqlite(&error)),
+                Some(OutcomeKind::Error(error)) => return Err(HranaError::from_sqlite(&error)),
                 Some(OutcomeKind::Changes(_)) | None => {}
             }
         }
         Ok(description)
     }
 
-    /// Returns a text, which may be a stored one.
-    fn text(&self, text: Text) -> Result<String, StatementError> {
-        match text {
-            Text::Sql(sql) => Ok(sql),
-            Text::Stored(id) => self.state.texts.get(&id).cloned().ok_or_else(|| {
-                let message = format!("this stream has stored no SQL under the number {id}");
-                StatementError::new("SQL_NOT_STORED", message)
+    /// Returns the SQL, looking it up if it is stored.
+    fn resolve_sql(&self, source: SqlSource) -> Result<String, HranaError> {
+        match source {
+            SqlSource::Inline(sql) => Ok(sql),
+            SqlSource::Stored(id) => self.state.stored_sql.get(&id).cloned().ok_or_else(|| {
+                let message = format!("no SQL is stored with ID {id} on this stream");
+                HranaError::new("SQL_NOT_STORED", message)
             }),
         }
     }
 
-    /// Checks a statement, as far as that needs no database.
-    fn prepare(&self, statement: message::Statement) -> Result<Ready, StatementError> {
-        let text = self.text(statement.text)?;
+    /// Validates and classifies a statement without accessing the database.
+    fn validate_statement(&self, statement: message::HranaStatement) -> Result<ClassifiedStatement, HranaError> {
+        let text = self.resolve_sql(statement.text)?;
         if statement.has_mixed_arguments {
-            return Err(StatementError::new(
+            return Err(HranaError::new(
                 "ARGS_BOTH_POSITIONAL_AND_NAMED",
-                "a statement takes positional or named arguments, not both",
+                "a statement cannot have both positional and named arguments",
             ));
         }
-        match split(&text).take(2).collect::<Vec<_>>().as_slice() {
-            [] => Err(StatementError::new("SQL_NO_STATEMENT", "the SQL text has no statement")),
-            [only] => Ok(ready(Statement {
+        match split_statements(&text).take(2).collect::<Vec<_>>().as_slice() {
+            [] => Err(HranaError::new("SQL_NO_STATEMENT", "SQL text contains no statement")),
+            [only] => Ok(classify_statement(Statement {
                 parameters: statement.parameters,
                 ..Statement::new(*only)
             })),
-            _ => Err(StatementError::new(
+            _ => Err(HranaError::new(
                 "SQL_MANY_STATEMENTS",
-                "the SQL text has several statements: send each by itself, or all as a sequence",
+                "SQL text contains several statements; send them separately, or in a request of type \"sequence\"",
             )),
         }
     }
 }
 
-/// Returns the bit of a setting in [`State::settings`].
+/// Returns a setting's bit in [`StreamState::settings`].
 fn setting_bit(name: &str) -> u8 {
-    let place = SETTINGS.iter().position(|known| *known == name);
-    place.map_or(0, |place| 1 << place)
+    let index = STREAM_SETTINGS.iter().position(|known| *known == name);
+    index.map_or(0, |index| 1 << index)
 }
 
-/// Classifies a statement. A PRAGMA without effect becomes the question for its value.
-fn ready(mut statement: Statement) -> Ready {
-    let mut class = classify(&statement.sql);
+/// Classifies a statement. An assignment to an ignored PRAGMA is rewritten to read its value.
+fn classify_statement(mut statement: Statement) -> ClassifiedStatement {
+    let mut class = classify_sql(&statement.sql);
     if let StatementClass::Ignored(name) = class {
         statement = Statement::new(format!("PRAGMA {name}"));
         class = StatementClass::Read;
     }
-    Ready { statement, class }
+    ClassifiedStatement { statement, class }
 }
 
-/// Returns the options for `statements`. Reads see every write that was acknowledged before, on any node.
-fn sql(statements: Vec<Statement>) -> Sql {
-    Sql {
+/// Builds a request for `statements`. Reads are linearizable, so they see every write acknowledged earlier by any node.
+fn make_linearizable_request(statements: Vec<Statement>) -> SqlRequest {
+    SqlRequest {
         atomic: statements.len() > 1,
         statements,
-        read: Some(Read {
+        read: Some(ReadConsistency {
             level: ReadLevel::Linearizable.into(),
-            ..Read::default()
+            ..ReadConsistency::default()
         }),
-        ..Sql::default()
+        ..SqlRequest::default()
     }
 }
 
-/// Returns the place of the COMMIT if the steps from `begin` on are one atomic write:
+/// Returns the index of the COMMIT step if the steps starting at `begin` can run as one atomic write. The steps must
+/// have this form:
 ///
-/// ```text
-///  BEGIN │ … if the last was ok │ COMMIT if the last was ok │ ROLLBACK if COMMIT was not ok
-/// ```
-fn unit_end(
-    conditions: &[Option<Condition>],
-    ready: &[Option<Result<Ready, StatementError>>],
+/// 1. BEGIN.
+/// 2. Any number of statements, each conditional on the success of the previous step.
+/// 3. COMMIT, conditional on the success of the previous step.
+/// 4. ROLLBACK, conditional on the COMMIT not having succeeded.
+fn find_atomic_block_end(
+    conditions: &[Option<StepCondition>],
+    classified: &[Option<Result<ClassifiedStatement, HranaError>>],
     begin: usize,
 ) -> Option<usize> {
-    let class = |place: usize| match ready.get(place) {
-        Some(Some(Ok(ready))) => Some(&ready.class),
+    let class = |index: usize| match classified.get(index) {
+        Some(Some(Ok(classified))) => Some(&classified.class),
         _ => None,
     };
     if !matches!(class(begin), Some(StatementClass::Begin(_))) {
         return None;
     }
-    let mut place = begin + 1;
-    while is_given(conditions.get(place)?.as_ref(), &Condition::Ok(place - 1)) {
-        match class(place)? {
-            class if class.is_for_database() => place += 1,
+    let mut index = begin + 1;
+    while matches_condition(conditions.get(index)?.as_ref(), &StepCondition::Ok(index - 1)) {
+        match class(index)? {
+            class if class.runs_on_database() => index += 1,
             StatementClass::Commit => {
-                let failed = [Condition::Not(Box::new(Condition::Ok(place))), Condition::Error(place)];
-                let rollback = conditions.get(place + 1)?.as_ref();
-                let undoes = failed.iter().any(|failed| is_given(rollback, failed));
-                return (undoes && class(place + 1) == Some(&StatementClass::Rollback)).then_some(place);
+                let failed = [
+                    StepCondition::Not(Box::new(StepCondition::Ok(index))),
+                    StepCondition::Error(index),
+                ];
+                let rollback = conditions.get(index + 1)?.as_ref();
+                let rolls_back = failed.iter().any(|failed| matches_condition(rollback, failed));
+                return (rolls_back && class(index + 1) == Some(&StatementClass::Rollback)).then_some(index);
             }
             _ => return None,
         }
@@ -878,12 +936,14 @@ fn unit_end(
     None
 }
 
-/// Checks whether a condition is `expected`, perhaps together with the one that a transaction is open.
-fn is_given(condition: Option<&Condition>, expected: &Condition) -> bool {
-    let is_open = Condition::Not(Box::new(Condition::IsAutocommit));
+/// Returns whether `condition` is `expected`, optionally combined with a check that a transaction is open.
+fn matches_condition(condition: Option<&StepCondition>, expected: &StepCondition) -> bool {
+    let is_open = StepCondition::Not(Box::new(StepCondition::IsAutocommit));
     match condition {
-        Some(Condition::And(all)) => all.contains(expected) && all.iter().all(|one| one == expected || *one == is_open),
-        Some(one) => one == expected,
+        Some(StepCondition::And(all)) => {
+            all.contains(expected) && all.iter().all(|inner| inner == expected || *inner == is_open)
+        }
+        Some(inner) => inner == expected,
         None => false,
     }
 }

@@ -1,41 +1,41 @@
-//! Tests the status, text and code with which each failure is answered.
+//! Tests the status, message and error code of each error response.
 
 use std::time::Duration;
 
 use hyper::{HeaderMap, Method, Uri};
 use service::{Caller, Error, FailureKind};
 
-use super::{ApiResponse, operation, sql};
+use super::{ApiResponse, operation_error, sql_error};
 use crate::request::{ApiRequest, Params};
-use crate::tests::World;
+use crate::tests::TestServer;
 
-fn request(target: &'static str) -> ApiRequest {
+fn make_request(target: &'static str) -> ApiRequest {
     let uri = Uri::from_static(target);
     let params = Params::parse(uri.query().unwrap_or_default()).unwrap();
-    let caller = Caller::node(Duration::ZERO);
+    let caller = Caller::internal(Duration::ZERO);
     ApiRequest {
-        state: World::closed().api,
+        state: TestServer::with_unopened_store().api,
         method: Method::POST,
         uri,
         headers: HeaderMap::new(),
         params,
         caller,
         body: None,
-        room: None,
+        reservation: None,
     }
 }
 
-fn told(response: &ApiResponse) -> (u16, String, u32) {
-    let service::Body::Whole(body) = &response.payload.0 else {
-        panic!("it is streamed")
+fn status_body_and_retry_after(response: &ApiResponse) -> (u16, String, u32) {
+    let service::ResponseBody::Complete(body) = &response.payload.0 else {
+        panic!("expected a buffered body")
     };
     let body = String::from_utf8(body.to_vec()).unwrap();
     (response.status.as_u16(), body, response.retry_after_s)
 }
 
 #[tokio::test]
-async fn outcomes_are_told_apart() {
-    let request = request("/db/execute");
+async fn failure_kind_determines_status_body_and_retry_after() {
+    let request = make_request("/db/execute");
     for (error, status, body, retry_after_s) in [
         (
             Error::new(FailureKind::Unknown, "lost".to_owned()),
@@ -80,24 +80,27 @@ async fn outcomes_are_told_apart() {
             0,
         ),
     ] {
-        assert_eq!(told(&sql(&request, &error)), (status, body.to_owned(), retry_after_s));
+        assert_eq!(
+            status_body_and_retry_after(&sql_error(&request, &error)),
+            (status, body.to_owned(), retry_after_s)
+        );
     }
 }
 
 #[tokio::test]
-async fn operations_fail_in_one_line() {
-    let request = request("/quorlite/skip?index=4&redirect");
+async fn operation_errors_are_one_line_of_text() {
+    let request = make_request("/quorlite/skip?index=4&redirect");
     let unskippable = Error::new(FailureKind::Conflict, "entry 4 has been applied".to_owned());
     assert_eq!(
-        told(&operation(&request, "skip: ", &unskippable)),
+        status_body_and_retry_after(&operation_error(&request, "skip: ", &unskippable)),
         (409, "entry 4 has been applied\n".to_owned(), 0)
     );
-    let refused = Error::new(FailureKind::Refused, "no".to_owned());
+    let rejected = Error::new(FailureKind::Rejected, "no".to_owned());
     assert_eq!(
-        told(&operation(&request, "skip: ", &refused)),
+        status_body_and_retry_after(&operation_error(&request, "skip: ", &rejected)),
         (500, "skip: no\n".to_owned(), 0)
     );
-    let redirected = operation(
+    let redirected = operation_error(
         &request,
         "",
         &Error {

@@ -1,34 +1,34 @@
-//! A listener's connections, and its end.
+//! Tests connection handling and graceful shutdown.
 
 use hyper::Method;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::tests::World;
+use crate::tests::TestServer;
 
 #[tokio::test]
-async fn a_request_in_progress_finishes_and_no_new_one_comes_in() {
-    let world = World::leading().await;
-    // Long enough to be seen, whatever else the machine does.
+async fn shutdown_finishes_running_requests_and_stops_accepting() {
+    let server = TestServer::start_leader().await;
+    // The query runs long enough to be observed, even on a busy machine.
     let count =
         "WITH+RECURSIVE+c(n)+AS+(SELECT+1+UNION+ALL+SELECT+n%2B1+FROM+c+WHERE+n%3C3000000)+SELECT+count(*)+FROM+c";
     let target = format!("/db/query?q={count}");
-    let asked = world.send(Method::GET, &target, &[], "");
+    let request = server.send(Method::GET, &target, &[], "");
     let stopped = async {
-        world.until(|service| service.reads().queries.count() == 1).await;
-        world.stop();
-        while world.is_listening().await {
+        server.wait_until(|service| service.reads().queries.count() == 1).await;
+        server.stop();
+        while server.is_listening().await {
             tokio::task::yield_now().await;
         }
-        world.until_stopped().await;
+        server.wait_until_stopped().await;
     };
-    let (answered, ()) = tokio::join!(asked, stopped);
-    assert_eq!(answered.status, 200);
-    assert!(answered.body.contains("[[3000000]]"), "{}", answered.body);
+    let (response, ()) = tokio::join!(request, stopped);
+    assert_eq!(response.status, 200);
+    assert!(response.body.contains("[[3000000]]"), "{}", response.body);
 }
 
-/// Reads an answer without a body, to the end of its head.
-async fn head(socket: &mut TcpStream) -> String {
+/// Reads the status line and headers of a response.
+async fn read_head(socket: &mut TcpStream) -> String {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
         head.push(socket.read_u8().await.unwrap());
@@ -37,15 +37,15 @@ async fn head(socket: &mut TcpStream) -> String {
 }
 
 #[tokio::test]
-async fn a_body_that_nobody_reads_does_not_end_the_connection() {
-    let world = World::leading().await;
-    let mut socket = TcpStream::connect(world.address().await).await.unwrap();
+async fn unread_body_does_not_close_the_connection() {
+    let server = TestServer::start_leader().await;
+    let mut socket = TcpStream::connect(server.address().await).await.unwrap();
     for target in ["OPTIONS /db/query", "OPTIONS /nowhere", "POST /status"] {
         let request = format!("{target} HTTP/1.1\r\nHost: here\r\nContent-Length: 6\r\n\r\n");
         socket.write_all(request.as_bytes()).await.unwrap();
-        let answer = head(&mut socket).await;
-        assert!(answer.starts_with("HTTP/1.1 "), "{answer}");
-        // It comes after the answer.
+        let response = read_head(&mut socket).await;
+        assert!(response.starts_with("HTTP/1.1 "), "{response}");
+        // Send the body only after the response has arrived.
         socket.write_all(b"a body").await.unwrap();
     }
 }

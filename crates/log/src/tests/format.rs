@@ -1,7 +1,7 @@
-//! Tests the format: a log that this version wrote is kept in `fixtures/v1`, must be read, and is what is written
-//! today.
+//! Tests the on-disk format against `fixtures/v1`. The fixture must stay readable, and the current code must produce
+//! identical bytes.
 //!
-//! `UPDATE=1` writes it again, which only a new version of the format may need.
+//! `UPDATE=1` regenerates the fixture. This should only be needed for a new format version.
 
 use std::path::{Path, PathBuf};
 
@@ -9,84 +9,86 @@ use bytes::Bytes;
 use command::Position;
 use proptest::prelude::*;
 
-use super::{Rig, at, ignore, record, well};
+use super::{TestLog, at, expect_ok, ignore_result, make_record};
 use crate::LogMetadata;
-use crate::codec::{self, Body, Found, Frame, Head, Seed, SegmentHead};
+use crate::codec::{self, ChecksumSeed, DecodedFrame, FrameBody, HeadFrame, LogFrame, SegmentHeader};
 use crate::testing::MemDisk;
 
-fn fixture() -> PathBuf {
+fn fixture_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/v1")
 }
 
-/// A log with one of each kind of frame, in two segments.
-fn example() -> Rig {
-    let mut rig = Rig::new();
+/// Builds a two-segment log that contains every kind of frame.
+fn build_example_log() -> TestLog {
+    let mut rig = TestLog::new();
     rig.log
-        .append((0..10).map(|index| record(1, index, 40)).collect(), well())
+        .append((0..10).map(|index| make_record(1, index, 40)).collect(), expect_ok())
         .expect("appended");
     rig.log
-        .save_vote(Bytes::from_static(b"term 2 for node 7"), well())
+        .save_vote(Bytes::from_static(b"term 2 for node 7"), expect_ok())
         .expect("saved");
-    rig.run();
-    rig.log.truncate_after(Some(at(1, 7)), well());
-    rig.log.append(vec![record(2, 8, 1000)], well()).expect("appended");
+    rig.flush_all();
+    rig.log.truncate_after(Some(at(1, 7)), expect_ok());
+    rig.log
+        .append(vec![make_record(2, 8, 1000)], expect_ok())
+        .expect("appended");
     rig.log.save_committed(Some(at(1, 6)));
-    rig.run();
-    rig.log.purge(at(1, 3), well());
+    rig.flush_all();
+    rig.log.purge(at(1, 3), expect_ok());
     for index in 9..15 {
         rig.log
-            .append(vec![record(2, index, 2000)], ignore())
+            .append(vec![make_record(2, index, 2000)], ignore_result())
             .expect("appended");
-        rig.run();
+        rig.flush_all();
     }
     rig
 }
 
 #[test]
-fn a_log_of_version_1_is_read() {
+fn version_1_fixture_is_readable() {
     let disk = MemDisk::new();
-    for entry in std::fs::read_dir(fixture()).expect("the fixture is there") {
+    for entry in std::fs::read_dir(fixture_dir()).expect("could not read the fixture directory") {
         let entry = entry.expect("a file");
-        disk.put(
+        disk.put_file(
             entry.file_name().to_str().expect("a name"),
             std::fs::read(entry.path()).expect("readable"),
         );
     }
-    let rig = Rig::on(disk).expect("opens");
-    let state = rig.log.state();
+    let rig = TestLog::open(disk).expect("opens");
+    let state = rig.log.status();
     assert_eq!(
         (state.purged, state.last, state.committed),
         (Some(at(1, 3)), Some(at(2, 14)), Some(at(1, 6)))
     );
     assert_eq!(state.vote.as_deref(), Some(&b"term 2 for node 7"[..]));
     assert_eq!(state.segments, 2);
-    let mut expected: Vec<_> = (4..8).map(|index| record(1, index, 40)).collect();
-    expected.push(record(2, 8, 1000));
-    expected.extend((9..15).map(|index| record(2, index, 2000)));
+    let mut expected: Vec<_> = (4..8).map(|index| make_record(1, index, 40)).collect();
+    expected.push(make_record(2, 8, 1000));
+    expected.extend((9..15).map(|index| make_record(2, index, 2000)));
     assert_eq!(rig.log.read(0..100, usize::MAX).expect("whole"), expected);
 }
 
 #[test]
-fn what_is_written_today_is_version_1() {
-    let disk = example().disk;
+fn output_matches_version_1_fixture() {
+    let disk = build_example_log().disk;
     if std::env::var_os("UPDATE").is_some() {
-        std::fs::create_dir_all(fixture()).expect("created");
+        std::fs::create_dir_all(fixture_dir()).expect("created");
         for (name, _) in disk.files() {
-            std::fs::write(fixture().join(&name), disk.bytes(&name)).expect("written");
+            std::fs::write(fixture_dir().join(&name), disk.file_content(&name)).expect("written");
         }
     }
     for (name, _) in disk.files() {
-        let kept = std::fs::read(fixture().join(&name)).expect("the fixture has it");
-        assert!(kept == disk.bytes(&name), "{name} differs");
+        let expected = std::fs::read(fixture_dir().join(&name)).expect("the fixture has it");
+        assert!(expected == disk.file_content(&name), "{name} differs");
     }
 }
 
-fn position() -> impl Strategy<Value = Position> {
+fn any_position() -> impl Strategy<Value = Position> {
     (any::<u64>(), any::<u64>()).prop_map(|(term, index)| at(term, index))
 }
 
-fn seed(generation: u64) -> Seed {
-    SegmentHead {
+fn checksum_seed(generation: u64) -> ChecksumSeed {
+    SegmentHeader {
         generation,
         salt: 99,
         bytes: 0,
@@ -96,43 +98,43 @@ fn seed(generation: u64) -> Seed {
 
 proptest! {
     #[test]
-    fn a_frame_is_read_as_it_was_written_only_under_its_seed_and_at_its_place(
+    fn frame_round_trips_only_with_its_own_seed_and_offset(
         kind in 0..6u8,
-        first in position(),
-        second in prop::option::of(position()),
+        first in any_position(),
+        second in prop::option::of(any_position()),
         payload in prop::collection::vec(any::<u8>(), 0..200),
         generation in any::<u64>(),
         offset in any::<u32>(),
         flushed in any::<u64>(),
     ) {
         let body = || match kind {
-            0 => Body::Entry { position: first, bytes: &payload },
-            1 => Body::Vote(&payload),
-            2 => Body::Committed(second),
-            3 => Body::Truncate(second),
-            4 => Body::Purge { through: first, empties: flushed % 2 == 0 },
-            _ => Body::Head(Head {
+            0 => FrameBody::Entry { position: first, bytes: &payload },
+            1 => FrameBody::Vote(&payload),
+            2 => FrameBody::Committed(second),
+            3 => FrameBody::Truncate(second),
+            4 => FrameBody::Purge { through: first, empties: flushed % 2 == 0 },
+            _ => FrameBody::Head(HeadFrame {
                 start: flushed,
                 previous: generation,
                 log_metadata: LogMetadata { purged: second, last: Some(first), committed: None, vote: Some(payload.clone().into()) },
             }),
         };
         let mut bytes = Vec::new();
-        body().encode(&mut bytes, seed(generation), offset, flushed);
+        body().encode(&mut bytes, checksum_seed(generation), offset, flushed);
         prop_assert_eq!(bytes.len() as u64, codec::frame_bytes(body().payload_bytes()));
-        let expected = Found::Frame(Frame { flushed, body: body() });
-        prop_assert_eq!(codec::decode(&bytes, seed(generation), offset), expected);
-        prop_assert_eq!(codec::decode(&bytes, seed(generation.wrapping_add(1)), offset), Found::Nothing);
-        prop_assert_eq!(codec::decode(&bytes, seed(generation), offset.wrapping_add(8)), Found::Nothing);
-        let unpadded = codec::FRAME_HEAD_BYTES + body().payload_bytes();
-        prop_assert_eq!(codec::decode(&bytes[..unpadded - 1], seed(generation), offset), Found::Nothing);
+        let expected = DecodedFrame::Valid(LogFrame { flushed, body: body() });
+        prop_assert_eq!(codec::decode(&bytes, checksum_seed(generation), offset), expected);
+        prop_assert_eq!(codec::decode(&bytes, checksum_seed(generation.wrapping_add(1)), offset), DecodedFrame::Invalid);
+        prop_assert_eq!(codec::decode(&bytes, checksum_seed(generation), offset.wrapping_add(8)), DecodedFrame::Invalid);
+        let unpadded = codec::FRAME_HEADER_BYTES + body().payload_bytes();
+        prop_assert_eq!(codec::decode(&bytes[..unpadded - 1], checksum_seed(generation), offset), DecodedFrame::Invalid);
     }
 
     #[test]
-    fn any_bytes_are_nothing_at_worst(bytes in prop::collection::vec(any::<u8>(), 0..300), offset in any::<u32>()) {
-        let _ = codec::decode(&bytes, seed(1), offset);
+    fn decoding_arbitrary_bytes_does_not_panic(bytes in prop::collection::vec(any::<u8>(), 0..300), offset in any::<u32>()) {
+        let _ = codec::decode(&bytes, checksum_seed(1), offset);
         if bytes.len() >= 64 {
-            let _ = SegmentHead::decode(&bytes);
+            let _ = SegmentHeader::decode(&bytes);
         }
     }
 }

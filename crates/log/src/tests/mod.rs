@@ -1,9 +1,9 @@
-//! Tests the log through its public functions: on a simulated disk, driven inline, and on a real one with threads.
+//! Tests the log through its public API, both inline on a simulated disk and with threads on a real disk.
 
 mod basics;
 mod check;
+mod corruption;
 mod crashes;
-mod damage;
 mod format;
 mod threads;
 
@@ -13,105 +13,108 @@ use bytes::Bytes;
 use command::Position;
 use parking_lot::Mutex;
 
-use super::{Error, Options, Record};
+use super::{Error, LogOptions, LogRecord};
 use crate::testing::MemDisk;
-use crate::{Done, Flusher, Log, Step, open};
+use crate::{CompletionCallback, FlushStep, Flusher, Log, open};
 
-/// Small enough that a test sees many segments.
+/// The segment size for tests. It is small enough that tests span many segments.
 pub(crate) const SEGMENT_BYTES: u64 = 16 * 1024;
 
-/// A log on a disk in memory, whose flusher the test runs.
-pub(crate) struct Rig {
+/// A log on an in-memory disk, with a flusher that the test drives manually.
+pub(crate) struct TestLog {
     pub disk: MemDisk,
     pub log: Log,
     pub flusher: Flusher,
 }
 
-/// Results that were passed to completions, in the order of the calls.
+/// Records the results passed to completion callbacks, in call order.
 #[derive(Clone, Default)]
-pub(crate) struct Told(Arc<Mutex<Vec<Word>>>);
+pub(crate) struct Completions(Arc<Mutex<Vec<Completion>>>);
 
-/// Which operation, and how it ended.
-pub(crate) type Word = (u64, Result<(), String>);
+/// An operation ID and its result.
+pub(crate) type Completion = (u64, Result<(), String>);
 
-impl Rig {
-    pub fn new() -> Rig {
-        Rig::on(MemDisk::new()).expect("an empty disk opens")
+impl TestLog {
+    pub fn new() -> TestLog {
+        TestLog::open(MemDisk::new()).expect("opening an empty disk should succeed")
     }
 
-    pub fn on(disk: MemDisk) -> Result<Rig, Error> {
-        let checked = check::checked(&disk);
-        let opened = open(Arc::new(disk.clone()), options());
-        checked.agrees(opened.as_ref().map(|(log, _)| log));
+    pub fn open(disk: MemDisk) -> Result<TestLog, Error> {
+        let checked = check::run_check(&disk);
+        let opened = open(Arc::new(disk.clone()), test_options());
+        checked.assert_matches_open(opened.as_ref().map(|(log, _)| log));
         let (log, flusher) = opened?;
-        Ok(Rig { disk, log, flusher })
+        Ok(TestLog { disk, log, flusher })
     }
 
-    /// Runs the flusher until nothing waits.
-    pub fn run(&mut self) {
-        while self.flusher.step() == Step::Progress {}
+    /// Runs the flusher until the queue is empty.
+    pub fn flush_all(&mut self) {
+        while self.flusher.step() == FlushStep::Progress {}
     }
 
-    /// Appends `count` records of `length` bytes and flushes them.
-    pub fn fill(&mut self, from: u64, count: u64, length: usize) {
+    /// Appends `count` records of `length` bytes, starting at index `from`. Each record is flushed in its own batch.
+    pub fn append_and_flush(&mut self, from: u64, count: u64, length: usize) {
         for index in from..from + count {
             self.log
-                .append(vec![record(1, index, length)], ignore())
-                .expect("the record continues the log");
-            self.run();
+                .append(vec![make_record(1, index, length)], ignore_result())
+                .expect("the record should be contiguous with the log");
+            self.flush_all();
         }
     }
 
-    /// The process dies and starts again.
-    pub fn restart(self) -> Result<Rig, Error> {
-        let Rig { disk, log, flusher } = self;
+    /// Simulates a process restart and reopens the log.
+    pub fn restart(self) -> Result<TestLog, Error> {
+        let TestLog { disk, log, flusher } = self;
         disk.restart();
         drop((log, flusher));
-        Rig::on(disk)
+        TestLog::open(disk)
     }
 
-    /// Power is lost; `seed` decides what persists.
-    pub fn crash(self, seed: u64) -> Result<Rig, Error> {
-        let Rig { disk, log, flusher } = self;
-        disk.crash(&mut chooser(seed));
+    /// Simulates a power failure and reopens the log. `seed` determines which unsynced data persists.
+    pub fn crash(self, seed: u64) -> Result<TestLog, Error> {
+        let TestLog { disk, log, flusher } = self;
+        disk.crash(&mut seeded_random(seed));
         drop((log, flusher));
-        Rig::on(disk)
+        TestLog::open(disk)
     }
 
-    pub fn indexes(&self) -> Vec<u64> {
-        let records = self.log.read(0..u64::MAX, usize::MAX).expect("records are whole");
+    pub fn read_indexes(&self) -> Vec<u64> {
+        let records = self
+            .log
+            .read(0..u64::MAX, usize::MAX)
+            .expect("records should be intact");
         records.iter().map(|record| record.position.index).collect()
     }
 }
 
-impl Told {
-    /// A completion that notes `what`.
-    pub fn done(&self, what: u64) -> Done {
-        let told = Arc::clone(&self.0);
+impl Completions {
+    /// Returns a callback that records its result under `id`.
+    pub fn callback(&self, id: u64) -> CompletionCallback {
+        let completions = Arc::clone(&self.0);
         Box::new(move |result| {
-            told.lock().push((what, result.map_err(|error| error.to_string())));
+            completions.lock().push((id, result.map_err(|error| error.to_string())));
         })
     }
 
-    pub fn all(&self) -> Vec<Word> {
+    pub fn all(&self) -> Vec<Completion> {
         self.0.lock().clone()
     }
 
-    /// Returns the operations that succeeded.
-    pub fn well(&self) -> Vec<u64> {
+    /// Returns the IDs of the operations that succeeded.
+    pub fn succeeded(&self) -> Vec<u64> {
         self.all()
             .into_iter()
             .filter(|(_, result)| result.is_ok())
-            .map(|(what, _)| what)
+            .map(|(id, _)| id)
             .collect()
     }
 }
 
-pub(crate) fn options() -> Options {
-    Options {
+pub(crate) fn test_options() -> LogOptions {
+    LogOptions {
         segment_bytes: SEGMENT_BYTES,
         salt: 0x5eed,
-        ..Options::default()
+        ..LogOptions::default()
     }
 }
 
@@ -119,27 +122,27 @@ pub(crate) fn at(term: u64, index: u64) -> Position {
     Position { term, index }
 }
 
-/// A record whose bytes tell its position.
-pub(crate) fn record(term: u64, index: u64, length: usize) -> Record {
+/// Returns a record whose payload is derived from its position.
+pub(crate) fn make_record(term: u64, index: u64, length: usize) -> LogRecord {
     let text = format!("{term}.{index};");
     let bytes: Vec<u8> = text.bytes().cycle().take(length).collect();
-    Record {
+    LogRecord {
         position: at(term, index),
         bytes: Bytes::from(bytes),
     }
 }
 
-pub(crate) fn ignore() -> Done {
+pub(crate) fn ignore_result() -> CompletionCallback {
     Box::new(|_| {})
 }
 
-/// A completion that must succeed.
-pub(crate) fn well() -> Done {
-    Box::new(|result| result.expect("the operation succeeds"))
+/// Returns a callback that panics if the operation failed.
+pub(crate) fn expect_ok() -> CompletionCallback {
+    Box::new(|result| result.expect("the operation should succeed"))
 }
 
-/// A stream of numbers from a seed (splitmix64).
-pub(crate) fn chooser(mut seed: u64) -> impl FnMut(u64) -> u64 {
+/// Returns a seeded random number generator (splitmix64). Calling it with `n` returns a number below `n`.
+pub(crate) fn seeded_random(mut seed: u64) -> impl FnMut(u64) -> u64 {
     move |below| {
         seed = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = seed;

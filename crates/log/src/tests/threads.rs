@@ -1,78 +1,82 @@
-//! Tests the log as production runs it: a real directory, threads, and callers that do not wait for each other.
+//! Tests the log as it runs in production, with a real directory, background threads and concurrent callers.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 
 use bytes::Bytes;
 
-use super::{SEGMENT_BYTES, at, ignore, options, record, well};
+use super::{SEGMENT_BYTES, at, expect_ok, ignore_result, make_record, test_options};
 use crate::disk::FsDisk;
-use crate::{Error, Log, Options, open};
+use crate::{Error, Log, LogOptions, open};
 
-/// Appends and waits.
-fn append(log: &Log, index: u64, length: usize) {
+/// Appends one record and waits until it is durable.
+fn append_and_wait(log: &Log, index: u64, length: usize) {
     let (tx, rx) = mpsc::channel();
-    let done = Box::new(move |result| tx.send(result).expect("somebody waits"));
-    log.append(vec![record(1, index, length)], done).expect("appended");
-    rx.recv().expect("told").expect("flushed");
+    let done = Box::new(move |result| tx.send(result).expect("the receiver should be alive"));
+    log.append(vec![make_record(1, index, length)], done).expect("appended");
+    rx.recv()
+        .expect("the callback should run")
+        .expect("the record should be durable");
 }
 
-fn directory() -> (tempfile::TempDir, Arc<FsDisk>) {
-    let directory = tempfile::tempdir().expect("a directory");
+fn create_temp_disk() -> (tempfile::TempDir, Arc<FsDisk>) {
+    let directory = tempfile::tempdir().expect("could not create a temporary directory");
     let disk = FsDisk::new(directory.path().join("log")).expect("a directory below");
     (directory, Arc::new(disk))
 }
 
 #[test]
-fn a_thread_flushes_what_waits_and_survives_restarts() {
-    let (_directory, disk) = directory();
+fn records_written_by_flusher_thread_survive_restarts() {
+    let (_directory, disk) = create_temp_disk();
     for round in 0..3 {
-        let (log, flusher) = open(disk.clone(), options()).expect("opens");
+        let (log, flusher) = open(disk.clone(), test_options()).expect("opens");
         let thread = flusher.spawn();
         for index in round * 100..(round + 1) * 100 {
-            append(&log, index, 300);
+            append_and_wait(&log, index, 300);
         }
-        log.save_vote(Bytes::from(format!("vote {round}")), well())
+        log.save_vote(Bytes::from(format!("vote {round}")), expect_ok())
             .expect("saved");
         let found = log.read(0..u64::MAX, usize::MAX).expect("read");
         assert_eq!(found.len() as u64, (round + 1) * 100);
         drop(log);
         thread.join().expect("no panic").expect("no failure");
     }
-    let (log, _flusher) = open(disk, options()).expect("opens");
-    assert_eq!(log.state().vote.as_deref(), Some(&b"vote 2"[..]));
-    assert!(log.state().segments > 5);
+    let (log, _flusher) = open(disk, test_options()).expect("opens");
+    assert_eq!(log.status().vote.as_deref(), Some(&b"vote 2"[..]));
+    assert!(log.status().segments > 5);
 }
 
 #[test]
-fn what_gathers_during_a_flush_goes_with_the_next() {
-    let (_directory, disk) = directory();
-    let (log, flusher) = open(disk, Options::default()).expect("opens");
+fn operations_queued_during_an_fsync_are_batched() {
+    let (_directory, disk) = create_temp_disk();
+    let (log, flusher) = open(disk, LogOptions::default()).expect("opens");
     let thread = flusher.spawn();
     let (tx, rx) = mpsc::channel();
     for index in 0..10_000u64 {
         let tx = tx.clone();
-        let done = Box::new(move |result: Result<(), Error>| tx.send((index, result.is_ok())).expect("somebody waits"));
-        log.append(vec![record(1, index, 50)], done).expect("appended");
+        let done = Box::new(move |result: Result<(), Error>| {
+            tx.send((index, result.is_ok())).expect("the receiver should be alive")
+        });
+        log.append(vec![make_record(1, index, 50)], done).expect("appended");
     }
     for index in 0..10_000 {
-        assert_eq!(rx.recv().expect("told"), (index, true));
+        assert_eq!(rx.recv().expect("the callback should run"), (index, true));
     }
-    let flushes = log.state().flushes;
+    let flushes = log.status().flushes;
     assert!(flushes < 5_000, "{flushes} flushes for 10,000 records");
     drop(log);
     thread.join().expect("no panic").expect("no failure");
 }
 
-/// Readers and a purger beside the writer, over segments that are recycled under them.
+/// Reads concurrently with appends and purges, so that segments are recycled while they are being read.
 #[test]
 fn readers_never_see_a_recycled_segment() {
-    let (_directory, disk) = directory();
+    let (_directory, disk) = create_temp_disk();
     let (log, flusher) = open(
         disk.clone(),
-        Options {
+        LogOptions {
             segment_bytes: SEGMENT_BYTES,
-            ..options()
+            ..test_options()
         },
     )
     .expect("opens");
@@ -85,7 +89,7 @@ fn readers_never_see_a_recycled_segment() {
                 while last.load(Ordering::Relaxed) < 3000 {
                     let from = last.load(Ordering::Relaxed).saturating_sub(150);
                     for found in log.read(from..u64::MAX, 20_000).expect("whole") {
-                        assert_eq!(found, record(1, found.position.index, 400));
+                        assert_eq!(found, make_record(1, found.position.index, 400));
                         seen += 1;
                     }
                 }
@@ -93,34 +97,34 @@ fn readers_never_see_a_recycled_segment() {
             });
         }
         for index in 0..=3000 {
-            append(&log, index, 400);
+            append_and_wait(&log, index, 400);
             last.store(index, Ordering::Relaxed);
             if index % 50 == 49 && index > 200 {
-                log.purge(at(1, index - 100), ignore());
+                log.purge(at(1, index - 100), ignore_result());
             }
         }
     });
-    let state = log.state();
+    let state = log.status();
     assert!(state.disk_bytes < 20 * SEGMENT_BYTES, "{state:?}");
     drop(log);
     thread.join().expect("no panic").expect("no failure");
-    let (log, _flusher) = open(disk, options()).expect("opens");
-    assert_eq!(log.state().last, Some(at(1, 3000)));
+    let (log, _flusher) = open(disk, test_options()).expect("opens");
+    assert_eq!(log.status().last, Some(at(1, 3000)));
 }
 
 #[test]
-fn a_record_of_several_segments_passes_between_small_ones() {
-    let (_directory, disk) = directory();
-    let (log, flusher) = open(disk.clone(), options()).expect("opens");
+fn oversized_records_can_be_mixed_with_small_ones() {
+    let (_directory, disk) = create_temp_disk();
+    let (log, flusher) = open(disk.clone(), test_options()).expect("opens");
     let thread = flusher.spawn();
     for index in 0..60 {
-        append(&log, index, if index % 7 == 3 { 100_000 } else { 3_000 });
+        append_and_wait(&log, index, if index % 7 == 3 { 100_000 } else { 3_000 });
     }
-    log.purge(at(1, 30), well());
-    append(&log, 60, 10);
+    log.purge(at(1, 30), expect_ok());
+    append_and_wait(&log, 60, 10);
     drop(log);
     thread.join().expect("no panic").expect("no failure");
-    let (log, _flusher) = open(disk, options()).expect("opens");
+    let (log, _flusher) = open(disk, test_options()).expect("opens");
     let found = log.read(0..100, usize::MAX).expect("read");
     assert_eq!(
         found.iter().map(|record| record.position.index).collect::<Vec<u64>>(),
@@ -129,12 +133,12 @@ fn a_record_of_several_segments_passes_between_small_ones() {
 }
 
 #[test]
-fn the_message_of_a_damaged_file_has_its_path() {
-    let (directory, disk) = directory();
-    let (log, flusher) = open(disk.clone(), options()).expect("opens");
+fn corruption_error_includes_file_path() {
+    let (directory, disk) = create_temp_disk();
+    let (log, flusher) = open(disk.clone(), test_options()).expect("opens");
     let thread = flusher.spawn();
     for index in 0..10 {
-        append(&log, index, 100);
+        append_and_wait(&log, index, 100);
     }
     drop(log);
     thread.join().expect("no panic").expect("no failure");
@@ -142,29 +146,32 @@ fn the_message_of_a_damaged_file_has_its_path() {
     let mut bytes = std::fs::read(&path).expect("read");
     bytes[4300] ^= 1;
     std::fs::write(&path, bytes).expect("written");
-    let error = open(disk, options()).err().expect("refused");
+    let error = open(disk, test_options()).err().expect("the log should not open");
     assert!(
         error
             .to_string()
-            .starts_with(&format!("{} is damaged at offset", path.display())),
+            .starts_with(&format!("{} is corrupt at offset", path.display())),
         "{error}"
     );
 }
 
 #[test]
-fn a_log_without_its_flusher_is_closed() {
-    let (_directory, disk) = directory();
-    let (log, flusher) = open(disk, options()).expect("opens");
+fn dropping_the_flusher_closes_the_log() {
+    let (_directory, disk) = create_temp_disk();
+    let (log, flusher) = open(disk, test_options()).expect("opens");
     let (tx, rx) = mpsc::channel();
     log.append(
-        vec![record(1, 0, 1)],
-        Box::new(move |result| tx.send(result).expect("somebody waits")),
+        vec![make_record(1, 0, 1)],
+        Box::new(move |result| tx.send(result).expect("the receiver should be alive")),
     )
     .expect("appended");
     drop(flusher);
-    assert!(matches!(rx.recv().expect("told"), Err(Error::Closed)));
     assert!(matches!(
-        log.append(vec![record(1, 1, 1)], ignore()),
+        rx.recv().expect("the callback should run"),
+        Err(Error::Closed)
+    ));
+    assert!(matches!(
+        log.append(vec![make_record(1, 1, 1)], ignore_result()),
         Err(Error::Closed)
     ));
 }

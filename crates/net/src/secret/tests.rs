@@ -1,112 +1,130 @@
-//! Tests the proofs between nodes that have secrets in common, or not.
+//! Tests authentication between nodes with and without a shared secret.
 
 use bytes::Bytes;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::{ClusterSecret, FrameKeys, NodeSecrets, PendingProof, dial};
-use crate::frame::{Broken, Hello};
+use super::{ClusterSecret, FrameKeys, NodeSecrets, PendingProof, authenticate_as_dialer};
+use crate::frame::{ConnectionError, Hello};
 use crate::{Channel, Duplex, connection};
 
-const OURS: &[u8] = b"correct horse battery";
-const OTHER: &[u8] = b"correct horse batterx";
+const SECRET: &[u8] = b"correct horse battery";
+const OTHER_SECRET: &[u8] = b"correct horse batterx";
 
-/// The secrets of a node: in its file, and of its cluster.
-fn secrets(file: Option<&[u8]>, drawn: Option<&[u8]>) -> NodeSecrets {
+/// Creates a node's secrets from the secret in its `-cluster-secret-file` and its generated cluster secret.
+fn make_secrets(file: Option<&[u8]>, generated: Option<&[u8]>) -> NodeSecrets {
     let secrets = NodeSecrets::new(file.map(|file| ClusterSecret::new(file).unwrap()));
-    if let Some(drawn) = drawn {
-        secrets.set(ClusterSecret::new(drawn).unwrap());
+    if let Some(generated) = generated {
+        secrets.set_generated(ClusterSecret::new(generated).unwrap());
     }
     secrets
 }
 
-fn hello(secrets: &NodeSecrets, channel: Channel) -> Hello {
+fn make_hello(secrets: &NodeSecrets, channel: Channel) -> Hello {
     Hello {
-        is_guarded: secrets.has_file(),
+        has_secret_file: secrets.has_file(),
         ..Hello::new(channel)
     }
 }
 
-type Met = Result<Option<FrameKeys>, Broken>;
+type HandshakeResult = Result<Option<FrameKeys>, ConnectionError>;
 
-/// Connects two nodes. Returns the outcome at each end, the dialler's first.
-async fn meet(dialler: &NodeSecrets, listener: &NodeSecrets, channel: Channel) -> [Met; 2] {
+/// Authenticates two nodes to each other. Returns the dialer's result and the listener's result.
+async fn run_handshake(dialer: &NodeSecrets, listener: &NodeSecrets, channel: Channel) -> [HandshakeResult; 2] {
     let (mut near, mut far) = tokio::io::duplex(1024);
-    let dialling = async {
-        let met = dial(dialler, channel, hello(listener, channel), &mut near).await;
+    let dialing = async {
+        let result = authenticate_as_dialer(dialer, channel, make_hello(listener, channel), &mut near).await;
         drop(near);
-        met
+        result
     };
     let listening = async {
-        let met = async {
-            let proof = PendingProof::meet(listener, channel, hello(dialler, channel), &mut far).await?;
-            proof.answer(&mut far).await
+        let result = async {
+            let proof = PendingProof::receive(listener, channel, make_hello(dialer, channel), &mut far).await?;
+            proof.respond(&mut far).await
         };
-        let met = met.await;
+        let result = result.await;
         drop(far);
-        met
+        result
     };
-    let (dialled, accepted) = tokio::join!(dialling, listening);
-    [dialled, accepted]
+    let (dialed, accepted) = tokio::join!(dialing, listening);
+    [dialed, accepted]
 }
 
 #[tokio::test]
-async fn members_share_either_secret() {
-    let both = secrets(Some(OTHER), Some(OURS));
+async fn file_secret_or_generated_secret_authenticates() {
+    let both = make_secrets(Some(OTHER_SECRET), Some(SECRET));
     for other in [
-        secrets(None, Some(OURS)),
-        secrets(Some(OTHER), None),
-        secrets(Some(OURS), None),
+        make_secrets(None, Some(SECRET)),
+        make_secrets(Some(OTHER_SECRET), None),
+        make_secrets(Some(SECRET), None),
         both.clone(),
     ] {
-        for [dialler, listener] in [[&both, &other], [&other, &both]] {
-            assert!(dialler.shares(listener));
-            let met = meet(dialler, listener, Channel::Control).await;
-            assert!(matches!(met, [Ok(None), Ok(None)]));
+        for [dialer, listener] in [[&both, &other], [&other, &both]] {
+            assert!(dialer.shares_secret_with(listener));
+            let result = run_handshake(dialer, listener, Channel::Control).await;
+            assert!(matches!(result, [Ok(None), Ok(None)]));
         }
     }
 }
 
 #[tokio::test]
-async fn strangers_reach_the_admission_channel_alone() {
-    let (member, newcomer) = (secrets(None, Some(OURS)), secrets(None, None));
-    for other in [&newcomer, &secrets(None, Some(OTHER))] {
-        for [dialler, listener] in [[&member, other], [other, &member]] {
-            assert!(!dialler.shares(listener));
+async fn unauthenticated_peers_can_only_use_admission_channel() {
+    let (member, newcomer) = (make_secrets(None, Some(SECRET)), make_secrets(None, None));
+    for other in [&newcomer, &make_secrets(None, Some(OTHER_SECRET))] {
+        for [dialer, listener] in [[&member, other], [other, &member]] {
+            assert!(!dialer.shares_secret_with(listener));
             for channel in [Channel::Control, Channel::Append, Channel::Bulk, Channel::Service] {
-                let met = meet(dialler, listener, channel).await;
+                let result = run_handshake(dialer, listener, channel).await;
                 assert!(
-                    matches!(met, [Err(Broken::Stranger), Err(Broken::Stranger)]),
+                    matches!(
+                        result,
+                        [
+                            Err(ConnectionError::Unauthenticated),
+                            Err(ConnectionError::Unauthenticated)
+                        ]
+                    ),
                     "{channel:?}"
                 );
             }
-            let met = meet(dialler, listener, Channel::Admission).await;
-            assert!(matches!(met, [Ok(Some(_)), Ok(Some(_))]));
+            let result = run_handshake(dialer, listener, Channel::Admission).await;
+            assert!(matches!(result, [Ok(Some(_)), Ok(Some(_))]));
         }
     }
 }
 
 #[tokio::test]
-async fn a_secret_in_a_file_keeps_newcomers_without_it_out() {
-    let guarded = secrets(Some(OURS), Some(b"drawn by the cluster"));
-    let other = secrets(Some(OTHER), None);
-    let open = secrets(None, None);
-    for [dialler, listener] in [[&guarded, &other], [&other, &guarded]] {
-        let met = meet(dialler, listener, Channel::Admission).await;
-        assert!(matches!(met, [Err(Broken::Secret), Err(Broken::Secret)]));
+async fn admission_requires_matching_secret_files_if_either_node_has_one() {
+    let with_file = make_secrets(Some(SECRET), Some(b"drawn by the cluster"));
+    let other = make_secrets(Some(OTHER_SECRET), None);
+    let open = make_secrets(None, None);
+    for [dialer, listener] in [[&with_file, &other], [&other, &with_file]] {
+        let result = run_handshake(dialer, listener, Channel::Admission).await;
+        assert!(matches!(
+            result,
+            [
+                Err(ConnectionError::SecretMismatch),
+                Err(ConnectionError::SecretMismatch)
+            ]
+        ));
     }
-    for [dialler, listener] in [[&guarded, &open], [&open, &guarded]] {
-        let met = meet(dialler, listener, Channel::Admission).await;
-        assert!(matches!(met, [Err(Broken::Unguarded), Err(Broken::Unguarded)]));
+    for [dialer, listener] in [[&with_file, &open], [&open, &with_file]] {
+        let result = run_handshake(dialer, listener, Channel::Admission).await;
+        assert!(matches!(
+            result,
+            [
+                Err(ConnectionError::MissingSecretFile),
+                Err(ConnectionError::MissingSecretFile)
+            ]
+        ));
     }
-    let invited = secrets(Some(OURS), None);
-    let met = meet(&invited, &guarded, Channel::Admission).await;
-    assert!(matches!(met, [Ok(Some(_)), Ok(Some(_))]));
+    let invited = make_secrets(Some(SECRET), None);
+    let result = run_handshake(&invited, &with_file, Channel::Admission).await;
+    assert!(matches!(result, [Ok(Some(_)), Ok(Some(_))]));
 }
 
 #[tokio::test]
-async fn a_proof_cannot_be_sent_back() {
-    // A listener without the secret answers with what the dialler has said.
-    let secrets = secrets(None, Some(OURS));
+async fn reflected_proof_is_rejected() {
+    // A listener without the secret reflects the dialer's own proof.
+    let secrets = make_secrets(None, Some(SECRET));
     let (mut near, mut far) = tokio::io::duplex(1024);
     let mirror = async {
         let (mut key, mut proofs) = ([7; 32], [0; 64]);
@@ -116,57 +134,66 @@ async fn a_proof_cannot_be_sent_back() {
         far.write_all(&proofs[32..]).await.unwrap();
     };
     let channel = Channel::Control;
-    let (dialled, ()) = tokio::join!(dial(&secrets, channel, Hello::new(channel), &mut near), mirror);
-    assert!(matches!(dialled, Err(Broken::Stranger)));
+    let (dialed, ()) = tokio::join!(
+        authenticate_as_dialer(&secrets, channel, Hello::new(channel), &mut near),
+        mirror
+    );
+    assert!(matches!(dialed, Err(ConnectionError::Unauthenticated)));
 }
 
 #[tokio::test]
-async fn whoever_listens_on_the_admission_channel_reads_nothing() {
-    let newcomer = secrets(None, None);
-    let [Ok(Some(near)), Ok(Some(far))] = meet(&newcomer, &newcomer, Channel::Admission).await else {
-        panic!("they meet")
+async fn admission_frames_are_encrypted_and_authenticated() {
+    let newcomer = make_secrets(None, None);
+    let [Ok(Some(near)), Ok(Some(far))] = run_handshake(&newcomer, &newcomer, Channel::Admission).await else {
+        panic!("handshake failed")
     };
-    // Two ends, and a wire between them that notes what passes and changes the third frame.
-    let (near_end, mut near_wire) = ends();
-    let (far_end, far_wire) = ends();
-    let (dialler, mut listener) = (near.wrap(near_end), far.wrap(far_end));
+    // Relay frames between the two ends, inspecting each frame and tampering with the third.
+    let (near_end, mut near_wire) = make_duplex_pair();
+    let (far_end, far_wire) = make_duplex_pair();
+    let (dialer, mut listener) = (near.wrap(near_end), far.wrap(far_end));
     for n in 0..3_u8 {
-        dialler.tx.send(Bytes::from_static(b"the secret")).await.unwrap();
-        let mut passed = near_wire.rx.recv().await.unwrap().to_vec();
-        assert!(!passed.windows(6).any(|part| part == b"secret"));
-        passed[0] ^= u8::from(n == 2);
-        far_wire.tx.send(passed.into()).await.unwrap();
-        let came = listener.rx.recv().await;
-        assert_eq!(came.as_deref(), (n < 2).then_some(&b"the secret"[..]));
+        dialer.tx.send(Bytes::from_static(b"the secret")).await.unwrap();
+        let mut ciphertext = near_wire.rx.recv().await.unwrap().to_vec();
+        assert!(!ciphertext.windows(6).any(|part| part == b"secret"));
+        ciphertext[0] ^= u8::from(n == 2);
+        far_wire.tx.send(ciphertext.into()).await.unwrap();
+        let received = listener.rx.recv().await;
+        assert_eq!(received.as_deref(), (n < 2).then_some(&b"the secret"[..]));
     }
-    drop(dialler);
+    drop(dialer);
     assert_eq!(near_wire.rx.recv().await, None);
 }
 
-/// Both ends of a stream without a socket.
-fn ends() -> (Duplex, Duplex) {
-    let (near, queues) = connection::pair(Channel::Admission);
+/// Creates both ends of an in-memory stream.
+fn make_duplex_pair() -> (Duplex, Duplex) {
+    let (near, queues) = connection::create_duplex(Channel::Admission);
     (near, queues.into_duplex())
 }
 
 #[test]
-fn keys_for_other_purposes_are_others() {
-    let secret = ClusterSecret::new(OURS).unwrap();
-    assert_eq!(secret.derive("a"), ClusterSecret::new(OURS).unwrap().derive("a"));
-    assert_ne!(secret.derive("a"), secret.derive("b"));
-    assert_ne!(secret.derive("a"), ClusterSecret::new(OTHER).unwrap().derive("a"));
+fn derived_keys_depend_on_secret_and_purpose() {
+    let secret = ClusterSecret::new(SECRET).unwrap();
+    assert_eq!(
+        secret.derive_key("a"),
+        ClusterSecret::new(SECRET).unwrap().derive_key("a")
+    );
+    assert_ne!(secret.derive_key("a"), secret.derive_key("b"));
+    assert_ne!(
+        secret.derive_key("a"),
+        ClusterSecret::new(OTHER_SECRET).unwrap().derive_key("a")
+    );
 }
 
 #[test]
-fn a_file_holds_a_secret_of_some_length() {
+fn secret_file_requires_minimum_length() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("secret");
     assert!(ClusterSecret::read(&path).is_err());
     std::fs::write(&path, "  too short  \n").unwrap();
-    let refusal = ClusterSecret::read(&path).unwrap_err().to_string();
+    let error = ClusterSecret::read(&path).unwrap_err().to_string();
     assert!(
-        refusal.contains("16 characters") && !refusal.contains("too short"),
-        "{refusal}"
+        error.contains("16 characters") && !error.contains("too short"),
+        "{error}"
     );
     std::fs::write(&path, "this is long enough\n").unwrap();
     assert_eq!(

@@ -1,4 +1,4 @@
-//! Tests the addresses at which a port can be reached.
+//! Tests which addresses a port listens on.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 use crate::BoundPort;
 
 #[tokio::test]
-async fn all_interfaces_are_those_of_ipv6_too() {
+async fn wildcard_address_listens_on_ipv4_and_ipv6() {
     let has_ipv6 = tokio::net::TcpListener::bind("[::1]:0").await.is_ok();
     for address in ["0.0.0.0:0", "[::]:0"] {
         let port = BoundPort::bind(address).await.unwrap();
@@ -21,19 +21,19 @@ async fn all_interfaces_are_those_of_ipv6_too() {
             assert_eq!(peer, connected.unwrap().local_addr().unwrap(), "{address}");
         }
         let again = BoundPort::bind(&format!("0.0.0.0:{number}")).await;
-        assert!(again.is_err(), "the port is taken");
+        assert!(again.is_err(), "binding a port that is in use should fail");
     }
 }
 
 #[tokio::test]
-async fn a_name_is_its_ipv4_address() {
+async fn host_name_binds_to_ipv4_address() {
     let port = BoundPort::bind("localhost:0").await.unwrap();
     let bound = port.local_addr().unwrap();
     assert_eq!(bound, SocketAddr::from((Ipv4Addr::LOCALHOST, bound.port())));
 }
 
 #[tokio::test]
-async fn a_client_whose_machine_is_gone_is_noticed() {
+async fn accepted_sockets_use_keepalive() {
     let port = BoundPort::bind("localhost:0").await.unwrap();
     let (_client, accepted) = tokio::join!(TcpStream::connect(port.local_addr().unwrap()), port.accept());
     assert!(SockRef::from(&accepted.unwrap().0).keepalive().unwrap());

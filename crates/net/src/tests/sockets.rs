@@ -1,4 +1,4 @@
-//! Tests listener and transport against each other and against garbage, over loopback.
+//! Tests the listener and the transport over loopback, with each other and with invalid input.
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,33 +12,40 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use crate::connection::{self, CONNECTIONS_MAX, Dial as _, Listener, TcpTransport};
-use crate::frame::{self, CONTROL_BYTES_MAX, Hello};
-use crate::{Channel, ClusterId, ClusterSecret, Counters, Duplex, FRAME_BYTES_MAX, NodeSecrets, read, secret};
+use crate::connection::{self, CONNECTIONS_MAX, Dial as _, PeerListener, TcpTransport};
+use crate::frame::{self, CONTROL_FRAME_BYTES_MAX, Hello};
+use crate::{
+    Channel, ClusterId, ClusterSecret, Duplex, FRAME_BYTES_MAX, ListenerCounters, NodeSecrets, read_counter, secret,
+};
 
-const DEADLINE: Duration = Duration::from_secs(20);
+const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-pub struct Port {
+pub struct TestListener {
     pub address: String,
-    counters: Arc<Counters>,
+    counters: Arc<ListenerCounters>,
     accepted: mpsc::UnboundedReceiver<(Channel, Duplex, SocketAddr)>,
     serving: JoinHandle<()>,
 }
 
-impl Port {
+impl TestListener {
     async fn open() -> Self {
         Self::with_connections_max(CONNECTIONS_MAX).await
     }
 
     async fn with_connections_max(connections_max: usize) -> Self {
-        let counters = Arc::new(Counters::default());
-        let listener = Listener::bind("127.0.0.1:0", Handle::current, Arc::clone(&counters), secrets())
-            .await
-            .unwrap();
-        Self::of(listener.with_connections_max(connections_max), counters)
+        let counters = Arc::new(ListenerCounters::default());
+        let listener = PeerListener::bind(
+            "127.0.0.1:0",
+            Handle::current,
+            Arc::clone(&counters),
+            make_shared_secrets(),
+        )
+        .await
+        .unwrap();
+        Self::from_listener(listener.with_connections_max(connections_max), counters)
     }
 
-    pub fn of(listener: Listener, counters: Arc<Counters>) -> Self {
+    pub fn from_listener(listener: PeerListener, counters: Arc<ListenerCounters>) -> Self {
         let address = listener.local_addr().unwrap().to_string();
         let (tx, accepted) = mpsc::unbounded_channel();
         let serving = tokio::spawn(listener.serve(move |channel, duplex, peer| {
@@ -53,170 +60,178 @@ impl Port {
     }
 
     async fn dial(&mut self, channel: Channel) -> (Duplex, Duplex) {
-        self.dial_through(&transport(), channel).await
+        self.dial_through(&make_transport(), channel).await
     }
 
     pub async fn dial_through(&mut self, transport: &TcpTransport, channel: Channel) -> (Duplex, Duplex) {
-        let ours = transport.dial(&self.address, channel).await.unwrap();
-        let (named, theirs, _) = soon(self.accepted.recv()).await.unwrap();
-        assert_eq!(named, channel);
-        (ours, theirs)
+        let local = transport.dial(&self.address, channel).await.unwrap();
+        let (accepted_channel, remote, _) = with_timeout(self.accepted.recv()).await.unwrap();
+        assert_eq!(accepted_channel, channel);
+        (local, remote)
     }
 }
 
-pub fn transport() -> TcpTransport {
-    TcpTransport::new(DEADLINE, Handle::current, secrets())
+pub fn make_transport() -> TcpTransport {
+    TcpTransport::new(TEST_TIMEOUT, Handle::current, make_shared_secrets())
 }
 
 /// Returns the secrets that the nodes in these tests share.
-pub fn secrets() -> NodeSecrets {
+pub fn make_shared_secrets() -> NodeSecrets {
     let secrets = NodeSecrets::default();
-    secrets.set(ClusterSecret::new(&[7; 32]).unwrap());
+    secrets.set_generated(ClusterSecret::new(&[7; 32]).unwrap());
     secrets
 }
 
-pub async fn soon<F: Future>(future: F) -> F::Output {
-    tokio::time::timeout(DEADLINE, future).await.expect("in time")
+pub async fn with_timeout<F: Future>(future: F) -> F::Output {
+    tokio::time::timeout(TEST_TIMEOUT, future).await.expect("timed out")
 }
 
-/// Sends raw bytes to the peer. Returns all that it answers until it closes the connection.
-async fn shout(address: &str, bytes: &[u8]) -> Vec<u8> {
+/// Sends raw bytes to `address`, and returns everything received until the connection closes.
+async fn send_raw(address: &str, bytes: &[u8]) -> Vec<u8> {
     let mut socket = TcpStream::connect(address).await.unwrap();
     socket.write_all(bytes).await.unwrap();
-    let mut answer = Vec::new();
-    // A reset is as good an end as any.
-    soon(socket.read_to_end(&mut answer)).await.ok();
-    answer
+    let mut response = Vec::new();
+    // A connection reset also counts as closed.
+    with_timeout(socket.read_to_end(&mut response)).await.ok();
+    response
 }
 
 #[tokio::test]
 async fn frames_arrive_whole_and_in_order_both_ways() {
-    let mut port = Port::open().await;
-    let (mut ours, mut theirs) = port.dial(Channel::Append).await;
+    let mut listener = TestListener::open().await;
+    let (mut local, mut remote) = listener.dial(Channel::Append).await;
     let frames: Vec<Bytes> = (0..300_u32)
         .map(|n| Bytes::from(vec![n as u8; (n as usize * 977) % 200_000]))
         .collect();
     let sent = frames.clone();
     let sending = tokio::spawn(async move {
         for frame in sent {
-            ours.tx.send(frame).await.unwrap();
+            local.tx.send(frame).await.unwrap();
         }
-        ours
+        local
     });
     for frame in &frames {
-        assert_eq!(&soon(theirs.rx.recv()).await.unwrap(), frame);
+        assert_eq!(&with_timeout(remote.rx.recv()).await.unwrap(), frame);
     }
-    ours = sending.await.unwrap();
-    theirs.tx.send(Bytes::from_static(b"done")).await.unwrap();
-    assert_eq!(soon(ours.rx.recv()).await.unwrap(), "done");
+    local = sending.await.unwrap();
+    remote.tx.send(Bytes::from_static(b"done")).await.unwrap();
+    assert_eq!(with_timeout(local.rx.recv()).await.unwrap(), "done");
 }
 
 #[tokio::test]
-async fn a_long_frame_arrives() {
-    let mut port = Port::open().await;
-    let (ours, mut theirs) = port.dial(Channel::Bulk).await;
+async fn large_frame_arrives_intact() {
+    let mut listener = TestListener::open().await;
+    let (local, mut remote) = listener.dial(Channel::Bulk).await;
     let frame = Bytes::from((0..9_000_000_u32).map(|n| (n >> 3) as u8).collect::<Vec<u8>>());
-    ours.tx.send(frame.clone()).await.unwrap();
-    assert_eq!(soon(theirs.rx.recv()).await.unwrap(), frame);
+    local.tx.send(frame.clone()).await.unwrap();
+    assert_eq!(with_timeout(remote.rx.recv()).await.unwrap(), frame);
 }
 
 #[tokio::test]
-async fn what_nobody_takes_stays_with_its_sender() {
-    let mut port = Port::open().await;
-    let (ours, mut theirs) = port.dial(Channel::Append).await;
+async fn slow_receiver_applies_backpressure() {
+    let mut listener = TestListener::open().await;
+    let (local, mut remote) = listener.dial(Channel::Append).await;
     let frame = Bytes::from(vec![7; 1024 * 1024]);
     let mut sent = 0;
-    while let Ok(Ok(())) = tokio::time::timeout(Duration::from_millis(300), ours.tx.send(frame.clone())).await {
+    while let Ok(Ok(())) = tokio::time::timeout(Duration::from_millis(300), local.tx.send(frame.clone())).await {
         sent += 1;
-        assert!(sent < 400, "held back");
+        assert!(sent < 400, "the sender must be blocked");
     }
-    assert!(theirs.rx.len() <= 4, "{} frames wait", theirs.rx.len());
+    assert!(remote.rx.len() <= 4, "{} frames are queued", remote.rx.len());
     for _ in 0..sent {
-        assert_eq!(soon(theirs.rx.recv()).await.unwrap(), frame);
+        assert_eq!(with_timeout(remote.rx.recv()).await.unwrap(), frame);
     }
 }
 
 #[tokio::test]
-async fn what_was_queued_leaves_before_a_dropped_duplex_closes() {
-    let mut port = Port::open().await;
-    let (ours, mut theirs) = port.dial(Channel::Service).await;
+async fn queued_frames_are_still_sent_after_duplex_is_dropped() {
+    let mut listener = TestListener::open().await;
+    let (local, mut remote) = listener.dial(Channel::Service).await;
     for n in 0..50_u8 {
-        ours.tx.send(Bytes::from(vec![n; 10_000])).await.unwrap();
+        local.tx.send(Bytes::from(vec![n; 10_000])).await.unwrap();
     }
-    drop(ours);
+    drop(local);
     for n in 0..50_u8 {
-        assert_eq!(soon(theirs.rx.recv()).await.unwrap()[0], n);
+        assert_eq!(with_timeout(remote.rx.recv()).await.unwrap()[0], n);
     }
-    assert!(soon(theirs.rx.recv()).await.is_none());
-    soon(theirs.tx.closed()).await;
+    assert!(with_timeout(remote.rx.recv()).await.is_none());
+    with_timeout(remote.tx.closed()).await;
 }
 
 #[tokio::test]
-async fn dropping_the_sending_half_breaks_the_stream() {
-    let mut port = Port::open().await;
-    let (ours, mut theirs) = port.dial(Channel::Control).await;
-    let Duplex { tx, mut rx } = ours;
+async fn dropping_sending_half_closes_stream() {
+    let mut listener = TestListener::open().await;
+    let (local, mut remote) = listener.dial(Channel::Control).await;
+    let Duplex { tx, mut rx } = local;
     drop(tx);
-    assert!(soon(theirs.rx.recv()).await.is_none());
-    assert!(soon(rx.recv()).await.is_none());
+    assert!(with_timeout(remote.rx.recv()).await.is_none());
+    assert!(with_timeout(rx.recv()).await.is_none());
 }
 
 #[tokio::test]
-async fn a_frame_over_its_channels_limit_breaks_the_stream() {
-    let mut port = Port::open().await;
-    let (mut ours, mut theirs) = port.dial(Channel::Control).await;
-    ours.tx.send(Bytes::from(vec![0; CONTROL_BYTES_MAX + 1])).await.unwrap();
-    assert!(soon(theirs.rx.recv()).await.is_none());
-    assert!(soon(ours.rx.recv()).await.is_none());
+async fn frame_over_channel_limit_closes_stream() {
+    let mut listener = TestListener::open().await;
+    let (mut local, mut remote) = listener.dial(Channel::Control).await;
+    local
+        .tx
+        .send(Bytes::from(vec![0; CONTROL_FRAME_BYTES_MAX + 1]))
+        .await
+        .unwrap();
+    assert!(with_timeout(remote.rx.recv()).await.is_none());
+    assert!(with_timeout(local.rx.recv()).await.is_none());
 }
 
 #[tokio::test]
-async fn garbage_costs_its_sender_the_connection_only() {
-    let mut port = Port::open().await;
-    assert!(shout(&port.address, b"GET /status HTTP/1.1\r\n\r\n").await.is_empty());
-    assert!(shout(&port.address, &[0xff; 4000]).await.is_empty());
-    let (ours, mut theirs) = port.dial(Channel::Service).await;
-    ours.tx.send(Bytes::from_static(b"still here")).await.unwrap();
-    assert_eq!(soon(theirs.rx.recv()).await.unwrap(), "still here");
-    assert_eq!(read(&port.counters.connections_handled), 1);
+async fn garbage_closes_only_its_own_connection() {
+    let mut listener = TestListener::open().await;
+    assert!(
+        send_raw(&listener.address, b"GET /status HTTP/1.1\r\n\r\n")
+            .await
+            .is_empty()
+    );
+    assert!(send_raw(&listener.address, &[0xff; 4000]).await.is_empty());
+    let (local, mut remote) = listener.dial(Channel::Service).await;
+    local.tx.send(Bytes::from_static(b"still here")).await.unwrap();
+    assert_eq!(with_timeout(remote.rx.recv()).await.unwrap(), "still here");
+    assert_eq!(read_counter(&listener.counters.connections_handled), 1);
 }
 
 #[tokio::test]
-async fn garbage_after_a_good_hello_is_not_handed_on() {
-    let mut port = Port::open().await;
-    let mut socket = TcpStream::connect(&port.address).await.unwrap();
+async fn garbage_after_handshake_is_not_delivered() {
+    let mut listener = TestListener::open().await;
+    let mut socket = TcpStream::connect(&listener.address).await.unwrap();
     let hello = Hello::new(Channel::Append);
     connection::send_hello(&mut socket, hello).await.unwrap();
-    let theirs = connection::read_hello(&mut socket).await.unwrap();
-    secret::dial(&secrets(), Channel::Append, theirs, &mut socket)
+    let remote = connection::read_hello(&mut socket).await.unwrap();
+    secret::authenticate_as_dialer(&make_shared_secrets(), Channel::Append, remote, &mut socket)
         .await
         .unwrap();
     let good = b"whole";
     socket
-        .write_all(&frame::header(good, FRAME_BYTES_MAX).unwrap())
+        .write_all(&frame::encode_header(good, FRAME_BYTES_MAX).unwrap())
         .await
         .unwrap();
     socket.write_all(good).await.unwrap();
     socket.write_all(&[0x55; 100]).await.unwrap();
-    let (_, mut theirs, _) = soon(port.accepted.recv()).await.unwrap();
-    assert_eq!(soon(theirs.rx.recv()).await.unwrap(), &good[..]);
-    assert!(soon(theirs.rx.recv()).await.is_none());
+    let (_, mut remote, _) = with_timeout(listener.accepted.recv()).await.unwrap();
+    assert_eq!(with_timeout(remote.rx.recv()).await.unwrap(), &good[..]);
+    assert!(with_timeout(remote.rx.recv()).await.is_none());
 }
 
 #[tokio::test]
-async fn an_unknown_channel_is_closed_and_counted() {
-    let port = Port::open().await;
+async fn connection_with_unknown_channel_is_closed_and_counted() {
+    let listener = TestListener::open().await;
     let hello = Hello {
         channel: 99,
         ..Hello::new(Channel::Control)
     };
-    assert_eq!(shout(&port.address, &hello.encode()).await, hello.encode());
-    assert_eq!(read(&port.counters.unregistered_handlers), 1);
+    assert_eq!(send_raw(&listener.address, &hello.encode()).await, hello.encode());
+    assert_eq!(read_counter(&listener.counters.unregistered_handlers), 1);
 }
 
-fn hello_of_another_version() -> Hello {
+fn hello_with_unsupported_version() -> Hello {
     Hello {
-        is_guarded: false,
+        has_secret_file: false,
         oldest: 200,
         newest: 201,
         channel: Channel::Control as u8,
@@ -225,40 +240,43 @@ fn hello_of_another_version() -> Hello {
 }
 
 #[tokio::test]
-async fn an_unknown_version_is_told_ours_and_closed() {
-    let port = Port::open().await;
-    let answer = shout(&port.address, &hello_of_another_version().encode()).await;
-    assert_eq!(answer, Hello::new(Channel::Control).encode());
-    assert_eq!(read(&port.counters.connections_handled), 0);
+async fn peer_with_unsupported_version_receives_hello_and_is_disconnected() {
+    let listener = TestListener::open().await;
+    let response = send_raw(&listener.address, &hello_with_unsupported_version().encode()).await;
+    assert_eq!(response, Hello::new(Channel::Control).encode());
+    assert_eq!(read_counter(&listener.counters.connections_handled), 0);
 }
 
 #[tokio::test]
-async fn a_peer_of_another_version_is_named_in_the_error() {
+async fn version_mismatch_error_includes_peer_versions() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {
         let (mut socket, _) = listener.accept().await.unwrap();
-        let hello = hello_of_another_version();
+        let hello = hello_with_unsupported_version();
         socket.write_all(&hello.encode()).await.unwrap();
         socket
     });
-    let error = transport().dial(&address, Channel::Control).await.unwrap_err();
-    assert!(error.to_string().contains("speaks versions 200 to 201"), "{error}");
+    let error = make_transport().dial(&address, Channel::Control).await.unwrap_err();
+    assert!(
+        error.to_string().contains("supports protocol versions 200 to 201"),
+        "{error}"
+    );
 }
 
 #[tokio::test]
-async fn nodes_of_two_clusters_refuse_each_other_by_name() {
-    let (ours, theirs) = (ClusterId::default(), ClusterId::default());
-    let listener = Listener::bind("127.0.0.1:0", Handle::current, Arc::default(), secrets()).await;
-    let listener = listener.unwrap().with_cluster(theirs.clone());
+async fn cluster_mismatch_error_includes_both_ids() {
+    let (local, remote) = (ClusterId::default(), ClusterId::default());
+    let listener = PeerListener::bind("127.0.0.1:0", Handle::current, Arc::default(), make_shared_secrets()).await;
+    let listener = listener.unwrap().with_cluster(remote.clone());
     let address = listener.local_addr().unwrap().to_string();
     let serving = tokio::spawn(listener.serve(|_, _, _| {}));
-    let transport = transport().with_cluster(ours);
-    transport.belong_to(7);
+    let transport = make_transport().with_cluster(local);
+    transport.set_cluster_id(7);
     transport.dial(&address, Channel::Service).await.unwrap();
-    theirs.set(7);
+    remote.set(7);
     transport.dial(&address, Channel::Append).await.unwrap();
-    theirs.set(8);
+    remote.set(8);
     let error = transport
         .dial(&address, Channel::Control)
         .await
@@ -270,55 +288,72 @@ async fn nodes_of_two_clusters_refuse_each_other_by_name() {
 }
 
 #[tokio::test]
-async fn a_silent_peer_fails_the_dial_in_time() {
+async fn dial_to_silent_peer_times_out() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let transport = TcpTransport::new(Duration::from_millis(50), Handle::current, secrets());
-    let error = soon(transport.dial(&address, Channel::Control)).await.unwrap_err();
+    let transport = TcpTransport::new(Duration::from_millis(50), Handle::current, make_shared_secrets());
+    let error = with_timeout(transport.dial(&address, Channel::Control))
+        .await
+        .unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::TimedOut);
 }
 
 #[tokio::test]
 async fn connections_over_the_limit_are_closed_and_counted() {
-    let port = Port::with_connections_max(4).await;
+    let listener = TestListener::with_connections_max(4).await;
     let mut open = Vec::new();
     for _ in 0..4 {
-        open.push(transport().dial(&port.address, Channel::Service).await.unwrap());
+        open.push(
+            make_transport()
+                .dial(&listener.address, Channel::Service)
+                .await
+                .unwrap(),
+        );
     }
-    assert!(transport().dial(&port.address, Channel::Service).await.is_err());
-    assert_eq!(read(&port.counters.conn_rejected), 1);
+    assert!(
+        make_transport()
+            .dial(&listener.address, Channel::Service)
+            .await
+            .is_err()
+    );
+    assert_eq!(read_counter(&listener.counters.conn_rejected), 1);
 }
 
 #[tokio::test]
-async fn connections_that_say_nothing_keep_nobody_out() {
-    let mut port = Port::open().await;
-    let (member, mut theirs) = port.dial(Channel::Control).await;
-    // More than there are places for strangers, and for members.
+async fn idle_connections_do_not_lock_out_peers() {
+    let mut listener = TestListener::open().await;
+    let (member, mut remote) = listener.dial(Channel::Control).await;
+    // Exceed both the unauthenticated and the authenticated connection limits.
     let mut silent = Vec::new();
     for _ in 0..CONNECTIONS_MAX + 8 {
-        silent.push(TcpStream::connect(&port.address).await.unwrap());
+        silent.push(TcpStream::connect(&listener.address).await.unwrap());
     }
-    let newcomer = TcpTransport::new(DEADLINE, Handle::current, NodeSecrets::default());
-    let (ours, mut asked) = port.dial_through(&newcomer, Channel::Admission).await;
-    ours.tx.send(Bytes::from_static(b"may I join")).await.unwrap();
-    assert_eq!(soon(asked.rx.recv()).await.unwrap(), "may I join");
-    assert!(newcomer.dial(&port.address, Channel::Service).await.is_err());
-    port.dial(Channel::Service).await;
-    // Nobody who has proved a secret has lost a connection, and strangers lose theirs.
+    let newcomer = TcpTransport::new(TEST_TIMEOUT, Handle::current, NodeSecrets::default());
+    let (local, mut accepted) = listener.dial_through(&newcomer, Channel::Admission).await;
+    local.tx.send(Bytes::from_static(b"may I join")).await.unwrap();
+    assert_eq!(with_timeout(accepted.rx.recv()).await.unwrap(), "may I join");
+    assert!(newcomer.dial(&listener.address, Channel::Service).await.is_err());
+    listener.dial(Channel::Service).await;
+    // Authenticated connections survive, while unauthenticated connections are closed.
     member.tx.send(Bytes::from_static(b"still here")).await.unwrap();
-    assert_eq!(soon(theirs.rx.recv()).await.unwrap(), "still here");
+    assert_eq!(with_timeout(remote.rx.recv()).await.unwrap(), "still here");
     for mut socket in silent {
-        assert!(matches!(soon(socket.read(&mut [0])).await, Ok(0) | Err(_)));
+        assert!(matches!(with_timeout(socket.read(&mut [0])).await, Ok(0) | Err(_)));
     }
-    assert!(soon(asked.rx.recv()).await.is_none());
+    assert!(with_timeout(accepted.rx.recv()).await.is_none());
     assert!(!member.tx.is_closed());
 }
 
 #[tokio::test]
-async fn a_closed_port_closes_its_connections() {
-    let mut port = Port::open().await;
-    let (mut ours, _theirs) = port.dial(Channel::Service).await;
-    port.serving.abort();
-    assert!(soon(ours.rx.recv()).await.is_none());
-    assert!(transport().dial(&port.address, Channel::Service).await.is_err());
+async fn stopping_listener_closes_its_connections() {
+    let mut listener = TestListener::open().await;
+    let (mut local, _remote) = listener.dial(Channel::Service).await;
+    listener.serving.abort();
+    assert!(with_timeout(local.rx.recv()).await.is_none());
+    assert!(
+        make_transport()
+            .dial(&listener.address, Channel::Service)
+            .await
+            .is_err()
+    );
 }

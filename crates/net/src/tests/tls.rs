@@ -1,4 +1,4 @@
-//! Tests the same streams through TLS, certificates, and nodes of which only one uses TLS.
+//! Tests frames over TLS, certificate handling, and connections where only one side uses TLS.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,60 +9,66 @@ use proptest::prelude::{Just, any, prop_oneof, proptest};
 use rcgen::{BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, KeyPair};
 use tokio::runtime::Handle;
 
-use super::sockets::{Port, secrets, soon, transport};
-use crate::connection::{Dial as _, Listener, TcpTransport};
-use crate::tls::{self, Authorities, Demand, Options};
+use super::sockets::{TestListener, make_shared_secrets, make_transport, with_timeout};
+use crate::connection::{Dial as _, PeerListener, TcpTransport};
+use crate::tls::{self, ServerVerification, TlsOptions, TrustStore};
 use crate::{Channel, Duplex};
 
-/// A port and a transport with one certificate, which both believe.
-async fn secure() -> (Port, TcpTransport) {
-    let folder = tempfile::tempdir().unwrap();
-    let (cert, key) = (folder.path().join("cert"), folder.path().join("key"));
+/// Creates a listener and a transport that both use and trust the same self-signed certificate.
+async fn start_tls_listener() -> (TestListener, TcpTransport) {
+    let dir = tempfile::tempdir().unwrap();
+    let (cert, key) = (dir.path().join("cert"), dir.path().join("key"));
     let pair = KeyPair::generate().unwrap();
     let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     std::fs::write(&cert, params.self_signed(&pair).unwrap().pem()).unwrap();
     std::fs::write(&key, pair.serialize_pem()).unwrap();
-    let options = Options {
+    let options = TlsOptions {
         ca: Some(cert.clone()),
         cert,
         key,
         verifies_clients: true,
         common_name: None,
     };
-    let (acceptor, connector) = options.between_nodes(&Demand::DialledHost).unwrap();
+    let (acceptor, connector) = options.create_inter_node_tls(&ServerVerification::DialedHost).unwrap();
     let counters = Arc::default();
-    let listener = Listener::bind("127.0.0.1:0", Handle::current, Arc::clone(&counters), secrets()).await;
-    let port = Port::of(listener.unwrap().with_tls(Some(acceptor)), counters);
-    (port, transport().with_tls(Some(connector)))
+    let listener = PeerListener::bind(
+        "127.0.0.1:0",
+        Handle::current,
+        Arc::clone(&counters),
+        make_shared_secrets(),
+    )
+    .await;
+    let port = TestListener::from_listener(listener.unwrap().with_tls(Some(acceptor)), counters);
+    (port, make_transport().with_tls(Some(connector)))
 }
 
 #[tokio::test]
 async fn frames_arrive_whole_and_in_order_both_ways() {
-    let (mut port, transport) = secure().await;
+    let (mut port, transport) = start_tls_listener().await;
     for channel in [Channel::Service, Channel::Bulk] {
-        let (ours, theirs) = port.dial_through(&transport, channel).await;
+        let (local, remote) = port.dial_through(&transport, channel).await;
         let frames: Vec<Bytes> = (0..100_u32)
             .map(|n| Bytes::from(vec![n as u8; (n as usize * 9_077) % 500_000]))
             .collect();
-        // Both directions are full at once.
-        let (one, other) = tokio::join!(exchange(ours, &frames), exchange(theirs, &frames));
+        // Fill both directions concurrently.
+        let (one, other) = tokio::join!(exchange_frames(local, &frames), exchange_frames(remote, &frames));
         assert!(one == frames && other == frames);
     }
 }
 
-/// Sends `frames`, and answers as many.
-async fn exchange(duplex: Duplex, frames: &[Bytes]) -> Vec<Bytes> {
+/// Sends `frames` and returns the same number of received frames.
+async fn exchange_frames(duplex: Duplex, frames: &[Bytes]) -> Vec<Bytes> {
     let Duplex { tx, mut rx } = duplex;
     let sending = async {
         for frame in frames {
-            soon(tx.send(frame.clone())).await.unwrap();
+            with_timeout(tx.send(frame.clone())).await.unwrap();
         }
     };
     let receiving = async {
         let mut received = Vec::new();
         while received.len() < frames.len() {
-            received.push(soon(rx.recv()).await.unwrap());
+            received.push(with_timeout(rx.recv()).await.unwrap());
         }
         received
     };
@@ -70,26 +76,27 @@ async fn exchange(duplex: Duplex, frames: &[Bytes]) -> Vec<Bytes> {
 }
 
 #[test]
-fn the_end_of_a_certificate_is_known() {
-    let folder = tempfile::tempdir().unwrap();
-    let (cert, key) = (folder.path().join("cert"), folder.path().join("key"));
+fn certificate_expiry_is_parsed() {
+    let dir = tempfile::tempdir().unwrap();
+    let (cert, key) = (dir.path().join("cert"), dir.path().join("key"));
     let pair = KeyPair::generate().unwrap();
     std::fs::write(&key, pair.serialize_pem()).unwrap();
     for is_ca in [IsCa::NoCa, IsCa::Ca(BasicConstraints::Unconstrained)] {
         let mut params = CertificateParams::new(["node".to_owned()]).unwrap();
         params.is_ca = is_ca;
-        // One in the format of years below 2050, one in that of later ones.
-        for (year, end_s) in [(2033, 1_988_150_400), (2100, 4_102_444_800)] {
+        // X.509 encodes years before 2050 differently from later years.
+        for (year, expires_at_s) in [(2033, 1_988_150_400), (2100, 4_102_444_800)] {
             params.not_after = rcgen::date_time_ymd(year, 1, 1);
             std::fs::write(&cert, params.self_signed(&pair).unwrap().pem()).unwrap();
-            let found = tls::end_s(&tls::read_pair(&cert, &key).unwrap());
-            assert_eq!(found, end_s, "{year}");
+            let found = tls::expires_at_s(&tls::read_cert_and_key(&cert, &key).unwrap());
+            assert_eq!(found, expires_at_s, "{year}");
         }
     }
 }
 
-/// Made by `openssl x509 -req` without `-extfile`, as older releases do by default.
-const VERSION_1: [&str; 2] = [
+/// An X.509 version 1 certificate and its key. Older OpenSSL releases generate this version for `openssl x509 -req`
+/// without `-extfile`.
+const VERSION_1_CERT_AND_KEY: [&str; 2] = [
     "-----BEGIN CERTIFICATE-----
 MIIBIDCBxwIURTP9+GmheHQ4uXsSrAmnyfKa6KAwCgYIKoZIzj0EAwIwEjEQMA4G
 A1UEAwwHb2xkLmxhbjAgFw0yNjEyMjEyMjMyNTVaGA8yMTI2MTEyNzIyMzI1NVow
@@ -106,8 +113,9 @@ gMynj+zwu8jEY3B6IhKlMDPvILoje0/URA==
 -----END EC PRIVATE KEY-----",
 ];
 
-/// Made by `openssl ecparam -name secp521r1 -genkey` and `openssl req -x509`.
-const P521: [&str; 2] = [
+/// A certificate and its key on the P-521 curve, generated by `openssl ecparam -name secp521r1 -genkey` and `openssl
+/// req -x509`.
+const P521_CERT_AND_KEY: [&str; 2] = [
     "-----BEGIN CERTIFICATE-----
 MIICBDCCAWagAwIBAgIUE8YjZGfySyw8KmbjxdXy9YHJlrwwCgYIKoZIzj0EAwIw
 EzERMA8GA1UEAwwIcDUyMS5sYW4wIBcNMjYxMjIxMjIzMjU1WhgPMjEyNjExMjcy
@@ -130,12 +138,12 @@ yT0Gi8cPgL9+LU4V3szvsyekd/Lu85bepWqW1IWp3Q==
 -----END EC PRIVATE KEY-----",
 ];
 
-/// Writes a certificate and its key to `folder`, as the options of a port name them.
-fn options(folder: &Path, [cert, key]: [&str; 2]) -> Options {
-    let (cert_path, key_path) = (folder.join("cert"), folder.join("key"));
+/// Writes a certificate and its key to `dir`, and returns options that refer to them.
+fn write_cert_and_key(dir: &Path, [cert, key]: [&str; 2]) -> TlsOptions {
+    let (cert_path, key_path) = (dir.join("cert"), dir.join("key"));
     std::fs::write(&cert_path, cert).unwrap();
     std::fs::write(&key_path, key).unwrap();
-    Options {
+    TlsOptions {
         cert: cert_path,
         key: key_path,
         ca: None,
@@ -145,40 +153,51 @@ fn options(folder: &Path, [cert, key]: [&str; 2]) -> Options {
 }
 
 #[tokio::test]
-async fn a_certificate_of_version_1_serves_where_nobody_verifies_it() {
-    let folder = tempfile::tempdir().unwrap();
-    let options = options(folder.path(), VERSION_1);
-    let (acceptor, connector) = options.between_nodes(&Demand::Nothing).unwrap();
+async fn version_1_certificate_works_only_without_verification() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = write_cert_and_key(dir.path(), VERSION_1_CERT_AND_KEY);
+    let (acceptor, connector) = options.create_inter_node_tls(&ServerVerification::Disabled).unwrap();
     let counters = Arc::default();
-    let listener = Listener::bind("127.0.0.1:0", Handle::current, Arc::clone(&counters), secrets()).await;
-    let mut port = Port::of(listener.unwrap().with_tls(Some(acceptor)), counters);
+    let listener = PeerListener::bind(
+        "127.0.0.1:0",
+        Handle::current,
+        Arc::clone(&counters),
+        make_shared_secrets(),
+    )
+    .await;
+    let mut port = TestListener::from_listener(listener.unwrap().with_tls(Some(acceptor)), counters);
     let frames = [Bytes::from_static(b"frame")];
-    let (ours, theirs) = port
-        .dial_through(&transport().with_tls(Some(connector)), Channel::Control)
+    let (local, remote) = port
+        .dial_through(&make_transport().with_tls(Some(connector)), Channel::Control)
         .await;
-    let (one, other) = tokio::join!(exchange(ours, &frames), exchange(theirs, &frames));
+    let (one, other) = tokio::join!(exchange_frames(local, &frames), exchange_frames(remote, &frames));
     assert!(one == frames && other == frames);
 
-    let authorities = Options {
+    let authorities = TlsOptions {
         ca: Some(options.cert.clone()),
         ..options.clone()
     };
-    let (_, demanding) = authorities.between_nodes(&Demand::DialledHost).unwrap();
-    let demanding = transport().with_tls(Some(demanding));
-    let error = demanding.dial(&port.address, Channel::Control).await.unwrap_err();
-    assert!(error.to_string().contains("make one of version 3"), "{error}");
+    let (_, verifying) = authorities
+        .create_inter_node_tls(&ServerVerification::DialedHost)
+        .unwrap();
+    let verifying = make_transport().with_tls(Some(verifying));
+    let error = verifying.dial(&port.address, Channel::Control).await.unwrap_err();
+    assert!(error.to_string().contains("create a version 3 certificate"), "{error}");
 
     std::fs::write(&options.key, KeyPair::generate().unwrap().serialize_pem()).unwrap();
-    let mismatch = options.acceptor(&[]).unwrap_err().to_string();
+    let mismatch = options.create_acceptor(&[]).unwrap_err().to_string();
     assert!(mismatch.contains("KeyMismatch"), "{mismatch}");
 }
 
 #[test]
-fn a_key_on_p521_is_refused_with_what_to_use() {
-    let folder = tempfile::tempdir().unwrap();
-    let refused = options(folder.path(), P521).acceptor(&[]).unwrap_err().to_string();
-    assert!(refused.contains("P-521") && refused.contains("prime256v1"), "{refused}");
-    let authority = Authorities::read(&folder.path().join("cert")).unwrap_err().to_string();
+fn p521_key_is_rejected_with_hint() {
+    let dir = tempfile::tempdir().unwrap();
+    let error = write_cert_and_key(dir.path(), P521_CERT_AND_KEY)
+        .create_acceptor(&[])
+        .unwrap_err()
+        .to_string();
+    assert!(error.contains("P-521") && error.contains("prime256v1"), "{error}");
+    let authority = TrustStore::read(&dir.path().join("cert")).unwrap_err().to_string();
     assert!(
         authority.contains("authority") && authority.contains("P-521"),
         "{authority}"
@@ -186,9 +205,9 @@ fn a_key_on_p521_is_refused_with_what_to_use() {
 }
 
 #[test]
-fn a_common_name_is_found_among_others() {
+fn common_name_is_found_among_other_subject_attributes() {
     let pair = KeyPair::generate().unwrap();
-    // Lengths of one, two and three bytes.
+    // Cover DER lengths that take one, two and three bytes.
     for length in [0, 1, 80, 1000] {
         let name = "ä".repeat(length);
         let mut params = CertificateParams::default();
@@ -199,24 +218,30 @@ fn a_common_name_is_found_among_others() {
         }
         params.distinguished_name.push(DnType::CountryName, "CH");
         let certificate = params.self_signed(&pair).unwrap();
-        assert_eq!(tls::common_name(certificate.der()).unwrap(), name);
+        assert_eq!(tls::parse_common_name(certificate.der()).unwrap(), name);
     }
 }
 
 proptest! {
     #[test]
-    fn no_subject_is_too_strange(subject in vec(prop_oneof![any::<u8>(), Just(0x30), Just(0x31), Just(0x82), 0..9_u8], 0..40)) {
-        tls::common_name_of(&subject);
+    fn subject_parser_never_panics(subject in vec(prop_oneof![any::<u8>(), Just(0x30), Just(0x31), Just(0x82), 0..9_u8], 0..40)) {
+        tls::common_name_in_subject(&subject);
     }
 }
 
 #[tokio::test]
-async fn one_side_alone_is_told_so() {
-    let (secure, through_tls) = secure().await;
+async fn tls_on_one_side_only_is_reported() {
+    let (secure, through_tls) = start_tls_listener().await;
     let counters = Arc::default();
-    let listener = Listener::bind("127.0.0.1:0", Handle::current, Arc::clone(&counters), secrets()).await;
-    let plain = Port::of(listener.unwrap(), counters);
-    for (port, transport) in [(&plain, &through_tls), (&secure, &transport())] {
+    let listener = PeerListener::bind(
+        "127.0.0.1:0",
+        Handle::current,
+        Arc::clone(&counters),
+        make_shared_secrets(),
+    )
+    .await;
+    let plain = TestListener::from_listener(listener.unwrap(), counters);
+    for (port, transport) in [(&plain, &through_tls), (&secure, &make_transport())] {
         let error = transport.dial(&port.address, Channel::Control).await.unwrap_err();
         assert!(error.to_string().contains("only one of the two uses TLS"), "{error}");
     }

@@ -1,18 +1,22 @@
-//! `quorlite bench`: sends load to a node, or a cluster, over HTTP and reports throughput and latency. Also `rqbench`.
+//! The load generator behind `quorlite bench` and the rqlite-compatible `rqbench`.
+//!
+//! It sends a workload to a node or a cluster over HTTP and reports throughput and latency. For example, `quorlite
+//! bench write -c 64 -d 10s --verify` inserts rows over 64 connections for ten seconds, and then checks that every
+//! acknowledged row is in the database.
 //!
 //! ```text
-//!  Options ──► prepare the tables ──► open connections ──► run ──► drain the queue ──► verify the rows ──► Report
-//!                                                           ├─ run: when requests leave, and their connections
-//!                                                           ├─ work: requests, keys, and the check of each answer
-//!                                                           └─ report: latencies and failures
+//!  BenchOptions ──► prepare tables ──► open connections ──► run ──► drain the queue ──► verify rows ──► Report
+//!                                                            ├─ run: request scheduling and connections
+//!                                                            ├─ workload: requests, keys and response validation
+//!                                                            └─ report: latencies and failures
 //! ```
 //!
-//! A run is a result only if every answer passed its check: the number of rows, the very value, and, with `--verify`,
-//! the presence of every acknowledged row.
+//! Every response is validated, including its row count and values, so a server cannot score well by returning
+//! incorrect results.
 
 mod report;
 mod run;
-mod work;
+mod workload;
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;
@@ -21,64 +25,67 @@ use std::time::{Duration, Instant, SystemTime};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 use crate::Error;
-use crate::arguments::{Arguments, Flag, help};
+use crate::arguments::{CliArgs, CliFlag, format_help};
 use crate::bench::report::{Recorder, Report};
-use crate::bench::run::Connection;
-use crate::bench::work::{KINDS, Kind, Work};
-use crate::client::options::{PASSWORD_FILE, PORT_DEFAULT, Scheme, Target, Tls, USER, credentials, flag};
-use crate::client::{self, Client, Request, Settings, Upload};
+use crate::bench::run::BenchConnection;
+use crate::bench::workload::{BenchWorkload, WORKLOADS, WorkloadGenerator};
+use crate::client::options::{
+    ClientTlsOptions, Endpoints, PASSWORD_FILE_FLAG, PORT_DEFAULT, Scheme, USER_FLAG, flag, resolve_credentials,
+};
+use crate::client::{self, ApiClient, ClientSettings, OutgoingRequest, Upload};
 
-pub use crate::bench::report::Failure;
+pub use crate::bench::report::BenchFailure;
 
 #[cfg(test)]
 mod tests;
 
-/// Longest wait for a request that prepares, drains or verifies.
-const SIDE_TIMEOUT: Duration = Duration::from_secs(660);
-/// Time for which preparing and verifying are tried again while the cluster has no leader.
-const PATIENCE: Duration = Duration::from_secs(30);
-const PATIENCE_PAUSE: Duration = Duration::from_millis(100);
+/// Timeout for setup, queue drain and verification requests, which are not measured.
+const UNMEASURED_REQUEST_TIMEOUT: Duration = Duration::from_secs(660);
+/// How long to retry setup and verification when `--keep-going` is set, e.g. while the cluster has no leader.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Runs `quorlite bench` with the words after its name.
+/// Runs `quorlite bench` with the arguments that follow the subcommand name.
 ///
 /// # Errors
 ///
-/// [`Error`] if there is no result to report.
-pub fn main(words: &[String]) -> anyhow::Result<ExitCode> {
-    if words.first().is_some_and(|word| word == "--rqbench") {
-        return rqbench(&words[1..]);
+/// Returns [`Error`] if the arguments are invalid, or if setup or verification cannot be completed.
+pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
+    if args.first().is_some_and(|word| word == "--rqbench") {
+        return run_rqbench(&args[1..]);
     }
     let mut out = io::stdout();
-    let Some(options) = Options::parse(words)? else {
-        out.write_all(usage().as_bytes())?;
+    let Some(options) = BenchOptions::parse(args)? else {
+        out.write_all(usage_text().as_bytes())?;
         return Ok(ExitCode::SUCCESS);
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let outcome = runtime.block_on(tokio::task::LocalSet::new().run_until(drive(&options)))?;
-    let report = outcome.report(&options);
+    let outcome = runtime.block_on(tokio::task::LocalSet::new().run_until(run_benchmark(&options)))?;
+    let report = outcome.to_report(&options);
     if options.json {
-        writeln!(out, "{}", report.json())?;
+        writeln!(out, "{}", report.to_json())?;
     } else {
-        out.write_all(report.table().as_bytes())?;
+        out.write_all(report.to_table().as_bytes())?;
     }
-    Ok(if report.is_good() {
+    Ok(if report.is_valid() {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE
     })
 }
 
-/// The result of a run.
-struct Outcome {
+/// The measurements of a finished run.
+struct RunOutcome {
     recorder: Recorder,
     started: SystemTime,
     acknowledged: u64,
+    /// How long the write queues took to drain. Set only for the `queued` workload.
     drain: Option<Duration>,
-    verified: Option<work::Verified>,
+    verified: Option<workload::RowVerification>,
 }
 
-impl Outcome {
-    fn report<'a>(&'a self, options: &'a Options) -> Report<'a> {
+impl RunOutcome {
+    fn to_report<'a>(&'a self, options: &'a BenchOptions) -> Report<'a> {
         Report {
             options,
             recorder: &self.recorder,
@@ -90,26 +97,37 @@ impl Outcome {
     }
 }
 
-async fn drive(options: &Options) -> Result<Outcome, Error> {
-    let mut side = Connection::new(options, 0, SIDE_TIMEOUT);
+/// Prepares the tables, runs the workload, and then drains the write queues and verifies the rows if required.
+async fn run_benchmark(options: &BenchOptions) -> Result<RunOutcome, Error> {
+    let mut control = BenchConnection::new(options, 0, UNMEASURED_REQUEST_TIMEOUT);
     let first_key = match options.setup {
-        true => prepare(&mut side, options).await?,
+        true => prepare_tables_with_retry(&mut control, options).await?,
         false => 1,
     };
-    let connections = warm(options).await?;
-    let work = Work::new(options, first_key);
+    let connections = open_connections(options).await?;
+    let workload = WorkloadGenerator::new(options, first_key);
     let started = SystemTime::now();
-    let (work, recorder) = run::run(run::Plan::new(options), work, connections, run::feed_from_thread).await;
+    let (workload, recorder) = run::run(
+        run::LoadPlan::new(options),
+        workload,
+        connections,
+        run::spawn_pacer_thread,
+    )
+    .await;
     let drain = match options.kind {
-        Kind::Queued if options.setup => Some(drain(options).await?),
+        BenchWorkload::Queued if options.setup => Some(drain_queues(options).await?),
         _ => None,
     };
     let verified = match options.verify {
-        true => Some(verify(&mut side, &work, options).await?),
+        true => Some(verify_rows_with_retry(&mut control, &workload, options).await?),
         false => None,
     };
-    let acknowledged = work.acknowledged().iter().map(|(first, last)| last - first + 1).sum();
-    Ok(Outcome {
+    let acknowledged = workload
+        .acknowledged_ranges()
+        .iter()
+        .map(|(first, last)| last - first + 1)
+        .sum();
+    Ok(RunOutcome {
         recorder,
         started,
         acknowledged,
@@ -118,13 +136,13 @@ async fn drive(options: &Options) -> Result<Outcome, Error> {
     })
 }
 
-/// Opens all connections before the clock starts.
-async fn warm(options: &Options) -> Result<Vec<Connection>, Error> {
+/// Opens all connections in advance, so that connection setup is not measured.
+async fn open_connections(options: &BenchOptions) -> Result<Vec<BenchConnection>, Error> {
     let mut connections = Vec::with_capacity(options.clients);
     for client in 0..options.clients {
-        let mut connection = Connection::new(options, client, options.timeout);
-        let knocked = work::knock(&mut connection).await;
-        if let (Err(failure), false) = (knocked, options.keep_going) {
+        let mut connection = BenchConnection::new(options, client, options.timeout);
+        let opened = workload::open_connection(&mut connection).await;
+        if let (Err(failure), false) = (opened, options.keep_going) {
             return Err(setup_error(options, failure));
         }
         connections.push(connection);
@@ -132,345 +150,398 @@ async fn warm(options: &Options) -> Result<Vec<Connection>, Error> {
     Ok(connections)
 }
 
-/// Waits until the queues of all nodes are empty.
-async fn drain(options: &Options) -> Result<Duration, Error> {
+/// Waits until the write queues of all nodes are empty, and returns how long that took.
+async fn drain_queues(options: &BenchOptions) -> Result<Duration, Error> {
     let start = Instant::now();
     for node in 0..options.addresses.len() {
-        let mut connection = Connection::new(options, node, SIDE_TIMEOUT);
-        work::drain_queue(&mut connection).await.map_err(Error::Verify)?;
+        let mut connection = BenchConnection::new(options, node, UNMEASURED_REQUEST_TIMEOUT);
+        workload::drain_queue(&mut connection).await.map_err(Error::Verify)?;
     }
     Ok(start.elapsed())
 }
 
-/// Prepares the tables. Tries again if the run is to keep going: this node may be down or without a leader.
-async fn prepare(side: &mut Connection, options: &Options) -> Result<u64, Error> {
-    let deadline = Deadline::new(options);
+/// Prepares the tables and returns the first unused key. If `--keep-going` is set, a failed attempt is retried, because
+/// the node may be down or have no leader.
+async fn prepare_tables_with_retry(control: &mut BenchConnection, options: &BenchOptions) -> Result<u64, Error> {
+    let deadline = RetryDeadline::new(options);
     loop {
-        match work::prepare(side, options).await {
+        match workload::prepare_tables(control, options).await {
             Ok(first_key) => return Ok(first_key),
-            Err(failure) if deadline.is_over() => return Err(setup_error(options, failure)),
-            Err(_) => tokio::time::sleep(PATIENCE_PAUSE).await,
+            Err(failure) if deadline.has_expired() => return Err(setup_error(options, failure)),
+            Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
         }
     }
 }
 
-/// Verifies the rows. Tries again as [`prepare`] does.
-async fn verify(side: &mut Connection, work: &Work, options: &Options) -> Result<work::Verified, Error> {
-    let deadline = Deadline::new(options);
+/// Counts how many of the acknowledged rows exist in the database. Retries like [`prepare_tables_with_retry`].
+async fn verify_rows_with_retry(
+    control: &mut BenchConnection,
+    workload: &WorkloadGenerator,
+    options: &BenchOptions,
+) -> Result<workload::RowVerification, Error> {
+    let deadline = RetryDeadline::new(options);
     loop {
-        match work::verify(side, work).await {
+        match workload::verify_rows(control, workload).await {
             Ok(verified) => return Ok(verified),
-            Err(failure) if deadline.is_over() => return Err(Error::Verify(failure)),
-            Err(_) => tokio::time::sleep(PATIENCE_PAUSE).await,
+            Err(failure) if deadline.has_expired() => return Err(Error::Verify(failure)),
+            Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
         }
     }
 }
 
-/// End of the time for which preparing and verifying are tried again. It is now, unless the run is to keep going.
-struct Deadline(Instant);
+/// The deadline for retrying setup or verification. Without `--keep-going`, the deadline expires immediately, so there
+/// are no retries.
+struct RetryDeadline(Instant);
 
-impl Deadline {
-    fn new(options: &Options) -> Deadline {
-        let patience = if options.keep_going { PATIENCE } else { Duration::ZERO };
-        Deadline(Instant::now() + patience)
+impl RetryDeadline {
+    fn new(options: &BenchOptions) -> RetryDeadline {
+        let timeout = if options.keep_going {
+            RETRY_TIMEOUT
+        } else {
+            Duration::ZERO
+        };
+        RetryDeadline(Instant::now() + timeout)
     }
 
-    fn is_over(&self) -> bool {
+    fn has_expired(&self) -> bool {
         Instant::now() >= self.0
     }
 }
 
-fn setup_error(options: &Options, failure: Failure) -> Error {
+fn setup_error(options: &BenchOptions, failure: BenchFailure) -> Error {
     Error::Setup {
         address: options.addresses.join(","),
         failure,
     }
 }
 
-/// Default length of the measurement.
-const DURATION: Duration = Duration::from_secs(5);
-/// Default length of the load before it.
-const WARMUP: Duration = Duration::from_millis(500);
-/// Default for the longest wait for an answer: a stalled server shows as a long latency and not as an error.
-const TIMEOUT: Duration = Duration::from_secs(30);
-/// The same with `--failover-trace`: a request that hangs on a dead node must not hide that another one answers again.
-const TRACE_TIMEOUT: Duration = Duration::from_millis(500);
+/// Default for `--duration`.
+const DURATION_DEFAULT: Duration = Duration::from_secs(5);
+/// Default for `--warmup`.
+const WARMUP_DEFAULT: Duration = Duration::from_millis(500);
+/// Default request timeout. The value is high so that a server stall is reported as high latency rather than as an
+/// error.
+const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
+/// Default request timeout with `--failover-trace`. The value is low because a client that is still waiting for a
+/// failed node cannot notice that the cluster has recovered.
+const FAILOVER_TIMEOUT_DEFAULT: Duration = Duration::from_millis(500);
 
-/// All flags of `quorlite bench`.
-static FLAGS: &[Flag] = &[
+static FLAGS: &[CliFlag] = &[
     flag(
         "addresses",
         Some('a'),
         Some("HOST:PORT,…"),
-        "nodes; clients are spread over them (127.0.0.1:4001)",
+        "node addresses; clients are distributed across them (default: 127.0.0.1:4001)",
     ),
     flag(
         "clients",
         Some('c'),
         Some("N"),
-        "connections, each with one request at a time (1)",
+        "number of connections, each with one request in flight (default: 1)",
     ),
-    flag("duration", Some('d'), Some("D"), "measure for this long (5s)"),
-    flag("requests", Some('n'), Some("N"), "measure this many requests instead"),
+    flag(
+        "duration",
+        Some('d'),
+        Some("D"),
+        "duration of the measurement, e.g. 30s or 2m (default: 5s)",
+    ),
+    flag(
+        "requests",
+        Some('n'),
+        Some("N"),
+        "measure N requests instead of running for a fixed duration",
+    ),
     flag(
         "rate",
         Some('r'),
         Some("N"),
-        "open loop: N requests per second, whatever the server does",
+        "send N requests per second regardless of latency (open loop)",
     ),
     flag(
         "warmup",
         Some('w'),
         Some("D"),
-        "load before measuring (500ms; none with -n)",
+        "warmup time before the measurement (default: 500ms, or no warmup with --requests)",
     ),
     flag(
         "level",
         Some('l'),
         Some("LEVEL"),
-        "none, weak, linearizable, strong or auto (weak)",
+        "read consistency level: none, weak, linearizable, strong or auto (default: weak)",
     ),
-    flag("batch", Some('b'), Some("N"), "rows per request of bulk (1000)"),
-    flag("rows", None, Some("N"), "rows of the table that big reads (10000)"),
+    flag(
+        "batch",
+        Some('b'),
+        Some("N"),
+        "rows per request in the \"bulk\" workload (default: 1000)",
+    ),
+    flag(
+        "rows",
+        None,
+        Some("N"),
+        "number of rows in the table that the \"big\" workload scans (default: 10000)",
+    ),
     flag(
         "keys",
         Some('k'),
         Some("N"),
-        "rows of the table that read reads (10000)",
+        "number of rows in the table that the \"read\" and \"mixed\" workloads query (default: 10000)",
     ),
-    flag("reads", None, Some("PERCENT"), "share of reads in mixed (90)"),
-    flag("seed", None, Some("N"), "picks the keys that are read (1)"),
+    flag(
+        "reads",
+        None,
+        Some("PERCENT"),
+        "percentage of reads in the \"mixed\" workload (default: 90)",
+    ),
+    flag(
+        "seed",
+        None,
+        Some("N"),
+        "random seed for choosing the keys to read (default: 1)",
+    ),
     flag(
         "timeout",
         Some('t'),
         Some("D"),
-        "give up a request after (30s; 500ms with --failover-trace)",
+        "request timeout (default: 30s, or 500ms with --failover-trace)",
     ),
     flag(
         "verify",
         None,
         None,
-        "afterwards count the acknowledged rows in the database",
+        "after the run, check that all acknowledged rows exist",
     ),
     flag(
         "keep-going",
         None,
         None,
-        "count failures and go on, at the next node if this one is to blame",
+        "continue after a failed request, and switch to the next node if the current node is unavailable",
     ),
     flag(
         "failover-trace",
         None,
         None,
-        "report the longest time without an acknowledgement; implies --keep-going",
+        "report the longest gap between acknowledged writes; implies --keep-going",
     ),
-    flag("timeline", None, None, "report each 100 ms window"),
+    flag("timeline", None, None, "also report results for each 100 ms window"),
     flag(
         "no-setup",
         None,
         None,
-        "neither make nor fill tables: they are there (or the server is a floor)",
+        "do not create or fill the benchmark tables; they must already exist",
     ),
-    flag("json", Some('j'), None, "report as JSON"),
-    USER,
-    PASSWORD_FILE,
-    flag("help", Some('h'), None, "this text"),
+    flag("json", Some('j'), None, "print the report as JSON"),
+    USER_FLAG,
+    PASSWORD_FILE_FLAG,
+    flag("help", Some('h'), None, "show this help"),
 ];
 
-/// Consistency level of reads.
+/// Read consistency level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Level {
-    /// From the node's own database, as it is.
+pub enum ConsistencyLevel {
+    /// Reads the local database without contacting the leader.
     None,
-    /// From a node that believes that it leads.
+    /// Reads from a node that considers itself the leader.
     Weak,
-    /// After every write acknowledged before it began.
+    /// Reflects every write that was acknowledged before the read began.
     Linearizable,
-    /// Through the log.
+    /// Sends the read through the Raft log, like a write.
     Strong,
-    /// The node's choice.
+    /// Lets the node choose the level.
     Auto,
 }
 
-impl Level {
-    /// Returns the path of a query at this level.
+impl ConsistencyLevel {
+    /// Returns the request path for a query at this level.
     pub fn query_path(self) -> &'static str {
         match self {
-            Level::None => "/db/query?level=none",
-            Level::Weak => "/db/query?level=weak",
-            Level::Linearizable => "/db/query?level=linearizable",
-            Level::Strong => "/db/query?level=strong",
-            Level::Auto => "/db/query?level=auto",
+            ConsistencyLevel::None => "/db/query?level=none",
+            ConsistencyLevel::Weak => "/db/query?level=weak",
+            ConsistencyLevel::Linearizable => "/db/query?level=linearizable",
+            ConsistencyLevel::Strong => "/db/query?level=strong",
+            ConsistencyLevel::Auto => "/db/query?level=auto",
         }
     }
 
     /// Returns the name of the level in the API.
     pub fn name(self) -> &'static str {
         match self {
-            Level::None => "none",
-            Level::Weak => "weak",
-            Level::Linearizable => "linearizable",
-            Level::Strong => "strong",
-            Level::Auto => "auto",
+            ConsistencyLevel::None => "none",
+            ConsistencyLevel::Weak => "weak",
+            ConsistencyLevel::Linearizable => "linearizable",
+            ConsistencyLevel::Strong => "strong",
+            ConsistencyLevel::Auto => "auto",
         }
     }
 
-    fn parse(text: &str) -> Result<Level, Error> {
+    fn parse(text: &str) -> Result<ConsistencyLevel, Error> {
         let all = [
-            Level::None,
-            Level::Weak,
-            Level::Linearizable,
-            Level::Strong,
-            Level::Auto,
+            ConsistencyLevel::None,
+            ConsistencyLevel::Weak,
+            ConsistencyLevel::Linearizable,
+            ConsistencyLevel::Strong,
+            ConsistencyLevel::Auto,
         ];
         let unknown = || {
             Error::Usage(format!(
-                "--level: {text:?} is not none, weak, linearizable, strong or auto"
+                "invalid --level {text:?}: expected none, weak, linearizable, strong or auto"
             ))
         };
         all.into_iter().find(|level| level.name() == text).ok_or_else(unknown)
     }
 }
 
-/// Length of a measurement.
+/// When the measurement ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Extent {
-    /// A time.
-    For(Duration),
-    /// A number of requests.
+pub enum RunLength {
+    /// After a fixed time.
+    Time(Duration),
+    /// After a fixed number of requests.
     Requests(u64),
 }
 
-/// Options of the command line.
+/// Command-line options of `quorlite bench`.
 #[derive(Debug, Clone)]
-pub struct Options {
-    /// The work's name on the command line.
+pub struct BenchOptions {
+    /// The workload's name on the command line.
     pub name: &'static str,
-    /// The work.
-    pub kind: Kind,
+    /// The workload to run.
+    pub kind: BenchWorkload,
     /// `host:port` of each node.
     pub addresses: Vec<String>,
-    /// Connections.
+    /// Number of concurrent connections.
     pub clients: usize,
-    /// Length of the measurement, in time or requests.
-    pub extent: Extent,
-    /// Requests per second of an open loop.
+    /// When the measurement ends.
+    pub length: RunLength,
+    /// Target requests per second (open loop). `None` means that each client sends its next request as soon as it
+    /// receives a response (closed loop).
     pub rate: Option<f64>,
-    /// Load before measuring.
+    /// How long to send load before the measurement starts.
     pub warmup: Duration,
-    /// Level of reads.
-    pub level: Level,
+    /// Read consistency level.
+    pub level: ConsistencyLevel,
     /// Rows per bulk request.
     pub batch: u64,
-    /// Rows of the big table.
+    /// Number of rows in `bench_big`.
     pub rows: u64,
-    /// Rows of the table for point reads.
+    /// Number of rows in `bench_read`, the table for point reads.
     pub keys: u64,
-    /// Reads among a hundred requests of mixed.
+    /// Percentage of reads in the mixed workload.
     pub read_percent: u64,
-    /// Seed of the keys that are read.
+    /// Random seed for the keys to read.
     pub seed: u64,
-    /// The header that shows name and password, with its line end; empty without a user.
+    /// The `Authorization` header line including CRLF, or empty if no user was given.
     pub authorization: String,
-    /// Longest wait for one answer.
+    /// Timeout for each workload request.
     pub timeout: Duration,
-    /// Count the acknowledged rows afterwards.
+    /// Whether to check after the run that all acknowledged rows exist.
     pub verify: bool,
-    /// Go on after failures.
+    /// Whether to continue after a failed request.
     pub keep_going: bool,
-    /// Report the longest gap.
+    /// Whether to report the longest gap between acknowledged writes.
     pub failover_trace: bool,
-    /// Report windows of 100 ms.
+    /// Whether to report results for each 100 ms window.
     pub timeline: bool,
-    /// Make and fill the tables first.
+    /// Whether to create and fill the tables first.
     pub setup: bool,
-    /// Report as JSON.
+    /// Whether to print the report as JSON.
     pub json: bool,
 }
 
-impl Options {
-    /// Resolves a command line; `None` if it asks for help.
+impl BenchOptions {
+    /// Parses the command line. Returns `None` for `--help`.
     ///
     /// # Errors
     ///
-    /// [`Error::Usage`] if it does not say what to do, or something impossible.
-    pub fn parse(line: &[String]) -> Result<Option<Options>, Error> {
-        let arguments = Arguments::parse(FLAGS, line)?;
+    /// Returns [`Error::Usage`] if the workload is missing or a flag is invalid.
+    pub fn parse(args: &[String]) -> Result<Option<BenchOptions>, Error> {
+        let arguments = CliArgs::parse(FLAGS, args)?;
         if arguments.is_set("help") {
             return Ok(None);
         }
-        let options = resolve(&arguments)?;
+        let options = resolve_options(&arguments)?;
         options.validate()?;
         Ok(Some(options))
     }
 
     fn validate(&self) -> Result<(), Error> {
-        let refuse = |wrong: bool, text: &str| {
-            if wrong {
+        let reject_if = |is_invalid: bool, text: &str| {
+            if is_invalid {
                 Err(Error::Usage(text.to_owned()))
             } else {
                 Ok(())
             }
         };
-        refuse(self.clients == 0, "--clients: at least one")?;
-        refuse(self.extent == Extent::Requests(0), "--requests: at least one")?;
-        refuse(self.batch == 0, "--batch: at least one row")?;
-        refuse(self.rows == 0 || self.keys == 0, "--rows and --keys: at least one row")?;
-        refuse(self.read_percent > 100, "--reads: a share of a hundred")?;
-        refuse(
+        reject_if(self.clients == 0, "--clients must be at least 1")?;
+        reject_if(self.length == RunLength::Requests(0), "--requests must be at least 1")?;
+        reject_if(self.batch == 0, "--batch must be at least 1")?;
+        reject_if(self.rows == 0 || self.keys == 0, "--rows and --keys must be at least 1")?;
+        reject_if(self.read_percent > 100, "--reads must be between 0 and 100")?;
+        reject_if(
             self.addresses.iter().any(|address| !address.contains(':')),
-            "--addresses: host:port, comma-separated",
+            "--addresses must be a comma-separated list of host:port",
         )?;
-        refuse(
+        reject_if(
             self.rate.is_some_and(|rate| !rate.is_finite() || rate <= 0.0),
-            "--rate: above zero",
+            "--rate must be greater than 0",
         )?;
-        refuse(self.verify && !self.kind.writes(), "--verify: this work writes nothing")?;
-        refuse(
-            self.verify && !self.setup,
-            "--verify: --no-setup leaves no table to count",
+        reject_if(
+            self.verify && !self.kind.has_writes(),
+            "--verify requires a workload that writes",
         )?;
-        refuse(
-            self.failover_trace && !self.kind.writes(),
-            "--failover-trace: this work writes nothing",
+        reject_if(self.verify && !self.setup, "--verify cannot be used with --no-setup")?;
+        reject_if(
+            self.failover_trace && !self.kind.has_writes(),
+            "--failover-trace requires a workload that writes",
         )
     }
 }
 
-fn resolve(arguments: &Arguments) -> Result<Options, Error> {
-    let (name, kind) = find_work(&arguments.words)?;
+fn resolve_options(arguments: &CliArgs) -> Result<BenchOptions, Error> {
+    let (name, kind) = find_workload(&arguments.positional)?;
     let requests = arguments.number("requests")?;
     let duration = arguments.duration("duration")?;
     if requests.is_some() && duration.is_some() {
-        return Err(Error::Usage("--duration and --requests exclude each other".to_owned()));
+        return Err(Error::Usage(
+            "--duration and --requests are mutually exclusive".to_owned(),
+        ));
     }
-    let extent = requests.map_or(Extent::For(duration.unwrap_or(DURATION)), Extent::Requests);
+    let length = requests.map_or(
+        RunLength::Time(duration.unwrap_or(DURATION_DEFAULT)),
+        RunLength::Requests,
+    );
     let failover_trace = arguments.is_set("failover-trace");
-    Ok(Options {
+    Ok(BenchOptions {
         name,
         kind,
         addresses: arguments
-            .text("addresses")
+            .value("addresses")
             .unwrap_or("127.0.0.1:4001")
             .split(',')
             .map(str::to_owned)
             .collect(),
         clients: arguments.number("clients")?.unwrap_or(1),
-        extent,
+        length,
         rate: arguments.number("rate")?,
-        warmup: arguments
-            .duration("warmup")?
-            .unwrap_or(if requests.is_some() { Duration::ZERO } else { WARMUP }),
-        level: Level::parse(arguments.text("level").unwrap_or("weak"))?,
+        warmup: arguments.duration("warmup")?.unwrap_or(if requests.is_some() {
+            Duration::ZERO
+        } else {
+            WARMUP_DEFAULT
+        }),
+        level: ConsistencyLevel::parse(arguments.value("level").unwrap_or("weak"))?,
         batch: arguments.number("batch")?.unwrap_or(1000),
         rows: arguments.number("rows")?.unwrap_or(10_000),
         keys: arguments.number("keys")?.unwrap_or(10_000),
         read_percent: arguments.number("reads")?.unwrap_or(90),
         seed: arguments.number("seed")?.unwrap_or(1),
-        authorization: credentials(arguments)?.map(authorization).unwrap_or_default(),
-        timeout: arguments
-            .duration("timeout")?
-            .unwrap_or(if failover_trace { TRACE_TIMEOUT } else { TIMEOUT }),
+        authorization: resolve_credentials(arguments)?
+            .map(authorization_header)
+            .unwrap_or_default(),
+        timeout: arguments.duration("timeout")?.unwrap_or(if failover_trace {
+            FAILOVER_TIMEOUT_DEFAULT
+        } else {
+            TIMEOUT_DEFAULT
+        }),
         verify: arguments.is_set("verify"),
         keep_going: arguments.is_set("keep-going") || failover_trace,
         failover_trace,
@@ -480,90 +551,100 @@ fn resolve(arguments: &Arguments) -> Result<Options, Error> {
     })
 }
 
-fn authorization((name, password): (String, String)) -> String {
+fn authorization_header((name, password): (String, String)) -> String {
     let credentials = BASE64_STANDARD.encode(format!("{name}:{password}"));
     format!("Authorization: Basic {credentials}\r\n")
 }
 
-fn find_work(words: &[String]) -> Result<(&'static str, Kind), Error> {
-    let [word] = words else {
-        return Err(Error::Usage(format!("name one work: {}", work_names())));
+fn find_workload(args: &[String]) -> Result<(&'static str, BenchWorkload), Error> {
+    let [word] = args else {
+        return Err(Error::Usage(format!(
+            "specify exactly one workload: {}",
+            workload_names()
+        )));
     };
-    let found = KINDS.iter().find(|(name, ..)| name == word);
-    let (name, kind, _) =
-        found.ok_or_else(|| Error::Usage(format!("unknown work {word:?}: not one of {}", work_names())))?;
+    let found = WORKLOADS.iter().find(|(name, ..)| name == word);
+    let (name, kind, _) = found.ok_or_else(|| {
+        Error::Usage(format!(
+            "unknown workload {word:?}: expected one of {}",
+            workload_names()
+        ))
+    })?;
     Ok((name, *kind))
 }
 
-fn work_names() -> String {
-    KINDS.iter().map(|(name, ..)| *name).collect::<Vec<_>>().join(", ")
+fn workload_names() -> String {
+    WORKLOADS.iter().map(|(name, ..)| *name).collect::<Vec<_>>().join(", ")
 }
 
 /// Returns the text of `--help`.
-fn usage() -> String {
-    let works: String = KINDS
+fn usage_text() -> String {
+    let workloads: String = WORKLOADS
         .iter()
         .map(|(name, _, text)| format!("  {name:8} {text}\n"))
         .collect();
     format!(
-        "usage: quorlite bench WORK [flags]\n\nworks:\n{works}\nflags:\n{}\n\
-         Exit code: 0 if all went well; 1 after a failure (without --keep-going), a wrong answer or a row that is\n\
-         missing; 2 for a command line that makes no sense.\n",
-        help(FLAGS)
+        "usage: quorlite bench WORKLOAD [flags]\n\n\
+         workloads:\n\
+         {workloads}\n\
+         flags:\n\
+         {}\n\
+         Exit code: 0 on success; 1 after a failed request (without --keep-going), an incorrect response or a\n\
+         missing row; 2 for an invalid command line.\n",
+        format_help(FLAGS)
     )
 }
 
-/// All flags of `rqbench`.
 #[rustfmt::skip]
-const RQBENCH_FLAGS: &[Flag] = &[
-    Flag { long: "a", short: Some('a'), value: Some("HOST:PORT"), help: "node address (default localhost:4001)" },
-    Flag { long: "n", short: Some('n'), value: Some("N"), help: "number of requests (default 100)" },
-    Flag { long: "b", short: Some('b'), value: Some("N"), help: "copies of the statement in each request (default 1)" },
-    Flag { long: "m", short: Some('m'), value: Some("N"), help: "report progress every N requests (default 0: never)" },
-    Flag { long: "x", short: Some('x'), value: None, help: "use a transaction for each request" },
-    Flag { long: "q", short: Some('q'), value: None, help: "use queued writes" },
-    Flag { long: "t", short: Some('t'), value: Some("TRANSPORT"), help: "only http" },
-    Flag { long: "p", short: Some('p'), value: Some("PATH"), help: "endpoint to use (default /db/execute)" },
-    Flag { long: "o", short: Some('o'), value: Some("SQL"), help: "statement to run once before" },
-    Flag { long: "help", short: Some('h'), value: None, help: "show this help" },
+const RQBENCH_FLAGS: &[CliFlag] = &[
+    CliFlag { long: "a", short: Some('a'), value: Some("HOST:PORT"), help: "node address (default: localhost:4001)" },
+    CliFlag { long: "n", short: Some('n'), value: Some("N"), help: "number of requests (default: 100)" },
+    CliFlag { long: "b", short: Some('b'), value: Some("N"), help: "copies of the statement in each request (default: 1)" },
+    CliFlag { long: "m", short: Some('m'), value: Some("N"), help: "report progress every N requests (default: 0, which disables progress reports)" },
+    CliFlag { long: "x", short: Some('x'), value: None, help: "use a transaction for each request" },
+    CliFlag { long: "q", short: Some('q'), value: None, help: "use queued writes" },
+    CliFlag { long: "t", short: Some('t'), value: Some("TRANSPORT"), help: "transport to use; only http is supported" },
+    CliFlag { long: "p", short: Some('p'), value: Some("PATH"), help: "endpoint to use (default: /db/execute)" },
+    CliFlag { long: "o", short: Some('o'), value: Some("SQL"), help: "statement to execute once before the run" },
+    CliFlag { long: "help", short: Some('h'), value: None, help: "show this help" },
 ];
 
-/// Longest wait of `rqbench` for an answer.
+/// Request timeout for `rqbench`.
 const RQBENCH_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A run of `rqbench`.
+/// The client and the settings for one invocation of `rqbench`.
 struct RqbenchRun<'a> {
-    client: Client,
+    client: ApiClient,
     path: String,
     body: String,
     is_queued: bool,
     requests: u64,
     report_every: u64,
-    copies: u64,
-    once: Option<&'a str>,
+    batch_size: u64,
+    setup_sql: Option<&'a str>,
 }
 
-/// Runs `rqbench` as rqlite has it: sends one statement again and again, one request at a time.
+/// Runs the rqlite-compatible `rqbench`, which sends the same statement repeatedly, one request at a time.
 ///
 /// # Errors
 ///
-/// A flag makes no sense, or stdout is closed.
-pub fn rqbench(words: &[String]) -> anyhow::Result<ExitCode> {
-    let arguments = Arguments::parse(RQBENCH_FLAGS, words)?;
-    let usage = format!("usage: rqbench [arguments] SQL\n\n{}", help(RQBENCH_FLAGS));
+/// Fails if a flag is invalid or stdout is closed.
+pub fn run_rqbench(args: &[String]) -> anyhow::Result<ExitCode> {
+    let arguments = CliArgs::parse(RQBENCH_FLAGS, args)?;
+    let usage = format!("usage: rqbench [arguments] SQL\n\n{}", format_help(RQBENCH_FLAGS));
     if arguments.is_set("help") {
         io::stdout().write_all(usage.as_bytes())?;
         return Ok(ExitCode::SUCCESS);
     }
-    let [sql, ..] = arguments.words.as_slice() else {
+    let [sql, ..] = arguments.positional.as_slice() else {
         io::stderr().write_all(usage.as_bytes())?;
         return Ok(ExitCode::FAILURE);
     };
     let mut out = io::stdout();
-    if let Some(transport) = arguments.text("t").filter(|transport| *transport != "http") {
+    if let Some(transport) = arguments.value("t").filter(|transport| *transport != "http") {
         writeln!(out, "Unsupported protocol: {transport}")?;
     }
-    let outcome = RqbenchRun::new(&arguments, sql)?.drive();
+    let outcome = RqbenchRun::new(&arguments, sql)?.run();
     if let Err(failure) = outcome {
         writeln!(out, "{failure}")?;
         return Ok(ExitCode::FAILURE);
@@ -572,19 +653,19 @@ pub fn rqbench(words: &[String]) -> anyhow::Result<ExitCode> {
 }
 
 impl<'a> RqbenchRun<'a> {
-    fn new(arguments: &'a Arguments, sql: &str) -> anyhow::Result<RqbenchRun<'a>> {
-        let mut target = Target::new(Scheme::Http, "localhost", 4001);
-        if let Some(address) = arguments.text("a") {
+    fn new(arguments: &'a CliArgs, sql: &str) -> anyhow::Result<RqbenchRun<'a>> {
+        let mut target = Endpoints::new(Scheme::Http, "localhost", 4001);
+        if let Some(address) = arguments.value("a") {
             target.hosts.clear();
-            target.add(address, PORT_DEFAULT);
+            target.add_hosts(address, PORT_DEFAULT);
         }
-        let settings = Settings {
+        let settings = ClientSettings {
             user: None,
             timeout: RQBENCH_TIMEOUT,
-            tls: Tls::default(),
+            tls: ClientTlsOptions::default(),
         };
         let mut path = arguments
-            .text("p")
+            .value("p")
             .unwrap_or("/db/execute")
             .trim_start_matches('/')
             .to_owned();
@@ -594,66 +675,67 @@ impl<'a> RqbenchRun<'a> {
                 path.push_str(parameter);
             }
         }
-        let copies = arguments.number::<u64>("b")?.unwrap_or(1);
-        let statements: Vec<&str> = (0..copies).map(|_| sql).collect();
+        let batch_size = arguments.number::<u64>("b")?.unwrap_or(1);
+        let statements: Vec<&str> = (0..batch_size).map(|_| sql).collect();
         Ok(RqbenchRun {
-            client: Client::new(target, settings)?,
+            client: ApiClient::new(target, settings)?,
             path,
             body: serde_json::Value::from(statements).to_string(),
             is_queued: arguments.is_set("q"),
             requests: arguments.number("n")?.unwrap_or(100),
             report_every: arguments.number("m")?.unwrap_or(0),
-            copies,
-            once: arguments.text("o"),
+            batch_size,
+            setup_sql: arguments.value("o"),
         })
     }
 
-    fn drive(&self) -> Result<(), client::Failure> {
+    fn run(&self) -> Result<(), client::ClientError> {
         let mut out = io::stdout();
-        let mut say = |text: String| writeln!(out, "{text}").map_err(client::Failure::Output);
-        if let Some(sql) = self.once {
+        let mut print = |text: String| writeln!(out, "{text}").map_err(client::ClientError::Output);
+        if let Some(sql) = self.setup_sql {
             self.send("db/execute", &serde_json::Value::from(vec![sql]).to_string())?;
         }
-        say(format!("Test target: {}/{}", self.client.url(), self.path))?;
+        print(format!("Test target: {}/{}", self.client.url(), self.path))?;
         if self.is_queued {
-            say("using queued write tester".to_owned())?;
+            print("using queued write tester".to_owned())?;
         }
         let started = Instant::now();
         for count in 1..=self.requests {
             let sent = Instant::now();
             self.send(&self.path, &self.body)?;
             if self.report_every > 0 && count % self.report_every == 0 {
-                say(format!("{count} requests completed in {:?}", sent.elapsed()))?;
+                print(format!("{count} requests completed in {:?}", sent.elapsed()))?;
             }
         }
         let total = started.elapsed();
         if self.is_queued {
             let sent = Instant::now();
             self.send("db/execute?queue&wait", "[]")?;
-            say(format!("Queued tester wait request took {:?}", sent.elapsed()))?;
+            print(format!("Queued tester wait request took {:?}", sent.elapsed()))?;
         }
         let rate = self.requests as f64 / total.as_secs_f64();
-        say(format!("Total duration: {total:?}"))?;
-        say(format!("Requests/sec: {rate:.2}"))?;
-        say(format!("Statements/sec: {:.2}", rate * self.copies as f64))
+        print(format!("Total duration: {total:?}"))?;
+        print(format!("Requests/sec: {rate:.2}"))?;
+        print(format!("Statements/sec: {:.2}", rate * self.batch_size as f64))
     }
 
-    fn send(&self, path: &str, body: &str) -> Result<(), client::Failure> {
-        let answer = self
+    /// Posts `body` to `path`. Fails if the request or any of its statements reports an error.
+    fn send(&self, path: &str, body: &str) -> Result<(), client::ClientError> {
+        let response = self
             .client
-            .send(&Request::post(path, Upload::json(body.to_owned())))?
-            .ok()?
+            .send(&OutgoingRequest::post(path, Upload::json(body.to_owned())))?
+            .error_for_status()?
             .json()?;
-        let results = answer["results"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let results = response["results"].as_array().map(Vec::as_slice).unwrap_or_default();
         let errors = results
             .iter()
-            .chain([&answer])
+            .chain([&response])
             .filter_map(|part| part["error"].as_str());
         if let Some(error) = errors.into_iter().next() {
-            return Err(client::Failure::Request(error.to_owned()));
+            return Err(client::ClientError::Request(error.to_owned()));
         }
         if results.is_empty() && !path.contains("queue") {
-            return Err(client::Failure::Request("no results in the answer".to_owned()));
+            return Err(client::ClientError::Request("response contains no results".to_owned()));
         }
         Ok(())
     }

@@ -1,5 +1,4 @@
-//! Records the latencies and failures of a run, and prints the figures: as a table for people, and as JSON for
-//! programs.
+//! Records the latencies and failures of a run, and formats the results as a table or as JSON.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -8,8 +7,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-use crate::bench::Options;
-use crate::bench::work::Verified;
+use crate::bench::BenchOptions;
+use crate::bench::workload::RowVerification;
 
 #[cfg(test)]
 mod tests {
@@ -18,34 +17,34 @@ mod tests {
     mod report;
 }
 
-/// The percentiles of latency that are reported.
+/// The latency percentiles to report, as (label, quantile) pairs.
 const PERCENTILES: &[(&str, f64)] = &[("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999)];
 
-/// Width of a window of the time line.
-const WINDOW: Duration = Duration::from_millis(100);
+/// Width of each `--timeline` window.
+const TIMELINE_WINDOW: Duration = Duration::from_millis(100);
 
 /// The report of a finished run.
 pub struct Report<'a> {
     /// Options of the run.
-    pub options: &'a Options,
-    /// Recorded events.
+    pub options: &'a BenchOptions,
+    /// The recorded latencies and failures.
     pub recorder: &'a Recorder,
-    /// Start of the run, so that its times can be compared with those of other programs.
+    /// Wall-clock start time of the run, for correlating the results with external events, such as a node being killed.
     pub started: SystemTime,
-    /// Rows acknowledged in all, warm-up included.
+    /// Total number of acknowledged rows, including the warmup.
     pub acknowledged: u64,
-    /// Time that the queue took to empty after the last queued write.
+    /// How long the write queue took to drain after the last queued write.
     pub drain: Option<Duration>,
-    /// Result of the count after the run.
-    pub verified: Option<Verified>,
+    /// The result of `--verify`.
+    pub verified: Option<RowVerification>,
 }
 
 impl Report<'_> {
-    /// Returns whether the run is a result: something was answered, nothing was wrong, nothing is missing, and nothing
-    /// failed unless it was to keep going.
-    pub fn is_good(&self) -> bool {
+    /// Returns whether the results are valid: at least one request succeeded, no response was incorrect, and no
+    /// acknowledged row is missing. Other failures are tolerated only with `--keep-going`.
+    pub fn is_valid(&self) -> bool {
         let failed = if self.options.keep_going {
-            self.wrong()
+            self.incorrect_response_count()
         } else {
             self.recorder.failures_total()
         };
@@ -54,90 +53,103 @@ impl Report<'_> {
     }
 
     /// Formats the report as a table.
-    pub fn table(&self) -> String {
+    pub fn to_table(&self) -> String {
         let (recorder, options) = (self.recorder, self.options);
         let mut text = String::new();
         let mut line = |name: &str, value: String| {
             let _ = writeln!(text, "{name:10} {value}");
         };
-        line("work", self.title());
-        line("requests", rate(recorder.requests, recorder.elapsed()));
-        line("rows", rate(recorder.rows, recorder.elapsed()));
+        line("workload", self.format_title());
+        line("requests", format_count_and_rate(recorder.requests, recorder.elapsed()));
+        line("rows", format_count_and_rate(recorder.rows, recorder.elapsed()));
         line(
             "bytes",
-            format!("{:.2} MB/s", per_s(recorder.bytes, recorder.elapsed()) / 1e6),
+            format!("{:.2} MB/s", per_second(recorder.bytes, recorder.elapsed()) / 1e6),
         );
-        line("latency", self.latencies());
+        line("latency", self.format_latencies());
         if let Some(drain) = self.drain {
-            let applied = rate(recorder.rows, recorder.elapsed() + drain);
+            let applied = format_count_and_rate(recorder.rows, recorder.elapsed() + drain);
             line(
                 "applied",
-                format!("{applied}, the queue was empty {} after the end", millis(drain)),
+                format!(
+                    "{applied}; the write queue finished draining {} after the run ended",
+                    format_millis(drain)
+                ),
             );
         }
         if recorder.unsent > 0 {
             line(
                 "unsent",
-                format!("{} requests: the server fell too far behind", recorder.unsent),
+                format!(
+                    "{} requests were not sent because the server fell too far behind the requested rate",
+                    recorder.unsent
+                ),
             );
         }
         for (kind, failures) in &recorder.failures {
             line("failed", format!("{kind}: {} ({})", failures.count, failures.first));
         }
         if options.failover_trace {
-            line("gap", self.gap_text());
+            line("gap", self.format_gap());
         }
         if let Some(verified) = self.verified {
-            line("verified", verified_text(verified));
+            line("verified", format_verification(verified));
         }
         if options.timeline {
-            text.push_str(&self.timeline());
+            text.push_str(&self.format_timeline());
         }
         text
     }
 
-    /// Formats the report as JSON. Latencies are in microseconds, times since the start of the run in milliseconds.
-    pub fn json(&self) -> Value {
+    /// Formats the report as JSON. Latencies are in microseconds. Points in time within the run are in milliseconds.
+    pub fn to_json(&self) -> Value {
         let (recorder, options) = (self.recorder, self.options);
         let elapsed = recorder.elapsed();
         let mut latency: serde_json::Map<String, Value> = PERCENTILES
             .iter()
-            .map(|(name, share)| ((*name).to_owned(), micros(recorder.latencies.percentile(*share))))
+            .map(|(name, quantile)| {
+                (
+                    (*name).to_owned(),
+                    duration_to_json_micros(recorder.latencies.percentile(*quantile)),
+                )
+            })
             .collect();
-        latency.insert("max".to_owned(), micros(recorder.latencies.max()));
-        latency.insert("mean".to_owned(), micros(recorder.latencies.mean()));
-        let failures = recorder
-            .failures
-            .iter()
-            .map(|(kind, count)| (kind.clone(), json!({"count": count.count, "first": count.first})));
+        latency.insert("max".to_owned(), duration_to_json_micros(recorder.latencies.max()));
+        latency.insert("mean".to_owned(), duration_to_json_micros(recorder.latencies.mean()));
+        let failures = recorder.failures.iter().map(|(kind, failures_of_kind)| {
+            (
+                kind.clone(),
+                json!({"count": failures_of_kind.count, "first": failures_of_kind.first}),
+            )
+        });
         let mut report = json!({
-            "work": options.name,
+            "workload": options.name,
             "clients": options.clients,
             "rate": options.rate,
-            "good": self.is_good(),
+            "valid": self.is_valid(),
             "started_unix_ms": self.started.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64() * 1e3,
             "seconds": elapsed.as_secs_f64(),
             "requests": recorder.requests,
-            "requests_per_s": per_s(recorder.requests, elapsed),
+            "requests_per_s": per_second(recorder.requests, elapsed),
             "rows": recorder.rows,
-            "rows_per_s": per_s(recorder.rows, elapsed),
-            "bytes_per_s": per_s(recorder.bytes, elapsed),
+            "rows_per_s": per_second(recorder.rows, elapsed),
+            "bytes_per_s": per_second(recorder.bytes, elapsed),
             "latency_us": latency,
             "acknowledged": self.acknowledged,
             "unsent": recorder.unsent,
             "failures": failures.collect::<serde_json::Map<_, _>>(),
         });
-        for (name, value) in self.optional() {
+        for (name, value) in self.optional_json_fields() {
             report[name] = value;
         }
         report
     }
 
-    fn optional(&self) -> Vec<(&'static str, Value)> {
+    fn optional_json_fields(&self) -> Vec<(&'static str, Value)> {
         let recorder = self.recorder;
         let mut parts = Vec::new();
         if let Some(drain) = self.drain {
-            let applied = per_s(recorder.rows, recorder.elapsed() + drain);
+            let applied = per_second(recorder.rows, recorder.elapsed() + drain);
             parts.push((
                 "queue",
                 json!({"drain_ms": drain.as_secs_f64() * 1e3, "applied_per_s": applied}),
@@ -168,7 +180,7 @@ impl Report<'_> {
         if self.options.timeline {
             let windows = recorder.windows.iter().enumerate().map(|(index, window)| {
                 json!({
-                    "at_ms": (WINDOW * index as u32).as_millis() as u64,
+                    "at_ms": (TIMELINE_WINDOW * index as u32).as_millis() as u64,
                     "requests": window.requests,
                     "failures": window.failures,
                     "max_us": window.latency_max.as_secs_f64() * 1e6,
@@ -179,9 +191,9 @@ impl Report<'_> {
         parts
     }
 
-    fn title(&self) -> String {
+    fn format_title(&self) -> String {
         let options = self.options;
-        let level = if options.kind.reads() {
+        let level = if options.kind.has_reads() {
             format!(" at level {}", options.level.name())
         } else {
             String::new()
@@ -197,17 +209,17 @@ impl Report<'_> {
         )
     }
 
-    fn latencies(&self) -> String {
+    fn format_latencies(&self) -> String {
         let latencies = &self.recorder.latencies;
         let mut text: String = PERCENTILES
             .iter()
-            .map(|(name, share)| format!("{name} {}, ", millis(latencies.percentile(*share))))
+            .map(|(name, quantile)| format!("{name} {}, ", format_millis(latencies.percentile(*quantile))))
             .collect();
-        let _ = write!(text, "max {}", millis(latencies.max()));
+        let _ = write!(text, "max {}", format_millis(latencies.max()));
         text
     }
 
-    fn gap_text(&self) -> String {
+    fn format_gap(&self) -> String {
         let Some(gap) = self.recorder.gap else {
             return "fewer than two writes were acknowledged".to_owned();
         };
@@ -215,15 +227,15 @@ impl Report<'_> {
         let (from, until) = (&addresses[gap.from.1], &addresses[gap.until.1]);
         let at = gap.from.0.as_secs_f64();
         format!(
-            "{} without an acknowledgement, from {at:.3} s ({from}) on, ended by {until}",
-            millis(gap.length())
+            "{} without an acknowledgment, starting at {at:.3} s ({from}), until a write was acknowledged by {until}",
+            format_millis(gap.length())
         )
     }
 
-    fn timeline(&self) -> String {
+    fn format_timeline(&self) -> String {
         let mut text = String::from("\n     at s  requests  failed    max ms\n");
         for (index, window) in self.recorder.windows.iter().enumerate() {
-            let at = (WINDOW * index as u32).as_secs_f64();
+            let at = (TIMELINE_WINDOW * index as u32).as_secs_f64();
             let max_ms = window.latency_max.as_secs_f64() * 1e3;
             let _ = writeln!(
                 text,
@@ -234,31 +246,31 @@ impl Report<'_> {
         text
     }
 
-    fn wrong(&self) -> u64 {
+    fn incorrect_response_count(&self) -> u64 {
         self.recorder
             .failures
-            .get("wrong answer")
+            .get("incorrect response")
             .map_or(0, |count| count.count)
     }
 }
 
-fn verified_text(verified: Verified) -> String {
-    let verdict = if verified.is_complete() {
-        "all there"
+fn format_verification(verified: RowVerification) -> String {
+    let status = if verified.is_complete() {
+        "none missing"
     } else {
         "ROWS ARE MISSING"
     };
     format!(
-        "{} rows acknowledged, {} found: {verdict}; {} more were not acknowledged and are there",
+        "{} rows acknowledged, {} found: {status}; {} unacknowledged rows also found",
         verified.acknowledged, verified.found, verified.unacknowledged_found
     )
 }
 
-fn rate(count: u64, elapsed: Duration) -> String {
-    format!("{count}, {:.0} per s", per_s(count, elapsed))
+fn format_count_and_rate(count: u64, elapsed: Duration) -> String {
+    format!("{count}, {:.0} per s", per_second(count, elapsed))
 }
 
-fn per_s(count: u64, elapsed: Duration) -> f64 {
+fn per_second(count: u64, elapsed: Duration) -> f64 {
     if elapsed.is_zero() {
         0.0
     } else {
@@ -266,46 +278,51 @@ fn per_s(count: u64, elapsed: Duration) -> f64 {
     }
 }
 
-fn millis(time: Duration) -> String {
+fn format_millis(time: Duration) -> String {
     format!("{:.3} ms", time.as_secs_f64() * 1e3)
 }
 
-fn micros(time: Duration) -> Value {
+fn duration_to_json_micros(time: Duration) -> Value {
     json!((time.as_secs_f64() * 1e7).round() / 10.0)
 }
 
-/// Records the events of a run: latencies, rows, failures by kind, windows of time, and the longest silence.
+/// Records the latencies, row counts and failures of a run, and the longest gap between acknowledged writes.
 ///
-/// Times count from the start of the run. Requests that end during the warm-up are not counted, but their writes are
-/// acknowledged and their failures recorded.
+/// A point in time is a `Duration` since the start of the run. The measurement interval is the part of the run that
+/// follows the warmup. Requests that complete during the warmup do not count toward throughput or latency, but their
+/// failures and write gaps are recorded.
 pub struct Recorder {
-    /// Latencies of all answers after the warm-up.
-    pub latencies: Histogram,
-    /// Answers within the measured time.
+    /// Latencies of all successful requests that completed after the warmup.
+    pub latencies: BenchHistogram,
+    /// Number of successful requests that completed within the measurement interval.
     pub requests: u64,
-    /// Rows of those.
+    /// Rows read or written by the requests counted in `requests`.
     pub rows: u64,
-    /// Body bytes of those.
+    /// Total size of the response bodies of the requests counted in `requests`.
     pub bytes: u64,
-    /// Failures by kind, warm-up included.
-    pub failures: BTreeMap<String, Count>,
-    /// Windows of the measured time. A request belongs to the one in which it was sent.
-    pub windows: Vec<Window>,
-    /// Longest silence between two acknowledged writes, warm-up included.
-    pub gap: Option<Gap>,
-    /// Requests of an open loop that never left because the server fell too far behind.
+    /// Failures by kind (see [`BenchFailure::kind`]), including failures during the warmup.
+    pub failures: BTreeMap<String, FailureCount>,
+    /// Statistics for each 100 ms window of the measurement interval. A request belongs to the window in which it was
+    /// sent.
+    pub windows: Vec<TimelineWindow>,
+    /// The longest gap between two consecutive acknowledged writes, including writes during the warmup.
+    pub gap: Option<WriteGap>,
+    /// Number of open-loop requests that were never sent because the server fell too far behind.
     pub unsent: u64,
-    from: Duration,
-    until: Option<Duration>,
-    last_answer: Duration,
+    measurement_start: Duration,
+    /// `None` if the run ends after a number of requests rather than at a fixed time.
+    measurement_end: Option<Duration>,
+    last_response: Duration,
+    /// When the latest write was acknowledged, and the index of the node that acknowledged it.
     last_write: Option<(Duration, usize)>,
 }
 
 impl Recorder {
-    /// Creates a recorder that counts from `from` to `until`, or to the last answer.
+    /// Creates a recorder whose measurement interval starts at `from` and ends at `until`, or at the last response if
+    /// `until` is `None`. Both times are relative to the start of the run.
     pub fn new(from: Duration, until: Option<Duration>) -> Recorder {
         Recorder {
-            latencies: Histogram::new(),
+            latencies: BenchHistogram::new(),
             requests: 0,
             rows: 0,
             bytes: 0,
@@ -313,58 +330,62 @@ impl Recorder {
             windows: Vec::new(),
             gap: None,
             unsent: 0,
-            from,
-            until,
-            last_answer: from,
+            measurement_start: from,
+            measurement_end: until,
+            last_response: from,
             last_write: None,
         }
     }
 
-    /// Counts an answer that passed its check.
-    pub fn success(&mut self, success: Success) {
-        if success.wrote {
-            self.silence(success.answered, success.node);
+    /// Records a response that passed validation.
+    pub fn record_success(&mut self, request: CompletedRequest) {
+        if request.is_write {
+            self.update_longest_gap(request.completed, request.node);
         }
-        if success.answered < self.from {
+        if request.completed < self.measurement_start {
             return;
         }
-        let latency = success.answered.saturating_sub(success.sent);
+        let latency = request.completed.saturating_sub(request.sent);
         self.latencies.record(latency);
-        self.last_answer = self.last_answer.max(success.answered);
-        if self.until.is_none_or(|until| success.answered <= until) {
+        self.last_response = self.last_response.max(request.completed);
+        // A response that arrives after the measurement interval still counts toward latency, but must not inflate
+        // throughput.
+        if self.measurement_end.is_none_or(|until| request.completed <= until) {
             self.requests += 1;
-            self.rows += success.rows;
-            self.bytes += success.bytes as u64;
+            self.rows += request.rows;
+            self.bytes += request.bytes as u64;
         }
-        if let Some(window) = self.window(success.sent) {
+        if let Some(window) = self.window_at(request.sent) {
             window.requests += 1;
             window.latency_max = window.latency_max.max(latency);
         }
     }
 
-    /// Counts a failure.
-    pub fn failure(&mut self, sent: Duration, failure: &Failure) {
-        let fresh = || Count {
+    /// Records a failed request. `sent` is the request's send time, relative to the start of the run.
+    pub fn record_failure(&mut self, sent: Duration, failure: &BenchFailure) {
+        let new_count = || FailureCount {
             count: 0,
             first: failure.to_string(),
         };
         self.failures
             .entry(failure.kind().into_owned())
-            .or_insert_with(fresh)
+            .or_insert_with(new_count)
             .count += 1;
-        if let Some(window) = self.window(sent) {
+        if let Some(window) = self.window_at(sent) {
             window.failures += 1;
         }
     }
 
-    /// Returns the length of the measured time.
+    /// Returns the length of the measurement interval.
     pub fn elapsed(&self) -> Duration {
-        self.until.unwrap_or(self.last_answer).saturating_sub(self.from)
+        self.measurement_end
+            .unwrap_or(self.last_response)
+            .saturating_sub(self.measurement_start)
     }
 
-    /// Ends the measured time early, at the last answer, since the run was broken off.
-    pub fn cut(&mut self) {
-        self.until = self.until.map(|until| until.min(self.last_answer));
+    /// Ends the measurement interval at the last response. Called when the run is aborted.
+    pub fn end_measurement_early(&mut self) {
+        self.measurement_end = self.measurement_end.map(|until| until.min(self.last_response));
     }
 
     /// Returns the number of failures of all kinds.
@@ -372,9 +393,9 @@ impl Recorder {
         self.failures.values().map(|count| count.count).sum()
     }
 
-    fn silence(&mut self, now: Duration, node: usize) {
+    fn update_longest_gap(&mut self, now: Duration, node: usize) {
         if let Some(last) = self.last_write {
-            let gap = Gap {
+            let gap = WriteGap {
                 from: last,
                 until: (now, node),
             };
@@ -385,126 +406,131 @@ impl Recorder {
         self.last_write = Some((now, node));
     }
 
-    fn window(&mut self, sent: Duration) -> Option<&mut Window> {
-        let index = (sent.checked_sub(self.from)?.as_nanos() / WINDOW.as_nanos()) as usize;
+    /// Returns the timeline window that contains the time `sent`, creating the window if necessary. Returns `None` for
+    /// a time during the warmup.
+    fn window_at(&mut self, sent: Duration) -> Option<&mut TimelineWindow> {
+        let index = (sent.checked_sub(self.measurement_start)?.as_nanos() / TIMELINE_WINDOW.as_nanos()) as usize;
         if self.windows.len() <= index {
-            self.windows.resize(index + 1, Window::default());
+            self.windows.resize(index + 1, TimelineWindow::default());
         }
         self.windows.get_mut(index)
     }
 }
 
-/// An answered request.
+/// A successful request.
 #[derive(Debug, Clone, Copy)]
-pub struct Success {
-    /// Time at which it was sent; in an open loop, at which it was meant to be.
+pub struct CompletedRequest {
+    /// Time from the start of the run until the request was sent. In an open loop, this is the request's scheduled
+    /// time, even if the request was sent later.
     pub sent: Duration,
-    /// Time at which the answer was complete.
-    pub answered: Duration,
-    /// Rows that it wrote or read.
+    /// Time from the start of the run until the whole response had been received.
+    pub completed: Duration,
+    /// Number of rows written or read.
     pub rows: u64,
-    /// Bytes of the answer's body.
+    /// Size of the response body in bytes.
     pub bytes: usize,
-    /// The answer acknowledged a write.
-    pub wrote: bool,
-    /// The node that answered, by its place in the addresses.
+    /// Whether the response acknowledged a write.
+    pub is_write: bool,
+    /// Index of the responding node in the address list.
     pub node: usize,
 }
 
-/// Requests that were sent within one window.
+/// Statistics for the requests sent within one timeline window.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub struct Window {
-    /// Answered.
+pub struct TimelineWindow {
+    /// Number of successful requests.
     pub requests: u64,
-    /// Failed.
+    /// Number of failed requests.
     pub failures: u64,
-    /// Longest latency of those answered.
+    /// Highest latency of a successful request.
     pub latency_max: Duration,
 }
 
-/// The longest time between two acknowledged writes.
+/// The interval between two consecutive acknowledged writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Gap {
-    /// Time of the last acknowledgement before it, and the node that sent that.
+pub struct WriteGap {
+    /// The acknowledgment before the gap: its time since the start of the run, and the index of the node that sent it.
     pub from: (Duration, usize),
-    /// Time of the first acknowledgement after it, and the node that sent that.
+    /// The acknowledgment after the gap: its time since the start of the run, and the index of the node that sent it.
     pub until: (Duration, usize),
 }
 
-impl Gap {
-    /// Returns the length of the silence.
+impl WriteGap {
+    /// Returns the duration of the gap.
     pub fn length(&self) -> Duration {
         self.until.0 - self.from.0
     }
 }
 
-/// Failures of one kind.
+/// The number of failures of one kind, with an example message.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Count {
+pub struct FailureCount {
     /// Number of failures.
     pub count: u64,
     /// Message of the first failure.
     pub first: String,
 }
 
-/// log2 of the buckets per power of two: 128 of them make a bucket at most 0.8 % wide.
-const STEP_BITS: u32 = 7;
-/// Longest value that has a bucket of its own, as a power of two in nanoseconds: 18 minutes. Longer ones share the
-/// last.
+/// Base-2 logarithm of the number of histogram buckets between two consecutive powers of two. With 128 buckets, the
+/// relative error is at most 0.8%.
+const SUB_BUCKET_BITS: u32 = 7;
+/// The histogram covers latencies up to 2^`VALUE_BITS_MAX` nanoseconds (about 18 minutes). Larger values go into the
+/// last bucket.
 const VALUE_BITS_MAX: u32 = 40;
-const BUCKETS: usize = ((VALUE_BITS_MAX - STEP_BITS + 1) as usize) << STEP_BITS;
+const BUCKET_COUNT: usize = ((VALUE_BITS_MAX - SUB_BUCKET_BITS + 1) as usize) << SUB_BUCKET_BITS;
 
-/// Counts latencies in buckets whose width grows with their value, so that a percentile is right to within one percent.
+/// A log-linear latency histogram whose percentiles are accurate to within 1%.
 ///
-/// Takes 35 kB, however much is recorded. Each power of two is cut into 128 equal buckets; values below 128 nanoseconds
-/// have one each. Why not the `hdrhistogram` crate: this is all that we need of it, in a page.
-pub struct Histogram {
+/// Each range between two powers of two is divided into 128 equal buckets, and values below 128 ns have one bucket
+/// each. Memory use is fixed at 35 kB. The design follows HdrHistogram, but we need too little of the `hdrhistogram`
+/// crate to justify the dependency.
+pub struct BenchHistogram {
     counts: Vec<u64>,
     count: u64,
     sum: Duration,
     max: Duration,
 }
 
-impl Histogram {
+impl BenchHistogram {
     /// Creates an empty histogram.
-    pub fn new() -> Histogram {
-        Histogram {
-            counts: vec![0; BUCKETS],
+    pub fn new() -> BenchHistogram {
+        BenchHistogram {
+            counts: vec![0; BUCKET_COUNT],
             count: 0,
             sum: Duration::ZERO,
             max: Duration::ZERO,
         }
     }
 
-    /// Counts one latency.
+    /// Records one latency.
     pub fn record(&mut self, latency: Duration) {
         let nanos = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
-        self.counts[bucket(nanos)] += 1;
+        self.counts[bucket_index(nanos)] += 1;
         self.count += 1;
         self.sum += latency;
         self.max = self.max.max(latency);
     }
 
-    /// Returns the smallest recorded value that at least `share` (0 to 1) of all values do not exceed, to within one
-    /// percent; zero if nothing was recorded. Never more than [`Histogram::max`].
-    pub fn percentile(&self, share: f64) -> Duration {
-        let wanted = ((self.count as f64 * share).ceil() as u64).clamp(1, self.count.max(1));
+    /// Returns the latency at `quantile` (0 to 1), accurate to within 1%, or zero if the histogram is empty. The result
+    /// never exceeds [`BenchHistogram::max`].
+    pub fn percentile(&self, quantile: f64) -> Duration {
+        let wanted = ((self.count as f64 * quantile).ceil() as u64).clamp(1, self.count.max(1));
         let mut seen = 0;
         for (index, count) in self.counts.iter().enumerate() {
             seen += count;
             if seen >= wanted {
-                return Duration::from_nanos(upper(index)).min(self.max);
+                return Duration::from_nanos(bucket_upper_bound(index)).min(self.max);
             }
         }
         self.max
     }
 
-    /// Returns the longest value, exactly.
+    /// Returns the exact maximum.
     pub fn max(&self) -> Duration {
         self.max
     }
 
-    /// Returns the mean, exactly, and zero if nothing was recorded.
+    /// Returns the exact mean, or zero if the histogram is empty.
     pub fn mean(&self) -> Duration {
         if self.count == 0 {
             Duration::ZERO
@@ -519,38 +545,38 @@ impl Histogram {
     }
 }
 
-/// Returns the bucket of a value. The power of two above 2^[`STEP_BITS`] gives the block, and the bits below the first
-/// one give the place in it.
-fn bucket(nanos: u64) -> usize {
+/// Returns the bucket index for a value. The position of the highest set bit selects a block of buckets, and the next
+/// [`SUB_BUCKET_BITS`] bits select the bucket within that block.
+fn bucket_index(nanos: u64) -> usize {
     let capped = nanos.min((1 << VALUE_BITS_MAX) - 1);
-    let block = (u64::BITS - capped.leading_zeros()).saturating_sub(STEP_BITS + 1);
-    ((u64::from(block) << STEP_BITS) + (capped >> block)) as usize
+    let block = (u64::BITS - capped.leading_zeros()).saturating_sub(SUB_BUCKET_BITS + 1);
+    ((u64::from(block) << SUB_BUCKET_BITS) + (capped >> block)) as usize
 }
 
-/// Returns the largest value of a bucket.
-fn upper(index: usize) -> u64 {
+/// Returns the largest value that falls into a bucket.
+fn bucket_upper_bound(index: usize) -> u64 {
     let index = index as u64;
-    let block = (index >> STEP_BITS).saturating_sub(1);
-    let place = index - (block << STEP_BITS);
-    ((place + 1) << block) - 1
+    let block = (index >> SUB_BUCKET_BITS).saturating_sub(1);
+    let offset = index - (block << SUB_BUCKET_BITS);
+    ((offset + 1) << block) - 1
 }
 
-/// The reason why a request does not count. Each kind is a line of the report.
+/// Why a request failed. The report has one line for each kind of failure.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Failure {
-    /// No connection: nothing was sent.
-    #[error("connect: {0}")]
+pub enum BenchFailure {
+    /// The connection could not be established, so nothing was sent.
+    #[error("could not connect: {0}")]
     Connect(String),
-    /// The connection ended before the answer was complete.
+    /// The connection closed before the response was complete.
     #[error("connection lost: {0}")]
-    Lost(String),
-    /// No answer in time; the connection is given up.
-    #[error("no answer within {0:?}")]
+    ConnectionLost(String),
+    /// The request timed out, and the connection was closed.
+    #[error("request timed out after {0:?}")]
     Timeout(Duration),
-    /// The answer is not HTTP as we know it.
-    #[error("answer is not HTTP: {0}")]
+    /// The response is not valid HTTP/1.x.
+    #[error("invalid HTTP response: {0}")]
     Protocol(&'static str),
-    /// A status other than 200.
+    /// The response has an HTTP status other than 200.
     #[error("status {status}: {text}")]
     Status {
         /// HTTP status.
@@ -558,38 +584,41 @@ pub enum Failure {
         /// First line of the body.
         text: String,
     },
-    /// `error` beside `results`: the request as a whole failed.
+    /// The response has a top-level `error`, so the whole request failed.
     #[error("request failed: {0}")]
     Request(String),
-    /// `error` inside a result: a statement failed.
+    /// A result has an `error`, so that statement failed.
     #[error("statement failed: {0}")]
     Statement(String),
-    /// The answer reports a success that is none, or cannot be read.
-    #[error("wrong answer: {0}")]
-    Wrong(String),
+    /// The response cannot be parsed, or reports success but has unexpected content.
+    #[error("incorrect response: {0}")]
+    Incorrect(String),
 }
 
-impl Failure {
+impl BenchFailure {
     /// Returns the name under which failures of this kind are counted.
     pub fn kind(&self) -> Cow<'static, str> {
         match self {
-            Failure::Connect(_) => "connect".into(),
-            Failure::Lost(_) => "connection lost".into(),
-            Failure::Timeout(_) => "timeout".into(),
-            Failure::Protocol(_) => "not HTTP".into(),
-            Failure::Status { status, .. } => format!("status {status}").into(),
-            Failure::Request(_) => "request error".into(),
-            Failure::Statement(_) => "statement error".into(),
-            Failure::Wrong(_) => "wrong answer".into(),
+            BenchFailure::Connect(_) => "connect".into(),
+            BenchFailure::ConnectionLost(_) => "connection lost".into(),
+            BenchFailure::Timeout(_) => "timeout".into(),
+            BenchFailure::Protocol(_) => "not HTTP".into(),
+            BenchFailure::Status { status, .. } => format!("status {status}").into(),
+            BenchFailure::Request(_) => "request error".into(),
+            BenchFailure::Statement(_) => "statement error".into(),
+            BenchFailure::Incorrect(_) => "incorrect response".into(),
         }
     }
 
-    /// Returns whether another node may do better: this one is gone, silent or without a leader.
-    pub fn blames_node(&self) -> bool {
+    /// Returns whether the node is down, unresponsive or without a leader, so that another node may succeed.
+    pub fn is_node_failure(&self) -> bool {
         match self {
-            Failure::Connect(_) | Failure::Lost(_) | Failure::Timeout(_) | Failure::Protocol(_) => true,
-            Failure::Status { status, .. } => *status >= 500,
-            Failure::Request(_) | Failure::Statement(_) | Failure::Wrong(_) => false,
+            BenchFailure::Connect(_)
+            | BenchFailure::ConnectionLost(_)
+            | BenchFailure::Timeout(_)
+            | BenchFailure::Protocol(_) => true,
+            BenchFailure::Status { status, .. } => *status >= 500,
+            BenchFailure::Request(_) | BenchFailure::Statement(_) | BenchFailure::Incorrect(_) => false,
         }
     }
 }

@@ -1,16 +1,22 @@
-//! Runs clients that each send a request, check its answer and take the next, until the time or the count is over.
+//! Runs the benchmark clients. Each client sends a request, validates the response, and repeats until the duration or
+//! request count is reached.
 //!
 //! ```text
-//!  Plan ──► run ──► client ──► Connection ──► Request ──► node
-//!            ▲        └─────────────◄──────── Decoder ◄───┘
-//!            └─ slots of an open loop: Schedule, released by pace
+//!  LoadPlan ──► run ──► run_client ──► BenchConnection ──► BenchRequest ──► node
+//!                ▲          └─────────────◄─────────── ResponseDecoder ◄─────┘
+//!                └─ open loop: the pacer releases the slots of a Schedule
 //! ```
 //!
-//! * Closed loop: a client sends its next request when the last one is answered.
-//! * Open loop: requests leave at their intended times, by any client that is free, and their latency counts from then.
+//! * In a closed loop, a client sends its next request as soon as it receives a response.
+//! * In an open loop, requests are scheduled at a fixed rate. Each scheduled request is called a slot. The pacer
+//!   releases a slot when it is due, and any idle client then sends the request. Latency is measured from the scheduled
+//!   time.
 //!
-//! All clients run on one thread. They share the work and the recorder without locks, and the load generator leaves the
-//! other cores to the server.
+//! The difference matters when the server stalls. With one client, a one-second stall produces one slow request in a
+//! closed loop, but 100 slow requests in an open loop at 100 requests per second.
+//!
+//! All clients run on one thread. They share the workload and the recorder without locks, and leave the other cores to
+//! the server.
 
 use std::cell::{Cell, RefCell};
 use std::future::Future;
@@ -23,9 +29,9 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::bench::report::{Failure, Recorder, Success};
-use crate::bench::work::{Expected, Job, Work, check};
-use crate::bench::{Extent, Options};
+use crate::bench::report::{BenchFailure, CompletedRequest, Recorder};
+use crate::bench::workload::{ExpectedResponse, WorkloadGenerator, WorkloadRequest, validate_response};
+use crate::bench::{BenchOptions, RunLength};
 
 #[cfg(test)]
 mod tests {
@@ -34,240 +40,266 @@ mod tests {
     mod schedule;
 }
 
-/// Pause of a client after a failure: long enough to leave the cores to a cluster that elects a leader, short enough
-/// that the end of an outage is seen to within a few milliseconds.
-const RETRY_PAUSE: Duration = Duration::from_millis(5);
-/// Time for which an open loop may go on after its last intended time. Later requests are reported as unsent.
-const DRAIN: Duration = Duration::from_secs(10);
+/// How long a client waits after a failed request. The delay is long enough to leave CPU time for a leader election,
+/// and short enough to detect the end of an outage within a few milliseconds.
+const FAILURE_BACKOFF: Duration = Duration::from_millis(5);
+/// How long an open loop may continue past the end of its schedule. Requests that have not been sent by then are
+/// dropped and reported as unsent.
+const SCHEDULE_OVERRUN_MAX: Duration = Duration::from_secs(10);
 
-/// The times of a run: when requests leave, and when it ends.
+/// Determines when requests are sent and when the run ends.
 #[derive(Debug, Clone, Copy)]
-pub struct Plan {
-    /// Load before measuring.
+pub struct LoadPlan {
+    /// How long to send load before the measurement starts.
     pub warmup: Duration,
-    /// Length of the measurement, in time or requests.
-    pub extent: Extent,
-    /// Requests per second of an open loop.
+    /// When the measurement ends.
+    pub length: RunLength,
+    /// Target requests per second for an open loop, or `None` for a closed loop. See the module documentation.
     pub rate: Option<f64>,
-    /// Go on after failures.
+    /// Whether to continue after a failed request.
     pub keep_going: bool,
 }
 
-impl Plan {
-    /// Creates the plan of a command line.
-    pub fn new(options: &Options) -> Plan {
-        Plan {
+impl LoadPlan {
+    /// Creates a plan from the command-line options.
+    pub fn new(options: &BenchOptions) -> LoadPlan {
+        LoadPlan {
             warmup: options.warmup,
-            extent: options.extent,
+            length: options.length,
             rate: options.rate,
             keep_going: options.keep_going,
         }
     }
 
+    /// Returns the open-loop schedule, or `None` for a closed loop.
     fn schedule(&self) -> Option<Schedule> {
-        let per_s = self.rate?;
-        let slots_in = |time: Duration| (time.as_secs_f64() * per_s) as u64;
-        let slots = match self.extent {
-            Extent::For(duration) => slots_in(self.warmup + duration),
-            Extent::Requests(count) => slots_in(self.warmup) + count,
+        let requests_per_s = self.rate?;
+        let slots_in = |time: Duration| (time.as_secs_f64() * requests_per_s) as u64;
+        let slots = match self.length {
+            RunLength::Time(duration) => slots_in(self.warmup + duration),
+            RunLength::Requests(count) => slots_in(self.warmup) + count,
         };
-        // One at least: clients wait for a slot, and the last slot ends the run.
+        // The run ends when a client takes the last slot. With zero slots, that would never happen and the clients
+        // would wait forever.
         Some(Schedule {
-            per_s,
+            requests_per_s,
             slots: slots.max(1),
         })
     }
 
-    fn end(&self) -> Option<Duration> {
-        match self.extent {
-            Extent::For(duration) => Some(self.warmup + duration),
-            Extent::Requests(_) => None,
+    /// Returns when the run ends, relative to its start, or `None` if it ends after a number of requests.
+    fn end_time(&self) -> Option<Duration> {
+        match self.length {
+            RunLength::Time(duration) => Some(self.warmup + duration),
+            RunLength::Requests(_) => None,
         }
     }
 }
 
 /// State that the clients of a run share.
-struct Run {
-    plan: Plan,
+struct RunState {
+    plan: LoadPlan,
     schedule: Option<Schedule>,
     start: Instant,
-    work: RefCell<Work>,
+    workload: RefCell<WorkloadGenerator>,
     recorder: RefCell<Recorder>,
-    /// Slots of the open loop that are due; closed when the run is over.
-    gate: Arc<Semaphore>,
+    /// Has one permit for each scheduled open-loop request that is due but not yet taken by a client. The semaphore is
+    /// closed when the run ends.
+    due_slots: Arc<Semaphore>,
     slots_taken: Cell<u64>,
     requests_left: Cell<u64>,
-    is_over: Cell<bool>,
+    is_aborted: Cell<bool>,
 }
 
-/// Feeds the gate of an open loop: adds a permit for each slot that is due, counted from the instant given.
-pub type Feed = fn(Schedule, Instant, Arc<Semaphore>);
+/// A function that starts the pacer of an open loop. The pacer adds a permit to the semaphore whenever a slot is due,
+/// with the schedule beginning at the given instant. Tests substitute a pacer that uses virtual time.
+pub type StartPacer = fn(Schedule, Instant, Arc<Semaphore>);
 
-/// Runs `work` over `exchanges`, one client each. Must be called inside a `LocalSet`.
-pub async fn run<E: Exchange + 'static>(plan: Plan, work: Work, exchanges: Vec<E>, feed: Feed) -> (Work, Recorder) {
+/// Runs `workload` with one client per connection. Must be called inside a `LocalSet`.
+pub async fn run<E: SendRequest + 'static>(
+    plan: LoadPlan,
+    workload: WorkloadGenerator,
+    connections: Vec<E>,
+    start_pacer: StartPacer,
+) -> (WorkloadGenerator, Recorder) {
     let schedule = plan.schedule();
-    let gate = Arc::new(Semaphore::new(0));
-    let requests_left = match plan.extent {
-        Extent::Requests(count) => count,
-        Extent::For(_) => u64::MAX,
+    let due_slots = Arc::new(Semaphore::new(0));
+    let requests_left = match plan.length {
+        RunLength::Requests(count) => count,
+        RunLength::Time(_) => u64::MAX,
     };
-    let run = Rc::new(Run {
+    let run = Rc::new(RunState {
         plan,
         schedule,
         start: Instant::now(),
-        work: RefCell::new(work),
-        recorder: RefCell::new(Recorder::new(plan.warmup, plan.end())),
-        gate: Arc::clone(&gate),
+        workload: RefCell::new(workload),
+        recorder: RefCell::new(Recorder::new(plan.warmup, plan.end_time())),
+        due_slots: Arc::clone(&due_slots),
         slots_taken: Cell::new(0),
         requests_left: Cell::new(requests_left),
-        is_over: Cell::new(false),
+        is_aborted: Cell::new(false),
     });
     if let Some(schedule) = schedule {
-        feed(schedule, run.start, gate);
+        start_pacer(schedule, run.start, due_slots);
     }
-    let clients: Vec<_> = exchanges
+    let clients: Vec<_> = connections
         .into_iter()
-        .map(|exchange| tokio::task::spawn_local(client(Rc::clone(&run), exchange)))
+        .map(|connection| tokio::task::spawn_local(run_client(Rc::clone(&run), connection)))
         .collect();
     for client in clients {
-        // A client that panicked has printed why; its share of the load is missing, so the run is not a result.
+        // Propagate a client's panic. Without that client's share of the load, the results would be invalid.
         client
             .await
             .unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
     }
-    let run = Rc::into_inner(run).unwrap_or_else(|| unreachable!("the clients have ended"));
-    (run.work.into_inner(), run.recorder.into_inner())
+    let run = Rc::into_inner(run).unwrap_or_else(|| {
+        unreachable!("all client tasks have exited, so no other reference to the benchmark state remains")
+    });
+    (run.workload.into_inner(), run.recorder.into_inner())
 }
 
-/// Feeds the gate from a thread of its own, on the machine's clock.
+/// Starts a thread that releases the slots of an open loop as they become due, using the system clock.
 ///
-/// Tokio's timers tick in milliseconds, which is longer than a write takes. The thread sleeps on the kernel's
-/// high-resolution timer.
-pub fn feed_from_thread(schedule: Schedule, start: Instant, gate: Arc<Semaphore>) {
+/// Tokio's timers have a resolution of one millisecond, which is longer than a write takes. A dedicated thread can
+/// sleep on the kernel's high-resolution timer instead.
+pub fn spawn_pacer_thread(schedule: Schedule, start: Instant, due_slots: Arc<Semaphore>) {
     std::thread::spawn(move || {
-        sharpen_timers();
-        pace(&schedule, &SystemClock(start.into_std()), |count| {
-            gate.add_permits(count as usize);
-            !gate.is_closed()
+        reduce_timer_slack();
+        run_pacer(&schedule, &SystemClock(start.into_std()), |count| {
+            due_slots.add_permits(count as usize);
+            !due_slots.is_closed()
         });
     });
 }
 
-async fn client<E: Exchange>(run: Rc<Run>, mut exchange: E) {
-    let mut job = Job::default();
-    while let Some(sent) = run.turn().await {
-        let expected = run.work.borrow_mut().next(&mut job);
-        let node = exchange.node();
-        let outcome = match exchange.call(&job.request).await {
-            Ok(answer) => check(expected, answer.status, answer.body).map(|()| answer),
+async fn run_client<E: SendRequest>(run: Rc<RunState>, mut connection: E) {
+    let mut job = WorkloadRequest::default();
+    while let Some(sent) = run.wait_for_send_time().await {
+        let expected = run.workload.borrow_mut().next_request(&mut job);
+        let node = connection.node();
+        let outcome = match connection.call(&job.request).await {
+            Ok(response) => validate_response(expected, response.status, response.body).map(|()| response),
             Err(failure) => Err(failure),
         };
         match outcome {
-            Ok(answer) => run.succeed(&job, expected, sent, answer, node),
-            Err(failure) => run.fail(sent, &failure).await,
+            Ok(response) => run.record_success(&job, expected, sent, response, node),
+            Err(failure) => run.handle_failure(sent, &failure).await,
         }
     }
 }
 
-impl Run {
-    /// Waits for this client's next turn. Returns the time at which its request is, or was meant to be, sent; `None` at
-    /// the end.
-    async fn turn(&self) -> Option<Duration> {
+impl RunState {
+    /// Waits until a client may send its next request. Returns the send time relative to the start of the run (the
+    /// scheduled time in an open loop), or `None` if the run has ended.
+    async fn wait_for_send_time(&self) -> Option<Duration> {
         let Some(schedule) = self.schedule else {
-            return self.closed_turn();
+            return self.claim_closed_loop_request();
         };
         loop {
-            self.gate.acquire().await.ok()?.forget();
+            self.due_slots.acquire().await.ok()?.forget();
             let slot = self.slots_taken.get();
             self.slots_taken.set(slot + 1);
             if slot + 1 == schedule.slots {
-                self.gate.close();
+                self.due_slots.close();
             }
-            if self.start.elapsed() <= schedule.intended(schedule.slots) + DRAIN {
-                return Some(schedule.intended(slot));
+            if self.start.elapsed() <= schedule.scheduled_at(schedule.slots) + SCHEDULE_OVERRUN_MAX {
+                return Some(schedule.scheduled_at(slot));
             }
             self.recorder.borrow_mut().unsent += 1;
         }
     }
 
-    fn closed_turn(&self) -> Option<Duration> {
+    /// Counts one closed-loop request against the run's limits and returns its send time, or `None` if the run has
+    /// ended.
+    fn claim_closed_loop_request(&self) -> Option<Duration> {
         let now = self.start.elapsed();
-        if self.is_over.get() || self.plan.end().is_some_and(|end| now >= end) || self.requests_left.get() == 0 {
+        if self.is_aborted.get() || self.plan.end_time().is_some_and(|end| now >= end) || self.requests_left.get() == 0
+        {
             return None;
         }
+        // Warmup requests do not count toward `--requests`.
         if now >= self.plan.warmup {
             self.requests_left.set(self.requests_left.get() - 1);
         }
         Some(now)
     }
 
-    fn succeed(&self, job: &Job, expected: Expected, sent: Duration, answer: Answer<'_>, node: usize) {
+    fn record_success(
+        &self,
+        job: &WorkloadRequest,
+        expected: ExpectedResponse,
+        sent: Duration,
+        response: BenchResponse<'_>,
+        node: usize,
+    ) {
         let rows = match expected {
-            Expected::Written { rows } | Expected::BigRows { rows } => rows,
-            Expected::Queued | Expected::ValueOf { .. } => 1,
-            Expected::Success => 0,
+            ExpectedResponse::Written { rows } | ExpectedResponse::BigRows { rows } => rows,
+            ExpectedResponse::Queued | ExpectedResponse::ValueOf { .. } => 1,
+            ExpectedResponse::Success => 0,
         };
-        self.work.borrow_mut().acknowledge(job);
-        self.recorder.borrow_mut().success(Success {
+        self.workload.borrow_mut().mark_acknowledged(job);
+        self.recorder.borrow_mut().record_success(CompletedRequest {
             sent,
-            answered: self.start.elapsed(),
+            completed: self.start.elapsed(),
             rows,
-            bytes: answer.body.len(),
-            wrote: job.keys.is_some(),
+            bytes: response.body.len(),
+            is_write: job.keys.is_some(),
             node,
         });
     }
 
-    async fn fail(&self, sent: Duration, failure: &Failure) {
-        self.recorder.borrow_mut().failure(sent, failure);
+    /// Records a failed request, then backs off if `--keep-going` is set and aborts the run otherwise.
+    async fn handle_failure(&self, sent: Duration, failure: &BenchFailure) {
+        self.recorder.borrow_mut().record_failure(sent, failure);
         if self.plan.keep_going {
-            tokio::time::sleep(RETRY_PAUSE).await;
+            tokio::time::sleep(FAILURE_BACKOFF).await;
         } else {
-            self.recorder.borrow_mut().cut();
-            self.is_over.set(true);
-            self.gate.close();
+            self.recorder.borrow_mut().end_measurement_early();
+            self.is_aborted.set(true);
+            self.due_slots.close();
         }
     }
 }
 
-/// Share of a slot that may be due early: `intended` is rounded to nanoseconds.
-const ROUNDING: f64 = 1e-4;
+/// How early a slot may be released, as a fraction of the interval between slots. `scheduled_at` rounds to nanoseconds,
+/// so without this tolerance a slot might not count as due at its own scheduled time.
+const ROUNDING_TOLERANCE: f64 = 1e-4;
 
-/// The schedule of an open loop: requests at a fixed rate, whatever the server does.
+/// The schedule of an open loop, which sends requests at a fixed rate regardless of server latency. Each request has
+/// one slot.
 ///
-/// The latency of a request counts from its time in the schedule, not from when a client was free to send it. So a
-/// stall shows in all requests that should have left during it (no coordinated omission).
+/// Latency is measured from the slot's scheduled time, not from when a client became idle. A stall therefore affects
+/// every request that should have been sent during it, which avoids coordinated omission.
 #[derive(Debug, Clone, Copy)]
 pub struct Schedule {
-    /// Requests per second, above zero.
-    pub per_s: f64,
-    /// Number of slots in all.
+    /// Requests per second. Must be positive.
+    pub requests_per_s: f64,
+    /// Total number of slots.
     pub slots: u64,
 }
 
 impl Schedule {
-    /// Returns the time at which a slot is due, from the start of the run.
-    pub fn intended(&self, slot: u64) -> Duration {
-        Duration::from_secs_f64(slot as f64 / self.per_s)
+    /// Returns when `slot` is due, relative to the start of the run.
+    pub fn scheduled_at(&self, slot: u64) -> Duration {
+        Duration::from_secs_f64(slot as f64 / self.requests_per_s)
     }
 
-    /// Returns the number of slots that are due at `now`.
-    pub fn due(&self, now: Duration) -> u64 {
-        ((now.as_secs_f64() * self.per_s + ROUNDING) as u64)
+    /// Returns how many slots have become due by `now`, which is relative to the start of the run.
+    pub fn due_slot_count(&self, now: Duration) -> u64 {
+        ((now.as_secs_f64() * self.requests_per_s + ROUNDING_TOLERANCE) as u64)
             .saturating_add(1)
             .min(self.slots)
     }
 }
 
-/// The clock of [`pace`].
+/// The time source for [`run_pacer`], which tests replace with a virtual clock.
 trait Clock {
     /// Returns the time since the start of the run.
     fn now(&self) -> Duration;
-    /// Waits until `at`, or a little longer.
+    /// Sleeps until at least `at`, which is relative to the start of the run.
     fn sleep_until(&self, at: Duration);
 }
 
-/// The machine's clock.
 struct SystemClock(std::time::Instant);
 
 impl Clock for SystemClock {
@@ -280,56 +312,58 @@ impl Clock for SystemClock {
     }
 }
 
-/// Releases slots when they are due, several at once after a late wake-up, until all are out or `release` returns
-/// false.
-fn pace(schedule: &Schedule, clock: &impl Clock, mut release: impl FnMut(u64) -> bool) {
+/// Calls `release` with the number of newly due slots, until all slots are released or `release` returns false. After a
+/// late wakeup, all overdue slots are released together.
+fn run_pacer(schedule: &Schedule, clock: &impl Clock, mut release: impl FnMut(u64) -> bool) {
     let mut released = 0;
     while released < schedule.slots {
-        let due = schedule.due(clock.now());
+        let due = schedule.due_slot_count(clock.now());
         if due > released && !release(due - released) {
             return;
         }
         released = released.max(due);
         if released < schedule.slots {
-            clock.sleep_until(schedule.intended(released));
+            clock.sleep_until(schedule.scheduled_at(released));
         }
     }
 }
 
-/// Lets this thread sleep to the microsecond: the default slack of 50 µs would count as latency of the server.
-fn sharpen_timers() {
+/// Reduces this thread's timer slack (how late Linux may wake the thread from a sleep) to 1 µs. Latency is measured
+/// from the scheduled time, so the default slack of 50 µs would be counted as server latency.
+fn reduce_timer_slack() {
     #[cfg(target_os = "linux")]
     {
         let slack_ns = std::num::NonZeroU64::new(1_000);
-        // Refused only where prctl is filtered; then the figures carry the slack.
+        // This fails only if a sandbox blocks `prctl`, in which case latencies include the default slack.
         let _ = rustix::thread::set_current_timer_slack(slack_ns);
     }
 }
 
-/// Bytes that one read may take: enough for a small answer.
-const READ_BYTES: usize = 64 * 1024;
+/// Buffer space to reserve for each socket read. A small response fits in one read.
+const READ_BUFFER_BYTES: usize = 64 * 1024;
 
-/// A complete answer, valid until the next request.
+/// A complete HTTP response. It borrows the connection's buffer until the next request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Answer<'a> {
+pub struct BenchResponse<'a> {
     /// HTTP status.
     pub status: u16,
-    /// Body, decoded from its framing.
+    /// The body, without chunked transfer encoding.
     pub body: &'a [u8],
 }
 
-/// A connection that answers requests, or a stand-in of the tests.
-pub trait Exchange {
-    /// Sends `request` and waits for the answer.
-    fn call(&mut self, request: &Request) -> impl Future<Output = Result<Answer<'_>, Failure>>;
+/// Sends requests to a node. Implemented by [`BenchConnection`] and by fake servers in tests.
+pub trait SendRequest {
+    /// Sends `request` and waits for the response.
+    fn call(&mut self, request: &BenchRequest) -> impl Future<Output = Result<BenchResponse<'_>, BenchFailure>>;
 
-    /// Returns the place of the node that the next request goes to.
+    /// Returns the index of the node that will receive the next request.
     fn node(&self) -> usize;
 }
 
-/// A keep-alive connection to one of several nodes. After a failure it is opened again, to the next node if this one is
-/// to blame. A request is never sent again: the caller decides that.
-pub struct Connection {
+/// A keep-alive connection to one of several nodes. After a failure, the next request opens a new connection. If the
+/// failure shows that the node is unavailable, the new connection goes to the next node in the list. A failed request
+/// is never retried automatically.
+pub struct BenchConnection {
     addresses: Vec<String>,
     authorization: String,
     node: usize,
@@ -337,15 +371,16 @@ pub struct Connection {
     stream: Option<TcpStream>,
     output: Vec<u8>,
     input: Vec<u8>,
-    decoder: Decoder,
+    decoder: ResponseDecoder,
 }
 
-impl Connection {
-    /// Creates a connection that opens at the first request, to address `node` modulo their number.
-    pub fn new(options: &Options, node: usize, timeout: Duration) -> Connection {
+impl BenchConnection {
+    /// Creates a connection to the address at index `node`, modulo the number of addresses. The socket is not opened
+    /// until the first request.
+    pub fn new(options: &BenchOptions, node: usize, timeout: Duration) -> BenchConnection {
         let addresses = &options.addresses;
-        assert!(!addresses.is_empty(), "a connection needs an address");
-        Connection {
+        assert!(!addresses.is_empty(), "a connection requires at least one address");
+        BenchConnection {
             addresses: addresses.clone(),
             authorization: options.authorization.clone(),
             node: node % addresses.len(),
@@ -353,18 +388,18 @@ impl Connection {
             stream: None,
             output: Vec::new(),
             input: Vec::new(),
-            decoder: Decoder::new(),
+            decoder: ResponseDecoder::new(),
         }
     }
 
-    async fn attempt(&mut self, request: &Request) -> Result<(), Failure> {
+    async fn send_and_receive(&mut self, request: &BenchRequest) -> Result<(), BenchFailure> {
         let address = &self.addresses[self.node];
         let stream = match &mut self.stream {
             Some(stream) => stream,
             empty => empty.insert(connect(address).await?),
         };
-        request.write(address, &self.authorization, &mut self.output);
-        stream.write_all(&self.output).await.map_err(lost)?;
+        request.serialize(address, &self.authorization, &mut self.output);
+        stream.write_all(&self.output).await.map_err(connection_lost_error)?;
         self.decoder.reset();
         loop {
             let used = self.decoder.feed(&self.input)?;
@@ -372,9 +407,9 @@ impl Connection {
             if self.decoder.is_done() {
                 return Ok(());
             }
-            self.input.reserve(READ_BYTES);
-            if stream.read_buf(&mut self.input).await.map_err(lost)? == 0 {
-                self.decoder.end()?;
+            self.input.reserve(READ_BUFFER_BYTES);
+            if stream.read_buf(&mut self.input).await.map_err(connection_lost_error)? == 0 {
+                self.decoder.handle_end_of_stream()?;
             }
         }
     }
@@ -385,28 +420,29 @@ impl Connection {
     }
 }
 
-impl Exchange for Connection {
-    async fn call(&mut self, request: &Request) -> Result<Answer<'_>, Failure> {
+impl SendRequest for BenchConnection {
+    async fn call(&mut self, request: &BenchRequest) -> Result<BenchResponse<'_>, BenchFailure> {
         let timeout = self.timeout;
-        let outcome = match tokio::time::timeout(timeout, self.attempt(request)).await {
+        let outcome = match tokio::time::timeout(timeout, self.send_and_receive(request)).await {
             Ok(outcome) => outcome,
-            Err(_) => Err(Failure::Timeout(timeout)),
+            Err(_) => Err(BenchFailure::Timeout(timeout)),
         };
         if let Err(failure) = outcome {
             self.close();
-            if failure.blames_node() {
+            if failure.is_node_failure() {
                 self.node = (self.node + 1) % self.addresses.len();
             }
             return Err(failure);
         }
-        if self.decoder.closes() {
+        if self.decoder.will_close() {
             self.close();
         }
+        // A 5xx status may mean that this node has no leader, so send the next request to another node.
         if self.decoder.status() >= 500 && self.addresses.len() > 1 {
             self.close();
             self.node = (self.node + 1) % self.addresses.len();
         }
-        Ok(Answer {
+        Ok(BenchResponse {
             status: self.decoder.status(),
             body: self.decoder.body(),
         })
@@ -417,33 +453,34 @@ impl Exchange for Connection {
     }
 }
 
-async fn connect(address: &str) -> Result<TcpStream, Failure> {
+async fn connect(address: &str) -> Result<TcpStream, BenchFailure> {
     let stream = TcpStream::connect(address)
         .await
-        .map_err(|error| Failure::Connect(error.to_string()))?;
-    stream.set_nodelay(true).map_err(lost)?;
+        .map_err(|error| BenchFailure::Connect(error.to_string()))?;
+    stream.set_nodelay(true).map_err(connection_lost_error)?;
     Ok(stream)
 }
 
-fn lost(error: std::io::Error) -> Failure {
-    Failure::Lost(error.to_string())
+fn connection_lost_error(error: std::io::Error) -> BenchFailure {
+    BenchFailure::ConnectionLost(error.to_string())
 }
 
-/// Bytes that the head of an answer may take. Our servers send less.
+/// Maximum combined size of a response's status line and headers. Valid responses are far smaller.
 const HEAD_BYTES_MAX: usize = 64 * 1024;
 
-/// A request: a path and a JSON body.
+/// A POST request with a JSON body.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
-pub struct Request {
+pub struct BenchRequest {
     /// Path and query string.
     pub path: &'static str,
     /// JSON text.
     pub body: Vec<u8>,
 }
 
-impl Request {
-    /// Writes the request to `out`, which is emptied first. `headers` are further ones, each with its line end.
-    pub fn write(&self, host: &str, headers: &str, out: &mut Vec<u8>) {
+impl BenchRequest {
+    /// Serializes the request, replacing the contents of `out`. `headers` contains additional header lines, each ending
+    /// in CRLF.
+    pub fn serialize(&self, host: &str, headers: &str, out: &mut Vec<u8>) {
         out.clear();
         out.extend_from_slice(b"POST ");
         out.extend_from_slice(self.path.as_bytes());
@@ -458,9 +495,9 @@ impl Request {
     }
 }
 
-/// The part of an answer that comes next.
+/// The part of the response that the decoder expects next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stage {
+enum DecodeStage {
     Head,
     Fixed { left: usize },
     ChunkSize,
@@ -471,7 +508,7 @@ enum Stage {
     Done,
 }
 
-/// Decodes an answer of HTTP/1.1 from bytes as they come. Touches no socket.
+/// An incremental HTTP/1.1 response decoder that performs no I/O.
 ///
 /// ```text
 ///  Head ──content-length──► Fixed ──────────────────────────► Done
@@ -479,50 +516,50 @@ enum Stage {
 ///    └────neither─────────► UntilClose ──end of stream──────► Done
 /// ```
 ///
-/// Why not hyper's client: the generator shares its cores with the server that it measures. A request that is formatted
-/// into a reused buffer and an answer that is read in place cost half the user time of hyper's connection task, header
-/// map and body channel (measured: docs/concepts/performance.md).
-struct Decoder {
-    stage: Stage,
+/// The load generator shares its cores with the server under test, so it does not use hyper's client. Formatting
+/// requests into a reused buffer and parsing responses in place takes half the user CPU time of hyper's connection
+/// task, header map and body channel (see docs/concepts/performance.md).
+struct ResponseDecoder {
+    stage: DecodeStage,
     status: u16,
-    closes: bool,
+    will_close: bool,
     body: Vec<u8>,
 }
 
-impl Decoder {
-    /// Creates a decoder that waits for the first byte of an answer.
-    fn new() -> Decoder {
-        Decoder {
-            stage: Stage::Head,
+impl ResponseDecoder {
+    fn new() -> ResponseDecoder {
+        ResponseDecoder {
+            stage: DecodeStage::Head,
             status: 0,
-            closes: false,
+            will_close: false,
             body: Vec::new(),
         }
     }
 
-    /// Drops the last answer, and keeps the buffer of its body for the next.
+    /// Prepares for the next response, reusing the body buffer.
     fn reset(&mut self) {
-        self.stage = Stage::Head;
-        self.closes = false;
+        self.stage = DecodeStage::Head;
+        self.will_close = false;
         self.body.clear();
     }
 
-    /// Decodes the start of `input`, and returns its length. The caller keeps the rest, and appends the next bytes.
+    /// Decodes as much of `input` as possible and returns the number of bytes consumed. The caller must pass the
+    /// remaining bytes again, followed by new data.
     ///
     /// # Errors
     ///
-    /// [`Failure::Protocol`] if this is not an HTTP answer.
-    fn feed(&mut self, input: &[u8]) -> Result<usize, Failure> {
+    /// Returns [`BenchFailure::Protocol`] if the input is not a valid HTTP response.
+    fn feed(&mut self, input: &[u8]) -> Result<usize, BenchFailure> {
         let mut used = 0;
-        while self.stage != Stage::Done {
+        while self.stage != DecodeStage::Done {
             let rest = &input[used..];
             let taken = match self.stage {
-                Stage::Head => self.head(rest)?,
-                Stage::Fixed { left } | Stage::Chunk { left } => self.take(rest, left),
-                Stage::ChunkSize => self.chunk_size(rest)?,
-                Stage::ChunkEnd | Stage::Trailer => self.line_end(rest),
-                Stage::UntilClose => self.take(rest, usize::MAX),
-                Stage::Done => 0,
+                DecodeStage::Head => self.parse_head(rest)?,
+                DecodeStage::Fixed { left } | DecodeStage::Chunk { left } => self.read_body(rest, left),
+                DecodeStage::ChunkSize => self.parse_chunk_size(rest)?,
+                DecodeStage::ChunkEnd | DecodeStage::Trailer => self.skip_line(rest),
+                DecodeStage::UntilClose => self.read_body(rest, usize::MAX),
+                DecodeStage::Done => 0,
             };
             used += taken;
             if taken == 0 {
@@ -532,139 +569,143 @@ impl Decoder {
         Ok(used)
     }
 
-    /// Ends the answer at the end of the stream, if it has no length.
+    /// Handles the end of the stream, which completes a response that has no declared length.
     ///
     /// # Errors
     ///
-    /// [`Failure::Lost`] if an answer was promised or begun and is not complete.
-    fn end(&mut self) -> Result<(), Failure> {
+    /// Returns [`BenchFailure::ConnectionLost`] if the response is missing or incomplete.
+    fn handle_end_of_stream(&mut self) -> Result<(), BenchFailure> {
         match self.stage {
-            Stage::UntilClose | Stage::Done => {
-                self.stage = Stage::Done;
-                self.closes = true;
+            DecodeStage::UntilClose | DecodeStage::Done => {
+                self.stage = DecodeStage::Done;
+                self.will_close = true;
                 Ok(())
             }
-            Stage::Head
-            | Stage::Fixed { .. }
-            | Stage::ChunkSize
-            | Stage::Chunk { .. }
-            | Stage::ChunkEnd
-            | Stage::Trailer => Err(Failure::Lost("closed before the answer was complete".to_owned())),
+            DecodeStage::Head
+            | DecodeStage::Fixed { .. }
+            | DecodeStage::ChunkSize
+            | DecodeStage::Chunk { .. }
+            | DecodeStage::ChunkEnd
+            | DecodeStage::Trailer => Err(BenchFailure::ConnectionLost(
+                "the server closed the connection before the response was complete".to_owned(),
+            )),
         }
     }
 
-    /// Returns whether the answer is complete.
     fn is_done(&self) -> bool {
-        self.stage == Stage::Done
+        self.stage == DecodeStage::Done
     }
 
-    /// Returns whether the server will close the connection after this answer.
-    fn closes(&self) -> bool {
-        self.closes
+    /// Returns whether the server will close the connection after this response.
+    fn will_close(&self) -> bool {
+        self.will_close
     }
 
-    /// Returns the status of a complete answer.
     fn status(&self) -> u16 {
         self.status
     }
 
-    /// Returns the body of a complete answer.
     fn body(&self) -> &[u8] {
         &self.body
     }
 
-    fn head(&mut self, input: &[u8]) -> Result<usize, Failure> {
+    fn parse_head(&mut self, input: &[u8]) -> Result<usize, BenchFailure> {
         let Some(end) = input.windows(4).position(|four| four == b"\r\n\r\n") else {
             return if input.len() > HEAD_BYTES_MAX {
-                Err(Failure::Protocol("endless head"))
+                Err(BenchFailure::Protocol("headers are too large"))
             } else {
                 Ok(0)
             };
         };
-        let head = std::str::from_utf8(&input[..end]).map_err(|_| Failure::Protocol("head is not text"))?;
+        let head =
+            std::str::from_utf8(&input[..end]).map_err(|_| BenchFailure::Protocol("headers are not valid UTF-8"))?;
         let mut lines = head.split("\r\n");
         let status_line = lines.next().unwrap_or_default();
-        let (version, rest) = status_line.split_once(' ').ok_or(Failure::Protocol("no status line"))?;
+        let (version, rest) = status_line
+            .split_once(' ')
+            .ok_or(BenchFailure::Protocol("invalid status line"))?;
         let status = rest.get(..3).and_then(|digits| digits.parse().ok());
         self.status = status
             .filter(|_| version.starts_with("HTTP/1."))
-            .ok_or(Failure::Protocol("no status line"))?;
-        self.closes = version == "HTTP/1.0";
-        self.stage = self.framing(lines)?;
+            .ok_or(BenchFailure::Protocol("invalid status line"))?;
+        self.will_close = version == "HTTP/1.0";
+        self.stage = self.parse_headers(lines)?;
         Ok(end + 4)
     }
 
-    fn framing<'a>(&mut self, headers: impl Iterator<Item = &'a str>) -> Result<Stage, Failure> {
+    /// Parses the headers and returns the first stage of the body.
+    fn parse_headers<'a>(&mut self, headers: impl Iterator<Item = &'a str>) -> Result<DecodeStage, BenchFailure> {
         let (mut length, mut chunked) = (None, false);
         for header in headers {
             let (name, value) = header
                 .split_once(':')
-                .ok_or(Failure::Protocol("header without a colon"))?;
+                .ok_or(BenchFailure::Protocol("header without a colon"))?;
             let value = value.trim();
             if name.eq_ignore_ascii_case("content-length") {
                 length = Some(
                     value
                         .parse()
-                        .map_err(|_| Failure::Protocol("content-length is not a number"))?,
+                        .map_err(|_| BenchFailure::Protocol("the Content-Length header is not a number"))?,
                 );
             } else if name.eq_ignore_ascii_case("transfer-encoding") {
                 chunked = value.eq_ignore_ascii_case("chunked");
             } else if name.eq_ignore_ascii_case("connection") {
-                self.closes = value.eq_ignore_ascii_case("close");
+                self.will_close = value.eq_ignore_ascii_case("close");
             }
         }
         Ok(match (self.status, chunked, length) {
-            (100..=199, _, _) => Stage::Head,
-            (204 | 304, _, _) | (_, false, Some(0)) => Stage::Done,
-            (_, true, _) => Stage::ChunkSize,
-            (_, false, Some(left)) => Stage::Fixed { left },
-            (_, false, None) => Stage::UntilClose,
+            // Skip an interim response such as `100 Continue`. The final response follows it.
+            (100..=199, _, _) => DecodeStage::Head,
+            (204 | 304, _, _) | (_, false, Some(0)) => DecodeStage::Done,
+            (_, true, _) => DecodeStage::ChunkSize,
+            (_, false, Some(left)) => DecodeStage::Fixed { left },
+            (_, false, None) => DecodeStage::UntilClose,
         })
     }
 
-    fn take(&mut self, input: &[u8], left: usize) -> usize {
+    fn read_body(&mut self, input: &[u8], left: usize) -> usize {
         let taken = input.len().min(left);
         self.body.extend_from_slice(&input[..taken]);
         self.stage = match self.stage {
-            Stage::Fixed { .. } if taken == left => Stage::Done,
-            Stage::Fixed { .. } => Stage::Fixed { left: left - taken },
-            Stage::Chunk { .. } if taken == left => Stage::ChunkEnd,
-            Stage::Chunk { .. } => Stage::Chunk { left: left - taken },
+            DecodeStage::Fixed { .. } if taken == left => DecodeStage::Done,
+            DecodeStage::Fixed { .. } => DecodeStage::Fixed { left: left - taken },
+            DecodeStage::Chunk { .. } if taken == left => DecodeStage::ChunkEnd,
+            DecodeStage::Chunk { .. } => DecodeStage::Chunk { left: left - taken },
             other => other,
         };
         taken
     }
 
-    fn chunk_size(&mut self, input: &[u8]) -> Result<usize, Failure> {
-        let Some(end) = line(input) else {
+    fn parse_chunk_size(&mut self, input: &[u8]) -> Result<usize, BenchFailure> {
+        let Some(end) = find_crlf(input) else {
             return Ok(0);
         };
         let text = std::str::from_utf8(&input[..end]).unwrap_or_default();
         let digits = text.split(';').next().unwrap_or_default().trim();
-        let left = usize::from_str_radix(digits, 16).map_err(|_| Failure::Protocol("chunk without a size"))?;
+        let left = usize::from_str_radix(digits, 16).map_err(|_| BenchFailure::Protocol("invalid chunk size"))?;
         self.stage = if left == 0 {
-            Stage::Trailer
+            DecodeStage::Trailer
         } else {
-            Stage::Chunk { left }
+            DecodeStage::Chunk { left }
         };
         Ok(end + 2)
     }
 
-    /// Skips the line after a chunk, or a line of the trailer. An empty line of the trailer ends the answer.
-    fn line_end(&mut self, input: &[u8]) -> usize {
-        let Some(end) = line(input) else {
+    /// Skips the CRLF after a chunk, or one trailer line. An empty trailer line ends the response.
+    fn skip_line(&mut self, input: &[u8]) -> usize {
+        let Some(end) = find_crlf(input) else {
             return 0;
         };
         self.stage = match self.stage {
-            Stage::Trailer if end == 0 => Stage::Done,
-            Stage::Trailer => Stage::Trailer,
-            _ => Stage::ChunkSize,
+            DecodeStage::Trailer if end == 0 => DecodeStage::Done,
+            DecodeStage::Trailer => DecodeStage::Trailer,
+            _ => DecodeStage::ChunkSize,
         };
         end + 2
     }
 }
 
-/// Returns the end of the first line.
-fn line(input: &[u8]) -> Option<usize> {
+/// Returns the offset of the first CRLF.
+fn find_crlf(input: &[u8]) -> Option<usize> {
     input.windows(2).position(|two| two == b"\r\n")
 }

@@ -1,16 +1,16 @@
-//! Sends requests to one of several nodes over HTTP or HTTPS, and reads the answers as they come.
+//! A blocking HTTP(S) client that fails over between nodes and streams responses.
 //!
 //! ```text
-//!  Target ──► Client::send ──connect fails──► the next host ──► … ──► no host available
-//!                 ├──301──► the same request to `Location`
-//!                 └──► Answer: status, headers, a body to read from
+//!  Endpoints ──► ApiClient::send ──connect fails──► next host ──► … ──► no host available
+//!                    ├──301──► resend the request to the URL in the Location header
+//!                    └──► StreamedResponse: status, headers, body
 //! ```
 //!
-//! The calls block. A runtime thread drives the sockets, so that a dropped [`Answer`] closes its connection at once:
-//! the server then ends a query that nobody waits for.
+//! A background runtime thread drives the sockets, so dropping a [`StreamedResponse`] closes its connection
+//! immediately. The server then cancels the abandoned query.
 //!
-//! A request is sent again only if no connection could be made: the client cannot tell whether one that was sent took
-//! effect.
+//! A request is retried on another host only if the connection could not be established. Once a request has been sent,
+//! the client cannot know whether it took effect, and a retry could run an `INSERT` twice.
 
 pub mod options;
 pub mod upload;
@@ -28,7 +28,7 @@ use serde::Deserialize;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use crate::client::options::{Scheme, Target, Tls};
+use crate::client::options::{ClientTlsOptions, Endpoints, Scheme};
 
 pub use crate::client::upload::Upload;
 pub use reqwest::{Method, StatusCode};
@@ -36,175 +36,183 @@ pub use reqwest::{Method, StatusCode};
 #[cfg(test)]
 mod tests;
 
-/// Redirects that one request follows.
+/// Maximum number of redirects per request.
 const REDIRECTS_MAX: usize = 21;
 
-/// Longest wait for a connection. A machine that takes longer is taken for off.
-const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
+/// A node that does not accept a connection within this time is considered down.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Longest wait of a request with [`Limit::Brief`].
-const BRIEF: Duration = Duration::from_secs(1);
+/// Timeout for requests with [`RequestTimeout::Short`].
+const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Time after which the members of the cluster are fetched again.
-const LEARN_PAUSE: Duration = Duration::from_secs(300);
+/// How often the cluster membership is refreshed.
+const DISCOVERY_INTERVAL: Duration = Duration::from_secs(300);
 
-/// Bytes of an error's text that are shown at most.
+/// Maximum number of bytes to read from the body of an error response.
 const ERROR_BYTES_MAX: u64 = 64 * 1024;
 
-/// Path that lists voters and read replicas. A node that does not answer delays the list by the time limit in it.
+/// The API path that lists all voters and read replicas. The `timeout` parameter limits how long the server waits for
+/// an unreachable member before it responds.
 pub const MEMBERS_PATH: &str = "nodes?ver=2&nonvoters&timeout=2s";
 
-/// A client of one cluster.
-pub struct Client {
+/// A client for one cluster.
+pub struct ApiClient {
     runtime: Runtime,
     http: reqwest::Client,
     scheme: Scheme,
     prefix: String,
-    hosts: Hosts,
-    /// Time of the last [`Client::learn`] that asked the cluster.
-    learned: Cell<Option<Instant>>,
-    settings: Settings,
-    /// Present in a terminal: Ctrl-C ends what is under way, not the program.
+    hosts: HostList,
+    /// When [`ApiClient::discover_nodes`] last requested the membership.
+    last_discovery: Cell<Option<Instant>>,
+    settings: ClientSettings,
+    /// The SIGINT listener. It is set only in interactive mode, where Ctrl-C cancels the current operation instead of
+    /// terminating the shell.
     interrupts: RefCell<Option<Signal>>,
 }
 
-impl Client {
-    /// Creates a client, which connects at its first request.
-    ///
-    /// # Errors
-    ///
-    /// [`Failure`] if a certificate file cannot be used.
-    pub fn new(target: Target, settings: Settings) -> Result<Client, Failure> {
+impl ApiClient {
+    /// Creates a client, which connects on the first request. Fails if a certificate or key file is unusable.
+    pub fn new(endpoints: Endpoints, settings: ClientSettings) -> Result<ApiClient, ClientError> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
             .build()
-            .map_err(Failure::Runtime)?;
-        let http = settings.tls.client_within(target.scheme, CONNECT_TIME_MAX)?;
-        Ok(Client {
+            .map_err(ClientError::Runtime)?;
+        let http = settings.tls.build_client(endpoints.scheme, CONNECT_TIMEOUT)?;
+        Ok(ApiClient {
             runtime,
             http,
-            scheme: target.scheme,
-            prefix: target.prefix,
-            hosts: Hosts::new(target.hosts),
-            learned: Cell::new(None),
+            scheme: endpoints.scheme,
+            prefix: endpoints.prefix,
+            hosts: HostList::new(endpoints.hosts),
+            last_discovery: Cell::new(None),
             settings,
             interrupts: RefCell::new(None),
         })
     }
 
-    /// Returns `HOST:PORT` of the node that answered last.
+    /// Returns the current node's `HOST:PORT`.
     pub fn host(&self) -> String {
         self.hosts.current()
     }
 
-    /// Returns the URL of the node that answered last.
+    /// Returns the current node's base URL.
     pub fn url(&self) -> String {
         format!("{}://{}", self.scheme.name(), self.host())
     }
 
     /// Fetches the members of the cluster.
-    ///
-    /// # Errors
-    ///
-    /// [`Failure`] if no node answers.
-    pub fn members(&self) -> Result<Vec<Member>, Failure> {
-        let answer = self.send(&Request::get(MEMBERS_PATH))?.ok()?.text()?;
-        parse_members(answer.as_bytes()).map_err(Failure::Json)
+    pub fn fetch_members(&self) -> Result<Vec<Member>, ClientError> {
+        let body = self
+            .send(&OutgoingRequest::get(MEMBERS_PATH))?
+            .error_for_status()?
+            .text()?;
+        parse_members(body.as_bytes()).map_err(ClientError::Json)
     }
 
-    /// Fetches the cluster's nodes now and then, so that another one can take over. Not for nodes behind a web server,
-    /// which chooses one itself. A user who may not read the list has the nodes that were named.
-    pub fn learn(&self) {
-        let is_known = self.learned.get().is_some_and(|at| at.elapsed() < LEARN_PAUSE);
-        if is_known || self.prefix != "/" {
+    /// Adds the cluster's other nodes to the failover list, at most once per [`DISCOVERY_INTERVAL`].
+    ///
+    /// Does nothing if a URL prefix is set, because the nodes are then behind a reverse proxy, which chooses the node
+    /// for each request. If the user is not authorized to list the nodes, the failover list stays unchanged.
+    pub fn discover_nodes(&self) {
+        let is_fresh = self
+            .last_discovery
+            .get()
+            .is_some_and(|at| at.elapsed() < DISCOVERY_INTERVAL);
+        if is_fresh || self.prefix != "/" {
             return;
         }
-        self.learned.set(Some(Instant::now()));
+        self.last_discovery.set(Some(Instant::now()));
         let path = "nodes?ver=2&nonvoters&timeout=300ms";
-        let answer = self.send(&Request::get(path).within(Limit::Brief));
-        let Ok(answer) = answer.and_then(|answer| answer.ok()?.text()) else {
+        let response = self.send(&OutgoingRequest::get(path).with_timeout(RequestTimeout::Short));
+        let Ok(response) = response.and_then(|response| response.error_for_status()?.text()) else {
             return;
         };
-        let members = parse_members(answer.as_bytes()).unwrap_or_default();
-        let start = format!("{}://", self.scheme.name());
-        let others = members.iter().filter_map(|member| member.api_addr.strip_prefix(&start));
-        // A lone node is the one that answered, perhaps under another name.
+        let members = parse_members(response.as_bytes()).unwrap_or_default();
+        let scheme_prefix = format!("{}://", self.scheme.name());
+        let others = members
+            .iter()
+            .filter_map(|member| member.api_addr.strip_prefix(&scheme_prefix));
+        // The only member of a single-node cluster is the node that we are already connected to, possibly under another
+        // host name, so there is nothing to add.
         if members.len() > 1 {
-            self.hosts.learn(others.map(str::to_owned).collect());
+            self.hosts.set_discovered(others.map(str::to_owned).collect());
         }
     }
 
-    /// Makes Ctrl-C end the request or pause under way with [`Failure::Interrupted`]. Earlier key presses are
-    /// forgotten.
+    /// Makes Ctrl-C cancel the current request or sleep with [`ClientError::Interrupted`] instead of terminating the
+    /// process. Any Ctrl-C from before this call is discarded.
     pub fn catch_interrupts(&self) {
-        let _inside = self.runtime.enter();
-        // Without the signal, Ctrl-C ends the program, as it would anyhow.
+        let _guard = self.runtime.enter();
+        // If the handler cannot be installed, Ctrl-C keeps its default behavior and terminates the program.
         *self.interrupts.borrow_mut() = signal(SignalKind::interrupt()).ok();
     }
 
-    /// Sends `request` to the current node, or to the next one that can be reached. Any status is an answer.
-    ///
-    /// # Errors
-    ///
-    /// [`Failure`] if there is no answer.
-    pub fn send(&self, request: &Request<'_>) -> Result<Answer<'_>, Failure> {
+    /// Sends `request` to the current node, and fails over to the next host if the connection cannot be established. A
+    /// request with an absolute URL does not fail over. Returns the response regardless of its HTTP status.
+    pub fn send(&self, request: &OutgoingRequest<'_>) -> Result<StreamedResponse<'_>, ClientError> {
         if request.path.contains("://") {
-            return self.follow(request, request.path.to_owned());
+            return self.send_with_redirects(request, request.path.to_owned());
         }
         for _ in 0..self.hosts.count() {
             let url = format!("{}{}{}", self.url(), self.prefix, request.path);
-            match self.follow(request, url) {
-                Err(Failure::Connect(reason)) if self.hosts.count() > 1 => self.move_on(&reason),
-                // This request may have been done; the next one need not wait for the same node.
-                Err(failure @ (Failure::Lost(_) | Failure::Timeout(_))) if self.hosts.count() > 1 => {
-                    if request.limit != Limit::Brief {
-                        self.move_on(&format!("{}: {failure}", self.host()));
+            match self.send_with_redirects(request, url) {
+                Err(ClientError::Connect(reason)) if self.hosts.count() > 1 => self.fail_over(&reason),
+                // This request may have taken effect, so do not retry it. Switch hosts anyway, so that the next request
+                // does not wait for the same node. Do not switch after a request with the short timeout, because even a
+                // healthy node can exceed that timeout.
+                Err(error @ (ClientError::ConnectionLost(_) | ClientError::Timeout(_))) if self.hosts.count() > 1 => {
+                    if request.timeout != RequestTimeout::Short {
+                        self.fail_over(&format!("{}: {error}", self.host()));
                     }
-                    return Err(failure);
+                    return Err(error);
                 }
-                outcome => return outcome,
+                result => return result,
             }
         }
-        Err(Failure::NoHost)
+        Err(ClientError::NoHostAvailable)
     }
 
-    /// Waits for `time`.
-    ///
-    /// # Errors
-    ///
-    /// [`Failure::Interrupted`] on Ctrl-C.
-    pub fn pause(&self, time: Duration) -> Result<(), Failure> {
-        self.wait(None, async {
-            tokio::time::sleep(time).await;
+    /// Sleeps for `duration`. Returns [`ClientError::Interrupted`] on Ctrl-C.
+    pub fn sleep(&self, duration: Duration) -> Result<(), ClientError> {
+        self.block_on(None, async {
+            tokio::time::sleep(duration).await;
             Ok(())
         })
     }
 
-    fn move_on(&self, reason: &str) {
-        self.hosts.move_on();
+    fn fail_over(&self, reason: &str) {
+        self.hosts.switch_to_next();
         let _ = writeln!(io::stderr(), "[client] {reason}, trying {}", self.host());
     }
 
-    fn follow(&self, request: &Request<'_>, mut url: String) -> Result<Answer<'_>, Failure> {
+    fn send_with_redirects(
+        &self,
+        request: &OutgoingRequest<'_>,
+        mut url: String,
+    ) -> Result<StreamedResponse<'_>, ClientError> {
         for _ in 0..=REDIRECTS_MAX {
-            let response = self.once(request, &url)?;
+            let response = self.send_once(request, &url)?;
             let location = response.headers().get(LOCATION).and_then(|value| value.to_str().ok());
             match location {
                 Some(location) if response.status() == StatusCode::MOVED_PERMANENTLY => {
                     let next = response.url().join(location);
-                    url = next.map_err(|_| Failure::Location(location.to_owned()))?.to_string();
+                    url = next
+                        .map_err(|_| ClientError::InvalidRedirect(location.to_owned()))?
+                        .to_string();
                 }
-                _ => return Ok(Answer::new(self, response, self.limit(request))),
+                _ => return Ok(StreamedResponse::new(self, response, self.timeout_for(request))),
             }
         }
-        Err(Failure::Redirects)
+        Err(ClientError::TooManyRedirects)
     }
 
-    fn once(&self, request: &Request<'_>, url: &str) -> Result<reqwest::Response, Failure> {
+    fn send_once(&self, request: &OutgoingRequest<'_>, url: &str) -> Result<reqwest::Response, ClientError> {
+        // Never send credentials or data in plaintext when the user requested TLS, even if a redirect or a node's
+        // advertised address uses http.
         let is_encrypted = url.get(..8).is_some_and(|start| start.eq_ignore_ascii_case("https://"));
         if self.scheme == Scheme::Https && !is_encrypted {
-            return Err(Failure::Plain(url.split('?').next().unwrap_or(url).to_owned()));
+            return Err(ClientError::Plaintext(url.split('?').next().unwrap_or(url).to_owned()));
         }
         let mut builder = self.http.request(request.method.clone(), url);
         if let Some((name, password)) = &self.settings.user {
@@ -216,21 +224,25 @@ impl Client {
         if let Some(upload) = &request.upload {
             builder = builder.header(CONTENT_TYPE, upload.content_type).body(upload.open()?);
         }
-        self.wait(self.limit(request), async {
-            builder.send().await.map_err(|error| Failure::of(&error))
+        self.block_on(self.timeout_for(request), async {
+            builder.send().await.map_err(|error| ClientError::from_reqwest(&error))
         })
     }
 
-    fn limit(&self, request: &Request<'_>) -> Option<Duration> {
-        match request.limit {
-            Limit::Usual => Some(self.settings.timeout),
-            Limit::None => None,
-            Limit::Brief => Some(BRIEF.min(self.settings.timeout)),
+    fn timeout_for(&self, request: &OutgoingRequest<'_>) -> Option<Duration> {
+        match request.timeout {
+            RequestTimeout::Default => Some(self.settings.timeout),
+            RequestTimeout::None => None,
+            RequestTimeout::Short => Some(SHORT_TIMEOUT.min(self.settings.timeout)),
         }
     }
 
-    /// Runs `work` to its end, to `limit`, or to Ctrl-C.
-    fn wait<T>(&self, limit: Option<Duration>, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    /// Blocks until `future` completes, `timeout` expires, or the user presses Ctrl-C.
+    fn block_on<T>(
+        &self,
+        timeout: Option<Duration>,
+        future: impl Future<Output = Result<T, ClientError>>,
+    ) -> Result<T, ClientError> {
         let mut interrupts = self.interrupts.borrow_mut();
         let interrupted = async {
             match interrupts.as_mut() {
@@ -239,142 +251,143 @@ impl Client {
             }
         };
         let expired = async {
-            match limit {
-                Some(limit) => tokio::time::sleep(limit).await,
+            match timeout {
+                Some(timeout) => tokio::time::sleep(timeout).await,
                 None => std::future::pending().await,
             }
         };
         self.runtime.block_on(async {
             tokio::select! {
-                outcome = work => outcome,
-                _ = interrupted => Err(Failure::Interrupted),
-                () = expired => Err(Failure::Timeout(limit.unwrap_or_default())),
+                result = future => result,
+                _ = interrupted => Err(ClientError::Interrupted),
+                () = expired => Err(ClientError::Timeout(timeout.unwrap_or_default())),
             }
         })
     }
 }
 
-/// Settings of a client besides the addresses of the nodes.
-pub struct Settings {
-    /// Name and password for HTTP Basic.
+/// Client settings other than the node addresses.
+pub struct ClientSettings {
+    /// User name and password for HTTP Basic authentication.
     pub user: Option<(String, String)>,
-    /// Longest wait for an answer to begin, and for more of it.
+    /// Timeout for the response headers, and for each later read of the body.
     pub timeout: Duration,
     /// TLS settings.
-    pub tls: Tls,
+    pub tls: ClientTlsOptions,
 }
 
 /// A request to a node.
-pub struct Request<'a> {
+pub struct OutgoingRequest<'a> {
     /// HTTP method.
     pub method: Method,
-    /// Path and query string, without the prefix and without a slash in front; or a whole URL.
+    /// Path and query string, without the `--prefix` part or a leading slash. May also be an absolute URL, which
+    /// addresses one specific node.
     pub path: &'a str,
-    /// The body.
+    /// The request body.
     pub upload: Option<Upload>,
-    /// The longest wait.
-    pub limit: Limit,
-    /// The token of the transaction that the request belongs to.
+    /// How long to wait for the response.
+    pub timeout: RequestTimeout,
+    /// Token of the interactive transaction that the request belongs to, as returned by the server at BEGIN.
     pub transaction: Option<String>,
 }
 
-/// The longest wait for an answer to begin, and then for more of it.
+/// The timeout for the response headers, and for each later read of the body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Limit {
-    /// The limit that the user set.
-    Usual,
-    /// A transfer: as long as it takes.
+pub enum RequestTimeout {
+    /// The timeout that the user configured.
+    Default,
+    /// No timeout, for bulk transfers.
     None,
-    /// A second: somebody is typing.
-    Brief,
+    /// At most one second, for lookups that must not stall an interactive user.
+    Short,
 }
 
-impl<'a> Request<'a> {
-    /// Creates a GET.
-    pub fn get(path: &'a str) -> Request<'a> {
-        Request {
+impl<'a> OutgoingRequest<'a> {
+    /// Creates a GET request.
+    pub fn get(path: &'a str) -> OutgoingRequest<'a> {
+        OutgoingRequest {
             method: Method::GET,
             path,
             upload: None,
-            limit: Limit::Usual,
+            timeout: RequestTimeout::Default,
             transaction: None,
         }
     }
 
-    /// Creates a POST of `upload`.
-    pub fn post(path: &'a str, upload: impl Into<Option<Upload>>) -> Request<'a> {
-        Request {
+    /// Creates a POST request with the body `upload`.
+    pub fn post(path: &'a str, upload: impl Into<Option<Upload>>) -> OutgoingRequest<'a> {
+        OutgoingRequest {
             method: Method::POST,
             path,
             upload: upload.into(),
-            limit: Limit::Usual,
+            timeout: RequestTimeout::Default,
             transaction: None,
         }
     }
 
-    /// Sets the limit.
-    pub fn within(self, limit: Limit) -> Request<'a> {
-        Request { limit, ..self }
+    /// Sets the timeout.
+    pub fn with_timeout(self, timeout: RequestTimeout) -> OutgoingRequest<'a> {
+        OutgoingRequest { timeout, ..self }
     }
 
-    /// Makes the request a part of a transaction, if there is one.
-    pub fn part_of(self, transaction: Option<&str>) -> Request<'a> {
-        Request {
+    /// Marks the request as part of the interactive transaction whose token is `transaction`. `None` means no
+    /// transaction.
+    pub fn in_transaction(self, transaction: Option<&str>) -> OutgoingRequest<'a> {
+        OutgoingRequest {
             transaction: transaction.map(str::to_owned),
             ..self
         }
     }
 }
 
-/// An answer whose body is still to be read, piece by piece in constant memory. Dropping it early closes the
-/// connection.
-pub struct Answer<'c> {
-    client: &'c Client,
+/// A response whose body is streamed in constant memory. Dropping it early closes the connection.
+pub struct StreamedResponse<'c> {
+    client: &'c ApiClient,
     response: reqwest::Response,
-    limit: Option<Duration>,
-    piece: Bytes,
+    timeout: Option<Duration>,
+    chunk: Bytes,
 }
 
-impl<'c> Answer<'c> {
-    /// Wraps a response. `limit` bounds each wait for more of the body.
-    fn new(client: &'c Client, response: reqwest::Response, limit: Option<Duration>) -> Answer<'c> {
-        Answer {
+impl<'c> StreamedResponse<'c> {
+    /// Wraps a response. `timeout` applies to each read of the body.
+    fn new(client: &'c ApiClient, response: reqwest::Response, timeout: Option<Duration>) -> StreamedResponse<'c> {
+        StreamedResponse {
             client,
             response,
-            limit,
-            piece: Bytes::new(),
+            timeout,
+            chunk: Bytes::new(),
         }
     }
 
-    /// Returns the status.
+    /// Returns the HTTP status.
     pub fn status(&self) -> StatusCode {
         self.response.status()
     }
 
-    /// Returns a header, if it is there and text.
+    /// Returns a header's value, if it is present and valid text.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.response.headers().get(name)?.to_str().ok()
     }
 
-    /// Bytes of the body, if the server said how many.
-    pub fn length(&self) -> Option<u64> {
+    /// Returns the body length in bytes, if the server sent it.
+    pub fn content_length(&self) -> Option<u64> {
         self.response.content_length()
     }
 
-    /// Returns the answer itself if its status is 200.
+    /// Returns the response if its status is 200.
     ///
     /// # Errors
     ///
-    /// [`Failure::Unauthorized`] or [`Failure::Status`] with the server's reason.
-    pub fn ok(self) -> Result<Answer<'c>, Failure> {
+    /// [`ClientError::Unauthorized`], or [`ClientError::Status`] with the server's error message.
+    pub fn error_for_status(self) -> Result<StreamedResponse<'c>, ClientError> {
         match self.status() {
             StatusCode::OK => Ok(self),
-            StatusCode::UNAUTHORIZED => Err(Failure::Unauthorized),
+            StatusCode::UNAUTHORIZED => Err(ClientError::Unauthorized),
             status => {
                 let mut body = Vec::new();
-                // What did arrive of the reason is shown, whatever became of the rest.
+                // Ignore read errors, because a partial message is still useful.
                 let _ = self.take(ERROR_BYTES_MAX).read_to_end(&mut body);
-                Err(Failure::Status {
+                Err(ClientError::Status {
                     status,
                     body: String::from_utf8_lossy(&body).trim().to_owned(),
                 })
@@ -383,123 +396,123 @@ impl<'c> Answer<'c> {
     }
 
     /// Reads the whole body as text.
-    ///
-    /// # Errors
-    ///
-    /// [`Failure`] if it breaks off.
-    pub fn text(mut self) -> Result<String, Failure> {
+    pub fn text(mut self) -> Result<String, ClientError> {
         let mut body = Vec::new();
-        self.read_to_end(&mut body).map_err(Failure::from)?;
+        self.read_to_end(&mut body).map_err(ClientError::from)?;
         Ok(String::from_utf8_lossy(&body).into_owned())
     }
 
     /// Reads the whole body as JSON.
-    ///
-    /// # Errors
-    ///
-    /// [`Failure`] if it breaks off or is something else.
-    pub fn json(self) -> Result<serde_json::Value, Failure> {
-        serde_json::from_str(&self.text()?).map_err(Failure::Json)
+    pub fn json(self) -> Result<serde_json::Value, ClientError> {
+        serde_json::from_str(&self.text()?).map_err(ClientError::Json)
     }
 }
 
-impl Read for Answer<'_> {
+impl Read for StreamedResponse<'_> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        while self.piece.is_empty() {
-            let next = async { self.response.chunk().await.map_err(|error| Failure::of(&error)) };
-            match self.client.wait(self.limit, next).map_err(io::Error::other)? {
-                Some(piece) => self.piece = piece,
+        while self.chunk.is_empty() {
+            let next = async {
+                self.response
+                    .chunk()
+                    .await
+                    .map_err(|error| ClientError::from_reqwest(&error))
+            };
+            match self.client.block_on(self.timeout, next).map_err(io::Error::other)? {
+                Some(chunk) => self.chunk = chunk,
                 None => return Ok(0),
             }
         }
-        let count = out.len().min(self.piece.len());
-        self.piece.copy_to_slice(&mut out[..count]);
+        let count = out.len().min(self.chunk.len());
+        self.chunk.copy_to_slice(&mut out[..count]);
         Ok(count)
     }
 }
 
-/// A failure that leaves a request without a usable answer. The texts are for users.
+/// An error from a request or a shell command. The messages are shown to users.
 #[derive(Debug, thiserror::Error)]
-pub enum Failure {
-    /// The input makes no sense.
+pub enum ClientError {
+    /// The shell rejected the user's input, e.g. an invalid argument or an unknown command.
     #[error("{0}")]
     Usage(String),
-    /// None of several hosts can be reached.
+    /// All hosts are unreachable.
     #[error("no host available to perform the request")]
-    NoHost,
-    /// The only host cannot be reached; nothing was sent.
+    NoHostAvailable,
+    /// The only host is unreachable. The request was not sent.
     #[error("{0}")]
     Connect(String),
-    /// The connection broke: a write may have taken effect.
+    /// The connection was lost. A write may have taken effect.
     #[error("{0}")]
-    Lost(String),
-    /// No answer, or no more of it, in time.
-    #[error("no answer from the server for {0:?}")]
+    ConnectionLost(String),
+    /// The response did not start, or stalled, within the timeout.
+    #[error("no response from the server within {0:?}")]
     Timeout(Duration),
-    /// Ctrl-C.
+    /// The user pressed Ctrl-C.
     #[error("cancelled")]
     Interrupted,
-    /// Wrong name, password or permissions.
+    /// The credentials are wrong, or the user does not have the required permission.
     #[error("unauthorized")]
     Unauthorized,
-    /// Another status than 200.
+    /// The response has a status other than 200.
     #[error("server responded with {status}: {body}")]
     Status {
-        /// Status of the answer.
+        /// The HTTP status.
         status: StatusCode,
-        /// The reason that the server gave.
+        /// The server's error message.
         body: String,
     },
-    /// The request as a whole failed.
+    /// The server reported an error in the response body, or a multi-step operation such as an import failed. Contains
+    /// the complete error message.
     #[error("{0}")]
     Request(String),
-    /// The answer is not the JSON that it should be.
-    #[error("the server's answer makes no sense: {0}")]
+    /// The response is not the expected JSON.
+    #[error("invalid response from the server: {0}")]
     Json(serde_json::Error),
-    /// `Location` is no URL.
-    #[error("the server redirects to {0:?}")]
-    Location(String),
-    /// A node, or a redirect, names a plain address, though the user asked for TLS.
+    /// The `Location` header of a redirect is not a valid URL.
+    #[error("invalid redirect location {0:?}")]
+    InvalidRedirect(String),
+    /// A node's address or a redirect uses plain HTTP, although the user requested TLS.
     #[error(
-        "{0}: nothing was sent, since that address is not https, as --scheme says; the node must advertise its https address"
+        "{0}: request not sent because this URL is not https, although the connection options require TLS; \
+         configure the node to advertise its https address"
     )]
-    Plain(String),
-    /// Redirects without end.
+    Plaintext(String),
+    /// The redirect limit was exceeded.
     #[error("too many redirects")]
-    Redirects,
-    /// A file that should be read, sent or written.
+    TooManyRedirects,
+    /// A local file could not be read or written.
     #[error("{}: {source}", path.display())]
     File {
-        /// The file.
+        /// Path of the file.
         path: PathBuf,
-        /// The error of the operating system.
+        /// The I/O error.
         source: io::Error,
     },
-    /// A certificate or key that cannot be used.
+    /// A certificate or key file is invalid.
     #[error("{}: {reason}", path.display())]
     Certificate {
-        /// The file.
+        /// Path of the file.
         path: PathBuf,
-        /// The defect.
+        /// Why the file is invalid.
         reason: String,
     },
-    /// Output that cannot be written.
+    /// The output could not be written.
     #[error("{0}")]
     Output(io::Error),
-    /// The threads that drive connections could not be started.
-    #[error("start the client's threads: {0}")]
+    /// The async runtime could not be started.
+    #[error("could not start the HTTP client's I/O thread: {0}")]
     Runtime(io::Error),
 }
 
-impl Failure {
-    /// Returns a function that turns an error of the file at `path` into a failure.
-    pub fn file(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Failure {
+impl ClientError {
+    /// Returns a function for `map_err` that attaches `path` to an I/O error.
+    pub fn file(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> ClientError {
         let path = path.into();
-        move |source| Failure::File { path, source }
+        move |source| ClientError::File { path, source }
     }
 
-    /// Converts reqwest's error, in the words of its innermost cause: the outer ones name libraries.
-    fn of(error: &reqwest::Error) -> Failure {
+    /// Converts a reqwest error. Uses the root cause's message, because the outer errors only describe library
+    /// internals.
+    fn from_reqwest(error: &reqwest::Error) -> ClientError {
         let mut inner = error.source();
         while let Some(next) = inner.and_then(|inner| inner.source()) {
             inner = Some(next);
@@ -510,65 +523,64 @@ impl Failure {
                 .url()
                 .map(|url| format!("{}: ", url.authority()))
                 .unwrap_or_default();
-            Failure::Connect(format!("{host}{reason}"))
+            ClientError::Connect(format!("{host}{reason}"))
         } else {
-            Failure::Lost(reason)
+            ClientError::ConnectionLost(reason)
         }
     }
 }
 
-/// An error from reading an [`Answer`], or from writing what was read.
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Failure {
-        match error.downcast::<Failure>() {
+/// Unwraps a `ClientError` that [`StreamedResponse`] wrapped in an `io::Error` in order to implement `Read`. Any other
+/// I/O error is assumed to come from writing the output.
+impl From<io::Error> for ClientError {
+    fn from(error: io::Error) -> ClientError {
+        match error.downcast::<ClientError>() {
             Ok(failure) => failure,
-            Err(error) => Failure::Output(error),
+            Err(error) => ClientError::Output(error),
         }
     }
 }
 
-/// `HOST:PORT` of each node that a client may use: those that the user named, and those learned from the cluster.
+/// The failover list: `HOST:PORT` of the nodes that the user configured, and of the nodes discovered from the cluster.
 #[derive(Debug)]
-struct Hosts {
-    /// Number of hosts that the user named, which are never dropped.
-    named: usize,
-    /// Never empty; the named ones first.
+struct HostList {
+    /// Number of configured hosts. These are never removed.
+    configured_count: usize,
+    /// The configured hosts, followed by the discovered hosts. Never empty.
     all: RefCell<Vec<String>>,
-    /// Place in `all` of the host that gets the requests.
+    /// Index in `all` of the host that receives requests.
     current: Cell<usize>,
 }
 
-impl Hosts {
-    /// Creates a list of the hosts that the user named. The first one is used first.
-    fn new(named: Vec<String>) -> Hosts {
-        Hosts {
-            named: named.len(),
-            all: RefCell::new(named),
+impl HostList {
+    /// Creates a list of configured hosts, starting at the first one.
+    fn new(configured: Vec<String>) -> HostList {
+        HostList {
+            configured_count: configured.len(),
+            all: RefCell::new(configured),
             current: Cell::new(0),
         }
     }
 
-    /// Returns the host that gets the requests.
     fn current(&self) -> String {
         self.all.borrow()[self.current.get()].clone()
     }
 
-    /// Returns the number of hosts.
     fn count(&self) -> usize {
         self.all.borrow().len()
     }
 
-    /// Makes the next host the current one.
-    fn move_on(&self) {
+    /// Switches to the next host, wrapping around at the end.
+    fn switch_to_next(&self) {
         self.current.set((self.current.get() + 1) % self.count());
     }
 
-    /// Replaces the learned hosts by `members`. A node that has left is forgotten: its address may be another cluster's
-    /// next.
-    fn learn(&self, members: Vec<String>) {
+    /// Replaces the discovered hosts with `members`, but always keeps the current host. Other nodes that left the
+    /// cluster are removed, because another cluster may reuse their addresses.
+    fn set_discovered(&self, members: Vec<String>) {
         let current = self.current();
         let mut all = self.all.borrow_mut();
-        all.truncate(self.named);
+        all.truncate(self.configured_count);
         for host in std::iter::once(current.clone()).chain(members) {
             if !all.contains(&host) {
                 all.push(host);
@@ -579,44 +591,41 @@ impl Hosts {
     }
 }
 
-/// A member of the cluster, as the node that was asked shows it in `/nodes`. Fields are empty if the member could not
-/// be reached, or runs rqlite, which does not have them.
+/// A cluster member as reported by `/nodes`. Some fields are empty if the member is unreachable, or if the server is
+/// rqlite, which does not report Quorlite's additional fields.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct Member {
-    /// Node id.
+    /// Node ID.
     pub id: String,
-    /// The URL of its HTTP API.
+    /// URL of the node's HTTP API.
     pub api_addr: String,
     /// Inter-node address.
     pub addr: String,
-    /// The release that it runs.
+    /// The version that the node runs.
     pub version: String,
-    /// The node counts for majorities.
+    /// Whether the node counts toward the quorum.
     pub voter: bool,
-    /// The node answered.
+    /// Whether the node responded.
     pub reachable: bool,
-    /// The node leads.
+    /// Whether the node is the leader.
     pub leader: bool,
-    /// The node will vote once it has the leader's data.
+    /// Whether the node will become a voter once it has caught up with the leader.
     pub catching_up: bool,
-    /// Reason why the node's database is in quarantine; empty if it is not.
+    /// Why the node is quarantined (it stopped serving because its data is corrupt or has diverged). Empty if the node
+    /// is not quarantined.
     pub quarantine: String,
-    /// The last log entry that it has applied.
+    /// Index of the last log entry that the node applied.
     pub applied_index: Option<u64>,
-    /// Reason why the node was not reached.
+    /// Why the node is unreachable.
     pub error: String,
 }
 
-/// Parses the answer to [`MEMBERS_PATH`].
-///
-/// # Errors
-///
-/// The answer is something else.
-pub fn parse_members(answer: &[u8]) -> serde_json::Result<Vec<Member>> {
+/// Parses the response from [`MEMBERS_PATH`].
+pub fn parse_members(response: &[u8]) -> serde_json::Result<Vec<Member>> {
     #[derive(Deserialize)]
     struct Nodes {
         nodes: Vec<Member>,
     }
-    serde_json::from_slice(answer).map(|answer: Nodes| answer.nodes)
+    serde_json::from_slice(response).map(|response: Nodes| response.nodes)
 }

@@ -1,7 +1,7 @@
-//! Reads the settings of a client, for all tools alike: addresses of the nodes, user, TLS and proxies.
+//! Connection options shared by all subcommands: node addresses, credentials, TLS and proxies.
 //!
-//! They come from flags, from `RQLITE_HOST`, `QUORLITE_USER` and `QUORLITE_PASSWORD`, and from the variables that name
-//! proxies.
+//! They come from flags, from `RQLITE_HOST`, `QUORLITE_USER` and `QUORLITE_PASSWORD`, and from the standard proxy
+//! variables.
 
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -11,8 +11,8 @@ use reqwest::{Certificate, Identity, NoProxy, Proxy};
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 
 use crate::Error;
-use crate::arguments::{Arguments, Flag};
-use crate::client::{Failure, Settings};
+use crate::arguments::{CliArgs, CliFlag};
+use crate::client::{ClientError, ClientSettings};
 
 #[cfg(test)]
 mod tests {
@@ -20,63 +20,74 @@ mod tests {
     mod target;
 }
 
-/// Default for the longest wait for an answer.
-const TIMEOUT: Duration = Duration::from_secs(30);
+/// Default for `--http-timeout`.
+const HTTP_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 
-/// The port of a node that is named without one.
+/// Default HTTP port of a node.
 pub const PORT_DEFAULT: u16 = 4001;
 
-/// Flag for the first node.
-pub const HOST: Flag = flag(
+/// Flag for the nodes to connect to.
+pub const HOST_FLAG: CliFlag = flag(
     "host",
     Some('H'),
     Some("HOST[:PORT],…"),
-    "the node (default 127.0.0.1); further ones are tried when it cannot be reached",
+    "node to connect to (default: 127.0.0.1); additional hosts are used for failover",
 );
 /// Flag for the HTTP port of the node.
-pub const PORT: Flag = flag("port", Some('p'), Some("PORT"), "its HTTP port (default 4001)");
-/// Flag for more nodes.
-pub const ALTERNATIVES: Flag = flag(
+pub const PORT_FLAG: CliFlag = flag("port", Some('p'), Some("PORT"), "HTTP port of the node (default: 4001)");
+/// Flag for failover nodes.
+pub const ALTERNATIVES_FLAG: CliFlag = flag(
     "alternatives",
     Some('a'),
     Some("HOST:PORT,…"),
-    "further nodes, tried when one cannot be reached",
+    "additional nodes to try if a node is unreachable",
 );
-/// Flag for the scheme: plain, or through TLS.
-pub const SCHEME: Flag = flag("scheme", Some('s'), Some("SCHEME"), "http (default) or https");
-/// Flag for the prefix of all paths, for nodes behind a web server.
-pub const PREFIX: Flag = flag(
-    "prefix",
-    Some('P'),
-    Some("PATH"),
-    "what stands before each path (default /)",
-);
-/// Flag that accepts any certificate.
-pub const INSECURE: Flag = flag("insecure", Some('i'), None, "do not verify the server's certificate");
+/// Flag for the URL scheme.
+pub const SCHEME_FLAG: CliFlag = flag("scheme", Some('s'), Some("SCHEME"), "http (default) or https");
+/// Flag for the URL path prefix of nodes behind a reverse proxy.
+pub const PREFIX_FLAG: CliFlag = flag("prefix", Some('P'), Some("PATH"), "URL path prefix (default: /)");
+/// Flag that disables certificate verification.
+pub const INSECURE_FLAG: CliFlag = flag("insecure", Some('i'), None, "do not verify the server's certificate");
 /// Flag for the file of trusted certificate authorities.
-pub const CA_CERT: Flag = flag(
+pub const CA_CERT_FLAG: CliFlag = flag(
     "ca-cert",
     Some('c'),
     Some("FILE"),
-    "trust the servers that this certificate has signed",
+    "path to the CA certificate used to verify the server",
 );
 /// Flag for the client's certificate.
-pub const CLIENT_CERT: Flag = flag("client-cert", Some('d'), Some("FILE"), "certificate of this client");
-/// Flag for the key of the client's certificate.
-pub const CLIENT_KEY: Flag = flag("client-key", Some('k'), Some("FILE"), "key of this client");
+pub const CLIENT_CERT_FLAG: CliFlag = flag(
+    "client-cert",
+    Some('d'),
+    Some("FILE"),
+    "path to the client certificate for mutual TLS",
+);
+/// Flag for the client's private key.
+pub const CLIENT_KEY_FLAG: CliFlag = flag(
+    "client-key",
+    Some('k'),
+    Some("FILE"),
+    "path to the client's private key",
+);
 /// Flag for the user, with or without the password.
-pub const USER: Flag = flag(
+pub const USER_FLAG: CliFlag = flag(
     "user",
     Some('u'),
     Some("NAME[:PASSWORD]"),
-    "the user; ps shows a password here, but not one from --password-file, QUORLITE_PASSWORD or the terminal",
+    "user name, optionally with a password; a password on the command line is visible to other users in ps output, \
+     so prefer --password-file, QUORLITE_PASSWORD or the password prompt",
 );
-/// Flag for the file that holds the password.
-pub const PASSWORD_FILE: Flag = flag("password-file", None, Some("FILE"), "holds the password of --user NAME");
+/// Flag for the password file.
+pub const PASSWORD_FILE_FLAG: CliFlag = flag(
+    "password-file",
+    None,
+    Some("FILE"),
+    "read the password for --user from FILE",
+);
 
-/// Creates a line of a table of flags.
-pub const fn flag(long: &'static str, short: Option<char>, value: Option<&'static str>, help: &'static str) -> Flag {
-    Flag {
+/// Creates a flag definition. See [`CliFlag`] for the meaning of the parameters.
+pub const fn flag(long: &'static str, short: Option<char>, value: Option<&'static str>, help: &'static str) -> CliFlag {
+    CliFlag {
         long,
         short,
         value,
@@ -84,80 +95,75 @@ pub const fn flag(long: &'static str, short: Option<char>, value: Option<&'stati
     }
 }
 
-/// Reads the client's settings from the flags.
-///
-/// # Errors
-///
-/// [`Error::Usage`] for a value that makes no sense.
-pub fn settings(arguments: &Arguments) -> Result<Settings, Error> {
-    Ok(Settings {
-        user: credentials(arguments)?,
-        timeout: arguments.duration("http-timeout")?.unwrap_or(TIMEOUT),
-        tls: Tls {
+/// Builds the client settings from the flags.
+pub fn parse_client_settings(arguments: &CliArgs) -> Result<ClientSettings, Error> {
+    Ok(ClientSettings {
+        user: resolve_credentials(arguments)?,
+        timeout: arguments.duration("http-timeout")?.unwrap_or(HTTP_TIMEOUT_DEFAULT),
+        tls: ClientTlsOptions {
             is_insecure: arguments.is_set("insecure"),
-            ca_cert: arguments.text("ca-cert").map(Into::into),
-            client_cert: arguments.text("client-cert").map(Into::into),
-            client_key: arguments.text("client-key").map(Into::into),
+            ca_cert: arguments.value("ca-cert").map(Into::into),
+            client_cert: arguments.value("client-cert").map(Into::into),
+            client_key: arguments.value("client-key").map(Into::into),
         },
     })
 }
 
-/// Reads the addresses of the nodes from the flags, or else from `environment`, the text of `RQLITE_HOST`.
-///
-/// # Errors
-///
-/// [`Error::Usage`] for a value that makes no sense.
-pub fn target(arguments: &Arguments, environment: Option<&str>) -> Result<Target, Error> {
-    let is_given = ["host", "port", "scheme"]
+/// Determines the node addresses from the flags. If no flag sets the host, port or scheme, falls back to `rqlite_host`,
+/// which is the value of the `RQLITE_HOST` environment variable.
+pub fn parse_endpoints(arguments: &CliArgs, rqlite_host: Option<&str>) -> Result<Endpoints, Error> {
+    let has_address_flag = ["host", "port", "scheme"]
         .iter()
-        .any(|flag| arguments.text(flag).is_some());
-    let mut target = match environment.filter(|text| !text.is_empty() && !is_given) {
-        Some(text) => Target::parse(text).map_err(|reason| Error::Usage(format!("RQLITE_HOST={text}: {reason}")))?,
-        None if arguments.text("host").is_some_and(|host| host.contains("//")) => {
-            let url = arguments.text("host").unwrap_or_default();
-            let is_repeated = arguments.text("port").or(arguments.text("scheme")).is_some();
-            if is_repeated {
-                return Err(Error::Usage(format!("--host {url} has scheme and port already")));
+        .any(|flag| arguments.value(flag).is_some());
+    let mut endpoints = match rqlite_host.filter(|text| !text.is_empty() && !has_address_flag) {
+        Some(text) => Endpoints::parse(text).map_err(|reason| Error::Usage(format!("RQLITE_HOST={text}: {reason}")))?,
+        None if arguments.value("host").is_some_and(|host| host.contains("//")) => {
+            let url = arguments.value("host").unwrap_or_default();
+            let has_conflict = arguments.value("port").or(arguments.value("scheme")).is_some();
+            if has_conflict {
+                return Err(Error::Usage(format!(
+                    "--host {url} is a URL and cannot be combined with --scheme or --port"
+                )));
             }
-            Target::parse(url).map_err(|reason| Error::Usage(format!("--host {url}: {reason}")))?
+            Endpoints::parse(url).map_err(|reason| Error::Usage(format!("--host {url}: {reason}")))?
         }
         None => {
-            let scheme = arguments.text("scheme").unwrap_or("http");
+            let scheme = arguments.value("scheme").unwrap_or("http");
             let scheme = Scheme::parse(scheme)
-                .ok_or_else(|| Error::Usage(format!("--scheme: {scheme:?} is not http or https")))?;
-            let text = arguments.text("host").unwrap_or("127.0.0.1");
+                .ok_or_else(|| Error::Usage(format!("--scheme: invalid value {scheme:?}; expected http or https")))?;
+            let text = arguments.value("host").unwrap_or("127.0.0.1");
             let (text, others) = text.split_once(',').unwrap_or((text, ""));
-            let (host, named) =
-                host_and_port(text).map_err(|reason| Error::Usage(format!("--host {text}: {reason}")))?;
+            let (host, host_port) =
+                split_host_port(text).map_err(|reason| Error::Usage(format!("--host {text}: {reason}")))?;
             let port = arguments.number("port")?;
-            if named.is_some() && port.is_some() && named != port {
-                return Err(Error::Usage(format!("--host {text} names another port than --port")));
+            if host_port.is_some() && port.is_some() && host_port != port {
+                return Err(Error::Usage(format!("the port in --host {text} conflicts with --port")));
             }
-            let mut target = Target::new(scheme, host, port.or(named).unwrap_or(PORT_DEFAULT));
-            target.add(others, port.unwrap_or(PORT_DEFAULT));
-            target
+            let mut endpoints = Endpoints::new(scheme, host, port.or(host_port).unwrap_or(PORT_DEFAULT));
+            endpoints.add_hosts(others, port.unwrap_or(PORT_DEFAULT));
+            endpoints
         }
     };
-    if let Some(hosts) = arguments.text("alternatives") {
-        target.add(hosts, PORT_DEFAULT);
+    if let Some(hosts) = arguments.value("alternatives") {
+        endpoints.add_hosts(hosts, PORT_DEFAULT);
     }
-    if let Some(prefix) = arguments.text("prefix") {
+    if let Some(prefix) = arguments.value("prefix") {
         if !prefix.starts_with('/') || !prefix.ends_with('/') {
             return Err(Error::Usage(format!(
                 "--prefix: {prefix:?} must begin and end with a slash"
             )));
         }
-        prefix.clone_into(&mut target.prefix);
+        prefix.clone_into(&mut endpoints.prefix);
     }
-    Ok(target)
+    Ok(endpoints)
 }
 
 /// Scheme of a URL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scheme {
-    /// Plain.
+    /// Plaintext HTTP.
     Http,
-    /// Through TLS.
+    /// HTTP over TLS.
     Https,
 }
 
@@ -171,7 +177,7 @@ impl Scheme {
         }
     }
 
-    /// Returns the scheme as in a URL.
+    /// Returns the scheme as it appears in a URL.
     pub fn name(self) -> &'static str {
         match self {
             Scheme::Http => "http",
@@ -180,50 +186,46 @@ impl Scheme {
     }
 }
 
-/// The nodes of a cluster.
+/// The addresses of a cluster's nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Target {
+pub struct Endpoints {
     /// Scheme for all nodes.
     pub scheme: Scheme,
-    /// `HOST:PORT` of each, in the order in which they are tried; never empty.
+    /// `HOST:PORT` of each node, in failover order. Never empty.
     pub hosts: Vec<String>,
     /// Prefix of all paths; begins and ends with a slash.
     pub prefix: String,
 }
 
-impl Target {
-    /// Creates a target of the node `host:port` alone.
-    pub fn new(scheme: Scheme, host: &str, port: u16) -> Target {
-        Target {
+impl Endpoints {
+    /// Creates endpoints with the single node `host:port`.
+    pub fn new(scheme: Scheme, host: &str, port: u16) -> Endpoints {
+        Endpoints {
             scheme,
-            hosts: vec![authority(host, port)],
+            hosts: vec![join_host_port(host, port)],
             prefix: "/".to_owned(),
         }
     }
 
-    /// Parses `[SCHEME:]//HOST[:PORT]`, or `HOST[:PORT]` alone. More hosts may follow, with commas before them.
-    ///
-    /// # Errors
-    ///
-    /// The reason why it is no address.
-    pub fn parse(text: &str) -> Result<Target, String> {
+    /// Parses `[SCHEME:]//HOST[:PORT]` or `HOST[:PORT]`, optionally followed by more comma-separated hosts.
+    pub fn parse(text: &str) -> Result<Endpoints, String> {
         let (text, others) = text.split_once(',').unwrap_or((text, ""));
         let (scheme, rest) = text.split_once("//").unwrap_or(("", text));
         let scheme = match scheme {
             "" => Scheme::Http,
             scheme => Scheme::parse(scheme.trim_end_matches(':')).ok_or("the scheme must be http or https")?,
         };
-        let (host, port) = host_and_port(rest.trim_end_matches('/'))?;
+        let (host, port) = split_host_port(rest.trim_end_matches('/'))?;
         if host.is_empty() {
-            return Err("no host".to_owned());
+            return Err("missing host".to_owned());
         }
-        let mut target = Target::new(scheme, host, port.unwrap_or(PORT_DEFAULT));
-        target.add(others, PORT_DEFAULT);
-        Ok(target)
+        let mut endpoints = Endpoints::new(scheme, host, port.unwrap_or(PORT_DEFAULT));
+        endpoints.add_hosts(others, PORT_DEFAULT);
+        Ok(endpoints)
     }
 
-    /// Adds the nodes of a comma list, to be tried after those that are there. `port` is that of hosts without one.
-    pub fn add(&mut self, hosts: &str, port: u16) {
+    /// Appends a comma-separated list of failover hosts. `port` is the default for hosts without a port.
+    pub fn add_hosts(&mut self, hosts: &str, port: u16) {
         let hosts = hosts.split(',').map(str::trim).filter(|host| !host.is_empty());
         for host in hosts {
             let host = host
@@ -233,7 +235,7 @@ impl Target {
             let host = if host.rsplit_once(':').is_some_and(|(_, port)| !port.contains(']')) {
                 host.to_owned()
             } else {
-                authority(host, port)
+                join_host_port(host, port)
             };
             if !self.hosts.contains(&host) {
                 self.hosts.push(host);
@@ -242,22 +244,18 @@ impl Target {
     }
 }
 
-/// Splits `HOST[:PORT]`. An IPv6 address needs brackets before a port.
-///
-/// # Errors
-///
-/// The port is not a port number.
-fn host_and_port(text: &str) -> Result<(&str, Option<u16>), &'static str> {
+/// Splits `HOST[:PORT]`. An IPv6 address must be in brackets if a port follows.
+fn split_host_port(text: &str) -> Result<(&str, Option<u16>), &'static str> {
     match text.rsplit_once(':') {
         Some((host, port)) if !host.contains(':') || host.ends_with(']') => {
-            Ok((host, Some(port.parse().map_err(|_| "bad port")?)))
+            Ok((host, Some(port.parse().map_err(|_| "invalid port")?)))
         }
         _ => Ok((text, None)),
     }
 }
 
 /// Returns `HOST:PORT`, with brackets around an IPv6 address.
-fn authority(host: &str, port: u16) -> String {
+fn join_host_port(host: &str, port: u16) -> String {
     if host.contains(':') && !host.starts_with('[') {
         format!("[{host}]:{port}")
     } else {
@@ -265,51 +263,49 @@ fn authority(host: &str, port: u16) -> String {
     }
 }
 
-/// Silence of a connection after which TCP sends a probe, and the pause between two probes.
-const KEEPALIVE_PAUSE: Duration = Duration::from_secs(10);
-/// Probes without an answer after which the connection is closed.
-const KEEPALIVE_TRIES: u32 = 3;
+/// Idle time before the first TCP keepalive probe, and the interval between probes.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
+/// The connection is closed after this many unacknowledged keepalive probes.
+const KEEPALIVE_RETRIES: u32 = 3;
 
-/// TLS settings: the trusted authorities and this client's own certificate.
+/// TLS settings: the trusted certificate authorities and the client certificate.
 #[derive(Debug, Default)]
-pub struct Tls {
-    /// Accept any certificate.
+pub struct ClientTlsOptions {
+    /// Skip verification of the server's certificate.
     pub is_insecure: bool,
-    /// File of the authorities to trust, in place of the system's.
+    /// CA bundle to trust instead of the system's root certificates.
     pub ca_cert: Option<PathBuf>,
-    /// This client's certificate.
+    /// Client certificate for mutual TLS.
     pub client_cert: Option<PathBuf>,
-    /// The key of that certificate.
+    /// Private key of the client certificate.
     pub client_key: Option<PathBuf>,
 }
 
-impl Tls {
-    /// Creates an HTTP client with these settings, which gives up on a connection after `connect_time_max`.
-    ///
-    /// # Errors
-    ///
-    /// A certificate or key cannot be used.
-    pub fn client_within(&self, scheme: Scheme, connect_time_max: Duration) -> Result<reqwest::Client, Failure> {
-        let builder = self.builder(scheme)?.connect_timeout(connect_time_max);
-        builder.build().map_err(|error| Failure::of(&error))
+impl ClientTlsOptions {
+    /// Builds an HTTP client with these settings. Fails if a certificate or key file is unusable.
+    pub fn build_client(&self, scheme: Scheme, connect_timeout: Duration) -> Result<reqwest::Client, ClientError> {
+        let builder = self.create_client_builder(scheme)?.connect_timeout(connect_timeout);
+        builder.build().map_err(|error| ClientError::from_reqwest(&error))
     }
 
-    /// Starts a client. Reads the system's certificates, which takes milliseconds, only for HTTPS.
+    /// Creates a client builder with these TLS settings. The system's root certificates are loaded only for HTTPS,
+    /// because loading them adds milliseconds to the startup time.
     #[expect(
         deprecated,
-        reason = "rustls prefers a provider with post-quantum keys, which takes a C build of minutes"
+        reason = "rustls deprecates this in favor of a post-quantum crypto provider, whose C code takes minutes to build"
     )]
-    fn builder(&self, scheme: Scheme) -> Result<reqwest::ClientBuilder, Failure> {
-        // ring is the provider of the whole workspace: it builds without cmake. An error says that it is installed
-        // already.
+    fn create_client_builder(&self, scheme: Scheme) -> Result<reqwest::ClientBuilder, ClientError> {
+        // The whole workspace uses ring as its crypto provider, because ring builds without cmake. Ignore the result:
+        // an error only means that a provider is already installed.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut builder = reqwest::Client::builder()
             .redirect(reqwest::redirect::Policy::none())
             .tcp_nodelay(true)
-            // Transfers have no other limit on their time: without these, one from a machine that went off never ends.
-            .tcp_keepalive(KEEPALIVE_PAUSE)
-            .tcp_keepalive_interval(KEEPALIVE_PAUSE)
-            .tcp_keepalive_retries(KEEPALIVE_TRIES)
+            // Bulk transfers have no timeout. Without keepalive, a transfer from a machine that lost power would hang
+            // forever.
+            .tcp_keepalive(KEEPALIVE_INTERVAL)
+            .tcp_keepalive_interval(KEEPALIVE_INTERVAL)
+            .tcp_keepalive_retries(KEEPALIVE_RETRIES)
             .http1_only()
             .no_proxy()
             .tls_danger_accept_invalid_certs(self.is_insecure);
@@ -317,10 +313,10 @@ impl Tls {
             builder = builder.proxy(proxy);
         }
         if let Some(path) = &self.ca_cert {
-            let certificates =
-                Certificate::from_pem_bundle(&read_file(path)?).map_err(|error| unusable(path, &error))?;
+            let certificates = Certificate::from_pem_bundle(&read_file(path)?)
+                .map_err(|error| invalid_certificate_error(path, &error))?;
             if certificates.is_empty() {
-                return Err(unusable(path, &"no certificate in it"));
+                return Err(invalid_certificate_error(path, &"file contains no certificate"));
             }
             builder = builder.tls_certs_only(certificates);
         } else if scheme == Scheme::Http {
@@ -332,95 +328,94 @@ impl Tls {
                 pem.push(b'\n');
                 pem.extend(read_file(key)?);
             }
-            builder = builder.identity(Identity::from_pem(&pem).map_err(|error| unusable(path, &error))?);
+            builder =
+                builder.identity(Identity::from_pem(&pem).map_err(|error| invalid_certificate_error(path, &error))?);
         }
         Ok(builder)
     }
 }
 
-fn read_file(path: &Path) -> Result<Vec<u8>, Failure> {
-    std::fs::read(path).map_err(|source| Failure::File {
+fn read_file(path: &Path) -> Result<Vec<u8>, ClientError> {
+    std::fs::read(path).map_err(|source| ClientError::File {
         path: path.to_owned(),
         source,
     })
 }
 
-fn unusable(path: &Path, reason: &dyn std::fmt::Display) -> Failure {
-    Failure::Certificate {
+fn invalid_certificate_error(path: &Path, reason: &dyn std::fmt::Display) -> ClientError {
+    ClientError::Certificate {
         path: path.to_owned(),
         reason: reason.to_string(),
     }
 }
 
-/// Hosts that are never reached through a proxy: this machine.
-const LOCAL: &str = "localhost,127.0.0.0/8,::1";
+/// Loopback addresses, which always bypass the proxy.
+const LOOPBACK_HOSTS: &str = "localhost,127.0.0.0/8,::1";
 
-/// Returns the proxies of `HTTP_PROXY` and `HTTPS_PROXY`, for all hosts but those of `NO_PROXY` and this machine. These
-/// are the rules of Go's HTTP client, which scripts for rqlite rely on.
-///
-/// # Errors
-///
-/// The address of a proxy is no URL.
-fn proxies_from_environment() -> Result<Vec<Proxy>, Failure> {
-    let direct = format!("{LOCAL},{}", variable_in_any_case("NO_PROXY").unwrap_or_default());
+/// Returns the proxies from `HTTP_PROXY` and `HTTPS_PROXY`. Hosts in `NO_PROXY` and loopback addresses bypass the
+/// proxies. Scripts written for rqlite rely on this behavior, which matches Go's HTTP client.
+fn proxies_from_environment() -> Result<Vec<Proxy>, ClientError> {
+    let bypass_hosts = format!("{LOOPBACK_HOSTS},{}", env_var_any_case("NO_PROXY").unwrap_or_default());
     let mut proxies = Vec::new();
     for (name, build) in [
         ("HTTP_PROXY", Proxy::http as fn(String) -> _),
         ("HTTPS_PROXY", Proxy::https),
     ] {
-        if let Some(address) = variable_in_any_case(name) {
-            let proxy =
-                build(address.clone()).map_err(|_| Failure::Usage(format!("{name}={address} is no address")))?;
-            proxies.push(proxy.no_proxy(NoProxy::from_string(&direct)));
+        if let Some(address) = env_var_any_case(name) {
+            let proxy = build(address.clone())
+                .map_err(|_| ClientError::Usage(format!("invalid proxy URL in {name}={address}")))?;
+            proxies.push(proxy.no_proxy(NoProxy::from_string(&bypass_hosts)));
         }
     }
     Ok(proxies)
 }
 
-/// Returns the variable `name`, in capitals or in small letters, if it is not empty.
-fn variable_in_any_case(name: &str) -> Option<String> {
+/// Returns the value of the environment variable `name`, or of its lower-case spelling if `name` is not set. Returns
+/// `None` for an empty value.
+fn env_var_any_case(name: &str) -> Option<String> {
     let value = std::env::var(name).or_else(|_| std::env::var(name.to_lowercase()));
     value.ok().filter(|value| !value.is_empty())
 }
 
-/// Returns the name and password for HTTP Basic, if a user is named.
+/// Returns the user name and password for HTTP Basic authentication, if a user is configured.
 ///
-/// | name | password, from the first source that has one |
-/// | --- | --- |
-/// | `--user NAME`, else `QUORLITE_USER` | `NAME:PASSWORD`, `--password-file`, `QUORLITE_PASSWORD`, the terminal |
-///
-/// A password on the command line is shown by `ps` to everybody on the machine; the other sources are not.
+/// The name comes from `--user`, or else from `QUORLITE_USER`. The password comes from the first of these that is
+/// available: `NAME:PASSWORD`, `--password-file`, `QUORLITE_PASSWORD`, or a terminal prompt. Only a password on the
+/// command line is visible to other users in `ps`.
 ///
 /// # Errors
 ///
-/// [`Error::Usage`] if the password is missing, or given in two ways.
-pub fn credentials(arguments: &Arguments) -> Result<Option<(String, String)>, Error> {
-    let sources = Sources {
-        user: arguments.text("user").map(str::to_owned),
-        file: arguments.text("password-file").map(str::to_owned),
-        environment_user: variable("QUORLITE_USER"),
-        environment_password: variable("QUORLITE_PASSWORD"),
+/// [`Error::Usage`] if the password is missing or given twice.
+pub fn resolve_credentials(arguments: &CliArgs) -> Result<Option<(String, String)>, Error> {
+    let sources = CredentialSources {
+        user: arguments.value("user").map(str::to_owned),
+        file: arguments.value("password-file").map(str::to_owned),
+        environment_user: non_empty_env_var("QUORLITE_USER"),
+        environment_password: non_empty_env_var("QUORLITE_PASSWORD"),
     };
-    sources.resolve(ask)
+    sources.resolve(prompt_password)
 }
 
-/// Sources of name and password.
 #[derive(Default)]
-struct Sources {
+struct CredentialSources {
     user: Option<String>,
     file: Option<String>,
     environment_user: Option<String>,
     environment_password: Option<String>,
 }
 
-impl Sources {
-    fn resolve(self, ask: impl FnOnce(&str) -> io::Result<Option<String>>) -> Result<Option<(String, String)>, Error> {
+impl CredentialSources {
+    fn resolve(
+        self,
+        prompt: impl FnOnce(&str) -> io::Result<Option<String>>,
+    ) -> Result<Option<(String, String)>, Error> {
         let (name, password) = match (self.user, self.environment_user) {
             (Some(user), _) => match user.split(':').collect::<Vec<_>>().as_slice() {
                 [name] => ((*name).to_owned(), None),
                 [name, password] => ((*name).to_owned(), Some((*password).to_owned())),
                 _ => {
-                    let text = "--user: must be NAME:PASSWORD, with one colon; a password with a colon goes into --password-file";
+                    let text = "--user: expected NAME:PASSWORD with one colon; use --password-file for a password that \
+                         contains a colon";
                     return Err(Error::Usage(text.to_owned()));
                 }
             },
@@ -429,53 +424,53 @@ impl Sources {
                 None => (user, None),
             },
             (None, None) if self.file.is_some() => {
-                return Err(Error::Usage("--password-file needs --user NAME".to_owned()));
+                return Err(Error::Usage("--password-file requires --user NAME".to_owned()));
             }
             (None, None) => return Ok(None),
         };
         if password.is_some() && self.file.is_some() {
-            let text = format!(
-                "the password of {name} is given twice: name the user without it, or leave out --password-file"
-            );
+            let text = format!("the password for {name} was given twice; use either NAME:PASSWORD or --password-file");
             return Err(Error::Usage(text));
         }
         if let Some(path) = &self.file {
             let text = std::fs::read_to_string(path)
                 .map_err(|error| Error::Usage(format!("--password-file {path}: {error}")))?;
-            // Editors and `echo` end the line.
+            // Editors and `echo` append a newline.
             return Ok(Some((name, text.trim_end_matches(['\r', '\n']).to_owned())));
         }
         if let Some(password) = password.or(self.environment_password) {
             return Ok(Some((name, password)));
         }
-        let asked = ask(&name).map_err(|error| Error::Usage(format!("ask for the password: {error}")))?;
+        let entered = prompt(&name).map_err(|error| Error::Usage(format!("could not read the password: {error}")))?;
         let missing = || {
             Error::Usage(format!(
-                "--user {name}: there is no password: set QUORLITE_PASSWORD, or name a file with --password-file"
+                "no password for user {name}; set QUORLITE_PASSWORD or use --password-file"
             ))
         };
-        asked.ok_or_else(missing).map(|password| Some((name.clone(), password)))
+        entered
+            .ok_or_else(missing)
+            .map(|password| Some((name.clone(), password)))
     }
 }
 
-/// Asks for a password, which is not shown. Returns `None` if stdin is no terminal.
-fn ask(name: &str) -> io::Result<Option<String>> {
+/// Prompts for a password with echo disabled. Returns `None` if stdin is not a terminal.
+fn prompt_password(name: &str) -> io::Result<Option<String>> {
     let stdin = io::stdin();
     if !stdin.is_terminal() {
         return Ok(None);
     }
-    write!(io::stderr(), "Password of {name}: ")?;
-    let shown = tcgetattr(&stdin)?;
-    let mut hidden = shown.clone();
-    hidden.local_modes.remove(LocalModes::ECHO);
-    tcsetattr(&stdin, OptionalActions::Flush, &hidden)?;
+    write!(io::stderr(), "Password for {name}:\x20")?;
+    let original = tcgetattr(&stdin)?;
+    let mut no_echo = original.clone();
+    no_echo.local_modes.remove(LocalModes::ECHO);
+    tcsetattr(&stdin, OptionalActions::Flush, &no_echo)?;
     let mut line = String::new();
     let read = stdin.lock().read_line(&mut line);
-    tcsetattr(&stdin, OptionalActions::Flush, &shown)?;
+    tcsetattr(&stdin, OptionalActions::Flush, &original)?;
     writeln!(io::stderr())?;
     read.map(|_| Some(line.trim_end_matches(['\r', '\n']).to_owned()))
 }
 
-fn variable(name: &str) -> Option<String> {
+fn non_empty_env_var(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }

@@ -1,4 +1,4 @@
-//! Bodies of requests: bytes, or a file that is read while it is sent. Also shows the progress of long transfers.
+//! Request bodies, in memory or streamed from a file, and the progress bar for long transfers.
 
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Read, Write as _};
@@ -14,33 +14,32 @@ use futures_util::stream;
 use http_body_util::StreamBody;
 use hyper::body::Frame;
 
-use crate::client::Failure;
+use crate::client::ClientError;
 
-/// Bytes of a file that are read at a time.
-const PIECE_BYTES: usize = 256 * 1024;
+const CHUNK_BYTES: usize = 256 * 1024;
 
-/// The body of a request. It can be opened again, for the next host or after a redirect.
+/// A request body. It can be opened more than once, so that the request can be resent after a failover or a redirect.
 pub struct Upload {
     /// Media type of the body.
     pub(super) content_type: &'static str,
-    source: Source,
+    source: BodySource,
 }
 
-enum Source {
+enum BodySource {
     Bytes(Bytes),
     File {
         path: PathBuf,
-        tail: &'static str,
-        counter: Arc<Counter>,
+        suffix: &'static str,
+        counter: Arc<ProgressCounter>,
     },
 }
 
 impl Upload {
-    /// Creates a body of JSON text.
+    /// Creates a JSON body.
     pub fn json(text: impl Into<Bytes>) -> Upload {
         Upload {
             content_type: "application/json",
-            source: Source::Bytes(text.into()),
+            source: BodySource::Bytes(text.into()),
         }
     }
 
@@ -48,166 +47,175 @@ impl Upload {
     pub fn sql(text: impl Into<Bytes>) -> Upload {
         Upload {
             content_type: "text/plain",
-            source: Source::Bytes(text.into()),
+            source: BodySource::Bytes(text.into()),
         }
     }
 
-    /// Creates a body of the file at `path` followed by `tail`. `counter` counts the bytes that were read.
-    pub fn file(path: &Path, content_type: &'static str, tail: &'static str, counter: &Arc<Counter>) -> Upload {
+    /// Creates a body that streams the file at `path`, followed by `suffix`. `counter` tracks the bytes read.
+    pub fn file(
+        path: &Path,
+        content_type: &'static str,
+        suffix: &'static str,
+        counter: &Arc<ProgressCounter>,
+    ) -> Upload {
         Upload {
             content_type,
-            source: Source::File {
+            source: BodySource::File {
                 path: path.to_owned(),
-                tail,
+                suffix,
                 counter: Arc::clone(counter),
             },
         }
     }
 
-    /// Opens the body for one attempt to send it.
-    pub(super) fn open(&self) -> Result<reqwest::Body, Failure> {
-        let (path, tail, counter) = match &self.source {
-            Source::Bytes(bytes) => return Ok(reqwest::Body::from(bytes.clone())),
-            Source::File { path, tail, counter } => (path, *tail, Arc::clone(counter)),
+    /// Opens the body for one send attempt.
+    pub(super) fn open(&self) -> Result<reqwest::Body, ClientError> {
+        let (path, suffix, counter) = match &self.source {
+            BodySource::Bytes(bytes) => return Ok(reqwest::Body::from(bytes.clone())),
+            BodySource::File { path, suffix, counter } => (path, *suffix, Arc::clone(counter)),
         };
         counter.reset();
-        let file = File::open(path).map_err(Failure::file(path))?;
-        let tail = (!tail.is_empty()).then(|| Ok(Bytes::from_static(tail.as_bytes())));
-        let pieces = FilePieces { file, counter }.chain(tail);
-        let frames = pieces.map(|piece: io::Result<Bytes>| piece.map(Frame::data));
+        let file = File::open(path).map_err(ClientError::file(path))?;
+        let suffix = (!suffix.is_empty()).then(|| Ok(Bytes::from_static(suffix.as_bytes())));
+        let chunks = FileChunks { file, counter }.chain(suffix);
+        let frames = chunks.map(|chunk: io::Result<Bytes>| chunk.map(Frame::data));
         Ok(reqwest::Body::wrap(StreamBody::new(stream::iter(frames))))
     }
 }
 
-/// The content of a file, read piece by piece.
-struct FilePieces {
+/// Reads a file in chunks.
+struct FileChunks {
     file: File,
-    counter: Arc<Counter>,
+    counter: Arc<ProgressCounter>,
 }
 
-impl Iterator for FilePieces {
+impl Iterator for FileChunks {
     type Item = io::Result<Bytes>;
 
     fn next(&mut self) -> Option<io::Result<Bytes>> {
-        let mut piece = Vec::with_capacity(PIECE_BYTES);
-        match (&mut self.file).take(PIECE_BYTES as u64).read_to_end(&mut piece) {
+        let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+        match (&mut self.file).take(CHUNK_BYTES as u64).read_to_end(&mut chunk) {
             Ok(0) => None,
             Ok(count) => {
                 self.counter.add(count as u64);
-                Some(Ok(piece.into()))
+                Some(Ok(chunk.into()))
             }
             Err(error) => Some(Err(error)),
         }
     }
 }
 
-/// Time between two updates of the line of [`Progress`].
-const UPDATE: Duration = Duration::from_millis(100);
+/// Refresh interval of the [`ProgressBar`].
+const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Unit of a progress bar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Unit {
-    /// Shown in megabytes.
+pub enum ProgressUnit {
+    /// Bytes, displayed as megabytes.
     Bytes,
     /// Rows of a table.
     Rows,
 }
 
-impl Unit {
-    fn text(self, count: u64) -> String {
+impl ProgressUnit {
+    fn format(self, count: u64) -> String {
         match self {
-            Unit::Bytes => format!("{:.1} MB", count as f64 / 1e6),
-            Unit::Rows => format!("{count} rows"),
+            ProgressUnit::Bytes => format!("{:.1} MB", count as f64 / 1e6),
+            ProgressUnit::Rows => format!("{count} rows"),
         }
     }
 }
 
-/// Progress of an operation, counted by the thread that does it.
+/// The progress of an operation, shared between the working thread and the [`ProgressBar`].
 #[derive(Debug)]
-pub struct Counter {
+pub struct ProgressCounter {
     done: AtomicU64,
     total: Option<u64>,
-    unit: Unit,
+    unit: ProgressUnit,
 }
 
-impl Counter {
-    /// Creates a counter that stands at zero of `total`, if that is known.
-    pub fn new(total: Option<u64>, unit: Unit) -> Arc<Counter> {
-        Arc::new(Counter {
+impl ProgressCounter {
+    /// Creates a counter at zero. `total` is the expected final count, if known.
+    pub fn new(total: Option<u64>, unit: ProgressUnit) -> Arc<ProgressCounter> {
+        Arc::new(ProgressCounter {
             done: AtomicU64::new(0),
             total,
             unit,
         })
     }
 
-    /// Adds `count`.
+    /// Records that `count` more bytes or rows have been processed.
     pub fn add(&self, count: u64) {
         self.done.fetch_add(count, Ordering::Relaxed);
     }
 
-    /// Sets the counter back to zero.
+    /// Resets the counter to zero.
     pub fn reset(&self) {
         self.done.store(0, Ordering::Relaxed);
     }
 
-    /// Formats the progress: amount, speed, remaining time.
-    fn line(&self, since: Instant) -> String {
+    /// Formats the progress line, which shows the amount processed, the speed and the estimated remaining time.
+    fn format_line(&self, started: Instant) -> String {
         let done = self.done.load(Ordering::Relaxed);
-        let seconds = since.elapsed().as_secs_f64().max(0.001);
+        let seconds = started.elapsed().as_secs_f64().max(0.001);
         let rate = done as f64 / seconds;
-        let speed = self.unit.text(rate as u64);
+        let speed = self.unit.format(rate as u64);
         match self.total {
             Some(total) if done >= total => {
-                format!("{} sent, the server is at work ({seconds:.0} s)", self.unit.text(total))
+                format!(
+                    "{} sent, waiting for the server ({seconds:.0} s)",
+                    self.unit.format(total)
+                )
             }
             Some(total) => {
-                let share = done * 100 / total;
-                let bar = "#".repeat((share / 5) as usize);
-                let left = (total - done) as f64 / rate.max(1.0);
-                let total = self.unit.text(total);
-                format!("[{bar:20}] {share} % of {total}, {speed}/s, {left:.0} s left")
+                let percent = done * 100 / total;
+                let bar = "#".repeat((percent / 5) as usize);
+                let seconds_left = (total - done) as f64 / rate.max(1.0);
+                let total = self.unit.format(total);
+                format!("[{bar:20}] {percent} % of {total}, {speed}/s, {seconds_left:.0} s left")
             }
-            None => format!("{}, {speed}/s", self.unit.text(done)),
+            None => format!("{}, {speed}/s", self.unit.format(done)),
         }
     }
 }
 
-/// A line on stderr that shows how far a long transfer is, if stderr is a terminal. Dropping this removes the line.
-pub struct Progress {
-    end: Option<Sender<()>>,
+/// A progress bar on stderr, shown only if stderr is a terminal. Dropping it clears the line.
+pub struct ProgressBar {
+    stop: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Progress {
-    /// Shows `counter` until the result is dropped.
-    pub fn show(counter: &Arc<Counter>) -> Progress {
+impl ProgressBar {
+    /// Displays `counter` until the returned value is dropped.
+    pub fn show(counter: &Arc<ProgressCounter>) -> ProgressBar {
         if !io::stderr().is_terminal() {
-            return Progress {
-                end: None,
+            return ProgressBar {
+                stop: None,
                 thread: None,
             };
         }
         let counter = Arc::clone(counter);
-        let (end, ended) = mpsc::channel();
-        let since = Instant::now();
+        let (stop, stopped) = mpsc::channel();
+        let started = Instant::now();
         let thread = std::thread::spawn(move || {
-            while ended.recv_timeout(UPDATE) == Err(RecvTimeoutError::Timeout) {
-                let _ = write!(io::stderr(), "\r\x1b[K{}", counter.line(since));
+            while stopped.recv_timeout(REFRESH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                let _ = write!(io::stderr(), "\r\x1b[K{}", counter.format_line(started));
             }
             let _ = write!(io::stderr(), "\r\x1b[K");
         });
-        Progress {
-            end: Some(end),
+        ProgressBar {
+            stop: Some(stop),
             thread: Some(thread),
         }
     }
 }
 
-impl Drop for Progress {
+impl Drop for ProgressBar {
     fn drop(&mut self) {
-        self.end = None;
+        // Dropping the sender stops the thread.
+        self.stop = None;
         if let Some(thread) = self.thread.take() {
-            // It only prints; if it failed there is nothing to clear.
+            // Ignore a panic in the thread. The thread only prints, so there is nothing to clean up.
             let _ = thread.join();
         }
     }

@@ -1,5 +1,5 @@
-//! Writes results row by row in each [`Mode`]: CSV, JSON, lines, SQL, or the tables of [`table`]. Also starts the
-//! pager.
+//! Streaming renderers for each [`OutputMode`], and the pager. The CSV, JSON, line and SQL renderers are in this file,
+//! and the table renderer is in [`table`].
 
 pub mod table;
 
@@ -7,61 +7,61 @@ use std::io::{self, Write};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::output::table::{Frame, pad, width};
-use crate::results::{Cell, Element};
+use crate::output::table::{BorderStyle, display_width, push_padded};
+use crate::results::{CellValue, ResultSummary};
 use crate::sql;
 
 #[cfg(test)]
 mod tests;
 
-/// The form of results.
+/// The output format for results.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Mode {
-    /// A table, or lines where that would be too wide for the terminal.
+pub enum OutputMode {
+    /// A table. If the table is too wide for the terminal, falls back to [`OutputMode::Line`].
     Auto,
-    /// A table of `+`, `-` and `|`.
+    /// An ASCII table.
     Column,
-    /// A table of drawn lines.
+    /// A table with Unicode borders.
     Box,
-    /// A table for Markdown.
+    /// A Markdown table.
     Markdown,
-    /// Commas between the cells.
+    /// Comma-separated values.
     Csv,
-    /// Tabs between the cells.
+    /// Tab-separated values.
     Tsv,
-    /// An array of objects.
+    /// A JSON array with one object per row.
     Json,
-    /// An object a line.
+    /// One JSON object per line.
     Jsonl,
-    /// A cell a line.
+    /// One `name = value` line per cell.
     Line,
-    /// Statements that insert the rows into this table.
+    /// INSERT statements for the given table.
     Insert(String),
-    /// Literals of SQL between commas.
+    /// Comma-separated SQL literals.
     Quote,
 }
 
-/// All modes, as `.mode` takes them.
-pub const MODES: &[&str] = &[
+/// The mode names that `.mode` accepts.
+pub const OUTPUT_MODE_NAMES: &[&str] = &[
     "auto", "box", "column", "csv", "insert", "json", "jsonl", "line", "markdown", "quote", "tsv",
 ];
 
-impl Mode {
-    /// Parses the name of a mode. `insert` may name a table.
-    pub fn parse(text: &str) -> Option<Mode> {
+impl OutputMode {
+    /// Parses a mode name. `insert` may be followed by a table name.
+    pub fn parse(text: &str) -> Option<OutputMode> {
         let (name, table) = text.split_once(char::is_whitespace).unwrap_or((text, "tab"));
         Some(match name.to_lowercase().as_str() {
-            "auto" => Mode::Auto,
-            "column" => Mode::Column,
-            "box" => Mode::Box,
-            "markdown" => Mode::Markdown,
-            "csv" => Mode::Csv,
-            "tsv" => Mode::Tsv,
-            "json" => Mode::Json,
-            "jsonl" => Mode::Jsonl,
-            "line" => Mode::Line,
-            "insert" => Mode::Insert(table.trim().to_owned()),
-            "quote" => Mode::Quote,
+            "auto" => OutputMode::Auto,
+            "column" => OutputMode::Column,
+            "box" => OutputMode::Box,
+            "markdown" => OutputMode::Markdown,
+            "csv" => OutputMode::Csv,
+            "tsv" => OutputMode::Tsv,
+            "json" => OutputMode::Json,
+            "jsonl" => OutputMode::Jsonl,
+            "line" => OutputMode::Line,
+            "insert" => OutputMode::Insert(table.trim().to_owned()),
+            "quote" => OutputMode::Quote,
             _ => return None,
         })
     }
@@ -69,103 +69,93 @@ impl Mode {
     /// Returns the name of the mode.
     pub fn name(&self) -> &'static str {
         match self {
-            Mode::Auto => "auto",
-            Mode::Column => "column",
-            Mode::Box => "box",
-            Mode::Markdown => "markdown",
-            Mode::Csv => "csv",
-            Mode::Tsv => "tsv",
-            Mode::Json => "json",
-            Mode::Jsonl => "jsonl",
-            Mode::Line => "line",
-            Mode::Insert(_) => "insert",
-            Mode::Quote => "quote",
+            OutputMode::Auto => "auto",
+            OutputMode::Column => "column",
+            OutputMode::Box => "box",
+            OutputMode::Markdown => "markdown",
+            OutputMode::Csv => "csv",
+            OutputMode::Tsv => "tsv",
+            OutputMode::Json => "json",
+            OutputMode::Jsonl => "jsonl",
+            OutputMode::Line => "line",
+            OutputMode::Insert(_) => "insert",
+            OutputMode::Quote => "quote",
         }
     }
 
-    /// Returns whether the mode has different literals for a BLOB and a text.
-    pub fn tells_blobs_apart(&self) -> bool {
-        matches!(self, Mode::Insert(_) | Mode::Quote)
+    /// Returns whether the mode formats BLOB and TEXT values differently. If so, BLOBs must be requested as byte
+    /// arrays, because a Base64-encoded BLOB looks like TEXT.
+    pub fn distinguishes_blobs(&self) -> bool {
+        matches!(self, OutputMode::Insert(_) | OutputMode::Quote)
     }
 
-    /// Returns a renderer for one table in this mode.
-    pub fn renderer(&self, screen: Option<Screen>) -> Box<dyn Render> {
+    /// Creates a renderer for one result set in this mode. `screen` is `None` if the output does not go to a terminal.
+    pub fn create_renderer(&self, screen: Option<TerminalSize>) -> Box<dyn Renderer> {
         match self {
-            Mode::Auto if screen.is_some() => table::new(Frame::Drawn, screen, true),
-            Mode::Auto | Mode::Column => table::new(Frame::Plain, screen, false),
-            Mode::Box => table::new(Frame::Drawn, screen, false),
-            Mode::Markdown => table::new(Frame::Markdown, None, false),
-            Mode::Csv => Box::new(Delimited::new(b',', "NULL")),
-            Mode::Tsv => Box::new(Delimited::new(b'\t', "NULL")),
-            Mode::Json => Box::new(JsonArray::default()),
-            Mode::Jsonl => Box::new(JsonLines::default()),
-            Mode::Line => Box::new(CellLines::default()),
-            Mode::Insert(table) => Box::new(Literals::insert(table)),
-            Mode::Quote => Box::new(Literals::quote()),
+            OutputMode::Auto if screen.is_some() => table::new(BorderStyle::Unicode, screen, true),
+            OutputMode::Auto | OutputMode::Column => table::new(BorderStyle::Ascii, screen, false),
+            OutputMode::Box => table::new(BorderStyle::Unicode, screen, false),
+            OutputMode::Markdown => table::new(BorderStyle::Markdown, None, false),
+            OutputMode::Csv => Box::new(DelimitedRenderer::new(b',', "NULL")),
+            OutputMode::Tsv => Box::new(DelimitedRenderer::new(b'\t', "NULL")),
+            OutputMode::Json => Box::new(JsonArrayRenderer::default()),
+            OutputMode::Jsonl => Box::new(JsonLinesRenderer::default()),
+            OutputMode::Line => Box::new(LineRenderer::default()),
+            OutputMode::Insert(table) => Box::new(SqlLiteralRenderer::for_insert_mode(table)),
+            OutputMode::Quote => Box::new(SqlLiteralRenderer::for_quote_mode()),
         }
     }
 }
 
-/// Returns a renderer of `mode` for files, where NULL is an empty cell, which `.import` reads as NULL again.
-pub fn file_renderer(mode: &Mode) -> Box<dyn Render> {
+/// Returns a renderer for writing files. In CSV and TSV, NULL becomes an empty cell, which `.import` reads back as
+/// NULL.
+pub fn create_file_renderer(mode: &OutputMode) -> Box<dyn Renderer> {
     match mode {
-        Mode::Csv => Box::new(Delimited::new(b',', "")),
-        Mode::Tsv => Box::new(Delimited::new(b'\t', "")),
-        _ => mode.renderer(None),
+        OutputMode::Csv => Box::new(DelimitedRenderer::new(b',', "")),
+        OutputMode::Tsv => Box::new(DelimitedRenderer::new(b'\t', "")),
+        _ => mode.create_renderer(None),
     }
 }
 
-/// A terminal that results are shown on.
+/// The size of the terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Screen {
-    /// Columns of characters.
+pub struct TerminalSize {
+    /// Width in columns.
     pub width: usize,
-    /// Lines.
+    /// Height in lines.
     pub height: usize,
 }
 
-/// A writer of one table.
-pub trait Render {
-    /// Begins the table.
-    ///
-    /// # Errors
-    ///
-    /// `out` failed.
-    fn head(&mut self, element: &Element, out: &mut dyn Write) -> io::Result<()>;
+/// Formats one result set.
+pub trait Renderer {
+    /// Starts the output. `summary` contains the column names.
+    fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()>;
 
     /// Writes a row.
-    ///
-    /// # Errors
-    ///
-    /// `out` failed.
-    fn row(&mut self, cells: &[Cell<'_>], out: &mut dyn Write) -> io::Result<()>;
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()>;
 
-    /// Ends the table.
-    ///
-    /// # Errors
-    ///
-    /// `out` failed.
-    fn end(&mut self, out: &mut dyn Write) -> io::Result<()>;
+    /// Finishes the output.
+    fn end_table(&mut self, out: &mut dyn Write) -> io::Result<()>;
 }
 
-/// Writes CSV and TSV: a line of names, then the rows, with quotes only where they are needed.
-struct Delimited {
+/// Writes CSV or TSV with a header line, quoting cells only where necessary.
+struct DelimitedRenderer {
     separator: u8,
-    null: &'static str,
+    null_text: &'static str,
     line: Vec<u8>,
 }
 
-impl Delimited {
-    /// Creates a renderer that writes NULL as `null`.
-    fn new(separator: u8, null: &'static str) -> Delimited {
-        Delimited {
+impl DelimitedRenderer {
+    /// Creates a renderer that writes the text `null_text` for each NULL value.
+    fn new(separator: u8, null_text: &'static str) -> DelimitedRenderer {
+        DelimitedRenderer {
             separator,
-            null,
+            null_text,
             line: Vec::new(),
         }
     }
 
-    fn cell(&mut self, text: &str) {
+    fn push_cell(&mut self, text: &str) {
         let needs_quotes = text.starts_with(' ')
             || text
                 .bytes()
@@ -180,9 +170,9 @@ impl Delimited {
         self.line.push(self.separator);
     }
 
-    fn finish(&mut self, out: &mut dyn Write) -> io::Result<()> {
-        if self.null.is_empty() && self.line.len() == 1 {
-            // Programs that read the file would take an empty line for no row.
+    fn finish_line(&mut self, out: &mut dyn Write) -> io::Result<()> {
+        if self.null_text.is_empty() && self.line.len() == 1 {
+            // CSV readers skip empty lines, so write a row that consists of one empty cell as `""`.
             self.line.splice(..0, *b"\"\"");
         }
         if let Some(last) = self.line.last_mut() {
@@ -194,176 +184,182 @@ impl Delimited {
     }
 }
 
-impl Render for Delimited {
-    fn head(&mut self, element: &Element, out: &mut dyn Write) -> io::Result<()> {
-        for name in &element.columns {
-            self.cell(name);
+impl Renderer for DelimitedRenderer {
+    fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()> {
+        for name in &summary.columns {
+            self.push_cell(name);
         }
-        self.finish(out)
+        self.finish_line(out)
     }
 
-    fn row(&mut self, cells: &[Cell<'_>], out: &mut dyn Write) -> io::Result<()> {
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
         for cell in cells {
-            self.cell(&cell.text(self.null));
+            self.push_cell(&cell.to_text(self.null_text));
         }
-        self.finish(out)
+        self.finish_line(out)
     }
 
-    fn end(&mut self, _out: &mut dyn Write) -> io::Result<()> {
+    fn end_table(&mut self, _out: &mut dyn Write) -> io::Result<()> {
         Ok(())
     }
 }
 
-/// Names of columns as JSON strings, each with the place of its cell.
-type Members = Vec<(String, usize)>;
+/// Column names encoded as JSON strings, each with its column index.
+type JsonKeys = Vec<(String, usize)>;
 
-fn members(element: &Element) -> Members {
-    let names = element.columns.iter().enumerate();
+fn json_keys(summary: &ResultSummary) -> JsonKeys {
+    let names = summary.columns.iter().enumerate();
     names
-        .map(|(at, name)| (Cell::Text(name.into()).json().into_owned(), at))
+        .map(|(at, name)| (CellValue::Text(name.into()).to_json().into_owned(), at))
         .collect()
 }
 
-/// Writes a JSON array of objects, indented by two, with members sorted by name. Of equal names the last one stays.
+/// Writes a JSON array of objects, indented by two spaces, with sorted keys. For duplicate column names, the last value
+/// wins.
 #[derive(Default)]
-struct JsonArray {
-    members: Members,
+struct JsonArrayRenderer {
+    keys: JsonKeys,
     has_rows: bool,
 }
 
-impl Render for JsonArray {
-    fn head(&mut self, element: &Element, out: &mut dyn Write) -> io::Result<()> {
-        self.members = members(element);
-        self.members
-            .sort_by(|one, other| (&one.0, other.1).cmp(&(&other.0, one.1)));
-        self.members.dedup_by(|one, other| one.0 == other.0);
+impl Renderer for JsonArrayRenderer {
+    fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()> {
+        self.keys = json_keys(summary);
+        self.keys.sort_by(|a, b| (&a.0, b.1).cmp(&(&b.0, a.1)));
+        self.keys.dedup_by(|a, b| a.0 == b.0);
         write!(out, "[")
     }
 
-    fn row(&mut self, cells: &[Cell<'_>], out: &mut dyn Write) -> io::Result<()> {
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
         write!(out, "{}\n  {{", if self.has_rows { "," } else { "" })?;
         self.has_rows = true;
-        for (at, (name, cell)) in self.members.iter().enumerate() {
+        for (at, (name, cell)) in self.keys.iter().enumerate() {
             let comma = if at == 0 { "" } else { "," };
-            write!(out, "{comma}\n    {name}: {}", cells[*cell].json())?;
+            write!(out, "{comma}\n    {name}: {}", cells[*cell].to_json())?;
         }
         write!(out, "\n  }}")
     }
 
-    fn end(&mut self, out: &mut dyn Write) -> io::Result<()> {
+    fn end_table(&mut self, out: &mut dyn Write) -> io::Result<()> {
         writeln!(out, "{}]", if self.has_rows { "\n" } else { "" })
     }
 }
 
-/// Writes a JSON object a line, with members in the order of the columns.
+/// Writes one JSON object per line, with keys in column order.
 #[derive(Default)]
-struct JsonLines {
-    members: Members,
+struct JsonLinesRenderer {
+    keys: JsonKeys,
 }
 
-impl Render for JsonLines {
-    fn head(&mut self, element: &Element, _out: &mut dyn Write) -> io::Result<()> {
-        self.members = members(element);
+impl Renderer for JsonLinesRenderer {
+    fn begin_table(&mut self, summary: &ResultSummary, _out: &mut dyn Write) -> io::Result<()> {
+        self.keys = json_keys(summary);
         Ok(())
     }
 
-    fn row(&mut self, cells: &[Cell<'_>], out: &mut dyn Write) -> io::Result<()> {
-        for (at, (name, cell)) in self.members.iter().enumerate() {
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
+        for (at, (name, cell)) in self.keys.iter().enumerate() {
             let before = if at == 0 { "{" } else { "," };
-            write!(out, "{before}{name}:{}", cells[*cell].json())?;
+            write!(out, "{before}{name}:{}", cells[*cell].to_json())?;
         }
         writeln!(out, "}}")
     }
 
-    fn end(&mut self, _out: &mut dyn Write) -> io::Result<()> {
+    fn end_table(&mut self, _out: &mut dyn Write) -> io::Result<()> {
         Ok(())
     }
 }
 
-/// Writes one cell a line: `name = value`, with a blank line between rows.
+/// Writes one `name = value` line per cell, with a blank line between rows.
 #[derive(Default)]
-struct CellLines {
+struct LineRenderer {
     names: Vec<String>,
     has_rows: bool,
 }
 
-impl Render for CellLines {
-    fn head(&mut self, element: &Element, _out: &mut dyn Write) -> io::Result<()> {
-        let widest = element.columns.iter().map(|name| width(name)).max().unwrap_or(0);
-        let names = element.columns.iter().map(|name| {
+impl Renderer for LineRenderer {
+    fn begin_table(&mut self, summary: &ResultSummary, _out: &mut dyn Write) -> io::Result<()> {
+        let widest = summary
+            .columns
+            .iter()
+            .map(|name| display_width(name))
+            .max()
+            .unwrap_or(0);
+        let names = summary.columns.iter().map(|name| {
             let mut text = String::new();
-            pad(&mut text, name, widest, true);
+            push_padded(&mut text, name, widest, true);
             text
         });
         self.names = names.collect();
         Ok(())
     }
 
-    fn row(&mut self, cells: &[Cell<'_>], out: &mut dyn Write) -> io::Result<()> {
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
         if self.has_rows {
             writeln!(out)?;
         }
         self.has_rows = true;
         for (name, cell) in self.names.iter().zip(cells) {
-            writeln!(out, "{name} = {}", cell.text("NULL"))?;
+            writeln!(out, "{name} = {}", cell.to_text("NULL"))?;
         }
         Ok(())
     }
 
-    fn end(&mut self, _out: &mut dyn Write) -> io::Result<()> {
+    fn end_table(&mut self, _out: &mut dyn Write) -> io::Result<()> {
         Ok(())
     }
 }
 
-/// Writes rows as SQL: statements that insert them, or bare literals.
-struct Literals {
-    before: String,
-    after: &'static str,
+/// Writes rows as INSERT statements or as bare SQL literals.
+struct SqlLiteralRenderer {
+    prefix: String,
+    suffix: &'static str,
 }
 
-impl Literals {
-    /// Creates a renderer of `INSERT INTO table VALUES(…);`.
-    fn insert(table: &str) -> Literals {
-        Literals {
-            before: format!("INSERT INTO {} VALUES(", sql::name(table)),
-            after: ");",
+impl SqlLiteralRenderer {
+    /// Creates a renderer that writes `INSERT INTO table VALUES(…);`.
+    fn for_insert_mode(table: &str) -> SqlLiteralRenderer {
+        SqlLiteralRenderer {
+            prefix: format!("INSERT INTO {} VALUES(", sql::quote_identifier(table)),
+            suffix: ");",
         }
     }
 
-    /// Creates a renderer of the literals alone.
-    fn quote() -> Literals {
-        Literals {
-            before: String::new(),
-            after: "",
+    /// Creates a renderer that writes only the literals.
+    fn for_quote_mode() -> SqlLiteralRenderer {
+        SqlLiteralRenderer {
+            prefix: String::new(),
+            suffix: "",
         }
     }
 }
 
-impl Render for Literals {
-    fn head(&mut self, _element: &Element, _out: &mut dyn Write) -> io::Result<()> {
+impl Renderer for SqlLiteralRenderer {
+    fn begin_table(&mut self, _summary: &ResultSummary, _out: &mut dyn Write) -> io::Result<()> {
         Ok(())
     }
 
-    fn row(&mut self, cells: &[Cell<'_>], out: &mut dyn Write) -> io::Result<()> {
-        let cells: Vec<_> = cells.iter().map(Cell::sql).collect();
-        writeln!(out, "{}{}{}", self.before, cells.join(","), self.after)
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
+        let cells: Vec<_> = cells.iter().map(CellValue::to_sql).collect();
+        writeln!(out, "{}{}{}", self.prefix, cells.join(","), self.suffix)
     }
 
-    fn end(&mut self, _out: &mut dyn Write) -> io::Result<()> {
+    fn end_table(&mut self, _out: &mut dyn Write) -> io::Result<()> {
         Ok(())
     }
 }
 
-/// Longest time for which output is held back. Then the pager starts, and shows what there is while the rest comes.
-const HELD_MAX: Duration = Duration::from_secs(1);
+/// Maximum time that [`Pager`] buffers output. The next write after this time starts the pager program, so that the
+/// user sees the first rows while the rest are still arriving.
+const BUFFER_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// Holds back as much output as fits on the screen, and starts a pager once there is more. Leaving the pager causes a
-/// broken pipe here.
+/// Buffers up to one screen of output, and starts a pager if there is more. Writes fail with a broken pipe after the
+/// user quits the pager.
 pub struct Pager {
     height: usize,
-    held: Vec<u8>,
+    buffer: Vec<u8>,
     lines: usize,
-    since: Instant,
+    started: Instant,
     child: Option<Child>,
     has_failed: bool,
 }
@@ -373,16 +369,16 @@ impl Pager {
     pub fn new(height: usize) -> Pager {
         Pager {
             height,
-            held: Vec::new(),
+            buffer: Vec::new(),
             lines: 0,
-            since: Instant::now(),
+            started: Instant::now(),
             child: None,
             has_failed: false,
         }
     }
 
-    /// Starts `$PAGER`, or less. Without either the output is simply printed.
-    fn start(&mut self) -> io::Result<()> {
+    /// Starts `$PAGER`, or `less` by default. If that fails, output goes directly to stdout.
+    fn spawn_pager_program(&mut self) -> io::Result<()> {
         let line = std::env::var("PAGER").ok().filter(|pager| !pager.trim().is_empty());
         let line = line.unwrap_or_else(|| "less -RSFX".to_owned());
         let child = Command::new("sh")
@@ -393,8 +389,8 @@ impl Pager {
             Ok(child) => self.child = Some(child),
             Err(_) => self.has_failed = true,
         }
-        let held = std::mem::take(&mut self.held);
-        self.write_all(&held)
+        let buffer = std::mem::take(&mut self.buffer);
+        self.write_all(&buffer)
     }
 }
 
@@ -407,9 +403,9 @@ impl Write for Pager {
             return io::stdout().write(bytes);
         }
         self.lines += bytes.iter().filter(|byte| **byte == b'\n').count();
-        self.held.extend_from_slice(bytes);
-        if self.lines + 1 >= self.height || self.since.elapsed() > HELD_MAX {
-            self.start()?;
+        self.buffer.extend_from_slice(bytes);
+        if self.lines + 1 >= self.height || self.started.elapsed() > BUFFER_TIME_MAX {
+            self.spawn_pager_program()?;
         }
         Ok(bytes.len())
     }
@@ -422,11 +418,11 @@ impl Write for Pager {
 impl Drop for Pager {
     fn drop(&mut self) {
         if let Some(child) = &mut self.child {
-            // This ends its input. The pager runs until the user leaves it.
+            // Close the pager's input, then wait for the user to quit it.
             drop(child.stdin.take());
             let _ = child.wait();
         } else {
-            let _ = io::stdout().write_all(&self.held);
+            let _ = io::stdout().write_all(&self.buffer);
         }
         let _ = io::stdout().flush();
     }

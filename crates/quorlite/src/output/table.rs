@@ -1,10 +1,9 @@
-//! Draws tables. The first rows are held back until the widths of the columns are known; the rest is written as it
-//! comes.
+//! Table rendering. The first rows are buffered to determine the column widths, and the remaining rows are streamed.
 //!
-//! On a terminal the table fits the screen: long cells are cut, numbers stand to the right. Elsewhere nothing is cut
-//! and all is left-aligned, as scripts expect it.
+//! On a terminal, long cells are truncated to fit the screen, and numbers are right-aligned. In pipes and files,
+//! nothing is truncated and everything is left-aligned, as scripts expect.
 //!
-//! The functions for widths, cuts and colours of text on a terminal also serve the rest of the shell.
+//! The rest of the shell also uses this module's functions for text width, truncation and color.
 
 use std::borrow::Cow;
 use std::io::{self, Write};
@@ -12,186 +11,190 @@ use std::time::{Duration, Instant};
 
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
-use crate::output::{CellLines, Render, Screen};
-use crate::results::{Cell, Element};
+use crate::output::{LineRenderer, Renderer, TerminalSize};
+use crate::results::{CellValue, ResultSummary};
 
-/// Rows that are held back on a terminal.
-const HELD_ROWS_MAX: usize = 1_000;
-/// Longest time for which rows are held back on a terminal, where somebody waits.
-const HELD_MAX: Duration = Duration::from_millis(500);
-/// Bytes of cells that are held back elsewhere. A longer cell that comes later sticks out.
-const HELD_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// In automatic mode a table must leave each column this much, or as much as it needs.
+/// Maximum number of rows to buffer on a terminal.
+const BUFFER_ROWS_MAX: usize = 1_000;
+/// Maximum time to buffer rows on a terminal, where a user is waiting.
+const BUFFER_TIME_MAX: Duration = Duration::from_millis(500);
+/// Maximum number of bytes to buffer when writing to a pipe or file. The column widths are then fixed, so a wider cell
+/// in a later row overflows its column.
+const BUFFER_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// If a table fits the terminal only by truncating a column to less than this width, `auto` mode prints one `name =
+/// value` line per cell instead.
 const CELL_WIDTH_MIN: usize = 12;
 
-/// Style of a table's lines.
+/// The style of a table's borders.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Frame {
+pub enum BorderStyle {
     /// `+----+`
-    Plain,
+    Ascii,
     /// `┌────┐`
-    Drawn,
+    Unicode,
     /// `| -- |`
     Markdown,
 }
 
-/// The text of a cell.
-struct Shown {
+struct FormattedCell {
     text: String,
     is_number: bool,
 }
 
-/// State of a table that is being written.
 enum State {
-    /// Rows are held back, since the widths are unknown.
-    Held {
-        rows: Vec<Vec<Shown>>,
+    /// The column widths are not known yet, so rows are buffered.
+    Buffering {
+        rows: Vec<Vec<FormattedCell>>,
         bytes: usize,
-        since: Instant,
+        started: Instant,
     },
-    /// The widths are known, and rows are written as they come.
-    Drawn { widths: Vec<usize> },
-    /// The table is too wide, and its cells are written as lines.
-    Lines(CellLines),
+    /// The widths are known, and rows are written as they arrive.
+    Streaming { widths: Vec<usize> },
+    /// The table is too wide, so each cell is written on its own line.
+    Lines(LineRenderer),
 }
 
-struct Table {
-    frame: Frame,
-    screen: Option<Screen>,
-    may_be_lines: bool,
+struct TableRenderer {
+    style: BorderStyle,
+    screen: Option<TerminalSize>,
+    may_use_lines: bool,
     names: Vec<String>,
-    element: Element,
+    summary: ResultSummary,
     state: State,
 }
 
-/// Creates a renderer of tables in `frame`, cut to `screen`. With `may_be_lines`, a table that is too wide for the
-/// screen becomes lines.
-pub fn new(frame: Frame, screen: Option<Screen>, may_be_lines: bool) -> Box<dyn Render> {
-    Box::new(Table {
-        frame,
+/// Creates a table renderer that fits its output to `screen`. If `may_use_lines` is true, a table that is too wide is
+/// written as one `name = value` line per cell instead.
+pub fn new(style: BorderStyle, screen: Option<TerminalSize>, may_use_lines: bool) -> Box<dyn Renderer> {
+    Box::new(TableRenderer {
+        style,
         screen,
-        may_be_lines,
+        may_use_lines,
         names: Vec::new(),
-        element: Element::default(),
-        state: State::Held {
+        summary: ResultSummary::default(),
+        state: State::Buffering {
             rows: Vec::new(),
             bytes: 0,
-            since: Instant::now(),
+            started: Instant::now(),
         },
     })
 }
 
-impl Render for Table {
-    fn head(&mut self, element: &Element, _out: &mut dyn Write) -> io::Result<()> {
-        self.names = element.columns.iter().map(|name| self.show(name)).collect();
-        self.element = element.clone();
+impl Renderer for TableRenderer {
+    fn begin_table(&mut self, summary: &ResultSummary, _out: &mut dyn Write) -> io::Result<()> {
+        self.names = summary.columns.iter().map(|name| self.escape_cell(name)).collect();
+        self.summary = summary.clone();
         Ok(())
     }
 
-    fn row(&mut self, cells: &[Cell<'_>], out: &mut dyn Write) -> io::Result<()> {
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
         if let State::Lines(lines) = &mut self.state {
-            return lines.row(cells, out);
+            return lines.write_row(cells, out);
         }
-        let shown: Vec<Shown> = cells
+        let formatted: Vec<FormattedCell> = cells
             .iter()
-            .map(|cell| Shown {
-                text: self.show(&cell.text("NULL")),
-                is_number: matches!(cell, Cell::Number(_)),
+            .map(|cell| FormattedCell {
+                text: self.escape_cell(&cell.to_text("NULL")),
+                is_number: matches!(cell, CellValue::Number(_)),
             })
             .collect();
         match &mut self.state {
-            State::Held { rows, bytes, since } => {
-                *bytes += shown.iter().map(|cell| cell.text.len()).sum::<usize>();
-                rows.push(shown);
-                let is_enough = match self.screen {
-                    Some(_) => rows.len() >= HELD_ROWS_MAX || since.elapsed() > HELD_MAX,
-                    None => *bytes >= HELD_BYTES_MAX,
+            State::Buffering { rows, bytes, started } => {
+                *bytes += formatted.iter().map(|cell| cell.text.len()).sum::<usize>();
+                rows.push(formatted);
+                let should_flush = match self.screen {
+                    Some(_) => rows.len() >= BUFFER_ROWS_MAX || started.elapsed() > BUFFER_TIME_MAX,
+                    None => *bytes >= BUFFER_BYTES_MAX,
                 };
-                if is_enough { self.begin(out) } else { Ok(()) }
+                if should_flush { self.flush_buffer(out) } else { Ok(()) }
             }
-            State::Drawn { widths } => out.write_all(line(self.frame, self.screen, widths, &shown).as_bytes()),
+            State::Streaming { widths } => {
+                out.write_all(format_row(self.style, self.screen, widths, &formatted).as_bytes())
+            }
             State::Lines(_) => Ok(()),
         }
     }
 
-    fn end(&mut self, out: &mut dyn Write) -> io::Result<()> {
-        if let State::Held { .. } = self.state {
-            self.begin(out)?;
+    fn end_table(&mut self, out: &mut dyn Write) -> io::Result<()> {
+        if let State::Buffering { .. } = self.state {
+            self.flush_buffer(out)?;
         }
         match &self.state {
-            State::Drawn { widths } => self.rule(widths, Rule::Bottom, out),
-            State::Held { .. } | State::Lines(_) => Ok(()),
+            State::Streaming { widths } => self.write_rule(widths, HorizontalRule::Bottom, out),
+            State::Buffering { .. } | State::Lines(_) => Ok(()),
         }
     }
 }
 
+/// A horizontal border line of the table.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Rule {
+enum HorizontalRule {
     Top,
     Middle,
     Bottom,
 }
 
-impl Table {
-    fn show(&self, text: &str) -> String {
-        match self.frame {
-            Frame::Markdown => visible(text).replace('|', "\\|"),
-            _ if self.screen.is_some() => visible(text).into_owned(),
+impl TableRenderer {
+    fn escape_cell(&self, text: &str) -> String {
+        match self.style {
+            BorderStyle::Markdown => replace_control_chars(text).replace('|', "\\|"),
+            _ if self.screen.is_some() => replace_control_chars(text).into_owned(),
             _ => text.to_owned(),
         }
     }
 
-    /// Computes the widths, and writes the rows that were held back.
-    fn begin(&mut self, out: &mut dyn Write) -> io::Result<()> {
-        let State::Held { rows, .. } = &mut self.state else {
+    /// Computes the column widths, and writes the header and the buffered rows.
+    fn flush_buffer(&mut self, out: &mut dyn Write) -> io::Result<()> {
+        let State::Buffering { rows, .. } = &mut self.state else {
             return Ok(());
         };
         let rows = std::mem::take(rows);
-        let mut widths: Vec<usize> = self.names.iter().map(|name| width(name)).collect();
+        let mut widths: Vec<usize> = self.names.iter().map(|name| display_width(name)).collect();
         for row in &rows {
-            for (most, cell) in widths.iter_mut().zip(row) {
-                *most = width(&cell.text).max(*most);
+            for (column_width, cell) in widths.iter_mut().zip(row) {
+                *column_width = display_width(&cell.text).max(*column_width);
             }
         }
         if let Some(screen) = self.screen {
-            let room = screen.width.saturating_sub(3 * widths.len() + 1);
-            let need: usize = widths.iter().map(|width| *width.min(&CELL_WIDTH_MIN)).sum();
-            if self.may_be_lines && need > room {
-                return self.become_lines(&rows, out);
+            // Each column needs two spaces and a border, and the table needs one more border.
+            let available = screen.width.saturating_sub(3 * widths.len() + 1);
+            let needed: usize = widths.iter().map(|width| *width.min(&CELL_WIDTH_MIN)).sum();
+            if self.may_use_lines && needed > available {
+                return self.switch_to_line_renderer(&rows, out);
             }
-            fit(&mut widths, room);
+            shrink_to_fit(&mut widths, available);
         }
-        self.rule(&widths, Rule::Top, out)?;
-        out.write_all(self.header(&widths).as_bytes())?;
-        if !rows.is_empty() || self.frame == Frame::Markdown {
-            self.rule(&widths, Rule::Middle, out)?;
+        self.write_rule(&widths, HorizontalRule::Top, out)?;
+        out.write_all(self.format_header(&widths).as_bytes())?;
+        if !rows.is_empty() || self.style == BorderStyle::Markdown {
+            self.write_rule(&widths, HorizontalRule::Middle, out)?;
         }
         for row in &rows {
-            out.write_all(line(self.frame, self.screen, &widths, row).as_bytes())?;
+            out.write_all(format_row(self.style, self.screen, &widths, row).as_bytes())?;
         }
-        self.state = State::Drawn { widths };
+        self.state = State::Streaming { widths };
         Ok(())
     }
 
-    fn become_lines(&mut self, rows: &[Vec<Shown>], out: &mut dyn Write) -> io::Result<()> {
-        let mut lines = CellLines::default();
-        lines.head(&self.element, out)?;
+    fn switch_to_line_renderer(&mut self, rows: &[Vec<FormattedCell>], out: &mut dyn Write) -> io::Result<()> {
+        let mut lines = LineRenderer::default();
+        lines.begin_table(&self.summary, out)?;
         for row in rows {
-            let cells: Vec<Cell<'_>> = row.iter().map(|cell| Cell::Number(&cell.text)).collect();
-            lines.row(&cells, out)?;
+            let cells: Vec<CellValue<'_>> = row.iter().map(|cell| CellValue::Number(&cell.text)).collect();
+            lines.write_row(&cells, out)?;
         }
         self.state = State::Lines(lines);
         Ok(())
     }
 
-    fn header(&self, widths: &[usize]) -> String {
-        let bar = bar(self.frame, self.screen);
+    fn format_header(&self, widths: &[usize]) -> String {
+        let bar = vertical_border(self.style, self.screen);
         let mut text = bar.clone();
         for (name, width) in self.names.iter().zip(widths) {
             let mut cell = String::new();
-            pad(&mut cell, &cut(name, *width), *width, false);
+            push_padded(&mut cell, &truncate(name, *width), *width, false);
             let cell = if self.screen.is_some() {
-                colour(&cell, CYAN)
+                colorize(&cell, CYAN)
             } else {
                 cell
             };
@@ -201,19 +204,19 @@ impl Table {
         text
     }
 
-    fn rule(&self, widths: &[usize], rule: Rule, out: &mut dyn Write) -> io::Result<()> {
-        let (left, middle, right, dash) = match (self.frame, rule) {
-            (Frame::Markdown, Rule::Middle) => ("|", "|", "|", "-"),
-            (Frame::Markdown, _) => return Ok(()),
-            (Frame::Plain, _) => ("+", "+", "+", "-"),
-            (Frame::Drawn, Rule::Top) => ("┌", "┬", "┐", "─"),
-            (Frame::Drawn, Rule::Middle) => ("├", "┼", "┤", "─"),
-            (Frame::Drawn, Rule::Bottom) => ("└", "┴", "┘", "─"),
+    fn write_rule(&self, widths: &[usize], rule: HorizontalRule, out: &mut dyn Write) -> io::Result<()> {
+        let (left, middle, right, dash) = match (self.style, rule) {
+            (BorderStyle::Markdown, HorizontalRule::Middle) => ("|", "|", "|", "-"),
+            (BorderStyle::Markdown, _) => return Ok(()),
+            (BorderStyle::Ascii, _) => ("+", "+", "+", "-"),
+            (BorderStyle::Unicode, HorizontalRule::Top) => ("┌", "┬", "┐", "─"),
+            (BorderStyle::Unicode, HorizontalRule::Middle) => ("├", "┼", "┤", "─"),
+            (BorderStyle::Unicode, HorizontalRule::Bottom) => ("└", "┴", "┘", "─"),
         };
         let dashes: Vec<String> = widths.iter().map(|width| dash.repeat(width + 2)).collect();
         let text = format!("{left}{}{right}", dashes.join(middle));
         let text = if self.screen.is_some() {
-            colour(&text, GREY)
+            colorize(&text, GRAY)
         } else {
             text
         };
@@ -221,24 +224,24 @@ impl Table {
     }
 }
 
-fn bar(frame: Frame, screen: Option<Screen>) -> String {
-    let bar = if frame == Frame::Drawn { "│" } else { "|" };
+fn vertical_border(style: BorderStyle, screen: Option<TerminalSize>) -> String {
+    let bar = if style == BorderStyle::Unicode { "│" } else { "|" };
     if screen.is_some() {
-        colour(bar, GREY)
+        colorize(bar, GRAY)
     } else {
         bar.to_owned()
     }
 }
 
-fn line(frame: Frame, screen: Option<Screen>, widths: &[usize], cells: &[Shown]) -> String {
-    let bar = bar(frame, screen);
+fn format_row(style: BorderStyle, screen: Option<TerminalSize>, widths: &[usize], cells: &[FormattedCell]) -> String {
+    let bar = vertical_border(style, screen);
     let mut text = bar.clone();
     for (cell, width) in cells.iter().zip(widths) {
         text.push(' ');
         if screen.is_some() {
-            pad(&mut text, &cut(&cell.text, *width), *width, cell.is_number);
+            push_padded(&mut text, &truncate(&cell.text, *width), *width, cell.is_number);
         } else {
-            pad(&mut text, &cell.text, *width, false);
+            push_padded(&mut text, &cell.text, *width, false);
         }
         text.push(' ');
         text.push_str(&bar);
@@ -247,10 +250,10 @@ fn line(frame: Frame, screen: Option<Screen>, widths: &[usize], cells: &[Shown])
     text
 }
 
-/// Cuts the widest columns until all fit into `room`, but none to nothing.
-fn fit(widths: &mut [usize], room: usize) {
+/// Shrinks the widest columns until the total fits into `available`. No column shrinks to zero.
+fn shrink_to_fit(widths: &mut [usize], available: usize) {
     let mut width_max = widths.iter().copied().max().unwrap_or(0);
-    while width_max > 1 && widths.iter().map(|width| *width.min(&width_max)).sum::<usize>() > room {
+    while width_max > 1 && widths.iter().map(|width| *width.min(&width_max)).sum::<usize>() > available {
         width_max -= 1;
     }
     for width in widths {
@@ -258,40 +261,40 @@ fn fit(widths: &mut [usize], room: usize) {
     }
 }
 
-/// Colour of header cells and keywords.
+/// Color of header cells and keywords.
 pub const CYAN: &str = "\x1b[36m";
-/// Colour of borders.
-pub const GREY: &str = "\x1b[90m";
-/// Colour of errors.
+/// Color of borders.
+pub const GRAY: &str = "\x1b[90m";
+/// Color of errors.
 pub const RED: &str = "\x1b[31m";
 
-/// Returns `text` in a colour.
-pub fn colour(text: &str, colour: &str) -> String {
-    format!("{colour}{text}\x1b[0m")
+/// Wraps `text` in the ANSI escape sequence `color`.
+pub fn colorize(text: &str, color: &str) -> String {
+    format!("{color}{text}\x1b[0m")
 }
 
-/// Returns the number of terminal columns that `text` takes.
-pub fn width(text: &str) -> usize {
+/// Returns the display width of `text` in terminal columns.
+pub fn display_width(text: &str) -> usize {
     if text.is_ascii() { text.len() } else { text.width() }
 }
 
-/// Replaces control characters, which would move the cursor or worse, so that `text` takes one line of a terminal.
-pub fn visible(text: &str) -> Cow<'_, str> {
+/// Replaces control characters, so that `text` occupies one line and cannot send escape sequences to the terminal.
+pub fn replace_control_chars(text: &str) -> Cow<'_, str> {
     if !text.contains(char::is_control) {
         return Cow::Borrowed(text);
     }
-    let shown = text.chars().map(|c| match c {
+    let formatted = text.chars().map(|c| match c {
         '\n' => '↵',
         '\t' => ' ',
         c if c.is_control() => '·',
         c => c,
     });
-    Cow::Owned(shown.collect())
+    Cow::Owned(formatted.collect())
 }
 
-/// Cuts `text` to a width, and ends it with `…` if something is missing.
-pub fn cut(text: &str, width_max: usize) -> Cow<'_, str> {
-    if width(text) <= width_max {
+/// Truncates `text` to `width_max` columns, ending with `…` if anything was removed.
+pub fn truncate(text: &str, width_max: usize) -> Cow<'_, str> {
+    if display_width(text) <= width_max {
         return Cow::Borrowed(text);
     }
     let mut used = 1;
@@ -304,14 +307,14 @@ pub fn cut(text: &str, width_max: usize) -> Cow<'_, str> {
     Cow::Owned(short)
 }
 
-/// Writes `text` and blanks to `out` until `width` columns are full; blanks first if it belongs to the right.
-pub fn pad(out: &mut String, text: &str, width_full: usize, is_right: bool) {
-    let blanks = width_full.saturating_sub(width(text));
-    if is_right {
-        out.extend(std::iter::repeat_n(' ', blanks));
+/// Appends `text` to `out`, padded with spaces to `padded_width` columns.
+pub fn push_padded(out: &mut String, text: &str, padded_width: usize, is_right_aligned: bool) {
+    let padding = padded_width.saturating_sub(display_width(text));
+    if is_right_aligned {
+        out.extend(std::iter::repeat_n(' ', padding));
     }
     out.push_str(text);
-    if !is_right {
-        out.extend(std::iter::repeat_n(' ', blanks));
+    if !is_right_aligned {
+        out.extend(std::iter::repeat_n(' ', padding));
     }
 }

@@ -1,32 +1,32 @@
-//! Tests of the modes: one small result in each, and tables that do not fit.
+//! Tests for the output modes, and for tables that are wider than the terminal.
 
 use super::*;
-use crate::output::table::{CYAN, GREY};
+use crate::output::table::{CYAN, GRAY};
 
-fn render(mode: &Mode, screen: Option<Screen>, columns: &[&str], rows: &[&str]) -> String {
-    let element = Element {
+fn render_rows(mode: &OutputMode, screen: Option<TerminalSize>, columns: &[&str], rows: &[&str]) -> String {
+    let summary = ResultSummary {
         is_table: true,
         columns: columns.iter().map(|name| (*name).to_owned()).collect(),
-        ..Element::default()
+        ..ResultSummary::default()
     };
-    let mut renderer = mode.renderer(screen);
+    let mut renderer = mode.create_renderer(screen);
     let mut out = Vec::new();
-    renderer.head(&element, &mut out).unwrap();
+    renderer.begin_table(&summary, &mut out).unwrap();
     for row in rows {
         let cells: Vec<&serde_json::value::RawValue> = serde_json::from_str(row).unwrap();
-        let cells: Vec<Cell<'_>> = cells.iter().map(|cell| Cell::parse(cell.get()).unwrap()).collect();
-        renderer.row(&cells, &mut out).unwrap();
+        let cells: Vec<CellValue<'_>> = cells.iter().map(|cell| CellValue::parse(cell.get()).unwrap()).collect();
+        renderer.write_row(&cells, &mut out).unwrap();
     }
-    renderer.end(&mut out).unwrap();
+    renderer.end_table(&mut out).unwrap();
     String::from_utf8(out).unwrap()
 }
 
-fn plain(mode: &str, rows: &[&str]) -> String {
-    render(&Mode::parse(mode).unwrap(), None, &["id", "a"], rows)
+fn render_for_pipe(mode: &str, rows: &[&str]) -> String {
+    render_rows(&OutputMode::parse(mode).unwrap(), None, &["id", "a"], rows)
 }
 
 #[test]
-fn each_mode_has_its_form() {
+fn renders_every_mode() {
     let rows = &[r#"[1,"it's, \"x\""]"#, "[20,null]"];
     let table = "\
 +----+-----------+
@@ -60,25 +60,25 @@ fn each_mode_has_its_form() {
             "| id | a         |\n|----|-----------|\n| 1  | it's, \"x\" |\n| 20 | NULL      |\n",
         ),
     ] {
-        assert_eq!(plain(mode, rows), text, "{mode}");
-        assert!(MODES.contains(&Mode::parse(mode).unwrap().name()));
+        assert_eq!(render_for_pipe(mode, rows), text, "{mode}");
+        assert!(OUTPUT_MODE_NAMES.contains(&OutputMode::parse(mode).unwrap().name()));
     }
 }
 
 #[test]
-fn no_rows_leave_a_header_or_an_empty_array() {
-    assert_eq!(plain("column", &[]), "+----+---+\n| id | a |\n+----+---+\n");
-    assert_eq!(plain("json", &[]), "[]\n");
-    assert_eq!(plain("csv", &[]), "id,a\n");
-    assert_eq!(plain("line", &[]), "");
+fn an_empty_result_renders_a_header_or_an_empty_array() {
+    assert_eq!(render_for_pipe("column", &[]), "+----+---+\n| id | a |\n+----+---+\n");
+    assert_eq!(render_for_pipe("json", &[]), "[]\n");
+    assert_eq!(render_for_pipe("csv", &[]), "id,a\n");
+    assert_eq!(render_for_pipe("line", &[]), "");
 }
 
 #[test]
-fn a_table_fits_the_screen_and_gives_way_to_lines() {
-    let screen = Some(Screen { width: 24, height: 10 });
-    let bare = |text: String| text.replace(GREY, "").replace(CYAN, "").replace("\x1b[0m", "");
+fn wide_tables_are_truncated_or_printed_one_cell_per_line() {
+    let screen = Some(TerminalSize { width: 24, height: 10 });
+    let strip_colors = |text: String| text.replace(GRAY, "").replace(CYAN, "").replace("\x1b[0m", "");
     let long = &[r#"[7,"one\ntwo three four five six"]"#];
-    let text = bare(render(&Mode::Auto, screen, &["id", "text"], long));
+    let text = strip_colors(render_rows(&OutputMode::Auto, screen, &["id", "text"], long));
     let expected = "\
 ┌────┬─────────────────┐
 │ id │ text            │
@@ -88,14 +88,14 @@ fn a_table_fits_the_screen_and_gives_way_to_lines() {
 ";
     assert_eq!(text, expected);
     let wide = &[r#"["abcdefghijklmno","abcdefghijklmno"]"#];
-    let text = bare(render(&Mode::Auto, screen, &["a", "bc"], wide));
+    let text = strip_colors(render_rows(&OutputMode::Auto, screen, &["a", "bc"], wide));
     assert_eq!(text, " a = abcdefghijklmno\nbc = abcdefghijklmno\n");
-    let text = bare(render(&Mode::Box, screen, &["a", "bc"], wide));
+    let text = strip_colors(render_rows(&OutputMode::Box, screen, &["a", "bc"], wide));
     assert!(text.contains("│ abcdefg… │"), "{text}");
 }
 
 #[test]
-fn equal_names_leave_the_last_value_in_json() {
-    let text = render(&Mode::Json, None, &["x", "x"], &["[1,2]"]);
+fn json_keeps_the_last_of_duplicate_columns() {
+    let text = render_rows(&OutputMode::Json, None, &["x", "x"], &["[1,2]"]);
     assert_eq!(text, "[\n  {\n    \"x\": 2\n  }\n]\n");
 }

@@ -1,15 +1,24 @@
-//! `quorlite proxy`: one address for an application, which survives the death of any node.
+//! `quorlite proxy` gives an application a single address that keeps working when any node fails.
+//!
+//! The proxy forwards each HTTP request to one node, and retries it on another node if that attempt fails. For example,
+//! suppose that the leader crashes after committing an INSERT but before responding. Because the proxy attached an
+//! idempotency key to the request, it can resend the request to the next node, which returns the stored result instead
+//! of inserting the row twice.
 //!
 //! ```text
-//!  client ──► Listener ──► Forwarder ──► the current node of Nodes ──► answer ──► client
-//!                              ▲                     │
-//!                              └── no answer, 503, ◄─┘  the same request, under the same key, to the next node
-//!                                  not_appended, outcome_unknown
+//!  client ──► Listener ──► Forwarder ──► current node of the NodePool ──► response ──► client
+//!                              ▲                       │
+//!                              └──────── retry ◄───────┘
 //! ```
 //!
+//! A retry goes to the next node and uses the same idempotency key. It is triggered by a missing response, by HTTP
+//! status 503, or by the error codes `not_appended` and `outcome_unknown`.
+//!
 //! Invariants:
-//! * A write that may have been done is sent again only under an idempotency key, to nodes that keep them (D9).
-//! * An answer of which the client has seen the beginning is never replaced by another.
+//!
+//! * A write that may have been applied is retried only with an idempotency key, and only on nodes that support keys
+//!   (D9).
+//! * Once the client has received part of a response, the request is never retried.
 
 mod nodes;
 
@@ -47,80 +56,83 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::Error;
-use crate::arguments::{Arguments, Flag, help};
+use crate::arguments::{CliArgs, CliFlag, format_help};
 use crate::client::options::{
-    ALTERNATIVES, CA_CERT, CLIENT_CERT, CLIENT_KEY, HOST, INSECURE, PASSWORD_FILE, PORT, SCHEME, USER, flag, settings,
-    target,
+    ALTERNATIVES_FLAG, CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, HOST_FLAG, INSECURE_FLAG, PASSWORD_FILE_FLAG,
+    PORT_FLAG, SCHEME_FLAG, USER_FLAG, flag, parse_client_settings, parse_endpoints,
 };
-use crate::proxy::nodes::Nodes;
+use crate::proxy::nodes::NodePool;
 
 #[cfg(test)]
 mod tests;
 
-/// All flags of the command.
-const FLAGS: &[Flag] = &[
+const FLAGS: &[CliFlag] = &[
     flag("help", Some('h'), None, "show this help"),
     flag(
         "listen",
         Some('l'),
         Some("ADDRESS"),
-        "where clients connect: HOST:PORT (default 127.0.0.1:4000), or the path of a socket",
+        "address to listen on: HOST:PORT or the path of a Unix socket (default: 127.0.0.1:4000)",
     ),
-    HOST,
-    PORT,
-    ALTERNATIVES,
+    HOST_FLAG,
+    PORT_FLAG,
+    ALTERNATIVES_FLAG,
     flag(
-        "patience",
+        "retry-timeout",
         None,
         Some("DURATION"),
-        "how long a request is sent again before its client is told (default 30s)",
+        "how long to retry a request before returning an error to the client (default: 30s)",
     ),
-    USER,
-    PASSWORD_FILE,
-    SCHEME,
-    INSECURE,
-    CA_CERT,
-    CLIENT_CERT,
-    CLIENT_KEY,
+    USER_FLAG,
+    PASSWORD_FILE_FLAG,
+    SCHEME_FLAG,
+    INSECURE_FLAG,
+    CA_CERT_FLAG,
+    CLIENT_CERT_FLAG,
+    CLIENT_KEY_FLAG,
 ];
 
-/// Default address for clients.
-const LISTEN: &str = "127.0.0.1:4000";
+const DEFAULT_LISTEN_ADDRESS: &str = "127.0.0.1:4000";
 
-/// Default time for which a request is tried again; each node is given the same.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Default time limit for retrying a request.
+const DEFAULT_RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Runs `quorlite proxy` with the words after its name, until a signal ends it.
+/// Runs `quorlite proxy` with the given command-line arguments until it receives SIGTERM or SIGINT.
 ///
 /// # Errors
 ///
-/// [`Error::Usage`], a certificate that cannot be used, or an address that cannot be listened on.
-pub fn main(words: &[String]) -> anyhow::Result<ExitCode> {
-    let arguments = Arguments::parse(FLAGS, words)?;
-    arguments.refuse_repetitions()?;
+/// [`Error::Usage`], an invalid certificate, or a failure to bind the listen address.
+pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
+    let arguments = CliArgs::parse(FLAGS, args)?;
+    arguments.reject_duplicates()?;
     if arguments.is_set("help") {
         let usage = format!(
-            "usage: quorlite proxy [options]\n\nForwards HTTP requests to a node that answers.\n\n{}",
-            help(FLAGS)
+            "usage: quorlite proxy [options]\n\n\
+             Forwards HTTP requests to an available node, with automatic failover.\n\n\
+             {}",
+            format_help(FLAGS)
         );
         io::stdout().write_all(usage.as_bytes())?;
         return Ok(ExitCode::SUCCESS);
     }
-    if let Some(word) = arguments.words.first() {
-        return Err(Error::Usage(format!("proxy: unexpected {word:?}: name the nodes with -H and -a")).into());
+    if let Some(word) = arguments.positional.first() {
+        return Err(Error::Usage(format!(
+            "proxy: unexpected argument {word:?}; specify the nodes with --host and --alternatives"
+        ))
+        .into());
     }
-    let target = target(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
-    let address = Address::parse(arguments.text("listen").unwrap_or(LISTEN));
-    let patience = arguments.duration("patience")?.unwrap_or(PATIENCE);
-    let settings = settings(&arguments)?;
-    let http = settings.tls.client_within(target.scheme, nodes::CONNECT_TIME_MAX)?;
+    let target = parse_endpoints(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
+    let address = ListenAddress::parse(arguments.value("listen").unwrap_or(DEFAULT_LISTEN_ADDRESS));
+    let retry_timeout = arguments.duration("retry-timeout")?.unwrap_or(DEFAULT_RETRY_TIMEOUT);
+    let settings = parse_client_settings(&arguments)?;
+    let http = settings.tls.build_client(target.scheme, nodes::CONNECT_TIMEOUT)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
         let listener = Listener::bind(&address)
             .await
-            .map_err(|error| anyhow::anyhow!("listen on {address}: {error}"))?;
-        let nodes = Arc::new(Nodes::new(&target, http.clone(), settings.user));
-        let forwarder = Forwarder::new(http, Arc::clone(&nodes), patience, listener.is_loopback())?;
+            .map_err(|error| anyhow::anyhow!("could not listen on {address}: {error}"))?;
+        let nodes = Arc::new(NodePool::new(&target, http.clone(), settings.user));
+        let forwarder = Forwarder::new(http, Arc::clone(&nodes), retry_timeout, listener.is_loopback())?;
         let mut terminated = signal(SignalKind::terminate())?;
         let stopped = async move {
             tokio::select! {
@@ -129,14 +141,20 @@ pub fn main(words: &[String]) -> anyhow::Result<ExitCode> {
             }
         };
         let serving = async {
-            // Clients that connect before then wait: a write can be sent again only if a log index is known.
-            nodes.known().await;
-            tell(&format!("listening on {}, for {}", listener.name()?, nodes.names()));
+            // Accept no connections until the first round of health checks and discovery has finished. Discovery
+            // fetches the log index that the proxy sends with each idempotency key, and without that index, writes
+            // cannot be retried safely.
+            nodes.wait_until_initialized().await;
+            log(&format!(
+                "listening on {}, configured nodes: {}",
+                listener.client_address()?,
+                nodes.configured_urls()
+            ));
             listener.serve(Arc::new(forwarder), stopped).await;
             anyhow::Ok(())
         };
         tokio::select! {
-            never = nodes.watch() => match never {},
+            never = nodes.monitor_nodes() => match never {},
             served = serving => served?,
         }
         anyhow::Ok(())
@@ -144,143 +162,165 @@ pub fn main(words: &[String]) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Prints a line for the operator.
-fn tell(text: &str) {
+/// Logs a line to standard error.
+fn log(text: &str) {
     let _ = writeln!(io::stderr(), "[proxy] {text}");
 }
 
-/// Longest request that is kept for another try. A longer one is sent once.
-const KEPT_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Bytes of all requests that are kept. Further requests wait.
-const KEPT_BYTES_TOTAL: usize = 256 * 1024 * 1024;
-/// Bytes of an answer that are held back, to see whether it arrives and what it says. Failures are shorter.
-const HELD_BYTES_MAX: usize = 64 * 1024;
-/// Pause before the second try. It doubles before each further one, up to [`PAUSE_MAX`].
-const PAUSE_MIN: Duration = Duration::from_millis(5);
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+/// Maximum size of a request body that is buffered for retries. A larger request is sent only once.
+const REQUEST_BUFFER_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Maximum total size of all buffered request bodies. When this limit is reached, new requests wait for memory to be
+/// released.
+const TOTAL_BUFFER_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// Number of response bytes to buffer before forwarding a response to the client. Buffering lets the proxy detect
+/// truncated responses and retryable errors while it can still retry. Every error response fits into this buffer.
+const RESPONSE_BUFFER_BYTES_MAX: usize = 64 * 1024;
+/// Delay before the first retry. It doubles with each retry, up to [`RETRY_BACKOFF_MAX`].
+const RETRY_BACKOFF_MIN: Duration = Duration::from_millis(5);
+const RETRY_BACKOFF_MAX: Duration = Duration::from_millis(500);
 
-const REBOUND: &str = "this proxy does not go by that name: ask it as localhost\n";
-const OUTCOME_UNKNOWN: &str = "no answer came in time: the request may or may not have taken effect\n";
+const INVALID_HOST_MESSAGE: &str = "invalid Host header; connect to this proxy as localhost\n";
+const OUTCOME_UNKNOWN_MESSAGE: &str =
+    "timed out waiting for a response: the request may or may not have taken effect\n";
 
-/// Sends each request to a node, and to the next one, until there is an answer for its client.
+/// Forwards each request, failing over between nodes until it has a response for the client.
 struct Forwarder {
     http: reqwest::Client,
-    nodes: Arc<Nodes>,
-    patience: Duration,
+    nodes: Arc<NodePool>,
+    retry_timeout: Duration,
     is_loopback: bool,
-    /// Bytes that are left of [`KEPT_BYTES_TOTAL`].
-    room: Arc<Semaphore>,
-    /// Random for each process. With a number after it, this is a key that no other write has.
+    /// One permit per available byte of [`TOTAL_BUFFER_BYTES_MAX`].
+    buffer_budget: Arc<Semaphore>,
+    /// A random prefix that is generated at startup. Appending `key_counter` yields an idempotency key that is unique
+    /// across processes.
     key_prefix: String,
-    keys: AtomicU64,
+    key_counter: AtomicU64,
 }
 
 impl Forwarder {
-    /// Creates a forwarder that tries each request for `patience`; `is_loopback` if only this machine's clients reach
-    /// it.
+    /// Creates a forwarder that retries each request for up to `retry_timeout`. `is_loopback` is true if the proxy
+    /// listens on a loopback address.
     ///
     /// # Errors
     ///
-    /// The system gives no random numbers.
-    fn new(http: reqwest::Client, nodes: Arc<Nodes>, patience: Duration, is_loopback: bool) -> anyhow::Result<Self> {
+    /// Fails if the system's random number generator fails.
+    fn new(
+        http: reqwest::Client,
+        nodes: Arc<NodePool>,
+        retry_timeout: Duration,
+        is_loopback: bool,
+    ) -> anyhow::Result<Self> {
         let mut random = [0; 16];
         let filled = ring::rand::SystemRandom::new().fill(&mut random);
-        filled.map_err(|_| anyhow::anyhow!("the system gives no random numbers"))?;
+        filled.map_err(|_| anyhow::anyhow!("could not generate a random idempotency key prefix"))?;
         Ok(Self {
             http,
             nodes,
-            patience,
+            retry_timeout,
             is_loopback,
-            room: Arc::new(Semaphore::new(KEPT_BYTES_TOTAL)),
+            buffer_budget: Arc::new(Semaphore::new(TOTAL_BUFFER_BYTES_MAX)),
             key_prefix: format!("proxy-{:032x}", u128::from_le_bytes(random)),
-            keys: AtomicU64::new(0),
+            key_counter: AtomicU64::new(0),
         })
     }
 
-    /// Returns the answer to `request`, from the first node that gives one.
-    async fn answer(&self, request: Request<Incoming>) -> Answer {
+    /// Forwards `request`, retrying where it is safe, and returns the response for the client.
+    async fn forward(&self, request: Request<Incoming>) -> ProxyResponse {
         let (head, body) = request.into_parts();
-        if self.is_loopback && is_rebound(&head) {
-            return text(StatusCode::FORBIDDEN, REBOUND);
+        if self.is_loopback && is_dns_rebinding(&head) {
+            return text_response(StatusCode::FORBIDDEN, INVALID_HOST_MESSAGE);
         }
-        let mut pending = match self.pending(head, body).await {
+        let mut pending = match self.prepare_request(head, body).await {
             Ok(pending) => pending,
-            Err(error) => return text(StatusCode::BAD_REQUEST, &format!("read the request: {error}\n")),
+            Err(error) => {
+                return text_response(
+                    StatusCode::BAD_REQUEST,
+                    &format!("could not read the request: {error}\n"),
+                );
+            }
         };
-        let deadline = Instant::now() + self.patience;
-        let mut pause = PAUSE_MIN;
-        let mut may_be_done = false;
+        let deadline = Instant::now() + self.retry_timeout;
+        let mut backoff = RETRY_BACKOFF_MIN;
+        let mut may_have_taken_effect = false;
         loop {
-            let node = self.nodes.current();
-            let answer = match self.attempt(&node, &mut pending).await {
-                Tried::Final(answer) => return answer,
-                // An earlier try may have arrived all the same.
-                Tried::NotDone(_) if may_be_done => text(StatusCode::BAD_GATEWAY, OUTCOME_UNKNOWN),
-                Tried::NotDone(answer) => answer,
-                Tried::Unknown(answer) => {
-                    may_be_done = pending.repeat != Repeat::Harmless;
-                    answer
+            let node = self.nodes.current_url();
+            let response = match self.send_to_node(&node, &mut pending).await {
+                AttemptOutcome::Final(response) => return response,
+                // This attempt had no effect, but an earlier one may have, so report the outcome as unknown.
+                AttemptOutcome::NoEffect(_) if may_have_taken_effect => {
+                    text_response(StatusCode::BAD_GATEWAY, OUTCOME_UNKNOWN_MESSAGE)
+                }
+                AttemptOutcome::NoEffect(response) => response,
+                AttemptOutcome::Unknown(response) => {
+                    may_have_taken_effect = pending.retry_policy != RetryPolicy::Always;
+                    response
                 }
             };
-            self.nodes.failed(&node);
-            let is_risky = may_be_done && pending.repeat == Repeat::IfNotDone;
-            if is_risky || pending.is_spent || Instant::now() + pause >= deadline {
-                return answer;
+            self.nodes.mark_failed(&node);
+            let is_retry_unsafe = may_have_taken_effect && pending.retry_policy == RetryPolicy::IfNoEffect;
+            if is_retry_unsafe || pending.is_body_consumed || Instant::now() + backoff >= deadline {
+                return response;
             }
-            tokio::time::sleep(pause).await;
-            pause = PAUSE_MAX.min(pause * 2);
+            tokio::time::sleep(backoff).await;
+            backoff = RETRY_BACKOFF_MAX.min(backoff * 2);
         }
     }
 
-    /// Reads a request, and gives a write its key.
-    async fn pending(&self, head: Parts, body: Incoming) -> Result<PendingRequest, hyper::Error> {
-        let mut repeat = Repeat::of(&head);
-        let mut headers = onward(&head.headers);
-        if repeat == Repeat::Keyed && !headers.contains_key(&IDEMPOTENCY_KEY) {
-            match self.nodes.index() {
+    /// Buffers the request body if it is small enough, and adds an idempotency key if the request is a write without
+    /// one.
+    async fn prepare_request(&self, head: Parts, body: Incoming) -> Result<PendingRequest, hyper::Error> {
+        let mut retry_policy = RetryPolicy::for_request(&head);
+        let mut headers = upstream_headers(&head.headers);
+        if retry_policy == RetryPolicy::WithIdempotencyKey && !headers.contains_key(&IDEMPOTENCY_KEY_HEADER) {
+            // Send a recent log index along with the key. If keys from that point in the log may already have been
+            // evicted, the node rejects the retry instead of running the write twice. Nodes that report no log index
+            // may not support idempotency keys at all, so no key is added in that case.
+            match self.nodes.recent_log_index() {
                 Some(index) => {
-                    let number = self.keys.fetch_add(1, Ordering::Relaxed);
+                    let number = self.key_counter.fetch_add(1, Ordering::Relaxed);
                     let key = HeaderValue::from_str(&format!("{}-{number}", self.key_prefix));
-                    headers.extend(key.ok().map(|key| (IDEMPOTENCY_KEY.clone(), key)));
-                    headers.insert(KEY_SINCE.clone(), HeaderValue::from(index));
+                    headers.extend(key.ok().map(|key| (IDEMPOTENCY_KEY_HEADER.clone(), key)));
+                    headers.insert(KEY_SINCE_HEADER.clone(), HeaderValue::from(index));
                 }
-                None => repeat = Repeat::IfNotDone,
+                None => retry_policy = RetryPolicy::IfNoEffect,
             }
         }
         let length = body.size_hint().upper().and_then(|length| usize::try_from(length).ok());
-        let is_kept = length.is_none_or(|length| length <= KEPT_BYTES_MAX);
-        let (body, room) = if is_kept {
-            let place = u32::try_from(length.unwrap_or(KEPT_BYTES_MAX)).unwrap_or(u32::MAX);
-            // This fails only if the semaphore is closed, and it never is.
-            let mut room = Arc::clone(&self.room).acquire_many_owned(place).await.ok();
-            let body = BufferedBody::read(body, KEPT_BYTES_MAX).await?;
-            let kept = body.bytes().map_or(0, |bytes| bytes.len());
-            // A request without a length had reserved the most.
+        let is_buffered = length.is_none_or(|length| length <= REQUEST_BUFFER_BYTES_MAX);
+        let (body, permit) = if is_buffered {
+            let reserved = u32::try_from(length.unwrap_or(REQUEST_BUFFER_BYTES_MAX)).unwrap_or(u32::MAX);
+            // This fails only if the semaphore is closed, which never happens.
+            let mut permit = Arc::clone(&self.buffer_budget).acquire_many_owned(reserved).await.ok();
+            let body = BufferedBody::read(body, REQUEST_BUFFER_BYTES_MAX).await?;
+            let buffered = body.bytes().map_or(0, |bytes| bytes.len());
+            // A request of unknown length reserved the maximum buffer size, so release the part that its body did not
+            // use.
             drop(
-                room.as_mut()
-                    .and_then(|room| room.split(room.num_permits().saturating_sub(kept))),
+                permit
+                    .as_mut()
+                    .and_then(|permit| permit.split(permit.num_permits().saturating_sub(buffered))),
             );
-            (body, room)
+            (body, permit)
         } else {
-            (BufferedBody::unread(body), None)
+            (BufferedBody::streaming(body), None)
         };
         Ok(PendingRequest {
             head,
             headers,
             body,
-            repeat,
-            is_spent: false,
-            _room: room,
+            retry_policy,
+            is_body_consumed: false,
+            _permit: permit,
         })
     }
 
     /// Sends the request to one node.
-    async fn attempt(&self, node: &str, pending: &mut PendingRequest) -> Tried {
+    async fn send_to_node(&self, node: &str, pending: &mut PendingRequest) -> AttemptOutcome {
         let body = match pending.body.bytes() {
             Some(bytes) => reqwest::Body::from(bytes.clone()),
             None => {
-                pending.is_spent = true;
-                let body = std::mem::replace(&mut pending.body, BufferedBody::whole(Vec::new()));
+                pending.is_body_consumed = true;
+                let body = std::mem::replace(&mut pending.body, BufferedBody::fully_buffered(Vec::new()));
                 reqwest::Body::wrap(body)
             }
         };
@@ -290,149 +330,151 @@ impl Forwarder {
             .request(pending.head.method.clone(), format!("{node}{target}"))
             .headers(pending.headers.clone())
             .body(body);
-        let answered = async {
+        let result = async {
             let (mut head, body) = Response::from(request.send().await?).into_parts();
-            remove_hop_headers(&mut head.headers);
-            let body = BufferedBody::read(body, HELD_BYTES_MAX).await?;
+            remove_hop_by_hop_headers(&mut head.headers);
+            let body = BufferedBody::read(body, RESPONSE_BUFFER_BYTES_MAX).await?;
             Ok::<_, reqwest::Error>(Response::from_parts(head, body))
         };
         tokio::select! {
-            answered = answered => match answered {
-                Ok(answer) => judge(answer, is_for_data(&pending.head)),
-                Err(error) => lost(node, &error),
+            result = result => match result {
+                Ok(response) => classify_response(response, is_db_request(&pending.head)),
+                Err(error) => classify_error(node, &error),
             },
-            () = self.nodes.silent(node) => {
-                Tried::Unknown(text(StatusCode::BAD_GATEWAY, &format!("{node} does not answer any more\n")))
+            () = self.nodes.wait_until_unresponsive(node) => {
+                AttemptOutcome::Unknown(text_response(StatusCode::BAD_GATEWAY, &format!("{node} stopped responding\n")))
             }
         }
     }
 }
 
-/// An answer of which the beginning is in memory.
-type Answer = Response<BufferedBody<reqwest::Body>>;
+/// A response whose body is at least partly buffered.
+type ProxyResponse = Response<BufferedBody<reqwest::Body>>;
 
-/// The result of one try.
-enum Tried {
-    /// The client's answer.
-    Final(Answer),
-    /// The request had no effect. Holds the client's answer, if there is no further try.
-    NotDone(Answer),
-    /// The request may have had an effect. Holds the client's answer, if there is no further try.
-    Unknown(Answer),
+/// The outcome of sending a request to one node.
+enum AttemptOutcome {
+    /// The response should be returned to the client.
+    Final(ProxyResponse),
+    /// The request had no effect. Contains the response to return if it is not retried.
+    NoEffect(ProxyResponse),
+    /// The request may have taken effect. Contains the response to return if it is not retried.
+    Unknown(ProxyResponse),
 }
 
-/// A request that has no answer yet.
+/// A request that is being forwarded.
 struct PendingRequest {
     head: Parts,
     headers: HeaderMap,
     body: BufferedBody<Incoming>,
-    repeat: Repeat,
-    /// The body was sent, and not kept.
-    is_spent: bool,
-    /// Reservation for the body in [`Forwarder::room`].
-    _room: Option<OwnedSemaphorePermit>,
+    retry_policy: RetryPolicy,
+    /// Set once a streamed body has been sent, after which the request cannot be retried.
+    is_body_consumed: bool,
+    /// Reserves the body's size in [`Forwarder::buffer_budget`].
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
-/// Decides whether an answer is final.
-fn judge(answer: Answer, is_for_data: bool) -> Tried {
-    if !is_for_data {
-        return Tried::Final(answer);
+/// Decides whether a node's response is returned to the client, or whether the request should be retried.
+fn classify_response(response: ProxyResponse, is_db_request: bool) -> AttemptOutcome {
+    if !is_db_request {
+        return AttemptOutcome::Final(response);
     }
-    if answer.status() == StatusCode::SERVICE_UNAVAILABLE {
-        return Tried::NotDone(answer);
+    if response.status() == StatusCode::SERVICE_UNAVAILABLE {
+        return AttemptOutcome::NoEffect(response);
     }
-    match answer.body().bytes().and_then(|body| code(body)).as_deref() {
-        Some("not_appended") => Tried::NotDone(answer),
-        Some("outcome_unknown") => Tried::Unknown(answer),
-        Some(_) | None => Tried::Final(answer),
+    match response
+        .body()
+        .bytes()
+        .and_then(|body| parse_error_code(body))
+        .as_deref()
+    {
+        Some("not_appended") => AttemptOutcome::NoEffect(response),
+        Some("outcome_unknown") => AttemptOutcome::Unknown(response),
+        Some(_) | None => AttemptOutcome::Final(response),
     }
 }
 
-/// Returns the machine-readable reason of a request that failed as a whole.
-fn code(body: &[u8]) -> Option<String> {
-    /// The members of an answer that matter here.
+/// Returns the top-level `code` field of a JSON response. The field is present only if the request as a whole failed.
+fn parse_error_code(body: &[u8]) -> Option<String> {
     #[derive(Deserialize)]
     struct Failure {
         code: String,
     }
-    let may_have_one = body.windows(6).any(|word| word == b"\"code\"");
-    let failure: Option<Failure> = may_have_one.then(|| serde_json::from_slice(body).ok()).flatten();
+    // Most responses contain no error code, so search for the field name before parsing the JSON.
+    let may_have_code = body.windows(6).any(|word| word == b"\"code\"");
+    let failure: Option<Failure> = may_have_code.then(|| serde_json::from_slice(body).ok()).flatten();
     failure.map(|failure| failure.code)
 }
 
-/// Makes an answer from the error of a request that got none, or half of one.
-fn lost(node: &str, error: &reqwest::Error) -> Tried {
+/// Classifies a transport error. A failed connect means that the request was never sent. After any other error, the
+/// outcome is unknown.
+fn classify_error(node: &str, error: &reqwest::Error) -> AttemptOutcome {
     if error.is_connect() {
-        let mut answer = text(
+        let mut response = text_response(
             StatusCode::SERVICE_UNAVAILABLE,
-            &format!("no node can be reached, the last one tried was {node}: nothing was done\n"),
+            &format!("could not connect to any node (last tried {node}); the request had no effect\n"),
         );
-        answer.headers_mut().insert(RETRY_AFTER, HeaderValue::from(1));
-        return Tried::NotDone(answer);
+        response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(1));
+        return AttemptOutcome::NoEffect(response);
     }
-    let reason = format!("{node} gave no whole answer: the request may or may not have taken effect\n");
-    Tried::Unknown(text(StatusCode::BAD_GATEWAY, &reason))
+    let reason = format!("incomplete response from {node}: the request may or may not have taken effect\n");
+    AttemptOutcome::Unknown(text_response(StatusCode::BAD_GATEWAY, &reason))
 }
 
-fn text(status: StatusCode, text: &str) -> Answer {
-    let mut answer = Response::new(BufferedBody::whole(text.to_owned()));
-    *answer.status_mut() = status;
+fn text_response(status: StatusCode, message: &str) -> ProxyResponse {
+    let mut response = Response::new(BufferedBody::fully_buffered(message.to_owned()));
+    *response.status_mut() = status;
     let plain = HeaderValue::from_static("text/plain; charset=utf-8");
-    answer.headers_mut().insert(CONTENT_TYPE, plain);
-    answer
+    response.headers_mut().insert(CONTENT_TYPE, plain);
+    response
 }
 
-/// A body of which the beginning, or all, is in memory. A short one can be sent again, or examined before it is passed
-/// on.
+/// An HTTP body that is partly or fully buffered. A fully buffered body can be resent, or inspected before it is
+/// forwarded.
 struct BufferedBody<B> {
     head: Bytes,
-    /// The unread rest; `None` if there is none.
+    /// The unread remainder, or `None` if the whole body is in `head`.
     rest: Option<B>,
 }
 
 impl<B: Body<Data = Bytes> + Unpin> BufferedBody<B> {
-    /// Reads `body` until it ends, or until more than `most` bytes are there.
-    ///
-    /// # Errors
-    ///
-    /// The body's, if it breaks off before.
-    async fn read(mut body: B, most: usize) -> Result<Self, B::Error> {
+    /// Reads `body` until it ends or more than `bytes_max` bytes are buffered.
+    async fn read(mut body: B, bytes_max: usize) -> Result<Self, B::Error> {
         let mut head = BytesMut::new();
         while let Some(frame) = body.frame().await {
-            let Ok(piece) = frame?.into_data() else { continue };
+            let Ok(chunk) = frame?.into_data() else { continue };
             if head.is_empty() && body.is_end_stream() {
-                return Ok(Self::whole(piece));
+                return Ok(Self::fully_buffered(chunk));
             }
-            head.extend_from_slice(&piece);
-            if head.len() > most {
+            head.extend_from_slice(&chunk);
+            if head.len() > bytes_max {
                 return Ok(Self {
                     head: head.freeze(),
                     rest: Some(body),
                 });
             }
         }
-        Ok(Self::whole(head.freeze()))
+        Ok(Self::fully_buffered(head.freeze()))
     }
 }
 
 impl<B> BufferedBody<B> {
-    /// Creates a body of these bytes.
-    fn whole(head: impl Into<Bytes>) -> Self {
+    /// Creates a fully buffered body.
+    fn fully_buffered(head: impl Into<Bytes>) -> Self {
         Self {
             head: head.into(),
             rest: None,
         }
     }
 
-    /// Wraps a body that is still to be read.
-    fn unread(body: B) -> Self {
+    /// Wraps a body without buffering any of it.
+    fn streaming(body: B) -> Self {
         Self {
             head: Bytes::new(),
             rest: Some(body),
         }
     }
 
-    /// Returns the whole body, if it is in memory.
+    /// Returns the body if it is fully buffered.
     fn bytes(&self) -> Option<&Bytes> {
         self.rest.is_none().then_some(&self.head)
     }
@@ -457,100 +499,92 @@ impl<B: Body<Data = Bytes> + Unpin> Body for BufferedBody<B> {
     }
 
     fn size_hint(&self) -> SizeHint {
-        let held = self.head.len() as u64;
+        let buffered = self.head.len() as u64;
         let rest = self.rest.as_ref().map_or(SizeHint::with_exact(0), Body::size_hint);
         let mut hint = SizeHint::new();
-        hint.set_lower(held + rest.lower());
+        hint.set_lower(buffered + rest.lower());
         if let Some(upper) = rest.upper() {
-            hint.set_upper(held + upper);
+            hint.set_upper(buffered + upper);
         }
         hint
     }
 }
 
-/// Longest wait for requests in progress once the process is told to stop.
-const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
+/// How long to wait for in-flight requests during shutdown.
+const SHUTDOWN_DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Pause after an accept that failed, as it does when the process has no file descriptors left.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Delay after a failed accept, e.g. when the process is out of file descriptors.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
-/// Address for clients.
+/// The address that the proxy listens on.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Address {
+enum ListenAddress {
     /// `HOST:PORT`.
-    Port(String),
+    Tcp(String),
     /// The path of a Unix socket.
-    Socket(PathBuf),
+    Unix(PathBuf),
 }
 
-impl Address {
-    /// Parses an address. A text with a slash is the path of a socket.
-    fn parse(text: &str) -> Address {
+impl ListenAddress {
+    /// Parses an address. Any string that contains a slash is a Unix socket path.
+    fn parse(text: &str) -> ListenAddress {
         if text.contains('/') {
-            Address::Socket(text.trim_start_matches("unix:").into())
+            ListenAddress::Unix(text.trim_start_matches("unix:").into())
         } else {
-            Address::Port(text.to_owned())
+            ListenAddress::Tcp(text.to_owned())
         }
     }
 }
 
-impl fmt::Display for Address {
+impl fmt::Display for ListenAddress {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Address::Port(address) => out.write_str(address),
-            Address::Socket(path) => path.display().fmt(out),
+            ListenAddress::Tcp(address) => out.write_str(address),
+            ListenAddress::Unix(path) => path.display().fmt(out),
         }
     }
 }
 
-/// A bound address.
 enum Listener {
-    /// A port.
-    Port(TcpListener),
-    /// A Unix socket, which is removed at the end.
-    Socket(UnixListener, PathBuf),
+    Tcp(TcpListener),
+    /// The socket file is deleted on shutdown.
+    Unix(UnixListener, PathBuf),
 }
 
 impl Listener {
-    /// Binds `address`. Replaces a socket that a dead process has left.
-    ///
-    /// # Errors
-    ///
-    /// The address is in use, or is no address.
-    async fn bind(address: &Address) -> io::Result<Listener> {
+    /// Binds `address`. Replaces a stale socket file left by a crashed process.
+    async fn bind(address: &ListenAddress) -> io::Result<Listener> {
         match address {
-            Address::Port(address) => TcpListener::bind(address).await.map(Listener::Port),
-            Address::Socket(path) => {
-                let left_behind = UnixStream::connect(path).await;
-                if left_behind.is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused) {
+            ListenAddress::Tcp(address) => TcpListener::bind(address).await.map(Listener::Tcp),
+            ListenAddress::Unix(path) => {
+                let probe = UnixStream::connect(path).await;
+                if probe.is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused) {
                     std::fs::remove_file(path)?;
                 }
-                Ok(Listener::Socket(UnixListener::bind(path)?, path.clone()))
+                Ok(Listener::Unix(UnixListener::bind(path)?, path.clone()))
             }
         }
     }
 
-    /// Returns the address as clients name it.
-    ///
-    /// # Errors
-    ///
-    /// The operating system does not tell the port.
-    fn name(&self) -> io::Result<String> {
+    /// Returns the URL or socket path that clients connect to.
+    fn client_address(&self) -> io::Result<String> {
         match self {
-            Listener::Port(listener) => Ok(format!("http://{}", listener.local_addr()?)),
-            Listener::Socket(_, path) => Ok(path.display().to_string()),
+            Listener::Tcp(listener) => Ok(format!("http://{}", listener.local_addr()?)),
+            Listener::Unix(_, path) => Ok(path.display().to_string()),
         }
     }
 
-    /// Returns whether only this machine reaches the port, which includes the browsers of its users.
+    /// Returns whether this is a loopback TCP port. Only local clients can reach such a port, but local clients include
+    /// web browsers, so the proxy must guard against DNS rebinding.
     fn is_loopback(&self) -> bool {
         match self {
-            Listener::Port(listener) => listener.local_addr().is_ok_and(|address| address.ip().is_loopback()),
-            Listener::Socket(..) => false,
+            Listener::Tcp(listener) => listener.local_addr().is_ok_and(|address| address.ip().is_loopback()),
+            Listener::Unix(..) => false,
         }
     }
 
-    /// Accepts and serves connections until `stopped`, then until the last request is answered, for a bounded time.
+    /// Serves connections until `stopped` completes, then waits up to [`SHUTDOWN_DRAIN_TIMEOUT`] for in-flight
+    /// requests.
     async fn serve(self, forwarder: Arc<Forwarder>, stopped: impl Future<Output = ()>) {
         let mut connections = JoinSet::new();
         let (stop, stopping) = watch::channel(());
@@ -563,44 +597,45 @@ impl Listener {
             };
             match accepted {
                 Ok(stream) => {
-                    connections.spawn(connection(stream, Arc::clone(&forwarder), stopping.clone()));
+                    connections.spawn(serve_connection(stream, Arc::clone(&forwarder), stopping.clone()));
                 }
                 Err(error) => {
-                    tell(&format!("take a connection: {error}"));
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                    log(&format!("could not accept a connection: {error}"));
+                    tokio::time::sleep(ACCEPT_BACKOFF).await;
                 }
             }
         }
-        if let Listener::Socket(_, path) = &self {
+        if let Listener::Unix(_, path) = &self {
             let _ = std::fs::remove_file(path);
         }
         drop((self, stop));
         let drained = async { while connections.join_next().await.is_some() {} };
-        let _ = tokio::time::timeout(DRAIN_TIME_MAX, drained).await;
+        let _ = tokio::time::timeout(SHUTDOWN_DRAIN_TIMEOUT, drained).await;
     }
 
     async fn accept(&self) -> io::Result<Box<dyn Stream>> {
         match self {
-            Listener::Port(listener) => {
+            Listener::Tcp(listener) => {
                 let (stream, _) = listener.accept().await?;
                 stream.set_nodelay(true)?;
                 Ok(Box::new(stream))
             }
-            Listener::Socket(listener, _) => Ok(Box::new(listener.accept().await?.0)),
+            Listener::Unix(listener, _) => Ok(Box::new(listener.accept().await?.0)),
         }
     }
 }
 
-/// A connection of a client.
+/// A client connection.
 trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
-/// Serves one connection until it ends, or is idle after the stop. Errors of a broken connection are ignored.
-async fn connection(stream: Box<dyn Stream>, forwarder: Arc<Forwarder>, mut stopping: watch::Receiver<()>) {
+/// Serves one connection until the client closes it. After shutdown has begun, the connection is closed as soon as it
+/// is idle. Connection errors are ignored.
+async fn serve_connection(stream: Box<dyn Stream>, forwarder: Arc<Forwarder>, mut stopping: watch::Receiver<()>) {
     let service = service_fn(move |request| {
         let forwarder = Arc::clone(&forwarder);
-        async move { Ok::<_, Infallible>(forwarder.answer(request).await) }
+        async move { Ok::<_, Infallible>(forwarder.forward(request).await) }
     });
     let mut connection = std::pin::pin!(
         http1::Builder::new()
@@ -618,48 +653,49 @@ async fn connection(stream: Box<dyn Stream>, forwarder: Arc<Forwarder>, mut stop
     }
 }
 
-/// The header that makes a repeated write harmless.
-static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
-/// The header with a log index that was known when the write was first sent.
-static KEY_SINCE: HeaderName = HeaderName::from_static("x-quorlite-key-since");
+/// The header that makes a write safe to retry.
+static IDEMPOTENCY_KEY_HEADER: HeaderName = HeaderName::from_static("idempotency-key");
+/// The header that carries a log index from before the write was first sent. A node uses this index to determine
+/// whether the write's idempotency key may already have been evicted.
+static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-since");
 
-/// Condition under which a request may be sent again.
+/// When a request can safely be retried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Repeat {
-    /// Always: it changes nothing.
-    Harmless,
-    /// Always, if it has an idempotency key.
-    Keyed,
-    /// Only if it was certainly not done.
-    IfNotDone,
+enum RetryPolicy {
+    /// Always, because the request does not change anything.
+    Always,
+    /// Always, provided that the request has an idempotency key, which prevents the write from being applied twice.
+    WithIdempotencyKey,
+    /// Only if the earlier attempts definitely had no effect.
+    IfNoEffect,
 }
 
-impl Repeat {
-    /// Decides whether the request with this head may be sent again.
-    fn of(head: &Parts) -> Repeat {
+impl RetryPolicy {
+    /// Returns the policy for a request, based on its method and URL.
+    fn for_request(head: &Parts) -> RetryPolicy {
         let path = head.uri.path();
         let query = head.uri.query().unwrap_or_default();
         let is_queued = form_urlencoded::parse(query.as_bytes()).any(|(name, _)| name == "queue");
         if head.method.is_safe() || path.starts_with("/db/query") {
-            Repeat::Harmless
+            RetryPolicy::Always
         } else if head.method == Method::POST
             && (path.starts_with("/db/request") || (path.starts_with("/db/execute") && !is_queued))
         {
-            Repeat::Keyed
+            RetryPolicy::WithIdempotencyKey
         } else {
-            Repeat::IfNotDone
+            RetryPolicy::IfNoEffect
         }
     }
 }
 
-/// Returns whether the answer to a request with this path may call for another try. Requests about a node get its
-/// answer as it is.
-fn is_for_data(head: &Parts) -> bool {
+/// Returns whether the request is for a `/db/` endpoint. Only error responses from these endpoints trigger a retry.
+/// Other endpoints, such as `/status`, describe one specific node, so their responses are returned unchanged.
+fn is_db_request(head: &Parts) -> bool {
     head.uri.path().starts_with("/db/")
 }
 
-/// Removes the headers that are about one connection.
-fn remove_hop_headers(headers: &mut HeaderMap) {
+/// Removes hop-by-hop headers, which apply only to a single connection.
+fn remove_hop_by_hop_headers(headers: &mut HeaderMap) {
     let named: Vec<HeaderName> = headers
         .get_all(CONNECTION)
         .iter()
@@ -674,34 +710,36 @@ fn remove_hop_headers(headers: &mut HeaderMap) {
     headers.remove("keep-alive");
 }
 
-/// Returns the headers for the node, without those that belong to the client's connection.
-fn onward(headers: &HeaderMap) -> HeaderMap {
+/// Returns the headers to send to the node, without those specific to the client's connection.
+fn upstream_headers(headers: &HeaderMap) -> HeaderMap {
     let mut headers = headers.clone();
-    remove_hop_headers(&mut headers);
+    remove_hop_by_hop_headers(&mut headers);
     for name in [header::HOST, CONTENT_LENGTH, EXPECT] {
         headers.remove(name);
     }
     headers
 }
 
-/// Returns whether a web site may have had its own name resolved to this machine, so that its pages can read the
-/// database (DNS rebinding). `Host` then holds the name of the site, and not an address or `localhost`.
-fn is_rebound(head: &Parts) -> bool {
-    let asked = match head.uri.authority() {
+/// Returns whether the request may be a DNS rebinding attack. In this attack, a website points its own domain name at
+/// this machine, so that its scripts can access the database through the user's browser. The `Host` header then
+/// contains the site's name instead of an IP address or `localhost`.
+fn is_dns_rebinding(head: &Parts) -> bool {
+    let requested = match head.uri.authority() {
         Some(authority) => authority.as_str(),
         None => head.headers.get(header::HOST).map_or("", |host| header_text(host)),
     };
-    let host = match asked.rsplit_once(':') {
+    let host = match requested.rsplit_once(':') {
         Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
-        Some(_) | None => asked,
+        Some(_) | None => requested,
     };
-    let is_own = host.is_empty()
+    let is_allowed = host.is_empty()
         || host.trim_end_matches('.').eq_ignore_ascii_case("localhost")
         || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
-    !is_own
+    !is_allowed
 }
 
-/// Returns a header as text, and `?` for other bytes: that is no address either.
+/// Returns a header value as a string, or `?` if the value is not ASCII. `?` is neither an IP address nor `localhost`,
+/// so [`is_dns_rebinding`] rejects such a `Host` header.
 fn header_text(value: &HeaderValue) -> &str {
     value.to_str().unwrap_or("?")
 }

@@ -1,8 +1,8 @@
-//! Checks the health of the nodes every second, and chooses the one that gets the requests.
+//! Checks the health of every node once per second, and selects the node that receives requests.
 //!
-//! The nodes of the command line stay in the list. The others are learned from the cluster, and forgotten when they
-//! leave it: their address may be another cluster's next. A node that another one cannot reach has not left: the other
-//! one may be cut off itself.
+//! Nodes given on the command line always stay in the pool. Other nodes are discovered from the cluster's membership,
+//! and removed when they leave the cluster, because another cluster may reuse their address. A node that is merely
+//! reported as unreachable stays in the pool, because the reporting node may itself be partitioned.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -13,36 +13,37 @@ use futures_util::stream::FuturesUnordered;
 use reqwest::StatusCode;
 use tokio::sync::watch;
 
-use crate::client::options::Target;
+use crate::client::options::Endpoints;
 use crate::client::{MEMBERS_PATH, Member, parse_members};
-use crate::proxy::tell;
+use crate::proxy::log;
 
 #[cfg(test)]
 mod tests;
 
-/// Longest wait for a connection to a node. After it the next node is tried.
-pub const CONNECT_TIME_MAX: Duration = Duration::from_secs(2);
-/// Longest wait for the answer to a health check. After it the node counts as dead, and its requests as lost.
-const SILENCE_MAX: Duration = Duration::from_secs(3);
-/// Pause between two rounds of health checks.
-const CHECK_PAUSE: Duration = Duration::from_secs(1);
-/// Pause between two requests for the members of the cluster.
-const LEARN_PAUSE: Duration = Duration::from_secs(10);
-/// Longest time for which a learned log index is used: the cluster may have forgotten the keys of an older one.
-const INDEX_AGE_MAX: Duration = Duration::from_secs(600);
+/// Connect timeout. When it expires, the proxy tries the next node.
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Health check timeout. When it expires, the node is marked unresponsive and its in-flight requests are treated as
+/// lost.
+const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+/// Delay between two rounds of health checks.
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Delay between two refreshes of the cluster membership.
+const DISCOVERY_INTERVAL: Duration = Duration::from_secs(10);
+/// Maximum age of the log index that the proxy sends with each new idempotency key. The index must be recent, because a
+/// node rejects a retry if the keys that were stored at that index may already have been evicted.
+const LOG_INDEX_AGE_MAX: Duration = Duration::from_secs(600);
 
-const NO_INDEX: &str = "the nodes do not tell their log index, so a write whose answer is lost will not be sent again: name a user \
-                        with the permission status, by -u NAME:PASSWORD";
+const NO_LOG_INDEX_WARNING: &str = "could not fetch the cluster's log index, which is required to retry writes safely; a write whose response is \
+     lost will not be retried; to enable retries, pass --user with a user that has the status permission";
 
-/// The state of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Health {
-    /// The node takes requests, or was not asked yet.
+    /// The node accepts requests, or has not been checked yet.
     Ready,
-    /// The node answers that it takes none, or its port is closed.
+    /// The node reports that it is not ready, or a request to the node failed.
     Unready,
-    /// The node does not answer.
-    Silent,
+    /// The health check timed out.
+    Unresponsive,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,172 +53,178 @@ struct Node {
 }
 
 /// The nodes and their health.
-struct State {
+struct PoolState {
     /// Never empty.
     nodes: Vec<Node>,
-    /// The URLs of the cluster's voters, by their node ids.
-    learned: HashMap<String, String>,
-    /// Place in `nodes` of the one that gets the requests.
+    /// The URLs of the cluster's voters, by node ID.
+    voter_urls: HashMap<String, String>,
+    /// Index in `nodes` of the node that receives requests.
     current: usize,
-    /// A log index that the cluster had reached, and the time when it was learned.
-    index: Option<(u64, Instant)>,
-    /// All nodes were checked once.
-    is_known: bool,
+    /// A log index that the cluster has reached, and when it was fetched. The proxy sends this index with each
+    /// idempotency key.
+    log_index: Option<(u64, Instant)>,
+    /// True once every node has been checked.
+    is_initialized: bool,
 }
 
-/// The nodes of one cluster.
-pub struct Nodes {
+/// The nodes of one cluster that the proxy can forward to.
+pub struct NodePool {
     http: reqwest::Client,
     user: Option<(String, String)>,
-    /// `https://` or `http://`: nothing is sent to other URLs.
+    /// `https://` or `http://`. URLs with a different scheme are never used.
     scheme: String,
-    named: Vec<String>,
-    state: watch::Sender<State>,
+    configured: Vec<String>,
+    state: watch::Sender<PoolState>,
 }
 
-impl Nodes {
-    /// Creates the list of the nodes that `target` names, all taken for ready.
-    pub fn new(target: &Target, http: reqwest::Client, user: Option<(String, String)>) -> Nodes {
+impl NodePool {
+    /// Creates a pool of the nodes in `target`. All of them are initially assumed to be ready.
+    pub fn new(target: &Endpoints, http: reqwest::Client, user: Option<(String, String)>) -> NodePool {
         let scheme = format!("{}://", target.scheme.name());
-        let named: Vec<String> = target.hosts.iter().map(|host| format!("{scheme}{host}")).collect();
-        let (state, _) = watch::channel(State::new(&named));
-        Nodes {
+        let configured: Vec<String> = target.hosts.iter().map(|host| format!("{scheme}{host}")).collect();
+        let (state, _) = watch::channel(PoolState::new(&configured));
+        NodePool {
             http,
             user,
             scheme,
-            named,
+            configured,
             state,
         }
     }
 
-    /// Returns the URLs of the nodes that the command line names.
-    pub fn names(&self) -> String {
-        self.named.join(", ")
+    /// Returns the URLs given on the command line, separated by commas.
+    pub fn configured_urls(&self) -> String {
+        self.configured.join(", ")
     }
 
-    /// Returns the URL of the node that the next request goes to.
-    pub fn current(&self) -> String {
+    /// Returns the URL of the node that should receive the next request.
+    pub fn current_url(&self) -> String {
         self.state.borrow().current().url.clone()
     }
 
-    /// Marks the node at `url` as unready, after a request failed there. The next request goes to another.
-    pub fn failed(&self, url: &str) {
+    /// Marks the node at `url` as unready after a failed request, and fails over to another node.
+    pub fn mark_failed(&self, url: &str) {
         self.state.send_modify(|state| {
-            state.note(url, Health::Unready);
-            state.move_on(url);
+            state.set_health(url, Health::Unready);
+            state.fail_over_from(url);
         });
     }
 
-    /// Returns a log index that the cluster had reached before now, if one is known. Nodes that report none keep no
-    /// keys.
-    pub fn index(&self) -> Option<u64> {
-        let index = self.state.borrow().index;
+    /// Returns a log index that the cluster reached within the last [`LOG_INDEX_AGE_MAX`], if one is known. `None`
+    /// means that the proxy must not rely on idempotency keys, because nodes that report no index may not support them.
+    pub fn recent_log_index(&self) -> Option<u64> {
+        let index = self.state.borrow().log_index;
         index
-            .filter(|(_, at)| at.elapsed() < INDEX_AGE_MAX)
+            .filter(|(_, at)| at.elapsed() < LOG_INDEX_AGE_MAX)
             .map(|(index, _)| index)
     }
 
-    /// Waits until the node at `url` counts as dead, while another is ready.
-    pub async fn silent(&self, url: &str) {
-        let is_dead = |state: &State| {
-            let is_silent = |node: &Node| node.url == url && node.health == Health::Silent;
-            state.nodes.iter().any(is_silent) && state.nodes.iter().any(|node| node.health == Health::Ready)
+    /// Waits until the node at `url` is unresponsive and another node is ready.
+    pub async fn wait_until_unresponsive(&self, url: &str) {
+        let should_fail_over = |state: &PoolState| {
+            let is_unresponsive = |node: &Node| node.url == url && node.health == Health::Unresponsive;
+            state.nodes.iter().any(is_unresponsive) && state.nodes.iter().any(|node| node.health == Health::Ready)
         };
-        // The sender is in `self`.
-        let _ = self.state.subscribe().wait_for(is_dead).await;
+        // This cannot fail, because `self` owns the sender.
+        let _ = self.state.subscribe().wait_for(should_fail_over).await;
     }
 
-    /// Waits until [`Self::watch`] has checked all nodes once.
-    pub async fn known(&self) {
-        // The sender is in `self`.
-        let _ = self.state.subscribe().wait_for(|state| state.is_known).await;
+    /// Waits until [`Self::monitor_nodes`] has checked every node once.
+    pub async fn wait_until_initialized(&self) {
+        // This cannot fail, because `self` owns the sender.
+        let _ = self.state.subscribe().wait_for(|state| state.is_initialized).await;
     }
 
-    /// Checks all nodes again and again.
-    pub async fn watch(&self) -> Infallible {
-        let mut learned: Option<Instant> = None;
-        let mut told = String::new();
+    /// Checks the health of the nodes and refreshes the membership in a loop. Never returns.
+    pub async fn monitor_nodes(&self) -> Infallible {
+        let mut last_discovery: Option<Instant> = None;
+        let mut last_summary = String::new();
         let mut had_index = true;
         loop {
-            self.check().await;
-            if learned.is_none_or(|at| at.elapsed() >= LEARN_PAUSE) && self.learn().await {
-                learned = Some(Instant::now());
-                let has_index = self.index().is_some();
+            self.check_all_nodes().await;
+            if last_discovery.is_none_or(|at| at.elapsed() >= DISCOVERY_INTERVAL) && self.discover_members().await {
+                last_discovery = Some(Instant::now());
+                let has_index = self.recent_log_index().is_some();
                 if had_index && !has_index {
-                    tell(NO_INDEX);
+                    log(NO_LOG_INDEX_WARNING);
                 }
                 had_index = has_index;
             }
-            let news = self.state.borrow().summary();
-            if told != news {
-                tell(&news);
-                told = news;
+            let summary = self.state.borrow().status_message();
+            if last_summary != summary {
+                log(&summary);
+                last_summary = summary;
             }
             self.state
-                .send_if_modified(|state| !std::mem::replace(&mut state.is_known, true));
-            tokio::time::sleep(CHECK_PAUSE).await;
+                .send_if_modified(|state| !std::mem::replace(&mut state.is_initialized, true));
+            tokio::time::sleep(HEALTH_CHECK_INTERVAL).await;
         }
     }
 
-    /// Checks whether each node is ready, and stores each answer as it comes.
-    async fn check(&self) {
+    /// Checks all nodes concurrently, and records each result as it arrives.
+    async fn check_all_nodes(&self) {
         let urls: Vec<String> = self.state.borrow().nodes.iter().map(|node| node.url.clone()).collect();
-        let mut asked: FuturesUnordered<_> = urls.iter().map(|url| self.ask(url)).collect();
-        while let Some((url, health)) = asked.next().await {
-            self.state.send_if_modified(|state| state.note(url, health));
+        let mut checks: FuturesUnordered<_> = urls.iter().map(|url| self.check_health(url)).collect();
+        while let Some((url, health)) = checks.next().await {
+            self.state.send_if_modified(|state| state.set_health(url, health));
         }
-        self.state.send_if_modified(State::prefer_ready);
+        self.state.send_if_modified(PoolState::switch_to_ready_node);
     }
 
-    async fn ask<'u>(&self, url: &'u str) -> (&'u str, Health) {
-        let asked = tokio::time::timeout(SILENCE_MAX, self.request(&format!("{url}/readyz")).send());
-        let health = match asked.await {
-            Ok(Ok(answer)) if answer.status() == StatusCode::SERVICE_UNAVAILABLE => Health::Unready,
+    async fn check_health<'u>(&self, url: &'u str) -> (&'u str, Health) {
+        let request = tokio::time::timeout(
+            HEALTH_CHECK_TIMEOUT,
+            self.build_get_request(&format!("{url}/readyz")).send(),
+        );
+        let health = match request.await {
+            Ok(Ok(response)) if response.status() == StatusCode::SERVICE_UNAVAILABLE => Health::Unready,
             Ok(Ok(_)) => Health::Ready,
-            Ok(Err(error)) if error.is_timeout() => Health::Silent,
+            Ok(Err(error)) if error.is_timeout() => Health::Unresponsive,
             Ok(Err(_)) => Health::Unready,
-            Err(_) => Health::Silent,
+            Err(_) => Health::Unresponsive,
         };
         (url, health)
     }
 
-    /// Fetches the members of the cluster from the current node. Returns whether that succeeded.
-    async fn learn(&self) -> bool {
-        let url = format!("{}/{MEMBERS_PATH}", self.current());
-        let asked = async {
-            let answer = self.request(&url).send().await.ok()?;
-            match answer.status() {
-                status if status.is_success() => parse_members(&answer.bytes().await.ok()?).ok(),
-                // The node may be starting. Its answer holds nothing about the cluster.
+    /// Fetches the cluster membership from the current node, and updates the pool and the log index. Returns `false` if
+    /// the node did not give a usable response.
+    async fn discover_members(&self) -> bool {
+        let url = format!("{}/{MEMBERS_PATH}", self.current_url());
+        let request = async {
+            let response = self.build_get_request(&url).send().await.ok()?;
+            match response.status() {
+                status if status.is_success() => parse_members(&response.bytes().await.ok()?).ok(),
+                // The node may still be starting, so this response reveals nothing about the cluster.
                 status if status.is_server_error() => None,
-                // The user may not read the list. The proxy then has fewer nodes, and sends fewer writes again.
+                // The user is not authorized to list the members. Continue with only the configured nodes. Without a
+                // log index, writes whose outcome is unknown are not retried.
                 _ => Some(Vec::new()),
             }
         };
-        let Ok(Some(mut members)) = tokio::time::timeout(SILENCE_MAX, asked).await else {
+        let Ok(Some(mut members)) = tokio::time::timeout(HEALTH_CHECK_TIMEOUT, request).await else {
             return false;
         };
         members.retain(|member| {
             let url = &member.api_addr;
-            let is_right = url.is_empty() || url.starts_with(&self.scheme);
-            if !is_right {
-                tell(&format!(
-                    "{url} gets no requests, since this proxy was told to use {}",
+            let has_scheme = url.is_empty() || url.starts_with(&self.scheme);
+            if !has_scheme {
+                log(&format!(
+                    "ignoring {url} because the proxy only connects to {} URLs",
                     self.scheme
                 ));
             }
-            is_right
+            has_scheme
         });
         let index = members.iter().filter_map(|member| member.applied_index).max();
         self.state.send_modify(|state| {
-            state.index = index.map(|index| (index, Instant::now()));
-            let urls = state.learn(members);
-            state.replace(self.named.iter().cloned().chain(urls).collect());
+            state.log_index = index.map(|index| (index, Instant::now()));
+            let urls = state.update_members(members);
+            state.replace_nodes(self.configured.iter().cloned().chain(urls).collect());
         });
         true
     }
 
-    fn request(&self, url: &str) -> reqwest::RequestBuilder {
+    fn build_get_request(&self, url: &str) -> reqwest::RequestBuilder {
         let request = self.http.get(url);
         match &self.user {
             Some((name, password)) => request.basic_auth(name, Some(password)),
@@ -226,18 +233,18 @@ impl Nodes {
     }
 }
 
-impl State {
-    fn new(urls: &[String]) -> State {
+impl PoolState {
+    fn new(urls: &[String]) -> PoolState {
         let ready = |url: &String| Node {
             url: url.clone(),
             health: Health::Ready,
         };
-        State {
+        PoolState {
             nodes: urls.iter().map(ready).collect(),
-            learned: HashMap::new(),
+            voter_urls: HashMap::new(),
             current: 0,
-            index: None,
-            is_known: false,
+            log_index: None,
+            is_initialized: false,
         }
     }
 
@@ -245,23 +252,27 @@ impl State {
         &self.nodes[self.current]
     }
 
-    /// Names the node that gets the requests, or says that there is none.
-    fn summary(&self) -> String {
+    /// Returns a log message that identifies the current node, or reports that no node is ready.
+    fn status_message(&self) -> String {
         if self.current().health == Health::Ready {
-            return format!("requests go to {}", self.current().url);
+            return format!("forwarding requests to {}", self.current().url);
         }
         let urls: Vec<&str> = self.nodes.iter().map(|node| node.url.as_str()).collect();
-        format!("no node is ready, so requests wait; asked: {}", urls.join(", "))
+        format!(
+            "no node is ready, so requests will wait; nodes checked: {}",
+            urls.join(", ")
+        )
     }
 
-    /// Stores the health of the node at `url`. Returns whether it changed.
-    fn note(&mut self, url: &str, health: Health) -> bool {
+    /// Sets the health of the node at `url`. Returns whether the health changed.
+    fn set_health(&mut self, url: &str, health: Health) -> bool {
         let known = self.nodes.iter_mut().find(|node| node.url == url);
         known.is_some_and(|node| std::mem::replace(&mut node.health, health) != health)
     }
 
-    /// Makes another node the current one if `url` is: one that is ready, if there is any.
-    fn move_on(&mut self, url: &str) {
+    /// If the node at `url` is the current node, switches to the next node in the list, preferring a node that is
+    /// ready.
+    fn fail_over_from(&mut self, url: &str) {
         if self.current().url != url {
             return;
         }
@@ -271,8 +282,8 @@ impl State {
         self.current = ready.or(others.clone().next()).unwrap_or(self.current);
     }
 
-    /// Makes the first ready node the current one, unless the current one is ready. Returns whether it changed.
-    fn prefer_ready(&mut self) -> bool {
+    /// Switches to the first ready node if the current node is not ready. Returns whether it switched.
+    fn switch_to_ready_node(&mut self) -> bool {
         let ready = self.nodes.iter().position(|node| node.health == Health::Ready);
         match ready {
             Some(ready) if self.current().health != Health::Ready => {
@@ -283,22 +294,24 @@ impl State {
         }
     }
 
-    /// Stores the members of the cluster. Returns the URLs of its voters: read replicas only forward most requests.
-    fn learn(&mut self, members: Vec<Member>) -> Vec<String> {
-        let mut before = std::mem::take(&mut self.learned);
+    /// Records the cluster's members, and returns the URLs of the voters. Read replicas are excluded, because they
+    /// would have to forward most requests to the leader anyway.
+    fn update_members(&mut self, members: Vec<Member>) -> Vec<String> {
+        let mut before = std::mem::take(&mut self.voter_urls);
         let mut urls = Vec::new();
         for member in members.into_iter().filter(|member| member.voter) {
+            // An unreachable member is listed without a URL, so keep the one from the previous refresh.
             let url = Some(member.api_addr).filter(|url| !url.is_empty());
             if let Some(url) = url.or_else(|| before.remove(&member.id)) {
                 urls.push(url.clone());
-                self.learned.insert(member.id, url);
+                self.voter_urls.insert(member.id, url);
             }
         }
         urls
     }
 
-    /// Replaces the list of nodes, and keeps the health of those that stay.
-    fn replace(&mut self, urls: Vec<String>) {
+    /// Replaces the node list, preserving the health of the nodes that remain.
+    fn replace_nodes(&mut self, urls: Vec<String>) {
         let current = self.current().url.clone();
         let mut known: HashMap<String, Health> = self.nodes.drain(..).map(|node| (node.url, node.health)).collect();
         for url in urls {

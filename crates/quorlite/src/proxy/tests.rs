@@ -1,10 +1,10 @@
-//! Tests of the requests that may be sent again, and of the headers that are passed on.
+//! Tests retry policies, header forwarding and DNS rebinding protection.
 
 use hyper::Request;
 
 use super::*;
 
-fn head(line: &str, headers: &[(&str, &str)]) -> Parts {
+fn make_request_head(line: &str, headers: &[(&str, &str)]) -> Parts {
     let (method, uri) = line.split_once(' ').unwrap();
     let mut request = Request::builder().method(method).uri(uri);
     for (name, value) in headers {
@@ -14,25 +14,29 @@ fn head(line: &str, headers: &[(&str, &str)]) -> Parts {
 }
 
 #[test]
-fn writes_need_a_key_and_queued_ones_have_none() {
+fn retry_policy_depends_on_method_and_url() {
     for (line, expected) in [
-        ("GET /db/query?q=SELECT", Repeat::Harmless),
-        ("POST /db/query", Repeat::Harmless),
-        ("GET /nodes", Repeat::Harmless),
-        ("POST /db/execute?timings", Repeat::Keyed),
-        ("POST /db/request?queue", Repeat::Keyed),
-        ("POST /db/execute?queue", Repeat::IfNotDone),
-        ("POST /db/execute?wait&%71ueue=1", Repeat::IfNotDone),
-        ("POST /db/load", Repeat::IfNotDone),
-        ("DELETE /remove", Repeat::IfNotDone),
+        ("GET /db/query?q=SELECT", RetryPolicy::Always),
+        ("POST /db/query", RetryPolicy::Always),
+        ("GET /nodes", RetryPolicy::Always),
+        ("POST /db/execute?timings", RetryPolicy::WithIdempotencyKey),
+        ("POST /db/request?queue", RetryPolicy::WithIdempotencyKey),
+        ("POST /db/execute?queue", RetryPolicy::IfNoEffect),
+        ("POST /db/execute?wait&%71ueue=1", RetryPolicy::IfNoEffect),
+        ("POST /db/load", RetryPolicy::IfNoEffect),
+        ("DELETE /remove", RetryPolicy::IfNoEffect),
     ] {
-        assert_eq!(Repeat::of(&head(line, &[])), expected, "{line}");
+        assert_eq!(
+            RetryPolicy::for_request(&make_request_head(line, &[])),
+            expected,
+            "{line}"
+        );
     }
 }
 
 #[test]
-fn headers_of_a_connection_stay_there() {
-    let head = head(
+fn hop_by_hop_headers_are_not_forwarded() {
+    let head = make_request_head(
         "POST /db/execute",
         &[
             ("host", "localhost:4000"),
@@ -43,14 +47,14 @@ fn headers_of_a_connection_stay_there() {
             ("idempotency-key", "order-17"),
         ],
     );
-    let onward = onward(&head.headers);
-    let mut names: Vec<&str> = onward.keys().map(HeaderName::as_str).collect();
+    let forwarded = upstream_headers(&head.headers);
+    let mut names: Vec<&str> = forwarded.keys().map(HeaderName::as_str).collect();
     names.sort_unstable();
     assert_eq!(names, ["authorization", "idempotency-key"]);
 }
 
 #[test]
-fn another_name_of_this_machine_is_a_rebound_one() {
+fn foreign_host_name_is_treated_as_dns_rebinding() {
     for (host, expected) in [
         ("localhost:4000", false),
         ("127.0.0.1:4000", false),
@@ -58,6 +62,10 @@ fn another_name_of_this_machine_is_a_rebound_one() {
         ("evil.example:4000", true),
         ("evil.example", true),
     ] {
-        assert_eq!(is_rebound(&head("GET /status", &[("host", host)])), expected, "{host}");
+        assert_eq!(
+            is_dns_rebinding(&make_request_head("GET /status", &[("host", host)])),
+            expected,
+            "{host}"
+        );
     }
 }

@@ -1,48 +1,48 @@
-//! Tests of answers, whole and broken.
+//! Tests for parsing valid and malformed responses.
 
 use super::*;
 
-/// Writes down what it is told.
+/// Records the calls that it receives.
 #[derive(Default)]
-struct Script(Vec<String>);
+struct RecordingSink(Vec<String>);
 
-impl Sink for Script {
-    fn head(&mut self, element: &Element) -> io::Result<()> {
-        self.0.push(format!("head {:?}", element.columns));
+impl ResultSink for RecordingSink {
+    fn begin_table(&mut self, summary: &ResultSummary) -> io::Result<()> {
+        self.0.push(format!("head {:?}", summary.columns));
         Ok(())
     }
 
-    fn row(&mut self, cells: &[Cell<'_>]) -> io::Result<()> {
-        if cells.first() == Some(&Cell::Number("13")) {
+    fn push_row(&mut self, cells: &[CellValue<'_>]) -> io::Result<()> {
+        if cells.first() == Some(&CellValue::Number("13")) {
             return Err(io::Error::other("thirteen"));
         }
-        let cells: Vec<_> = cells.iter().map(|cell| cell.text("-")).collect();
+        let cells: Vec<_> = cells.iter().map(|cell| cell.to_text("-")).collect();
         self.0.push(cells.join("|"));
         Ok(())
     }
 
-    fn end(&mut self, element: Element) -> io::Result<()> {
-        self.0.push(match element.error {
+    fn end_result(&mut self, summary: ResultSummary) -> io::Result<()> {
+        self.0.push(match summary.error {
             Some(error) => format!("error {error}"),
-            None => format!("end {} {}", element.is_table, element.rows_affected),
+            None => format!("end {} {}", summary.is_table, summary.rows_affected),
         });
         Ok(())
     }
 }
 
-fn script(json: &str) -> (Vec<String>, Result<usize, Failure>) {
-    let mut script = Script::default();
-    let outcome = read(json.as_bytes(), &mut script);
-    (script.0, outcome)
+fn parse_and_record(json: &str) -> (Vec<String>, Result<usize, ClientError>) {
+    let mut sink = RecordingSink::default();
+    let result = parse_response(json.as_bytes(), &mut sink);
+    (sink.0, result)
 }
 
 #[test]
-fn elements_come_in_order_and_numbers_keep_their_text() {
-    let (told, outcome) = script(
+fn results_arrive_in_order_and_numbers_keep_their_formatting() {
+    let (calls, result) = parse_and_record(
         r#"{"results":[{"columns":["a","b"],"types":["real","text"],"values":[[1e+21,"x\"y"],[9223372036854775807,null]]},
             {"last_insert_id":7,"rows_affected":2,"time":0.1},{"columns":["c"],"types":[""]},{}],"time":1}"#,
     );
-    assert_eq!(outcome.unwrap(), 4);
+    assert_eq!(result.unwrap(), 4);
     let expected = [
         r#"head ["a", "b"]"#,
         r#"1e+21|x"y"#,
@@ -53,44 +53,44 @@ fn elements_come_in_order_and_numbers_keep_their_text() {
         "end true 0",
         "end false 0",
     ];
-    assert_eq!(told, expected);
+    assert_eq!(calls, expected);
 }
 
 #[test]
-fn an_error_after_rows_belongs_to_its_element() {
-    let (told, outcome) = script(r#"{"results":[{"columns":["a"],"values":[[1]],"error":"query timeout"}]}"#);
+fn an_error_after_rows_belongs_to_the_same_result() {
+    let (calls, result) = parse_and_record(r#"{"results":[{"columns":["a"],"values":[[1]],"error":"query timeout"}]}"#);
     assert_eq!(
-        (told.last().map(String::as_str), outcome.unwrap()),
+        (calls.last().map(String::as_str), result.unwrap()),
         (Some("error query timeout"), 1)
     );
 }
 
 #[test]
-fn what_fails_as_a_whole_is_a_failure() {
-    let failure = |json| script(json).1.unwrap_err();
+fn request_errors_and_malformed_responses_fail() {
+    let failure = |json| parse_and_record(json).1.unwrap_err();
     assert!(
-        matches!(failure(r#"{"results":[],"error":"stale read"}"#), Failure::Request(text) if text == "stale read")
+        matches!(failure(r#"{"results":[],"error":"stale read"}"#), ClientError::Request(text) if text == "stale read")
     );
     assert!(matches!(
         failure(r#"{"results":[{"columns":["a"],"values":[[1],"#),
-        Failure::Json(_)
+        ClientError::Json(_)
     ));
     assert!(matches!(
         failure(r#"{"results":[{"columns":["a"],"values":[[13],[1]]}]}"#),
-        Failure::Output(_)
+        ClientError::Output(_)
     ));
 }
 
 #[test]
-fn cells_become_literals() {
-    for (json, sql, again) in [
+fn formats_cells_as_sql_literals() {
+    for (json, sql, expected_json) in [
         ("null", "NULL", "null"),
         ("1.5", "1.5", "1.5"),
         (r#""it's\n""#, "'it''s\n'", r#""it's\n""#),
         ("true", "1", "true"),
         ("[0,255]", "X'00FF'", "[0,255]"),
     ] {
-        let cell = Cell::parse(json).unwrap();
-        assert_eq!((cell.sql().as_ref(), cell.json().as_ref()), (sql, again));
+        let cell = CellValue::parse(json).unwrap();
+        assert_eq!((cell.to_sql().as_ref(), cell.to_json().as_ref()), (sql, expected_json));
     }
 }

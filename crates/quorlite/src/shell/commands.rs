@@ -1,7 +1,7 @@
-//! The dot commands, in one table that also serves `.help`, completion and the man page.
+//! Dot commands such as `.tables`. The [`COMMANDS`] table drives dispatch, `.help`, completion and the man page.
 //!
-//! Behind the table stand the functions that read arguments, then the commands: about nodes, about tables and queries,
-//! and about the shell itself. Longer commands have files of their own.
+//! This file also implements argument parsing and the smaller commands, in three groups: cluster administration, schema
+//! and query inspection, and shell settings. Larger commands, such as `.import` and `.doctor`, have their own modules.
 
 use std::fmt::Write as _;
 use std::fs::File;
@@ -12,69 +12,72 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::client::{Failure, Limit, Method, Request, StatusCode, Upload};
-use crate::output::{MODES, Mode};
-use crate::shell::statement::{self, StatementBatch, rows};
-use crate::shell::{LEVELS, Session, Source, copies, doctor, import};
+use crate::client::{ClientError, Method, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
+use crate::shell::statement::{self, StatementBatch, query_rows};
+use crate::shell::{CONSISTENCY_LEVELS, InputSource, Session, doctor, import, transfer};
 use crate::sql;
 
 /// A dot command.
-pub struct Command {
-    /// Name with the dot.
+pub struct DotCommand {
+    /// Name, including the dot.
     pub name: &'static str,
-    /// Arguments for the usage; completion offers the words of `[a|b]`.
+    /// Argument synopsis, e.g. `FILE` or `[on|off]`. Tab completion suggests the alternatives that are listed in
+    /// brackets.
     pub arguments: &'static str,
-    /// A line of help.
+    /// One-line description.
     pub help: &'static str,
-    /// Runs it with the rest of the line.
-    pub run: fn(&mut Session, &str) -> Result<(), Failure>,
+    /// Runs the command with the rest of the line as its argument.
+    pub run: fn(&mut Session, &str) -> Result<(), ClientError>,
 }
 
-/// All dot commands, sorted.
+/// All dot commands, sorted by name.
 #[rustfmt::skip]
-pub const COMMANDS: &[Command] = &[
-    Command { name: ".backup", arguments: "FILE", help: "Write a copy of the database to FILE", run: copies::backup },
-    Command { name: ".blobarray", arguments: "[on|off]", help: "Show BLOBs as arrays of numbers", run: blobarray },
-    Command { name: ".boot", arguments: "FILE", help: "Replace the database of a lone node by the SQLite file FILE", run: copies::boot },
-    Command { name: ".changes", arguments: "[on|off]", help: "Show the last insert ID after writes", run: changes },
-    Command { name: ".consistency", arguments: "[none|weak|linearizable|strong]", help: "Show or set the consistency of reads", run: consistency },
-    Command { name: ".doctor", arguments: "", help: "Ask every node how it is, and say what to do", run: doctor::doctor },
-    Command { name: ".dump", arguments: "FILE [TABLE,…]", help: "Write the database, or some tables, to FILE as SQL", run: copies::dump },
-    Command { name: ".edit", arguments: "", help: "Edit the last statement in $EDITOR", run: edit },
-    Command { name: ".exit", arguments: "", help: "End this shell", run: exit },
-    Command { name: ".export", arguments: "FILE TABLE|QUERY", help: "Write rows to FILE: .csv, .tsv, .json, .jsonl or .sql", run: copies::export },
-    Command { name: ".expvar", arguments: "[KEY]", help: "Show the node's counters", run: expvar },
-    Command { name: ".extensions", arguments: "", help: "Show the loaded SQLite extensions", run: extensions },
-    Command { name: ".forcewrites", arguments: "[on|off]", help: "Send all statements to /db/execute", run: forcewrites },
-    Command { name: ".help", arguments: "", help: "Show this list", run: help },
-    Command { name: ".import", arguments: "FILE TABLE [NULL]", help: "Insert the rows of a CSV, TSV or JSON lines FILE; the word NULL, if given, means NULL", run: import::import },
-    Command { name: ".indexes", arguments: "", help: "Show the definitions of all indexes", run: indexes },
-    Command { name: ".leader", arguments: "", help: "Show the leader", run: leader },
-    Command { name: ".mode", arguments: "[auto|box|column|csv|insert|json|jsonl|line|markdown|quote|tsv]", help: "Show or set the form of results", run: mode },
-    Command { name: ".nodes", arguments: "[all]", help: "Show the nodes; with all, read replicas too", run: nodes },
-    Command { name: ".output", arguments: "[FILE]", help: "Send results to FILE, or back to stdout", run: output },
-    Command { name: ".plan", arguments: "[QUERY]", help: "Show how SQLite runs a query, or the last one", run: plan },
-    Command { name: ".quit", arguments: "", help: "End this shell", run: exit },
-    Command { name: ".read", arguments: "FILE", help: "Run the SQL in FILE", run: copies::read },
-    Command { name: ".ready", arguments: "", help: "Show whether the node is ready", run: ready },
-    Command { name: ".reap", arguments: "", help: "Remove old snapshots", run: reap },
-    Command { name: ".remove", arguments: "NODEID", help: "Take a node out of the cluster", run: remove },
-    Command { name: ".restore", arguments: "FILE", help: "Load FILE, a SQLite database or SQL text, into the cluster", run: copies::restore },
-    Command { name: ".schema", arguments: "[TABLE]", help: "Show the definitions of everything, or of a table and what belongs to it", run: schema },
-    Command { name: ".show", arguments: "", help: "Show the settings", run: show },
-    Command { name: ".snapshot", arguments: "[TRAILINGLOGS]", help: "Take a snapshot and shorten the node's log", run: snapshot },
-    Command { name: ".status", arguments: "[KEY]", help: "Show the node's status", run: status },
-    Command { name: ".stepdown", arguments: "[NODEID]", help: "Hand leadership over, to a node if one is named", run: stepdown },
-    Command { name: ".sysdump", arguments: "FILE", help: "Write what all nodes say of themselves to FILE", run: sysdump },
-    Command { name: ".tables", arguments: "[PATTERN]", help: "Show the names of all tables, or of those like PATTERN (pet%)", run: tables },
-    Command { name: ".timer", arguments: "[on|off]", help: "Show how long statements take", run: timer },
-    Command { name: ".watch", arguments: "[SECONDS]", help: "Repeat the last query whenever its result changes, or every SECONDS, until Ctrl-C", run: watch },
+pub const COMMANDS: &[DotCommand] = &[
+    DotCommand { name: ".backup", arguments: "FILE", help: "Back up the database to FILE", run: transfer::backup_database },
+    DotCommand { name: ".blobarray", arguments: "[on|off]", help: "Show BLOBs as arrays of numbers", run: configure_blobarray },
+    DotCommand { name: ".boot", arguments: "FILE", help: "Replace the database of a single-node cluster with the SQLite file FILE", run: transfer::boot_node },
+    DotCommand { name: ".changes", arguments: "[on|off]", help: "Show the last insert ID after writes", run: configure_changes },
+    DotCommand { name: ".consistency", arguments: "[none|weak|linearizable|strong]", help: "Show or set the read consistency level", run: configure_consistency },
+    DotCommand { name: ".doctor", arguments: "", help: "Check the health of every node and suggest fixes", run: doctor::check_cluster_health },
+    DotCommand { name: ".dump", arguments: "FILE [TABLE,…]", help: "Write the database, or some tables, to FILE as SQL", run: transfer::dump_database },
+    DotCommand { name: ".edit", arguments: "", help: "Edit the last statement in $EDITOR", run: edit_last_statement },
+    DotCommand { name: ".exit", arguments: "", help: "Exit the shell", run: exit_shell },
+    DotCommand { name: ".export", arguments: "FILE TABLE|QUERY", help: "Write rows to FILE: .csv, .tsv, .json, .jsonl or .sql", run: transfer::export_rows },
+    DotCommand { name: ".expvar", arguments: "[KEY]", help: "Show the node's counters", run: show_expvar },
+    DotCommand { name: ".extensions", arguments: "", help: "Show the loaded SQLite extensions", run: show_extensions },
+    DotCommand { name: ".forcewrites", arguments: "[on|off]", help: "Send all statements to /db/execute", run: configure_forcewrites },
+    DotCommand { name: ".help", arguments: "", help: "Show this list", run: show_help },
+    DotCommand { name: ".import", arguments: "FILE TABLE [NULL]", help: "Import a CSV, TSV or JSON Lines FILE into TABLE; the optional third argument is the text that represents \
+         NULL (e.g. NA)", run: import::import_file },
+    DotCommand { name: ".indexes", arguments: "", help: "Show the definitions of all indexes", run: show_indexes },
+    DotCommand { name: ".leader", arguments: "", help: "Show the leader", run: show_leader },
+    DotCommand { name: ".mode", arguments: "[auto|box|column|csv|insert|json|jsonl|line|markdown|quote|tsv]", help: "Show or set the output format", run: configure_mode },
+    DotCommand { name: ".nodes", arguments: "[all]", help: "Show the nodes; all includes read replicas", run: show_nodes },
+    DotCommand { name: ".output", arguments: "[FILE]", help: "Send results to FILE, or back to stdout", run: configure_output },
+    DotCommand { name: ".plan", arguments: "[QUERY]", help: "Show the query plan for QUERY or the last query", run: show_query_plan },
+    DotCommand { name: ".quit", arguments: "", help: "Exit the shell", run: exit_shell },
+    DotCommand { name: ".read", arguments: "FILE", help: "Run the SQL in FILE", run: transfer::run_script_file },
+    DotCommand { name: ".ready", arguments: "", help: "Show whether the node is ready", run: show_readiness },
+    DotCommand { name: ".reap", arguments: "", help: "Remove old snapshots", run: reap_snapshots },
+    DotCommand { name: ".remove", arguments: "NODEID", help: "Remove a node from the cluster", run: remove_node },
+    DotCommand { name: ".restore", arguments: "FILE", help: "Load FILE, a SQLite database or SQL text, into the cluster", run: transfer::restore_database },
+    DotCommand { name: ".schema", arguments: "[TABLE]", help: "Show the whole schema, or the schema of TABLE and its indexes and triggers", run: show_schema },
+    DotCommand { name: ".show", arguments: "", help: "Show the shell's current settings", run: show_settings },
+    DotCommand { name: ".snapshot", arguments: "[TRAILINGLOGS]", help: "Take a snapshot and compact the node's log", run: take_snapshot },
+    DotCommand { name: ".status", arguments: "[KEY]", help: "Show the node's status", run: show_status },
+    DotCommand { name: ".stepdown", arguments: "[NODEID]", help: "Transfer leadership, optionally to NODEID", run: transfer_leadership },
+    DotCommand { name: ".sysdump", arguments: "FILE", help: "Write diagnostics from all nodes to FILE", run: write_sysdump },
+    DotCommand { name: ".tables", arguments: "[PATTERN]", help: "List all tables, or the tables that match the LIKE pattern PATTERN (e.g. pet%)", run: list_tables },
+    DotCommand { name: ".timer", arguments: "[on|off]", help: "Show how long statements take", run: configure_timer },
+    DotCommand { name: ".watch", arguments: "[SECONDS]", help: "Rerun the last query whenever its result changes, or every SECONDS seconds; press Ctrl-C to stop", run: watch_query },
 ];
 
-/// Commands of other shells, each with the way to do the same here.
-const ELSEWHERE: &[(&str, &str)] = &[
-    (".header", "results always have a line of names"),
-    (".headers", "results always have a line of names"),
+/// Commands that users may know from other shells, such as `sqlite3` and `psql`. Each has a hint that explains what to
+/// do in this shell instead.
+const OTHER_SHELL_COMMANDS: &[(&str, &str)] = &[
+    (".header", "results always include a header"),
+    (".headers", "results always include a header"),
     ("?", "enter .help"),
     ("\\?", "enter .help"),
     ("\\d", "enter .tables, or .schema TABLE"),
@@ -83,8 +86,9 @@ const ELSEWHERE: &[(&str, &str)] = &[
     ("help", "enter .help"),
 ];
 
-/// Finds the command that `line` begins with. Also returns its argument.
-pub fn find(line: &str) -> Option<(&'static Command, &str)> {
+/// Finds the dot command that `line` begins with, and returns it together with the rest of the line. `quit` and `exit`
+/// are also accepted without the dot.
+pub fn find_command(line: &str) -> Option<(&'static DotCommand, &str)> {
     let (word, argument) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
     let word = match word {
         "quit" | "exit" if argument.is_empty() => &format!(".{word}"),
@@ -96,46 +100,49 @@ pub fn find(line: &str) -> Option<(&'static Command, &str)> {
     Some((command, argument.trim()))
 }
 
-/// Returns `line` without its semicolon, which a command does not need, but users type.
-pub fn without_semicolon(line: &str) -> &str {
+/// Strips trailing semicolons. Dot commands do not need one, but users often type it.
+pub fn strip_semicolon(line: &str) -> &str {
     line.trim().trim_end_matches(';').trim_end()
 }
 
-/// Returns whether a typed line is a command, a mistyped one, or one of another shell, and no SQL.
+/// Returns whether `line` is a command rather than SQL. This includes mistyped commands and commands from other shells.
 pub fn is_command(line: &str) -> bool {
-    let line = without_semicolon(line);
-    line.starts_with(['.', '\\']) || find(line).is_some() || elsewhere(line).is_some()
+    let line = strip_semicolon(line);
+    line.starts_with(['.', '\\']) || find_command(line).is_some() || other_shell_command_hint(line).is_some()
 }
 
-/// Returns the advice for a command of another shell.
-fn elsewhere(line: &str) -> Option<&'static str> {
+/// Returns the hint for a command from another shell.
+fn other_shell_command_hint(line: &str) -> Option<&'static str> {
     let word = line.split_whitespace().next()?;
-    let found = ELSEWHERE.iter().find(|(name, _)| name.eq_ignore_ascii_case(word))?;
+    let found = OTHER_SHELL_COMMANDS
+        .iter()
+        .find(|(name, _)| name.eq_ignore_ascii_case(word))?;
     Some(found.1)
 }
 
-/// Returns the error for a typed line of which [`is_command`] is true, but which is no command.
-pub fn unknown(line: &str) -> Failure {
-    let line = without_semicolon(line);
+/// Returns the error for a line that looks like a command but matches none.
+pub fn unknown_command_error(line: &str) -> ClientError {
+    let line = strip_semicolon(line);
     let word = line.split_whitespace().next().unwrap_or_default();
-    if let Some(advice) = elsewhere(line) {
-        return Failure::Usage(format!("unknown command {word}: {advice}"));
+    if let Some(hint) = other_shell_command_hint(line) {
+        return ClientError::Usage(format!("unknown command {word}: {hint}"));
     }
-    let nearest = sql::nearest(word, COMMANDS.iter().map(|command| command.name));
-    let advice = nearest.map_or_else(|| "enter .help".to_owned(), |name| format!("did you mean {name}?"));
-    Failure::Usage(format!("unknown command {word}: {advice}"))
+    let nearest = sql::closest_match(word, COMMANDS.iter().map(|command| command.name));
+    let hint = nearest.map_or_else(|| "enter .help".to_owned(), |name| format!("did you mean {name}?"));
+    ClientError::Usage(format!("unknown command {word}: {hint}"))
 }
 
-/// Returns the argument, or an error if it is missing.
-pub fn required<'a>(argument: &'a str, what: &str) -> Result<&'a str, Failure> {
+/// Returns `argument`, or the error "please specify {what}" if `argument` is empty.
+pub fn require_argument<'a>(argument: &'a str, what: &str) -> Result<&'a str, ClientError> {
     if argument.is_empty() {
-        return Err(Failure::Usage(format!("please specify {what}")));
+        return Err(ClientError::Usage(format!("please specify {what}")));
     }
     Ok(argument)
 }
 
-/// Splits `text` after its first word. Quotes and backslashes keep blanks in a word, as completion writes them.
-pub fn word(text: &str) -> (String, &str) {
+/// Splits `text` into its first word and the rest. A word can contain spaces if they are quoted or escaped with a
+/// backslash, as in the paths that tab completion inserts.
+pub fn split_first_word(text: &str) -> (String, &str) {
     let text = text.trim_start();
     let (mut word, mut quote) = (String::new(), None);
     let mut characters = text.char_indices();
@@ -151,145 +158,160 @@ pub fn word(text: &str) -> (String, &str) {
     (word, "")
 }
 
-/// Returns the file that a whole argument names. Scripts write blanks in it as they are.
-pub fn file(argument: &str, what: &str) -> Result<String, Failure> {
-    let argument = required(argument, what)?;
+/// Parses the whole argument as a file path. Unescaped spaces are part of the path, for compatibility with scripts
+/// written for rqlite's shell. If `argument` is empty, the error is "please specify {what}".
+pub fn parse_path(argument: &str, what: &str) -> Result<String, ClientError> {
+    let argument = require_argument(argument, what)?;
     let is_quoted = argument.starts_with(['"', '\'']) || argument.contains('\\');
     Ok(if is_quoted {
-        word(argument).0
+        split_first_word(argument).0
     } else {
         argument.to_owned()
     })
 }
 
-/// Calls `write` with a file beside `path`, and renames that to `path` at the end. A write that fails leaves the old
-/// file.
-pub fn replace<T>(path: &Path, write: impl FnOnce(&Path) -> Result<T, Failure>) -> Result<T, Failure> {
+/// Calls `write` with a temporary path next to `path`, and then renames that file to `path`. If the write fails, the
+/// old file is preserved.
+pub fn write_atomically<T>(path: &Path, write: impl FnOnce(&Path) -> Result<T, ClientError>) -> Result<T, ClientError> {
+    // A device or a pipe, such as /dev/stdout, must not be replaced by a rename.
     if path.exists() && !path.is_file() {
         return write(path);
     }
-    let mut part = path.as_os_str().to_owned();
-    part.push(".part");
-    let part = PathBuf::from(part);
-    let outcome = write(&part).and_then(|value| {
-        std::fs::rename(&part, path).map_err(Failure::file(path))?;
+    let mut temp_path = path.as_os_str().to_owned();
+    temp_path.push(".part");
+    let temp_path = PathBuf::from(temp_path);
+    let result = write(&temp_path).and_then(|value| {
+        std::fs::rename(&temp_path, path).map_err(ClientError::file(path))?;
         Ok(value)
     });
-    if outcome.is_err() {
-        let _ = std::fs::remove_file(&part);
+    if result.is_err() {
+        let _ = std::fs::remove_file(&temp_path);
     }
-    outcome
+    result
 }
 
-fn status(session: &mut Session, argument: &str) -> Result<(), Failure> {
-    part(session, "status", argument)
+fn show_status(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    fetch_and_print_json(session, "status", argument)
 }
 
-fn expvar(session: &mut Session, argument: &str) -> Result<(), Failure> {
-    part(session, "debug/vars", argument)
+fn show_expvar(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    fetch_and_print_json(session, "debug/vars", argument)
 }
 
-/// Prints the JSON at `path`, or one of its members.
-fn part(session: &mut Session, path: &str, key: &str) -> Result<(), Failure> {
-    let tree = session.client.send(&Request::get(path))?.ok()?.json()?;
+/// Fetches JSON from the API endpoint `path`, and prints it as `key: value` lines. If `key` is not empty, prints only
+/// that top-level member.
+fn fetch_and_print_json(session: &mut Session, path: &str, key: &str) -> Result<(), ClientError> {
+    let tree = session
+        .client
+        .send(&OutgoingRequest::get(path))?
+        .error_for_status()?
+        .json()?;
     let shown = match tree.get(key) {
         Some(member) => json!({ key: member }),
         None if key.is_empty() => tree,
-        None => return Err(Failure::Usage(format!("there is no key {key}"))),
+        None => return Err(ClientError::Usage(format!("no such key: {key}"))),
     };
-    write(session, &key_value_lines(&shown))
+    write_output(session, &format_key_value_lines(&shown))
 }
 
-/// Prints `text` as results are printed.
-fn write(session: &mut Session, text: &str) -> Result<(), Failure> {
-    let mut out = session.results();
+/// Writes `text` to the destination of results: stdout, or the file that `.output` selected.
+fn write_output(session: &mut Session, text: &str) -> Result<(), ClientError> {
+    let mut out = session.result_writer();
     out.write_all(text.as_bytes())
         .and_then(|()| out.flush())
-        .map_err(Failure::Output)
+        .map_err(ClientError::Output)
 }
 
-/// Formats JSON as indented `key: value` lines: two blanks per level, keys sorted, nothing for null.
-fn key_value_lines(value: &Value) -> String {
+/// Formats JSON as `key: value` lines with sorted keys, indented by two spaces per level. Null values are omitted.
+fn format_key_value_lines(value: &Value) -> String {
     let mut text = String::new();
-    write_value(value, 0, &mut text);
+    append_key_value_lines(value, 0, &mut text);
     text
 }
 
-fn write_value(value: &Value, depth: usize, text: &mut String) {
+fn append_key_value_lines(value: &Value, depth: usize, text: &mut String) {
     let indent = "  ".repeat(depth);
     match value {
         Value::Object(members) => {
             let mut members: Vec<_> = members.iter().filter(|(_, member)| !member.is_null()).collect();
             members.sort_by_key(|(name, _)| name.as_str());
             for (name, member) in members {
-                if let Some(scalar) = scalar(member) {
+                if let Some(scalar) = format_scalar(member) {
                     let _ = writeln!(text, "{indent}{name}: {scalar}");
                 } else {
                     let _ = writeln!(text, "{indent}{name}:");
-                    write_value(member, depth + 1, text);
+                    append_key_value_lines(member, depth + 1, text);
                 }
             }
         }
-        Value::Array(items) => items.iter().for_each(|item| write_value(item, depth, text)),
+        Value::Array(items) => items.iter().for_each(|item| append_key_value_lines(item, depth, text)),
         value => {
-            let _ = writeln!(text, "{indent}{}", scalar(value).unwrap_or_default());
+            let _ = writeln!(text, "{indent}{}", format_scalar(value).unwrap_or_default());
         }
     }
 }
 
-/// Returns the text of a value that fits on one line.
-fn scalar(value: &Value) -> Option<String> {
+/// Formats a scalar, or an array of scalars, on one line. Returns `None` if `value` is or contains an object.
+fn format_scalar(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
         Value::Object(_) => None,
         Value::Array(items) => {
-            let items: Option<Vec<String>> = items.iter().map(scalar).collect();
+            let items: Option<Vec<String>> = items.iter().map(format_scalar).collect();
             Some(format!("[{}]", items?.join(" ")))
         }
         value => Some(value.to_string()),
     }
 }
 
-fn nodes(session: &mut Session, argument: &str) -> Result<(), Failure> {
+fn show_nodes(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let path = match argument {
         "" => "nodes",
         "all" => "nodes?nonvoters",
         other => {
-            return Err(Failure::Usage(format!(
-                "'{other}' makes no sense here. Use .nodes or .nodes all"
+            return Err(ClientError::Usage(format!(
+                "invalid argument '{other}'. Use .nodes or .nodes all"
             )));
         }
     };
-    if session.screen().is_some() {
-        let mut members = session.client.members()?;
+    if session.terminal_size().is_some() {
+        let mut members = session.client.fetch_members()?;
         members.retain(|member| argument == "all" || member.voter || member.catching_up);
-        return doctor::overview(session, members);
+        return doctor::fetch_and_print_node_table(session, members);
     }
-    let nodes = session.client.send(&Request::get(path))?.ok()?.json()?;
-    write(session, &key_value_lines(&nodes))
+    let nodes = session
+        .client
+        .send(&OutgoingRequest::get(path))?
+        .error_for_status()?
+        .json()?;
+    write_output(session, &format_key_value_lines(&nodes))
 }
 
-fn leader(session: &mut Session, _argument: &str) -> Result<(), Failure> {
-    let nodes = session.client.send(&Request::get("nodes"))?.ok()?.json()?;
+fn show_leader(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
+    let nodes = session
+        .client
+        .send(&OutgoingRequest::get("nodes"))?
+        .error_for_status()?
+        .json()?;
     let mut entries = nodes.as_object().into_iter().flatten();
     let leader = entries.find(|(_, node)| node["leader"] == true);
-    let (id, node) = leader.ok_or_else(|| Failure::Usage("no leader found".to_owned()))?;
-    write(session, &key_value_lines(&json!({ id: node })))
+    let (id, node) = leader.ok_or_else(|| ClientError::Usage("no leader found".to_owned()))?;
+    write_output(session, &format_key_value_lines(&json!({ id: node })))
 }
 
-fn ready(session: &mut Session, _argument: &str) -> Result<(), Failure> {
-    match session.client.send(&Request::get("readyz"))?.status() {
-        StatusCode::OK => session.say("ready"),
-        StatusCode::UNAUTHORIZED => Err(Failure::Unauthorized),
-        _ => session.say("not ready"),
+fn show_readiness(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
+    match session.client.send(&OutgoingRequest::get("readyz"))?.status() {
+        StatusCode::OK => session.print("ready"),
+        StatusCode::UNAUTHORIZED => Err(ClientError::Unauthorized),
+        _ => session.print("not ready"),
     }
 }
 
-fn extensions(session: &mut Session, _argument: &str) -> Result<(), Failure> {
+fn show_extensions(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
     let found = session
         .client
-        .send(&Request::get("status?key=extensions"))?
-        .ok()?
+        .send(&OutgoingRequest::get("status?key=extensions"))?
+        .error_for_status()?
         .json()?;
     let names = found["names"]
         .as_array()
@@ -297,160 +319,178 @@ fn extensions(session: &mut Session, _argument: &str) -> Result<(), Failure> {
         .flatten()
         .filter_map(Value::as_str);
     let names: String = names.map(|name| format!("{name}\n")).collect();
-    write(session, &names)
+    write_output(session, &names)
 }
 
-fn snapshot(session: &mut Session, argument: &str) -> Result<(), Failure> {
-    let invalid = |_| Failure::Usage(format!("'{argument}' is not a number of log entries"));
+fn take_snapshot(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    let invalid = |_| ClientError::Usage(format!("invalid number of log entries '{argument}'"));
     let keep: u64 = if argument.is_empty() {
         0
     } else {
         argument.parse().map_err(invalid)?
     };
     let path = format!("snapshot?trailing_logs={keep}");
-    let answer = session.client.send(&Request::post(&path, None))?;
-    if answer.status() != StatusCode::NO_CONTENT {
-        answer.ok()?;
+    let response = session.client.send(&OutgoingRequest::post(&path, None))?;
+    if response.status() != StatusCode::NO_CONTENT {
+        response.error_for_status()?;
     }
     Ok(())
 }
 
-fn reap(session: &mut Session, _argument: &str) -> Result<(), Failure> {
-    let reaped = session.client.send(&Request::post("reap", None))?.ok()?.json()?;
+fn reap_snapshots(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
+    let reaped = session
+        .client
+        .send(&OutgoingRequest::post("reap", None))?
+        .error_for_status()?
+        .json()?;
     let (snapshots, files) = (&reaped["snapshots_reaped"], &reaped["wals_checkpointed"]);
-    session.say(&format!("snapshots reaped: {snapshots}, WALs checkpointed: {files}"))
+    session.print(&format!("snapshots reaped: {snapshots}, WALs checkpointed: {files}"))
 }
 
-fn stepdown(session: &mut Session, argument: &str) -> Result<(), Failure> {
+fn transfer_leadership(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let upload = (!argument.is_empty()).then(|| Upload::json(json!({ "id": argument }).to_string()));
-    session.client.send(&Request::post("leader?wait=true", upload))?.ok()?;
-    done(session, "Another node leads now.")
+    session
+        .client
+        .send(&OutgoingRequest::post("leader?wait=true", upload))?
+        .error_for_status()?;
+    print_confirmation(session, "Leadership transferred.")
 }
 
-/// Prints that something was done, but not in line mode: rqlite prints nothing there.
-fn done(session: &Session, text: &str) -> Result<(), Failure> {
+/// Prints a confirmation, except in line mode ([`InputSource::LineMode`]), where the output must match rqlite's shell,
+/// which prints nothing.
+fn print_confirmation(session: &Session, text: &str) -> Result<(), ClientError> {
     match session.source {
-        Source::Keys | Source::Script => session.say(text),
-        Source::Lines => Ok(()),
+        InputSource::Terminal | InputSource::Script => session.print(text),
+        InputSource::LineMode => Ok(()),
     }
 }
 
-fn remove(session: &mut Session, argument: &str) -> Result<(), Failure> {
-    let id = required(argument, "the node ID of the node to remove")?;
-    let request = Request {
+fn remove_node(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    let id = require_argument(argument, "the node ID of the node to remove")?;
+    let request = OutgoingRequest {
         method: Method::DELETE,
-        ..Request::post("remove", Upload::json(json!({ "id": id }).to_string()))
+        ..OutgoingRequest::post("remove", Upload::json(json!({ "id": id }).to_string()))
     };
-    let told = session.client.send(&request)?.ok()?.text()?;
-    if !told.trim().is_empty() {
-        // There is no such node.
-        return session.say(told.trim());
+    let body = session.client.send(&request)?.error_for_status()?.text()?;
+    if !body.trim().is_empty() {
+        // A successful response has a body only if the node was not a member of the cluster. Print that message instead
+        // of the confirmation.
+        return session.print(body.trim());
     }
-    done(
+    print_confirmation(
         session,
-        &format!("{id} no longer belongs to the cluster. Its process runs until you stop it."),
+        &format!("{id} was removed from the cluster. Its process keeps running until you stop it."),
     )
 }
 
-fn sysdump(session: &mut Session, argument: &str) -> Result<(), Failure> {
-    let path = file(argument, "an output file for the sysdump")?;
-    let members = session.client.members()?;
-    let mut out = File::create(&path).map_err(Failure::file(&path))?;
+fn write_sysdump(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    let path = parse_path(argument, "an output file for the sysdump")?;
+    let members = session.client.fetch_members()?;
+    let mut out = File::create(&path).map_err(ClientError::file(&path))?;
     let addresses = members.iter().map(|member| &member.api_addr);
     for address in addresses.filter(|address| !address.is_empty()) {
         for page in ["/status?pretty", "/nodes?pretty", "/readyz", "/debug/vars"] {
             let url = format!("{address}{page}");
-            // A node that does not answer is part of the report.
-            let (status, body) = match session.client.send(&Request::get(&url)) {
-                Ok(answer) => (answer.status().to_string(), answer.text()?),
-                Err(Failure::Interrupted) => return Err(Failure::Interrupted),
-                Err(failure) => (failure.to_string(), String::new()),
+            // Record an unreachable node in the report instead of failing.
+            let (status, body) = match session.client.send(&OutgoingRequest::get(&url)) {
+                Ok(response) => (response.status().to_string(), response.text()?),
+                Err(ClientError::Interrupted) => return Err(ClientError::Interrupted),
+                Err(error) => (error.to_string(), String::new()),
             };
             let rule = "=".repeat(80);
-            writeln!(out, "\n{rule}\nURL: {url}\nStatus: {status}\n\n{body}").map_err(Failure::file(&path))?;
+            writeln!(out, "\n{rule}\nURL: {url}\nStatus: {status}\n\n{body}").map_err(ClientError::file(&path))?;
         }
     }
     Ok(())
 }
 
-/// Time between two runs of a watched query on a server that does not tell when its result changes.
-const WATCH_INTERVAL: Duration = Duration::from_secs(2);
+/// Polling interval for `.watch` when live queries are unavailable.
+const WATCH_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Condition that leaves out the server's own tables.
-const OURS: &str = "tbl_name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\'";
+/// SQL condition that excludes Quorlite's internal tables.
+const EXCLUDE_INTERNAL_TABLES: &str = "tbl_name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\'";
 
-fn tables(session: &mut Session, argument: &str) -> Result<(), Failure> {
+fn list_tables(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let pattern = if argument.is_empty() { "%" } else { argument };
     let query = format!(
-        "SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE {} AND {OURS} ORDER BY name",
-        sql::literal(pattern)
+        "SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE {} AND {EXCLUDE_INTERNAL_TABLES} ORDER BY name",
+        sql::quote_literal(pattern)
     );
-    statement::run(session, "db/query", &StatementBatch::new(&[&query])).map(drop)
+    statement::send_and_print(session, "db/query", &StatementBatch::new(&[&query])).map(drop)
 }
 
-fn indexes(session: &mut Session, _argument: &str) -> Result<(), Failure> {
-    definitions(session, "type = 'index'")
+fn show_indexes(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
+    print_schema_definitions(session, "type = 'index'")
 }
 
-fn schema(session: &mut Session, argument: &str) -> Result<(), Failure> {
+fn show_schema(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     if argument.is_empty() {
-        return definitions(session, "sql IS NOT NULL");
+        return print_schema_definitions(session, "sql IS NOT NULL");
     }
-    let table = sql::literal(argument);
-    definitions(
+    let table = sql::quote_literal(argument);
+    print_schema_definitions(
         session,
         &format!("sql IS NOT NULL AND tbl_name = {table} COLLATE NOCASE"),
     )
 }
 
-/// Prints definitions: to scripts as a table, and to users as text that they can copy.
-fn definitions(session: &mut Session, which: &str) -> Result<(), Failure> {
-    let query = format!("SELECT sql FROM sqlite_master WHERE {which} AND {OURS} ORDER BY rowid");
-    if session.screen().is_none() {
-        return statement::run(session, "db/query", &StatementBatch::new(&[&query])).map(drop);
+/// Prints the schema definitions that match the SQL `condition`. A terminal shows them as SQL that can be copied. Any
+/// other output receives a normal result table.
+fn print_schema_definitions(session: &mut Session, condition: &str) -> Result<(), ClientError> {
+    let query = format!("SELECT sql FROM sqlite_master WHERE {condition} AND {EXCLUDE_INTERNAL_TABLES} ORDER BY rowid");
+    if session.terminal_size().is_none() {
+        return statement::send_and_print(session, "db/query", &StatementBatch::new(&[&query])).map(drop);
     }
-    let found = rows(&session.client, &query, Limit::Usual, session.transaction.token())?;
+    let found = query_rows(
+        &session.client,
+        &query,
+        RequestTimeout::Default,
+        session.transaction.token(),
+    )?;
     if found.is_empty() {
-        return session.say("There is no such definition.");
+        return session.print("No matching schema objects.");
     }
-    let mut out = session.results();
+    let mut out = session.result_writer();
     for definition in found.iter().flatten().filter(|definition| !definition.is_empty()) {
-        writeln!(out, "{definition};").map_err(Failure::Output)?;
+        writeln!(out, "{definition};").map_err(ClientError::Output)?;
     }
     Ok(())
 }
 
-fn plan(session: &mut Session, argument: &str) -> Result<(), Failure> {
+fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let query = if argument.is_empty() {
-        session.last.clone()
+        session.last_sql.clone()
     } else {
         argument.to_owned()
     };
-    let (statements, _) = sql::split(&query);
+    let (statements, _) = sql::split_statements(&query);
     let query = statements.last().copied().unwrap_or_default();
-    let steps = rows(
+    let steps = query_rows(
         &session.client,
-        &format!("EXPLAIN QUERY PLAN {}", required(query, "a query")?),
-        Limit::Usual,
+        &format!("EXPLAIN QUERY PLAN {}", require_argument(query, "a query")?),
+        RequestTimeout::Default,
         session.transaction.token(),
     )?;
-    let steps: Vec<Step> = steps.iter().filter_map(|row| Step::parse(row)).collect();
+    let steps: Vec<PlanStep> = steps.iter().filter_map(|row| PlanStep::parse(row)).collect();
     let mut text = String::from("QUERY PLAN\n");
-    draw(&steps, "0", "", &mut text);
-    session.results().write_all(text.as_bytes()).map_err(Failure::Output)
+    append_plan_tree(&steps, "0", "", &mut text);
+    session
+        .result_writer()
+        .write_all(text.as_bytes())
+        .map_err(ClientError::Output)
 }
 
 /// A row of `EXPLAIN QUERY PLAN`.
-struct Step {
+struct PlanStep {
     id: String,
     parent: String,
     detail: String,
 }
 
-impl Step {
-    fn parse(row: &[String]) -> Option<Step> {
+impl PlanStep {
+    fn parse(row: &[String]) -> Option<PlanStep> {
         let [id, parent, _, detail] = row else { return None };
-        Some(Step {
+        Some(PlanStep {
             id: id.clone(),
             parent: parent.clone(),
             detail: detail.clone(),
@@ -458,9 +498,9 @@ impl Step {
     }
 }
 
-/// Writes the steps below `parent` as a tree.
-fn draw(steps: &[Step], parent: &str, indent: &str, text: &mut String) {
-    let children: Vec<&Step> = steps.iter().filter(|step| step.parent == parent).collect();
+/// Appends the query plan steps that descend from the step with ID `parent` to `text`, formatted as a tree.
+fn append_plan_tree(steps: &[PlanStep], parent: &str, indent: &str, text: &mut String) {
+    let children: Vec<&PlanStep> = steps.iter().filter(|step| step.parent == parent).collect();
     for (at, step) in children.iter().enumerate() {
         let (branch, below) = if at + 1 == children.len() {
             ("└─ ", "   ")
@@ -468,81 +508,83 @@ fn draw(steps: &[Step], parent: &str, indent: &str, text: &mut String) {
             ("├─ ", "│  ")
         };
         text.push_str(&format!("{indent}{branch}{}\n", step.detail));
-        draw(steps, &step.id, &format!("{indent}{below}"), text);
+        append_plan_tree(steps, &step.id, &format!("{indent}{below}"), text);
     }
 }
 
-fn watch(session: &mut Session, argument: &str) -> Result<(), Failure> {
+fn watch_query(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let seconds = argument.parse().ok();
-    let pause = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    if pause.is_none() && !argument.is_empty() {
-        return Err(Failure::Usage(format!("'{argument}' is not a number of seconds")));
+    let interval = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    if interval.is_none() && !argument.is_empty() {
+        return Err(ClientError::Usage(format!("invalid number of seconds '{argument}'")));
     }
-    let query = session.last.clone();
-    required(&query, "a query first: .watch repeats the last one")?;
-    if !sql::may_only_read(&query) {
-        return Err(Failure::Usage(
-            ".watch repeats queries, and the last statement may write".to_owned(),
+    let query = session.last_sql.clone();
+    require_argument(&query, "a query to watch: run the query first, and then enter .watch")?;
+    if !sql::looks_like_query(&query) {
+        return Err(ClientError::Usage(
+            ".watch can repeat only queries, and the last statement was not a query".to_owned(),
         ));
     }
-    session.is_paged = false;
-    let outcome = match pause {
-        Some(pause) => repeat(session, &query, pause),
-        None => follow(session, &query),
+    session.uses_pager = false;
+    let result = match interval {
+        Some(interval) => watch_by_polling(session, &query, interval),
+        None => watch_with_live_query(session, &query),
     };
-    session.is_paged = true;
-    match outcome {
-        Err(Failure::Interrupted) => Ok(()),
-        outcome => outcome,
+    session.uses_pager = true;
+    match result {
+        Err(ClientError::Interrupted) => Ok(()),
+        result => result,
     }
 }
 
-fn repeat(session: &mut Session, query: &str, pause: Duration) -> Result<(), Failure> {
+fn watch_by_polling(session: &mut Session, query: &str, interval: Duration) -> Result<(), ClientError> {
     loop {
-        show_watched(session, query, &format!("Every {} s", pause.as_secs_f64()))?;
-        session.client.pause(pause)?;
+        show_watched_result(session, query, &format!("Every {} s", interval.as_secs_f64()))?;
+        session.client.sleep(interval)?;
     }
 }
 
-/// Shows the result of `query` each time that it changes.
-fn follow(session: &mut Session, query: &str) -> Result<(), Failure> {
-    // The result as the server told it before it was last shown.
+/// Prints the result of `query` whenever it changes, using a live query.
+fn watch_with_live_query(session: &mut Session, query: &str) -> Result<(), ClientError> {
+    // The most recent result that the live query returned, used to detect whether the result has changed.
     let mut shown = None;
     loop {
-        match until_changed(session, query, shown.as_ref()) {
+        match wait_for_result_change(session, query, shown.as_ref()) {
             Ok(result) => shown = Some(result),
-            Err(Failure::Interrupted) => return Err(Failure::Interrupted),
-            // rqlite has no live queries, and some queries cannot be one.
-            Err(_) if shown.is_none() => return repeat(session, query, WATCH_INTERVAL),
-            Err(failure @ (Failure::Request(_) | Failure::Unauthorized)) => return Err(failure),
-            // The node has gone. The next request finds it again, or another one.
+            Err(ClientError::Interrupted) => return Err(ClientError::Interrupted),
+            // Fall back to polling. rqlite does not support live queries, and not every query can be subscribed to.
+            Err(_) if shown.is_none() => return watch_by_polling(session, query, WATCH_POLL_INTERVAL),
+            Err(error @ (ClientError::Request(_) | ClientError::Unauthorized)) => return Err(error),
+            // The node is unreachable. The next request reconnects or fails over.
             Err(_) => {
-                session.say_error("The node does not answer: trying again.")?;
-                session.client.pause(WATCH_INTERVAL)?;
+                session.print_error("The node is unreachable. Retrying.")?;
+                session.client.sleep(WATCH_POLL_INTERVAL)?;
                 continue;
             }
         }
-        show_watched(session, query, "Whenever it changes")?;
+        show_watched_result(session, query, "Whenever it changes")?;
     }
 }
 
-/// Waits until the result of `query` is another than `shown`, and returns it.
-fn until_changed(session: &Session, query: &str, shown: Option<&Value>) -> Result<Value, Failure> {
+/// Subscribes to `query` as a live query, waits until its result differs from `shown` (the previous result), and
+/// returns the new result. If `shown` is `None`, returns the current result immediately.
+fn wait_for_result_change(session: &Session, query: &str, shown: Option<&Value>) -> Result<Value, ClientError> {
     let path = format!("db/subscribe?level={}", session.settings.consistency);
     loop {
-        let request = Request::post(&path, Upload::json(json!([query]).to_string())).within(Limit::None);
-        let mut lines = BufReader::new(session.client.send(&request)?.ok()?).lines();
+        let request =
+            OutgoingRequest::post(&path, Upload::json(json!([query]).to_string())).with_timeout(RequestTimeout::None);
+        let mut lines = BufReader::new(session.client.send(&request)?.error_for_status()?).lines();
         let mut next = || loop {
             let line = lines.next().unwrap_or_else(|| Err(ErrorKind::UnexpectedEof.into()))?;
             if !line.is_empty() {
-                return serde_json::from_str::<Value>(&line).map_err(Failure::Json);
+                return serde_json::from_str::<Value>(&line).map_err(ClientError::Json);
             }
         };
         let mut message = next()?;
         let result = match message.get_mut("rows") {
             Some(rows) => rows.take(),
             None => {
-                return Err(Failure::Request(
+                return Err(ClientError::Request(
                     message["error"].as_str().unwrap_or_default().to_owned(),
                 ));
             }
@@ -550,135 +592,152 @@ fn until_changed(session: &Session, query: &str, shown: Option<&Value>) -> Resul
         if shown != Some(&result) {
             return Ok(result);
         }
+        // The result is unchanged. Wait for the live query's next message, which signals a change, and then subscribe
+        // again to get the full result.
         next()?;
     }
 }
 
-fn show_watched(session: &mut Session, query: &str, when: &str) -> Result<(), Failure> {
-    if session.screen().is_some() {
-        session.say(&format!("\x1b[2J\x1b[H{when}, until Ctrl-C: {query}\n"))?;
+fn show_watched_result(session: &mut Session, query: &str, when: &str) -> Result<(), ClientError> {
+    if session.terminal_size().is_some() {
+        session.print(&format!("\x1b[2J\x1b[H{when}, until Ctrl-C: {query}\n"))?;
     }
-    // The server refuses what writes after all.
-    statement::run(session, "db/query", &StatementBatch::new(&[query])).map(drop)
+    // If the statement turns out to be a write, /db/query rejects it.
+    statement::send_and_print(session, "db/query", &StatementBatch::new(&[query])).map(drop)
 }
 
-fn edit(session: &mut Session, _argument: &str) -> Result<(), Failure> {
+fn edit_last_statement(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
     let editor = std::env::var("VISUAL").or_else(|_| std::env::var("EDITOR"));
     let editor = editor
         .ok()
         .filter(|editor| !editor.trim().is_empty())
         .unwrap_or_else(|| "vi".to_owned());
     let file = tempfile::Builder::new().prefix("quorlite-").suffix(".sql").tempfile();
-    let path = file.map_err(Failure::Output)?.into_temp_path();
-    std::fs::write(&path, &session.last).map_err(Failure::file(&*path))?;
+    let path = file.map_err(ClientError::Output)?.into_temp_path();
+    std::fs::write(&path, &session.last_sql).map_err(ClientError::file(&*path))?;
     let line = format!("exec {editor} \"$1\"");
     let status = Program::new("sh").args(["-c", &line, "sh"]).arg(&*path).status();
-    let text = std::fs::read_to_string(&path).map_err(Failure::file(&*path));
+    let text = std::fs::read_to_string(&path).map_err(ClientError::file(&*path));
     match status {
         Ok(status) if status.success() => session.draft = Some(text?.trim_end().to_owned()),
-        Ok(status) => return Err(Failure::Usage(format!("{editor} ended with {status}"))),
-        Err(error) => return Err(Failure::Usage(format!("start {editor}: {error}"))),
+        Ok(status) => return Err(ClientError::Usage(format!("{editor} failed with {status}"))),
+        Err(error) => return Err(ClientError::Usage(format!("could not start {editor}: {error}"))),
     }
     Ok(())
 }
 
-/// Columns of `.help` that names and arguments take.
-const USAGE_WIDTH: usize = 45;
+/// Width of the column for names and arguments in `.help`.
+const HELP_USAGE_COLUMN_WIDTH: usize = 45;
 
-fn help(session: &mut Session, _argument: &str) -> Result<(), Failure> {
+fn show_help(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
     for command in COMMANDS {
         let mut usage = format!("{} {}", command.name, command.arguments);
-        if usage.len() > USAGE_WIDTH {
-            session.say(&usage)?;
+        if usage.len() > HELP_USAGE_COLUMN_WIDTH {
+            session.print(&usage)?;
             usage.clear();
         }
-        session.say(&format!("{usage:USAGE_WIDTH$} {}", command.help))?;
+        session.print(&format!("{usage:HELP_USAGE_COLUMN_WIDTH$} {}", command.help))?;
     }
     Ok(())
 }
 
-fn exit(session: &mut Session, _argument: &str) -> Result<(), Failure> {
-    session.is_over = true;
+fn exit_shell(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
+    session.should_exit = true;
     Ok(())
 }
 
-fn show(session: &mut Session, _argument: &str) -> Result<(), Failure> {
+fn show_settings(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
     let settings = &session.settings;
     let lines = [
-        ("blobarray", on_off(settings.blobarray)),
-        ("changes", on_off(settings.changes)),
+        ("blobarray", format_on_off(settings.blobarray)),
+        ("changes", format_on_off(settings.changes)),
         ("consistency", settings.consistency),
-        ("forcewrites", on_off(settings.forcewrites)),
+        ("forcewrites", format_on_off(settings.forcewrites)),
         ("mode", settings.mode.name()),
-        ("output", &session.output()),
-        ("timer", on_off(settings.timer)),
+        ("output", &session.output_name()),
+        ("timer", format_on_off(settings.timer)),
     ];
     lines
         .iter()
-        .try_for_each(|(name, value)| session.say(&format!("  {name}: {value}")))
+        .try_for_each(|(name, value)| session.print(&format!("  {name}: {value}")))
 }
 
-fn consistency(session: &mut Session, argument: &str) -> Result<(), Failure> {
+fn configure_consistency(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     if argument.is_empty() {
-        return session.say(session.settings.consistency);
+        return session.print(session.settings.consistency);
     }
-    let level = LEVELS.iter().find(|level| level.eq_ignore_ascii_case(argument));
+    let level = CONSISTENCY_LEVELS
+        .iter()
+        .find(|level| level.eq_ignore_ascii_case(argument));
     let invalid = || {
-        Failure::Usage(format!(
+        ClientError::Usage(format!(
             "invalid consistency '{argument}'. Use one of {}",
-            LEVELS.join(", ")
+            CONSISTENCY_LEVELS.join(", ")
         ))
     };
     session.settings.consistency = level.ok_or_else(invalid)?;
     Ok(())
 }
 
-fn mode(session: &mut Session, argument: &str) -> Result<(), Failure> {
+fn configure_mode(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     if argument.is_empty() {
-        return session.say(session.settings.mode.name());
+        return session.print(session.settings.mode.name());
     }
-    let invalid = || Failure::Usage(format!("invalid mode '{argument}'. Use one of {}", MODES.join(", ")));
-    session.settings.mode = Mode::parse(argument).ok_or_else(invalid)?;
+    let invalid = || {
+        ClientError::Usage(format!(
+            "invalid mode '{argument}'. Use one of {}",
+            OUTPUT_MODE_NAMES.join(", ")
+        ))
+    };
+    session.settings.mode = OutputMode::parse(argument).ok_or_else(invalid)?;
     Ok(())
 }
 
-fn output(session: &mut Session, argument: &str) -> Result<(), Failure> {
+fn configure_output(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     if argument.is_empty() || argument == "stdout" {
-        return session.redirect(None);
+        return session.redirect_output(None);
     }
-    session.redirect(Some(&file(argument, "a file")?))
+    session.redirect_output(Some(&parse_path(argument, "a file")?))
 }
 
-fn timer(session: &mut Session, argument: &str) -> Result<(), Failure> {
-    switch(session, argument, |session| &mut session.settings.timer)
+fn configure_timer(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    configure_bool_setting(session, argument, |session| &mut session.settings.timer)
 }
 
-fn changes(session: &mut Session, argument: &str) -> Result<(), Failure> {
-    switch(session, argument, |session| &mut session.settings.changes)
+fn configure_changes(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    configure_bool_setting(session, argument, |session| &mut session.settings.changes)
 }
 
-fn blobarray(session: &mut Session, argument: &str) -> Result<(), Failure> {
-    switch(session, argument, |session| &mut session.settings.blobarray)
+fn configure_blobarray(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    configure_bool_setting(session, argument, |session| &mut session.settings.blobarray)
 }
 
-fn forcewrites(session: &mut Session, argument: &str) -> Result<(), Failure> {
-    switch(session, argument, |session| &mut session.settings.forcewrites)
+fn configure_forcewrites(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    configure_bool_setting(session, argument, |session| &mut session.settings.forcewrites)
 }
 
-/// Shows or sets a setting that is on or off.
-fn switch(session: &mut Session, argument: &str, setting: fn(&mut Session) -> &mut bool) -> Result<(), Failure> {
+/// Shows or sets a boolean setting.
+fn configure_bool_setting(
+    session: &mut Session,
+    argument: &str,
+    setting: fn(&mut Session) -> &mut bool,
+) -> Result<(), ClientError> {
     match argument {
         "" => {
-            let value = on_off(*setting(session));
-            return session.say(value);
+            let value = format_on_off(*setting(session));
+            return session.print(value);
         }
         "on" => *setting(session) = true,
         "off" => *setting(session) = false,
-        other => return Err(Failure::Usage(format!("invalid option '{other}'. Use 'on' or 'off'"))),
+        other => {
+            return Err(ClientError::Usage(format!(
+                "invalid option '{other}'. Use 'on' or 'off'"
+            )));
+        }
     }
     Ok(())
 }
 
-fn on_off(value: bool) -> &'static str {
+fn format_on_off(value: bool) -> &'static str {
     if value { "on" } else { "off" }
 }

@@ -1,83 +1,82 @@
-//! `.doctor` and the table of `.nodes`: fetches the state of every node, compares them, and prints each problem with
-//! its remedy.
+//! `.doctor` and the `.nodes` table. Fetches the status of every node, compares the nodes, and prints each problem with
+//! a suggested fix.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use crate::client::{Client, Failure, Limit, Member, Request, StatusCode};
-use crate::shell::statement::body;
+use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, RequestTimeout, StatusCode};
+use crate::shell::statement::make_json_body;
 use crate::shell::{Session, import};
 
 #[cfg(test)]
 mod tests;
 
-/// Largest difference of clocks that is not reported. A larger one makes `datetime('now')` jump when the leader
-/// changes.
-const CLOCKS_MS_MAX: f64 = 1_000.0;
-/// Largest number of entries that a node may be behind under load.
-const BEHIND_MAX: u64 = 10_000;
-/// A disk is reported if its free space is below this many times the limit for writes.
-const DISK_SCARCE: u64 = 16;
-/// Number of tries to get the content hashes of all nodes at the same log index. Others cannot be compared.
-const HASH_TRIES: usize = 5;
+/// Maximum acceptable difference between the clocks of any two nodes. A larger skew is reported, because it makes
+/// `datetime('now')` jump when the leader changes.
+const CLOCK_SKEW_MS_MAX: f64 = 1_000.0;
+/// A node that is more than this many log entries behind the most up-to-date node is reported as lagging.
+const LAG_ENTRIES_MAX: u64 = 10_000;
+/// A node's free disk space is reported as low when it is less than this multiple of the node's write threshold (the
+/// amount of free space below which the node rejects writes).
+const LOW_DISK_WRITE_THRESHOLD_MULTIPLE: u64 = 16;
+/// Number of attempts to fetch content hashes at the same log index on all nodes. Hashes at different indexes are not
+/// comparable.
+const HASH_FETCH_ATTEMPTS_MAX: usize = 5;
 
-/// A node's report about itself.
+/// The status that a node reports.
 #[derive(Debug, Default, Clone, PartialEq)]
-struct Node {
+struct NodeStatus {
     id: String,
     url: String,
     version: String,
     is_voter: bool,
     is_leader: bool,
-    /// Reason why the node cannot be reached.
+    /// Why the node is unreachable, or `None` if it responded.
     error: Option<String>,
     is_ready: bool,
-    applied: u64,
-    bytes: u64,
-    /// Free bytes of its disk, and the limit below which it takes no writes, if it reports them.
+    applied_index: u64,
+    data_dir_bytes: u64,
+    /// The node's free disk space, and the amount of free space below which the node rejects writes, both in bytes.
+    /// `None` if the node does not report them.
     disk: Option<(u64, u64)>,
-    quarantine: String,
-    /// Difference between the node's clock and that of this machine.
-    clock_ms: Option<f64>,
-    /// Hash of its content at a log index.
+    quarantine_reason: String,
+    /// Offset of the node's clock from the local clock.
+    clock_offset_ms: Option<f64>,
+    /// A log index, and the hash of the node's content at that index.
     hash: Option<(u64, String)>,
 }
 
-/// Examines the cluster, and prints all problems.
-pub fn doctor(session: &mut Session, _argument: &str) -> Result<(), Failure> {
-    let mut nodes = ask(&session.client, session.client.members()?)?;
+/// Checks the health of the cluster and prints all problems.
+pub fn check_cluster_health(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
+    let mut nodes = fetch_statuses(&session.client, session.client.fetch_members()?)?;
     for node in nodes.iter_mut().filter(|node| node.error.is_none()) {
-        node.clock_ms = clock(&session.client, &node.url);
+        node.clock_offset_ms = measure_clock_offset(&session.client, &node.url);
     }
-    hashes(&session.client, &mut nodes);
-    table(session, &nodes)?;
-    let mut findings = findings(&nodes);
-    // Without a leader this fails, which is reported already.
+    fetch_hashes(&session.client, &mut nodes);
+    print_node_table(session, &nodes)?;
+    let mut findings = diagnose_cluster(&nodes);
+    // Ignore errors. This query fails if there is no leader, and `diagnose_cluster` has already reported that problem.
     findings.extend(
-        import::unfinished(session)
+        import::fetch_staging_tables(session)
             .unwrap_or_default()
             .iter()
-            .map(|left| import::advice(left)),
+            .map(|table| import::staging_table_cleanup_hint(table)),
     );
     if findings.is_empty() {
-        return session.say("All is well.");
+        return session.print("No problems found.");
     }
     findings
         .iter()
-        .try_for_each(|finding| session.say(&format!("* {finding}")))
+        .try_for_each(|finding| session.print(&format!("* {finding}")))
 }
 
-/// Prints the members as a table.
-///
-/// # Errors
-///
-/// [`Failure`] on Ctrl-C, or if nothing can be shown.
-pub fn overview(session: &mut Session, members: Vec<Member>) -> Result<(), Failure> {
-    let nodes = ask(&session.client, members)?;
-    table(session, &nodes)
+/// Fetches the status of each of `members`, and prints the statuses as a table.
+pub fn fetch_and_print_node_table(session: &mut Session, members: Vec<Member>) -> Result<(), ClientError> {
+    let nodes = fetch_statuses(&session.client, members)?;
+    print_node_table(session, &nodes)
 }
 
-fn table(session: &mut Session, nodes: &[Node]) -> Result<(), Failure> {
-    let newest = nodes.iter().map(|node| node.applied).max().unwrap_or(0);
+fn print_node_table(session: &mut Session, nodes: &[NodeStatus]) -> Result<(), ClientError> {
+    let newest = nodes.iter().map(|node| node.applied_index).max().unwrap_or(0);
     let rows = nodes.iter().map(|node| {
         let role = match (node.is_leader, node.is_voter) {
             (true, _) => "leader",
@@ -86,15 +85,15 @@ fn table(session: &mut Session, nodes: &[Node]) -> Result<(), Failure> {
         };
         let health = match &node.error {
             Some(_) => "unreachable",
-            None if !node.quarantine.is_empty() => "in quarantine",
+            None if !node.quarantine_reason.is_empty() => "quarantined",
             None if node.is_ready => "ready",
             None => "not ready",
         };
-        let (behind, size) = match node.error {
+        let (lag, size) = match node.error {
             Some(_) => (String::new(), String::new()),
             None => (
-                (newest - node.applied).to_string(),
-                format!("{:.1} MB", node.bytes as f64 / 1e6),
+                (newest - node.applied_index).to_string(),
+                format!("{:.1} MB", node.data_dir_bytes as f64 / 1e6),
             ),
         };
         vec![
@@ -103,12 +102,12 @@ fn table(session: &mut Session, nodes: &[Node]) -> Result<(), Failure> {
             health.to_owned(),
             node.url.clone(),
             node.version.clone(),
-            behind,
+            lag,
             size,
         ]
     });
     let rows: Vec<Vec<String>> = rows.collect();
-    session.table(
+    session.print_table(
         &[
             "id",
             "role",
@@ -122,11 +121,11 @@ fn table(session: &mut Session, nodes: &[Node]) -> Result<(), Failure> {
     )
 }
 
-/// Fetches the reports of all members.
-fn ask(client: &Client, members: Vec<Member>) -> Result<Vec<Node>, Failure> {
+/// Fetches the status of every member.
+fn fetch_statuses(client: &ApiClient, members: Vec<Member>) -> Result<Vec<NodeStatus>, ClientError> {
     let mut nodes = Vec::new();
     for member in members {
-        let mut node = Node {
+        let mut node = NodeStatus {
             id: member.id,
             url: Some(member.api_addr)
                 .filter(|url| !url.is_empty())
@@ -135,12 +134,12 @@ fn ask(client: &Client, members: Vec<Member>) -> Result<Vec<Node>, Failure> {
             is_voter: member.voter,
             is_leader: member.leader,
             error: (!member.reachable).then_some(member.error),
-            ..Node::default()
+            ..NodeStatus::default()
         };
         if node.error.is_none() {
-            match status(client, &mut node) {
-                Err(Failure::Interrupted) => return Err(Failure::Interrupted),
-                Err(failure) => node.error = Some(failure.to_string()),
+            match fetch_status(client, &mut node) {
+                Err(ClientError::Interrupted) => return Err(ClientError::Interrupted),
+                Err(error) => node.error = Some(error.to_string()),
                 Ok(()) => {}
             }
         }
@@ -149,46 +148,48 @@ fn ask(client: &Client, members: Vec<Member>) -> Result<Vec<Node>, Failure> {
     Ok(nodes)
 }
 
-fn status(client: &Client, node: &mut Node) -> Result<(), Failure> {
+fn fetch_status(client: &ApiClient, node: &mut NodeStatus) -> Result<(), ClientError> {
     let url = format!("{}/status?key=store", node.url);
-    let store = client.send(&Request::get(&url))?.ok()?.json()?;
-    node.applied = store["raft"]["applied_index"].as_u64().unwrap_or(0);
-    node.bytes = store["dir_size"].as_u64().unwrap_or(0);
+    let store = client.send(&OutgoingRequest::get(&url))?.error_for_status()?.json()?;
+    node.applied_index = store["raft"]["applied_index"].as_u64().unwrap_or(0);
+    node.data_dir_bytes = store["dir_size"].as_u64().unwrap_or(0);
     let disk = &store["disk"];
-    node.disk = disk["free"].as_u64().zip(disk["writes_stop_below"].as_u64());
+    node.disk = disk["free"].as_u64().zip(disk["write_threshold"].as_u64());
     let divergence = &store["divergence"];
     if divergence["quarantined"] == true {
         divergence["reason"]
             .as_str()
             .unwrap_or("unknown reason")
-            .clone_into(&mut node.quarantine);
+            .clone_into(&mut node.quarantine_reason);
     }
     let url = format!("{}/readyz", node.url);
-    node.is_ready = client.send(&Request::get(&url))?.status() == StatusCode::OK;
+    node.is_ready = client.send(&OutgoingRequest::get(&url))?.status() == StatusCode::OK;
     Ok(())
 }
 
-/// Measures the difference between a node's clock and that of this machine, in the middle of the request.
-fn clock(client: &Client, url: &str) -> Option<f64> {
+/// Estimates a node's clock offset, assuming that the node reads its clock halfway through the request.
+fn measure_clock_offset(client: &ApiClient, url: &str) -> Option<f64> {
     let now = || {
         SystemTime::now()
             .duration_since(UNIX_EPOCH)
             .map_or(0.0, |time| time.as_secs_f64())
     };
     let url = format!("{url}/db/query?level=none");
-    let request = Request::post(&url, body(&["SELECT unixepoch('subsec')"])).within(Limit::Brief);
+    let request = OutgoingRequest::post(&url, make_json_body(&["SELECT unixepoch('subsec')"]))
+        .with_timeout(RequestTimeout::Short);
     let before = now();
-    let answer = client.send(&request).ok()?.ok().ok()?.json().ok()?;
+    let response = client.send(&request).ok()?.error_for_status().ok()?.json().ok()?;
     let middle = f64::midpoint(before, now());
-    Some((answer["results"][0]["values"][0][0].as_f64()? - middle) * 1e3)
+    Some((response["results"][0]["values"][0][0].as_f64()? - middle) * 1e3)
 }
 
-/// Fetches the content hashes. They change with every write, so they are fetched again until all are of one index, or
-/// left out.
-fn hashes(client: &Client, nodes: &mut [Node]) {
-    for _ in 0..HASH_TRIES {
+/// Fetches each node's content hash. Every write changes the hash, so hashes are comparable only at the same log index.
+/// This function retries until all nodes report the same index, and clears the hashes if that does not happen within
+/// [`HASH_FETCH_ATTEMPTS_MAX`] attempts.
+fn fetch_hashes(client: &ApiClient, nodes: &mut [NodeStatus]) {
+    for _ in 0..HASH_FETCH_ATTEMPTS_MAX {
         for node in nodes.iter_mut().filter(|node| node.error.is_none()) {
-            node.hash = hash(client, &node.url);
+            node.hash = fetch_hash(client, &node.url);
         }
         let mut indexes: Vec<u64> = nodes.iter().filter_map(|node| Some(node.hash.as_ref()?.0)).collect();
         indexes.dedup();
@@ -199,104 +200,115 @@ fn hashes(client: &Client, nodes: &mut [Node]) {
     nodes.iter_mut().for_each(|node| node.hash = None);
 }
 
-fn hash(client: &Client, url: &str) -> Option<(u64, String)> {
+fn fetch_hash(client: &ApiClient, url: &str) -> Option<(u64, String)> {
     let url = format!("{url}/quorlite/hash");
-    let answer = client.send(&Request::get(&url)).ok()?.ok().ok()?.json().ok()?;
-    Some((answer["index"].as_u64()?, answer["hash"].as_str()?.to_owned()))
+    let response = client
+        .send(&OutgoingRequest::get(&url))
+        .ok()?
+        .error_for_status()
+        .ok()?
+        .json()
+        .ok()?;
+    Some((response["index"].as_u64()?, response["hash"].as_str()?.to_owned()))
 }
 
-/// Lists problems, each with a remedy.
-fn findings(nodes: &[Node]) -> Vec<String> {
+/// Returns a description of each problem in the cluster, together with a suggested fix.
+fn diagnose_cluster(nodes: &[NodeStatus]) -> Vec<String> {
     let mut found = Vec::new();
-    let newest = nodes.iter().map(|node| node.applied).max().unwrap_or(0);
+    let newest = nodes.iter().map(|node| node.applied_index).max().unwrap_or(0);
     let has_leader = nodes.iter().any(|node| node.is_leader);
     if !has_leader {
         found.push(
-            "There is no leader: nothing can be written. Start the nodes that are down until more than half run."
+            "There is no leader, so writes are unavailable. Start nodes until a majority of voters is running."
                 .to_owned(),
         );
     }
     for node in nodes {
-        let (id, behind) = (&node.id, newest - node.applied);
+        let (id, lag) = (&node.id, newest - node.applied_index);
         if let Some(error) = &node.error {
             found.push(format!(
-                "Node {id} does not answer: {error}. Is quorlited running there, and is the way to it open?"
+                "Node {id} is unreachable: {error}. Check that quorlited is running and that the network allows \
+                 connections."
             ));
-        } else if !node.quarantine.is_empty() {
+        } else if !node.quarantine_reason.is_empty() {
             found.push(format!(
-                "Node {id} is in quarantine: {}. It repairs itself from the leader; watch .nodes.",
-                node.quarantine
+                "Node {id} is quarantined: {}. The node will resync from the leader automatically; use .nodes to \
+                 check its state.",
+                node.quarantine_reason
             ));
         } else if !node.is_ready && has_leader {
             found.push(format!(
-                "Node {id} is not ready. It may still be catching up; `.status` there says more."
+                "Node {id} is not ready. It may still be catching up; run `.status` on that node for details."
             ));
-        } else if behind > BEHIND_MAX {
+        } else if lag > LAG_ENTRIES_MAX {
             found.push(format!(
-                "Node {id} is {behind} entries behind. Look for a slow disk or network there."
+                "Node {id} is {lag} entries behind the most up-to-date node. Check whether the lagging node's disk \
+                 or network is slow."
             ));
         }
     }
-    found.extend(nodes.iter().filter_map(shortage));
-    found.extend(fault_tolerance(nodes));
-    found.extend(differences(nodes));
+    found.extend(nodes.iter().filter_map(check_disk_space));
+    found.extend(check_fault_tolerance(nodes));
+    found.extend(find_differences_between_nodes(nodes));
     found
 }
 
-fn shortage(node: &Node) -> Option<String> {
-    let (free, stop) = node.disk?;
+fn check_disk_space(node: &NodeStatus) -> Option<String> {
+    let (free, threshold) = node.disk?;
     let mb = |bytes: u64| bytes / 1_000_000;
-    let then = if free < stop {
-        "it takes no writes".to_owned()
+    let consequence = if free < threshold {
+        "it is rejecting writes".to_owned()
     } else {
-        format!("below {} MB it takes no writes", mb(stop))
+        format!("it will reject writes below {} MB", mb(threshold))
     };
-    (free < stop.saturating_mul(DISK_SCARCE)).then(|| {
+    (free < threshold.saturating_mul(LOW_DISK_WRITE_THRESHOLD_MULTIPLE)).then(|| {
         format!(
-            "The disk of node {} has {} MB left: {then}. Free some space.",
+            "Node {} has {} MB of disk space left; {consequence}. Free some space.",
             node.id,
             mb(free)
         )
     })
 }
 
-fn fault_tolerance(nodes: &[Node]) -> Option<String> {
+/// Returns a warning if the failure of one more voter would make the cluster lose its quorum.
+fn check_fault_tolerance(nodes: &[NodeStatus]) -> Option<String> {
     let voters = nodes.iter().filter(|node| node.is_voter).count();
     let running = nodes
         .iter()
         .filter(|node| node.is_voter && node.error.is_none())
         .count();
-    let majority = voters / 2 + 1;
-    (voters > 2 && running == majority)
-        .then(|| format!("Only {running} of {voters} voters run: if one more fails, nothing can be written."))
+    let quorum = voters / 2 + 1;
+    (voters > 2 && running == quorum)
+        .then(|| format!("Only {running} of {voters} voters are running. If one more fails, the cluster loses quorum."))
 }
 
-fn differences(nodes: &[Node]) -> Vec<String> {
+/// Returns a finding for each way in which the reachable nodes disagree: version, clock or data.
+fn find_differences_between_nodes(nodes: &[NodeStatus]) -> Vec<String> {
     let mut found = Vec::new();
-    let alive: Vec<&Node> = nodes.iter().filter(|node| node.error.is_none()).collect();
+    let alive: Vec<&NodeStatus> = nodes.iter().filter(|node| node.error.is_none()).collect();
     if alive.windows(2).any(|pair| pair[0].version != pair[1].version) {
         let versions: Vec<String> = alive
             .iter()
             .map(|node| format!("{} on {}", node.version, node.id))
             .collect();
         found.push(format!(
-            "The versions differ ({}). Finish the upgrade.",
+            "The nodes run different versions ({}). Upgrade all nodes to the same version.",
             versions.join(", ")
         ));
     }
-    let clocks: Vec<f64> = alive.iter().filter_map(|node| node.clock_ms).collect();
-    let spread = clocks.iter().copied().fold(f64::MIN, f64::max) - clocks.iter().copied().fold(f64::MAX, f64::min);
-    if spread > CLOCKS_MS_MAX {
+    let clocks: Vec<f64> = alive.iter().filter_map(|node| node.clock_offset_ms).collect();
+    let skew = clocks.iter().copied().fold(f64::MIN, f64::max) - clocks.iter().copied().fold(f64::MAX, f64::min);
+    if skew > CLOCK_SKEW_MS_MAX {
         found.push(format!(
-            "The clocks differ by {:.1} s. Run NTP on all machines.",
-            spread / 1e3
+            "The nodes' clocks differ by {:.1} s. Run NTP on all machines.",
+            skew / 1e3
         ));
     }
     let hashes: Vec<&(u64, String)> = alive.iter().filter_map(|node| node.hash.as_ref()).collect();
     if hashes.windows(2).any(|pair| pair[0].1 != pair[1].1) {
-        let advice = "Send POST /quorlite/verify: the nodes find out who is wrong, and repair it";
+        let hint = "Send a POST request to /quorlite/verify to identify and repair the diverged nodes";
         found.push(format!(
-            "The nodes hold different data at log index {}. {advice}.",
+            "The nodes have different data at log index {}. {hint}.",
             hashes[0].0
         ));
     }

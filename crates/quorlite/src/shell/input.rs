@@ -1,7 +1,7 @@
 //! Reads statements and dot commands from a terminal. A statement ends with a semicolon.
 //!
-//! [`run_editor`] provides a line editor with history, colors and completion. [`run_plain`] is the fallback for
-//! terminals that cannot move the cursor.
+//! [`run_with_line_editor`] provides a line editor with history, colors and completion. [`run_without_line_editor`] is
+//! the fallback for terminals that cannot move the cursor.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -19,13 +19,13 @@ use rustyline::history::{History as _, MemHistory, SearchDirection};
 use rustyline::validate::Validator;
 use rustyline::{Context, Editor, Helper};
 
-use crate::client::{Client, Failure, Limit};
-use crate::output::table::{CYAN, GREY, colour};
-use crate::shell::commands::{self, COMMANDS, Command};
+use crate::client::{ApiClient, ClientError, RequestTimeout};
+use crate::output::table::{CYAN, GRAY, colorize};
+use crate::shell::commands::{self, COMMANDS, DotCommand};
 use crate::shell::script::LineReader;
-use crate::shell::statement::rows;
-use crate::shell::{Session, say};
-use crate::sql::{self, FUNCTIONS, KEYWORDS, Kind, Token, is_keyword, tokens};
+use crate::shell::statement::query_rows;
+use crate::shell::{Session, print_and_flush};
+use crate::sql::{self, FUNCTIONS, KEYWORDS, Token, TokenKind, is_keyword, tokens};
 
 #[cfg(test)]
 mod tests {
@@ -34,59 +34,55 @@ mod tests {
     mod history;
 }
 
-/// Entries that one session remembers.
+/// Maximum number of history entries in memory.
 const HISTORY_ENTRIES_MAX: usize = 10_000;
 
-/// Terminals that cannot move the cursor.
-const BARE_TERMINALS: &[&str] = &["", "dumb", "cons25"];
+/// Values of `TERM` that identify a terminal that cannot move the cursor.
+const DUMB_TERMINALS: &[&str] = &["", "dumb", "cons25"];
 
-/// Returns whether the terminal can move the cursor, as editing needs.
-pub fn can_edit() -> bool {
-    std::env::var("TERM").is_ok_and(|term| !BARE_TERMINALS.contains(&term.as_str()))
+/// Returns whether the terminal supports the cursor movement that line editing requires.
+pub fn supports_line_editing() -> bool {
+    std::env::var("TERM").is_ok_and(|term| !DUMB_TERMINALS.contains(&term.as_str()))
 }
 
-/// Runs the lines that are typed in a terminal, until the end of the session.
-///
-/// # Errors
-///
-/// The terminal is gone.
-pub fn run_editor(session: &mut Session) -> Result<(), Failure> {
-    let mut editor = editor(session).map_err(broken)?;
+/// Reads and runs input with the line editor until the session ends.
+pub fn run_with_line_editor(session: &mut Session) -> Result<(), ClientError> {
+    let mut editor = create_editor(session).map_err(convert_readline_error)?;
     for entry in load_history() {
         let _ = editor.add_history_entry(entry);
     }
-    // Between two lines the terminal makes a signal of Ctrl-C, which must not end the shell.
+    // While the editor is not reading, Ctrl-C raises SIGINT, which must not terminate the shell.
     session.client.catch_interrupts();
-    let mut entry = Entry::default();
-    while !session.is_over {
-        let prompt = entry.prompt(&name(session));
-        if let Some(assistant) = editor.helper_mut() {
-            entry.text().clone_into(&mut assistant.earlier);
+    let mut pending = PendingInput::default();
+    while !session.should_exit {
+        let prompt = pending.prompt(&prompt_label(session));
+        if let Some(completions) = editor.helper_mut() {
+            pending.text().clone_into(&mut completions.earlier_lines);
         }
         let draft = session.draft.take().unwrap_or_default();
         let text = match editor.readline_with_initial(&prompt, (&draft, "")) {
             Ok(text) => text,
             Err(ReadlineError::Interrupted) => {
-                entry = Entry::default();
+                pending = PendingInput::default();
                 continue;
             }
             Err(ReadlineError::Eof) => break,
-            Err(error) => return Err(broken(error)),
+            Err(error) => return Err(convert_readline_error(error)),
         };
-        match entry.add(&text) {
+        match pending.add_line(&text) {
             Ok(Some(text)) => {
                 let _ = editor.add_history_entry(text.trim());
                 session.run(&text);
             }
             Ok(None) => {}
-            Err(advice) => session.say(advice)?,
+            Err(message) => session.print(message)?,
         }
     }
     save_history(editor.history());
-    session.say("bye~")
+    session.print("bye~")
 }
 
-fn editor(session: &Session) -> rustyline::Result<Editor<Assistant, MemHistory>> {
+fn create_editor(session: &Session) -> rustyline::Result<Editor<Completions, MemHistory>> {
     let config = Config::builder()
         .max_history_size(HISTORY_ENTRIES_MAX)?
         .history_ignore_dups(true)?
@@ -94,42 +90,42 @@ fn editor(session: &Session) -> rustyline::Result<Editor<Assistant, MemHistory>>
         .completion_show_all_if_ambiguous(true)
         .build();
     let mut editor = Editor::with_history(config.clone(), MemHistory::with_config(&config))?;
-    editor.set_helper(Some(Assistant {
+    editor.set_helper(Some(Completions {
         schema: Rc::clone(&session.schema),
-        earlier: String::new(),
+        earlier_lines: String::new(),
     }));
     Ok(editor)
 }
 
-fn broken(error: ReadlineError) -> Failure {
-    Failure::Output(match error {
+fn convert_readline_error(error: ReadlineError) -> ClientError {
+    ClientError::Output(match error {
         ReadlineError::Io(error) => error,
         other => io::Error::other(other),
     })
 }
 
-/// Completion, colours and hints for the line editor.
-struct Assistant {
-    schema: Rc<Schema>,
-    /// The lines above of the same statement: they may name the tables whose columns are wanted.
-    earlier: String,
+/// Completion and syntax highlighting for the line editor.
+struct Completions {
+    schema: Rc<SchemaCache>,
+    /// Earlier lines of the current statement. They may name the tables whose columns should be completed.
+    earlier_lines: String,
 }
 
-impl Helper for Assistant {}
+impl Helper for Completions {}
 
-impl Hinter for Assistant {
+impl Hinter for Completions {
     type Hint = String;
 }
 
-impl Validator for Assistant {}
+impl Validator for Completions {}
 
-impl Highlighter for Assistant {
+impl Highlighter for Completions {
     fn highlight<'l>(&self, line: &'l str, _position: usize) -> Cow<'l, str> {
         Cow::Owned(highlight_line(line))
     }
 
     fn highlight_prompt<'b, 's: 'b, 'p: 'b>(&'s self, prompt: &'p str, _is_default: bool) -> Cow<'b, str> {
-        Cow::Owned(colour(prompt, CYAN))
+        Cow::Owned(colorize(prompt, CYAN))
     }
 
     fn highlight_char(&self, _line: &str, _position: usize, kind: CmdKind) -> bool {
@@ -137,41 +133,40 @@ impl Highlighter for Assistant {
     }
 }
 
-impl Completer for Assistant {
+impl Completer for Completions {
     type Candidate = Pair;
 
     fn complete(&self, line: &str, position: usize, _context: &Context<'_>) -> rustyline::Result<(usize, Vec<Pair>)> {
         if line.starts_with('.') {
             return complete_command(line, position, &self.schema);
         }
-        let before = self.earlier.len();
-        let statement = format!("{}{line}", self.earlier);
-        let (start, names) = complete_sql(&statement, before + position, &self.schema.names());
-        Ok((start.saturating_sub(before), names.into_iter().map(pair).collect()))
+        let before = self.earlier_lines.len();
+        let statement = format!("{}{line}", self.earlier_lines);
+        let (start, names) = complete_sql(&statement, before + position, &self.schema.load_names());
+        Ok((
+            start.saturating_sub(before),
+            names.into_iter().map(make_candidate).collect(),
+        ))
     }
 }
 
-/// Keywords after which a table comes.
-const BEFORE_TABLES: &[&str] = &["FROM", "JOIN", "INTO", "UPDATE", "TABLE"];
+/// Keywords that are followed by a table name.
+const TABLE_KEYWORDS: &[&str] = &["FROM", "JOIN", "INTO", "UPDATE", "TABLE"];
 
-/// Returns a candidate that is shown as it is inserted.
-fn pair(text: String) -> Pair {
+/// Creates a completion candidate that is listed and inserted as the same `text`.
+fn make_candidate(text: String) -> Pair {
     Pair {
         display: text.clone(),
         replacement: text,
     }
 }
 
-/// Completes a dot command: its name, and then the files, tables or words that its arguments allow.
-///
-/// # Errors
-///
-/// A folder cannot be read.
-fn complete_command(line: &str, position: usize, schema: &Schema) -> rustyline::Result<(usize, Vec<Pair>)> {
+/// Completes the name of a dot command, or an argument: a file, a table, or one of a fixed set of words.
+fn complete_command(line: &str, position: usize, schema: &SchemaCache) -> rustyline::Result<(usize, Vec<Pair>)> {
     let typed = &line[..position];
     let Some((word, _)) = typed.split_once(char::is_whitespace) else {
         let found = COMMANDS.iter().filter(|command| command.name.starts_with(typed));
-        let candidate = |command: &Command| Pair {
+        let candidate = |command: &DotCommand| Pair {
             display: command.name.to_owned(),
             replacement: format!(
                 "{}{}",
@@ -181,7 +176,7 @@ fn complete_command(line: &str, position: usize, schema: &Schema) -> rustyline::
         };
         return Ok((0, found.map(candidate).collect()));
     };
-    let Some((command, _)) = commands::find(word) else {
+    let Some((command, _)) = commands::find_command(word) else {
         return Ok((position, Vec::new()));
     };
     let start = typed.rfind(char::is_whitespace).map_or(0, |at| at + 1);
@@ -192,7 +187,7 @@ fn complete_command(line: &str, position: usize, schema: &Schema) -> rustyline::
         return FilenameCompleter::new().complete_path(line, position);
     }
     let choices: Vec<String> = if argument.contains("TABLE") {
-        schema.names().tables().map(str::to_owned).collect()
+        schema.load_names().tables().map(str::to_owned).collect()
     } else {
         argument
             .trim_matches(['[', ']'])
@@ -200,53 +195,63 @@ fn complete_command(line: &str, position: usize, schema: &Schema) -> rustyline::
             .map(str::to_owned)
             .collect()
     };
-    // A word in capitals is a placeholder, and no choice.
+    // An upper-case word in a command's synopsis, such as `NODEID`, is a placeholder and must not be suggested.
     let is_choice = |choice: &String| choice.starts_with(&typed[start..]) && *choice != choice.to_uppercase();
-    Ok((start, choices.into_iter().filter(is_choice).map(pair).collect()))
+    Ok((
+        start,
+        choices.into_iter().filter(is_choice).map(make_candidate).collect(),
+    ))
 }
 
-/// Completes SQL: keywords, functions, tables, and the columns of the statement's tables. Returns the start of the
-/// word, and its candidates.
-fn complete_sql(line: &str, position: usize, names: &Names) -> (usize, Vec<String>) {
+/// Completes keywords, functions, tables, and the columns of the tables in the statement. Returns the offset of the
+/// word being completed, and the candidates.
+fn complete_sql(line: &str, position: usize, names: &SchemaNames) -> (usize, Vec<String>) {
     let before: Vec<Token> = tokens(&line[..position]).collect();
     let (start, typed) = match before.last() {
-        Some(token) if token.kind == Kind::Word => (token.start, token.text(line)),
-        Some(token) if matches!(token.kind, Kind::Quoted { .. } | Kind::Comment { .. }) => {
+        Some(token) if token.kind == TokenKind::Word => (token.start, token.text(line)),
+        Some(token) if matches!(token.kind, TokenKind::Quoted { .. } | TokenKind::Comment { .. }) => {
             return (position, Vec::new());
         }
         _ => (position, ""),
     };
     let earlier: Vec<&str> = before
         .iter()
-        .filter(|token| token.end <= start && token.kind != Kind::Space)
+        .filter(|token| token.end <= start && token.kind != TokenKind::Space)
         .map(|token| token.text(line))
         .collect();
     let candidates: Vec<String> = match earlier.as_slice() {
-        [.., table, "."] => names.columns(&resolve(line, table, names)).map(sql::name).collect(),
-        [.., word] if BEFORE_TABLES.iter().any(|before| before.eq_ignore_ascii_case(word)) => {
-            names.tables().map(sql::name).collect()
+        [.., table, "."] => names
+            .columns(&resolve_alias(line, table, names))
+            .map(sql::quote_identifier)
+            .collect(),
+        [.., word] if TABLE_KEYWORDS.iter().any(|before| before.eq_ignore_ascii_case(word)) => {
+            names.tables().map(sql::quote_identifier).collect()
         }
-        _ if typed.is_empty() => names.columns_in(line).map(sql::name).collect(),
+        _ if typed.is_empty() => names.columns_for_statement(line).map(sql::quote_identifier).collect(),
         _ => {
-            let words = KEYWORDS.iter().map(|word| cased(word, typed));
+            let words = KEYWORDS.iter().map(|word| match_typed_case(word, typed));
             let functions = FUNCTIONS.iter().map(|function| format!("{function}("));
-            let known = names.columns_in(line).chain(names.tables()).map(sql::name);
+            let known = names
+                .columns_for_statement(line)
+                .chain(names.tables())
+                .map(sql::quote_identifier);
             known.chain(words).chain(functions).collect()
         }
     };
     let typed = typed.to_lowercase();
     let mut found: Vec<String> = Vec::new();
     for candidate in candidates {
-        let is_like = candidate.trim_start_matches('"').to_lowercase().starts_with(&typed);
-        if is_like && !found.contains(&candidate) {
+        let has_prefix = candidate.trim_start_matches('"').to_lowercase().starts_with(&typed);
+        if has_prefix && !found.contains(&candidate) {
             found.push(candidate);
         }
     }
     (start, found)
 }
 
-/// Returns a keyword in the case in which its beginning was typed.
-fn cased(word: &str, typed: &str) -> String {
+/// Adapts the upper-case keyword `word` to the user's style. The keyword stays in upper case if `typed`, the prefix
+/// that the user has typed, contains an upper-case letter. Otherwise, it is converted to lower case.
+fn match_typed_case(word: &str, typed: &str) -> String {
     if typed.chars().any(char::is_uppercase) {
         word.to_owned()
     } else {
@@ -254,11 +259,12 @@ fn cased(word: &str, typed: &str) -> String {
     }
 }
 
-/// Returns the table that `alias` stands for in `line`: the name before it.
-fn resolve(line: &str, alias: &str, names: &Names) -> String {
+/// Returns the table that `alias` refers to in `line`, e.g. `pet` for `p` in `FROM pet AS p`. Returns `alias` itself if
+/// there is no such table.
+fn resolve_alias(line: &str, alias: &str, names: &SchemaNames) -> String {
     let is_table = |word: &str| names.tables().any(|table| table.eq_ignore_ascii_case(word));
     let words: Vec<&str> = tokens(line)
-        .filter(|token| token.kind != Kind::Space)
+        .filter(|token| token.kind != TokenKind::Space)
         .map(|token| token.text(line))
         .filter(|word| !word.eq_ignore_ascii_case("AS"))
         .collect();
@@ -268,52 +274,52 @@ fn resolve(line: &str, alias: &str, names: &Names) -> String {
     pairs.map_or(alias, |pair| pair[0]).to_owned()
 }
 
-/// Colour of texts.
+/// Color of string literals.
 const GREEN: &str = "\x1b[32m";
-/// Colour of numbers.
+/// Color of numbers.
 const YELLOW: &str = "\x1b[33m";
 
-/// Returns `line` in colours, as wide as before.
+/// Adds syntax highlighting to `line` without changing its display width.
 fn highlight_line(line: &str) -> String {
     if line.starts_with('.') {
         let end = line.find(char::is_whitespace).unwrap_or(line.len());
         let (word, rest) = line.split_at(end);
-        let is_known = commands::find(word).is_some();
+        let is_known = commands::find_command(word).is_some();
         return if is_known {
-            colour(word, CYAN) + rest
+            colorize(word, CYAN) + rest
         } else {
             line.to_owned()
         };
     }
-    let coloured = tokens(line).map(|token| {
+    let colored = tokens(line).map(|token| {
         let text = token.text(line);
         match token.kind {
-            Kind::Word if is_keyword(text) => colour(text, CYAN),
-            Kind::Quoted { .. } if text.starts_with('\'') => colour(text, GREEN),
-            Kind::Number => colour(text, YELLOW),
-            Kind::Comment { .. } => colour(text, GREY),
+            TokenKind::Word if is_keyword(text) => colorize(text, CYAN),
+            TokenKind::Quoted { .. } if text.starts_with('\'') => colorize(text, GREEN),
+            TokenKind::Number => colorize(text, YELLOW),
+            TokenKind::Comment { .. } => colorize(text, GRAY),
             _ => text.to_owned(),
         }
     });
-    coloured.collect()
+    colored.collect()
 }
 
-/// Default number of entries in the history file; `RQLITE_HISTFILESIZE` sets another.
-const FILE_ENTRIES_MAX: usize = 100;
+/// Default number of entries in the history file. `RQLITE_HISTFILESIZE` overrides it.
+const HISTORY_FILE_ENTRIES_DEFAULT: usize = 100;
 
 /// Reads the entries of earlier sessions from `~/.rqlite_history`.
 fn load_history() -> Vec<String> {
-    let Some((path, _)) = history_file() else {
+    let Some((path, _)) = history_file_settings() else {
         return Vec::new();
     };
-    // The first session finds no file.
+    // The file does not exist before the first session.
     let text = std::fs::read(path).unwrap_or_default();
     parse_history(&String::from_utf8_lossy(&text))
 }
 
-/// Writes the history file anew. An error is ignored, since the session ends.
+/// Overwrites the history file with the most recent entries. Errors are ignored, because the session is ending.
 fn save_history(history: &MemHistory) {
-    let Some((path, entries_max)) = history_file() else {
+    let Some((path, entries_max)) = history_file_settings() else {
         return;
     };
     let entries = (0..history.len()).filter_map(|at| history.get(at, SearchDirection::Forward).ok()?);
@@ -321,12 +327,12 @@ fn save_history(history: &MemHistory) {
     let _ = std::fs::write(path, format_history(&entries, entries_max));
 }
 
-/// Returns the path of the history file, and the number of its entries. There is none if the user wants no entries.
-fn history_file() -> Option<(PathBuf, usize)> {
+/// Returns the history file's path and its maximum number of entries, or `None` if the file is disabled.
+fn history_file_settings() -> Option<(PathBuf, usize)> {
     let size = std::env::var("RQLITE_HISTFILESIZE")
         .ok()
         .and_then(|size| size.trim().parse::<i64>().ok());
-    let entries_max = size.map_or(FILE_ENTRIES_MAX, |size| usize::try_from(size).unwrap_or(0));
+    let entries_max = size.map_or(HISTORY_FILE_ENTRIES_DEFAULT, |size| usize::try_from(size).unwrap_or(0));
     let home = std::env::home_dir().filter(|_| entries_max > 0)?;
     Some((home.join(".rqlite_history"), entries_max))
 }
@@ -335,8 +341,8 @@ fn parse_history(text: &str) -> Vec<String> {
     text.lines().map(|line| line.replace('\x0c', "\n")).collect()
 }
 
-/// Formats the history file, with an entry a line. Line ends within an entry become form feeds: SQLite takes them for
-/// blanks, so that other programs that read the file get a statement that runs.
+/// Formats the history file with one entry per line. Newlines within an entry are stored as form feeds, which SQLite
+/// treats as whitespace, so other programs that read the file still get valid statements.
 fn format_history(entries: &[String], entries_max: usize) -> String {
     let mut entries: Vec<String> = entries.iter().map(|entry| entry.replace('\n', "\x0c") + "\n").collect();
     entries.dedup();
@@ -344,27 +350,28 @@ fn format_history(entries: &[String], entries_max: usize) -> String {
 }
 
 /// Message for a dot command that is typed in the middle of a statement.
-const UNFINISHED: &str = "The statement before this is not finished: end it with ; or cancel it with Ctrl-C.";
+const INCOMPLETE_STATEMENT_MESSAGE: &str =
+    "The previous statement is incomplete: end it with ; or cancel it with Ctrl-C.";
 
-/// Returns the name in the prompt: the node, with a star while a transaction is open.
-fn name(session: &Session) -> String {
-    let mark = session.transaction.mark();
+/// Returns the prompt text: the current host, followed by `*` in an open transaction or `!` in a failed one.
+fn prompt_label(session: &Session) -> String {
+    let mark = session.transaction.prompt_marker();
     format!("{}{mark}", session.client.host())
 }
 
-/// A statement that is being typed: its lines until the semicolon.
+/// Collects the lines of a statement until its semicolon.
 #[derive(Debug, Default)]
-struct Entry {
+struct PendingInput {
     text: String,
 }
 
-impl Entry {
-    /// Returns the lines so far, each with its end.
+impl PendingInput {
+    /// Returns the lines entered so far, including their newlines.
     fn text(&self) -> &str {
         &self.text
     }
 
-    /// Returns the prompt of the next line. It is different within a statement, which still needs its semicolon.
+    /// Returns the prompt for the next line, which is a continuation prompt while a statement is incomplete.
     fn prompt(&self, host: &str) -> String {
         let prompt = format!("{host}> ");
         if self.text.is_empty() {
@@ -373,21 +380,23 @@ impl Entry {
         format!("{:>width$}", "...> ", width = prompt.chars().count())
     }
 
-    /// Adds a line. Returns the whole text once it can run: a dot command at once, SQL only after its semicolon.
+    /// Adds a line, and returns the accumulated input once it is complete. A dot command is complete after one line.
+    /// SQL is complete only after its terminating semicolon.
     ///
     /// # Errors
     ///
-    /// A message for the user, who typed a dot command before the statement has ended. The line is left out.
-    fn add(&mut self, line: &str) -> Result<Option<String>, &'static str> {
+    /// Returns a message for the user, and discards the line, if the line is a dot command in the middle of a
+    /// statement.
+    fn add_line(&mut self, line: &str) -> Result<Option<String>, &'static str> {
         if self.text.is_empty() {
             if line.trim().is_empty() || commands::is_command(line) {
                 return Ok(Some(line.to_owned()));
             }
-        } else if commands::find(commands::without_semicolon(line)).is_some() {
-            return Err(UNFINISHED);
+        } else if commands::find_command(commands::strip_semicolon(line)).is_some() {
+            return Err(INCOMPLETE_STATEMENT_MESSAGE);
         }
         self.text.push_str(line);
-        if sql::split(&self.text).1 {
+        if sql::split_statements(&self.text).1 {
             return Ok(Some(std::mem::take(&mut self.text)));
         }
         self.text.push('\n');
@@ -395,43 +404,39 @@ impl Entry {
     }
 }
 
-/// Runs the lines that are typed in a terminal without line editing.
-///
-/// # Errors
-///
-/// Stdin cannot be read, or stdout is closed.
-pub fn run_plain(session: &mut Session) -> Result<(), Failure> {
+/// Reads and runs input from a terminal that does not support line editing.
+pub fn run_without_line_editor(session: &mut Session) -> Result<(), ClientError> {
     let mut reader = LineReader::stdin()?;
-    let mut entry = Entry::default();
-    while !session.is_over {
-        say(&entry.prompt(&name(session)))?;
+    let mut pending = PendingInput::default();
+    while !session.should_exit {
+        print_and_flush(&pending.prompt(&prompt_label(session)))?;
         let Some(line) = reader.next_line()? else { break };
-        match entry.add(&line) {
+        match pending.add_line(&line) {
             Ok(Some(text)) => session.run(&text),
             Ok(None) => {}
-            Err(advice) => session.say(advice)?,
+            Err(message) => session.print(message)?,
         }
     }
-    session.say("bye~")
+    session.print("bye~")
 }
 
-/// Time after which the names of tables are fetched again: other clients may create some.
-const SCHEMA_AGE_MAX: Duration = Duration::from_secs(10);
+/// How long table and column names are cached. The cache must expire, because other clients can change the schema.
+const SCHEMA_CACHE_TTL: Duration = Duration::from_secs(10);
 
-/// Lists all tables and views with their columns.
+/// A query that lists all tables and views with their columns.
 const SCHEMA_QUERY: &str = "SELECT m.name, c.name FROM sqlite_master m, pragma_table_info(m.name) c \
     WHERE m.type IN ('table', 'view') AND m.name NOT LIKE 'sqlite_%' ORDER BY m.name, c.cid";
 
 /// Tables and views with their columns.
 #[derive(Debug, Default)]
-pub struct Names(Vec<(String, Vec<String>)>);
+pub struct SchemaNames(Vec<(String, Vec<String>)>);
 
-impl Names {
-    /// Creates names for a test.
+impl SchemaNames {
+    /// Creates a schema from table names and their columns, for tests.
     #[cfg(test)]
-    pub fn of(tables: &[(&str, &[&str])]) -> Names {
+    pub fn from_tables(tables: &[(&str, &[&str])]) -> SchemaNames {
         let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-        Names(
+        SchemaNames(
             tables
                 .iter()
                 .map(|(table, columns)| ((*table).to_owned(), owned(columns)))
@@ -453,9 +458,9 @@ impl Names {
     }
 
     /// Returns the columns of the tables that `statement` names, or of all tables if it names none.
-    pub fn columns_in(&self, statement: &str) -> impl Iterator<Item = &str> {
+    pub fn columns_for_statement(&self, statement: &str) -> impl Iterator<Item = &str> {
         let words: Vec<&str> = tokens(statement)
-            .filter(|token| matches!(token.kind, Kind::Word | Kind::Quoted { .. }))
+            .filter(|token| matches!(token.kind, TokenKind::Word | TokenKind::Quoted { .. }))
             .map(|token| token.text(statement).trim_matches(|c| "\"`[]".contains(c)))
             .collect();
         let is_named = move |table: &str| words.iter().any(|word| word.eq_ignore_ascii_case(table));
@@ -465,35 +470,36 @@ impl Names {
     }
 }
 
-/// The names of tables and columns, for completion and for advice. Fetched from the server, and cached for a moment.
-pub struct Schema {
-    client: Rc<Client>,
-    known: RefCell<Option<(Instant, Rc<Names>)>>,
+/// A short-lived cache of table and column names, for completion and suggestions.
+pub struct SchemaCache {
+    client: Rc<ApiClient>,
+    cached: RefCell<Option<(Instant, Rc<SchemaNames>)>>,
 }
 
-impl Schema {
+impl SchemaCache {
     /// Creates an empty cache.
-    pub fn new(client: Rc<Client>) -> Schema {
-        Schema {
+    pub fn new(client: Rc<ApiClient>) -> SchemaCache {
+        SchemaCache {
             client,
-            known: RefCell::new(None),
+            cached: RefCell::new(None),
         }
     }
 
-    /// Empties the cache, after a statement that may have changed the names.
-    pub fn forget(&self) {
-        *self.known.borrow_mut() = None;
+    /// Clears the cache. Call this after a statement that may have changed the schema.
+    pub fn invalidate(&self) {
+        *self.cached.borrow_mut() = None;
     }
 
-    /// Returns the names, or none if the server does not answer within a second.
-    pub fn names(&self) -> Rc<Names> {
-        if let Some((asked, names)) = &*self.known.borrow()
-            && asked.elapsed() < SCHEMA_AGE_MAX
+    /// Returns the cached table and column names, and fetches them first if the cache is empty or has expired. The
+    /// result is empty if the server does not respond within a second.
+    pub fn load_names(&self) -> Rc<SchemaNames> {
+        if let Some((fetched_at, names)) = &*self.cached.borrow()
+            && fetched_at.elapsed() < SCHEMA_CACHE_TTL
         {
             return Rc::clone(names);
         }
-        let mut names = Names::default();
-        for mut row in rows(&self.client, SCHEMA_QUERY, Limit::Brief, None).unwrap_or_default() {
+        let mut names = SchemaNames::default();
+        for mut row in query_rows(&self.client, SCHEMA_QUERY, RequestTimeout::Short, None).unwrap_or_default() {
             let column = row.pop().unwrap_or_default();
             let table = row.pop().unwrap_or_default();
             match names.0.last_mut() {
@@ -502,7 +508,7 @@ impl Schema {
             }
         }
         let names = Rc::new(names);
-        *self.known.borrow_mut() = Some((Instant::now(), Rc::clone(&names)));
+        *self.cached.borrow_mut() = Some((Instant::now(), Rc::clone(&names)));
         names
     }
 }

@@ -1,20 +1,20 @@
-//! The shell: runs SQL and dot commands from a terminal, a pipe or the command line.
+//! The SQL shell. It runs SQL and dot commands from a terminal, a pipe or the command line.
 //!
 //! ```text
-//!  Options ──► Client ──► greeting ──► input ──► Session ──┬─ .word ──► commands
-//!                                                          └─ SQL ────► transaction ──► statement ──► output
+//!  Options ──► ApiClient ──► greeting ──► input ──► Session ──┬─ .command ──► commands
+//!                                                             └─ SQL ───────► transaction ──► statement ──► output
 //! ```
 //!
-//! In a terminal, results are formatted for people. Scripts are described in [`script`].
+//! In a terminal, results are formatted for reading. See [`script`] for non-interactive use.
 
 pub mod commands;
-mod copies;
 mod doctor;
 mod import;
 mod input;
 mod script;
 mod statement;
 mod transaction;
+mod transfer;
 
 use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal as _, Write};
@@ -22,139 +22,139 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::rc::Rc;
 
-use crate::arguments::{Arguments, Flag, help};
+use crate::arguments::{CliArgs, CliFlag, format_help};
 use crate::client::options::{
-    ALTERNATIVES, CA_CERT, CLIENT_CERT, CLIENT_KEY, HOST, INSECURE, PASSWORD_FILE, PORT, PREFIX, SCHEME, Target, USER,
-    flag, settings, target,
+    ALTERNATIVES_FLAG, CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, Endpoints, HOST_FLAG, INSECURE_FLAG,
+    PASSWORD_FILE_FLAG, PORT_FLAG, PREFIX_FLAG, SCHEME_FLAG, USER_FLAG, flag, parse_client_settings, parse_endpoints,
 };
-use crate::client::{self, Client, Failure, Request};
-use crate::output::table::{RED, colour};
-use crate::output::{MODES, Mode, Pager, Screen};
-use crate::results::{Cell, Element};
-use crate::shell::input::Schema;
+use crate::client::{self, ApiClient, ClientError, OutgoingRequest};
+use crate::output::table::{RED, colorize};
+use crate::output::{OUTPUT_MODE_NAMES, OutputMode, Pager, TerminalSize};
+use crate::results::{CellValue, ResultSummary};
+use crate::shell::input::SchemaCache;
 use crate::shell::script::{LineReader, Location};
 use crate::shell::statement::{RequestOutcome, StatementBatch};
-use crate::shell::transaction::Transaction;
+use crate::shell::transaction::ShellTransaction;
 use crate::{Error, sql};
 
 #[cfg(test)]
 mod tests;
 
-/// The name under which the program was started.
+/// The name that the program was invoked as.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Name {
+pub enum ProgramName {
     /// `quorlite`
     Quorlite,
-    /// `rqlite`, the shell that this one replaces.
+    /// `rqlite`, which enables compatibility with rqlite's shell.
     Rqlite,
 }
 
-/// Runs the shell with the words of its command line.
-pub fn main(name: Name, words: &[String]) -> ExitCode {
-    let options = match Options::parse(words) {
+/// Runs the shell with the given command-line arguments.
+pub fn main(name: ProgramName, args: &[String]) -> ExitCode {
+    let options = match Options::parse(args) {
         Ok(options) => options,
         Err(error) => {
             let _ = writeln!(io::stderr(), "ERR! {error}");
-            return exit_code(name == Name::Quorlite);
+            return exit_code(name == ProgramName::Quorlite);
         }
     };
-    let outcome = if options.is_help {
-        say(&usage())
+    let result = if options.is_help {
+        print_and_flush(&usage_text())
     } else if options.is_version {
-        say(&version())
-    } else if let (Name::Quorlite, Some(word)) = (name, options.words.first()) {
+        print_and_flush(&version_text())
+    } else if let (ProgramName::Quorlite, Some(arg)) = (name, options.positional.first()) {
         let _ = writeln!(
             io::stderr(),
-            "ERR! unexpected argument {word:?}: use -e to run a statement or a dot command, -H to name the node"
+            "ERR! unexpected argument {arg:?}; use -e to run a statement or dot command, or -H to set the host"
         );
         return ExitCode::FAILURE;
     } else {
         return run(name, options);
     };
-    exit_code(outcome.is_err())
+    exit_code(result.is_err())
 }
 
-fn run(name: Name, options: Options) -> ExitCode {
+fn run(name: ProgramName, options: Options) -> ExitCode {
     let source = match (options.statements.is_empty(), io::stdin().is_terminal(), name) {
-        (true, true, _) => Source::Keys,
-        (true, false, Name::Rqlite) => Source::Lines,
-        _ => Source::Script,
+        (true, true, _) => InputSource::Terminal,
+        (true, false, ProgramName::Rqlite) => InputSource::LineMode,
+        _ => InputSource::Script,
     };
-    match start(name, source, options) {
+    match run_session(name, source, options) {
         Ok(has_failed) => exit_code(has_failed),
         // rqlite's shell prints errors to stdout and exits with 0.
-        Err(failure) if name == Name::Rqlite && source != Source::Script => {
-            let _ = writeln!(io::stdout(), "ERR! {failure}");
+        Err(error) if name == ProgramName::Rqlite && source != InputSource::Script => {
+            let _ = writeln!(io::stdout(), "ERR! {error}");
             ExitCode::SUCCESS
         }
-        Err(failure) => {
-            let _ = writeln!(io::stderr(), "ERR! {failure}");
+        Err(error) => {
+            let _ = writeln!(io::stderr(), "ERR! {error}");
             ExitCode::FAILURE
         }
     }
 }
 
-/// Runs the statements of the command line, or else standard input. Returns whether to exit with 1.
-fn start(name: Name, source: Source, options: Options) -> Result<bool, Failure> {
-    let client = Rc::new(Client::new(options.target, options.client)?);
+/// Runs a shell session: the `-e` statements, or the input from stdin if there are none. Returns whether the exit code
+/// should be 1.
+fn run_session(name: ProgramName, source: InputSource, options: Options) -> Result<bool, ClientError> {
+    let client = Rc::new(ApiClient::new(options.endpoints, options.client)?);
     let has_statements = !options.statements.is_empty();
-    let is_interactive =
-        io::stdout().is_terminal() && (has_statements || (source == Source::Keys && input::can_edit()));
-    if source != Source::Script {
-        greet(&client, name, is_interactive)?;
+    let is_interactive = io::stdout().is_terminal()
+        && (has_statements || (source == InputSource::Terminal && input::supports_line_editing()));
+    if source != InputSource::Script {
+        print_greeting(&client, name, is_interactive)?;
     }
     let mut session = Session::new(client, name, options.mode, is_interactive, source);
-    session.continues_on_error = options.continues_on_error || source == Source::Lines;
-    if source == Source::Keys {
-        session.client.learn();
+    session.continues_on_error = options.continues_on_error || source == InputSource::LineMode;
+    if source == InputSource::Terminal {
+        session.client.discover_nodes();
         match is_interactive {
-            true => input::run_editor(&mut session)?,
-            false => input::run_plain(&mut session)?,
+            true => input::run_with_line_editor(&mut session)?,
+            false => input::run_without_line_editor(&mut session)?,
         }
-        transaction::abandon(&mut session);
+        transaction::rollback_on_exit(&mut session);
         return Ok(false);
     }
     for text in &options.statements {
-        if !session.must_stop(0) {
+        if !session.should_stop_script(0) {
             session.run(text);
         }
     }
-    if !has_statements && let Err(failure) = script::run(&mut session, LineReader::stdin()?) {
-        // The rest of the script did not run, even if the cause is only a closed stdout.
-        session.is_aborted = true;
-        session.complain(&failure);
+    if !has_statements && let Err(error) = script::run(&mut session, LineReader::stdin()?) {
+        session.report_error(&error);
     }
-    transaction::end(&mut session);
-    if source == Source::Lines {
-        session.say("bye~")?;
-        // Scripts written for rqlite expect 0 after an error, but statements that did not run are always reported.
+    transaction::discard_unfinished_transaction(&mut session);
+    if source == InputSource::LineMode {
+        session.print("bye~")?;
+        // Scripts written for rqlite expect exit code 0 even after a statement fails. However, the exit code is 1 if
+        // the script was aborted or a transaction failed, because some statements then had no effect.
         return Ok(session.is_aborted || session.transaction.has_failed());
     }
     Ok(session.is_aborted || session.error_count > 0)
 }
 
-fn greet(client: &Client, name: Name, is_interactive: bool) -> Result<(), Failure> {
-    let answer = client.send(&Request::get("status"))?;
-    let version = answer.header("x-rqlite-version").unwrap_or("unknown").to_owned();
-    drop(answer);
-    let shell = if is_interactive && name == Name::Quorlite {
+fn print_greeting(client: &ApiClient, name: ProgramName, is_interactive: bool) -> Result<(), ClientError> {
+    let response = client.send(&OutgoingRequest::get("status"))?;
+    let version = response.header("x-rqlite-version").unwrap_or("unknown").to_owned();
+    drop(response);
+    let shell = if is_interactive && name == ProgramName::Quorlite {
         "Welcome to the Quorlite shell."
     } else {
         "Welcome to the rqlite CLI."
     };
     let url = client.url();
     let text = format!("{shell}\nEnter \".help\" for usage hints.\nConnected to {url} running version {version}\n");
-    say(&text)
+    print_and_flush(&text)
 }
 
-fn say(text: &str) -> Result<(), Failure> {
+fn print_and_flush(text: &str) -> Result<(), ClientError> {
     let mut out = io::stdout();
     out.write_all(text.as_bytes())
         .and_then(|()| out.flush())
-        .map_err(Failure::Output)
+        .map_err(ClientError::Output)
 }
 
-fn version() -> String {
+fn version_text() -> String {
     let commit = option_env!("QUORLITE_COMMIT").unwrap_or("unknown");
     let time = option_env!("QUORLITE_BUILD_TIME").unwrap_or("unknown");
     format!(
@@ -172,35 +172,41 @@ fn exit_code(has_failed: bool) -> ExitCode {
 }
 
 /// All flags of the shell, for parsing, help, the man page and completion.
-pub const FLAGS: &[Flag] = &[
+pub const SHELL_FLAGS: &[CliFlag] = &[
     flag("help", Some('h'), None, "show this help"),
-    ALTERNATIVES,
-    SCHEME,
-    HOST,
-    PORT,
-    PREFIX,
-    INSECURE,
-    CA_CERT,
-    CLIENT_CERT,
-    CLIENT_KEY,
-    USER,
-    PASSWORD_FILE,
+    ALTERNATIVES_FLAG,
+    SCHEME_FLAG,
+    HOST_FLAG,
+    PORT_FLAG,
+    PREFIX_FLAG,
+    INSECURE_FLAG,
+    CA_CERT_FLAG,
+    CLIENT_CERT_FLAG,
+    CLIENT_KEY_FLAG,
+    USER_FLAG,
+    PASSWORD_FILE_FLAG,
     flag("version", Some('v'), None, "show the version"),
     flag(
         "http-timeout",
         Some('t'),
         Some("DURATION"),
-        "longest wait for an answer (default 30s)",
+        "timeout for an HTTP response, e.g. 10s or 2m (default: 30s)",
     ),
     flag(
         "execute",
         Some('e'),
         Some("SQL"),
-        "run this and end: SQL or a dot command; several run in order, up to the first that fails (exit code 1)",
+        "run SQL or a dot command and exit; repeat the flag to run several commands in order; the shell exits with \
+         code 1 at the first error",
     ),
-    flag("mode", Some('m'), Some("MODE"), "form of the results, as .mode has it"),
-    flag("csv", None, None, "the same as --mode csv"),
-    flag("json", None, None, "the same as --mode json"),
+    flag(
+        "mode",
+        Some('m'),
+        Some("MODE"),
+        "output format: auto, box, column, csv, insert, json, jsonl, line, markdown, quote or tsv",
+    ),
+    flag("csv", None, None, "same as --mode csv"),
+    flag("json", None, None, "same as --mode json"),
     flag(
         "continue-on-error",
         None,
@@ -211,90 +217,88 @@ pub const FLAGS: &[Flag] = &[
 
 /// Options of the shell, from the command line and the environment.
 struct Options {
-    /// Show the help and end.
     is_help: bool,
-    /// Show the version and end.
     is_version: bool,
-    /// Scripts continue after an error.
+    /// Whether a script continues after an error (`--continue-on-error`).
     continues_on_error: bool,
-    /// Addresses of the nodes.
-    target: Target,
-    /// Settings of the client.
-    client: client::Settings,
-    /// Form of the results, if it was given.
-    mode: Option<Mode>,
+    endpoints: Endpoints,
+    client: client::ClientSettings,
+    /// The output mode, if a flag sets one.
+    mode: Option<OutputMode>,
     /// Statements to run instead of reading input.
     statements: Vec<String>,
-    /// Arguments that are neither flags nor their values.
-    words: Vec<String>,
+    positional: Vec<String>,
 }
 
 impl Options {
-    /// Parses the words after the program's name, and `RQLITE_HOST`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Usage`] for a value that makes no sense.
-    fn parse(words: &[String]) -> Result<Options, Error> {
-        Options::resolve(words, std::env::var("RQLITE_HOST").ok().as_deref())
+    /// Parses the command-line arguments and `RQLITE_HOST`.
+    fn parse(args: &[String]) -> Result<Options, Error> {
+        Options::parse_with_rqlite_host(args, std::env::var("RQLITE_HOST").ok().as_deref())
     }
 
-    fn resolve(words: &[String], environment: Option<&str>) -> Result<Options, Error> {
-        let arguments = Arguments::parse(FLAGS, words)?;
+    /// Like [`Options::parse`], but takes the value of `RQLITE_HOST` as a parameter, so that tests can set it.
+    fn parse_with_rqlite_host(args: &[String], rqlite_host: Option<&str>) -> Result<Options, Error> {
+        let arguments = CliArgs::parse(SHELL_FLAGS, args)?;
         Ok(Options {
             is_help: arguments.is_set("help"),
             is_version: arguments.is_set("version"),
             continues_on_error: arguments.is_set("continue-on-error"),
-            target: target(&arguments, environment)?,
-            client: settings(&arguments)?,
-            mode: mode(&arguments)?,
-            statements: arguments.all("execute").to_vec(),
-            words: arguments.words,
+            endpoints: parse_endpoints(&arguments, rqlite_host)?,
+            client: parse_client_settings(&arguments)?,
+            mode: parse_mode(&arguments)?,
+            statements: arguments.values_of("execute").to_vec(),
+            positional: arguments.positional,
         })
     }
 }
 
 /// Returns the text of `--help`.
-fn usage() -> String {
+fn usage_text() -> String {
     format!(
-        "usage: quorlite [options]              a shell for SQL and dot commands\n       \
-         quorlite bench --help           drive a node and report throughput and latency\n       \
-         quorlite proxy --help           one address for an application, which survives the death of any node\n       \
-         quorlite rolling-restart --help restart all nodes, one at a time, while the cluster serves\n       \
-         quorlite run --help             run an SQLite application that survives a dead machine\n       \
-         quorlite settings --help        show and change the settings of the cluster\n       \
-         quorlite generate man | bash | zsh | fish\n\n{}",
-        help(FLAGS)
+        "usage: quorlite [options]              run SQL and dot commands in a shell\n       \
+         quorlite bench --help           generate load and report throughput and latency\n       \
+         quorlite proxy --help           forward requests to the cluster with automatic failover\n       \
+         quorlite rolling-restart --help restart all nodes, one at a time, without downtime\n       \
+         quorlite run --help             run a SQLite application with automatic failover\n       \
+         quorlite settings --help        show or change the cluster settings\n       \
+         quorlite generate man | bash | zsh | fish\n\n\
+         {}",
+        format_help(SHELL_FLAGS)
     )
 }
 
-fn mode(arguments: &Arguments) -> Result<Option<Mode>, Error> {
-    let name = match arguments.text("mode") {
+fn parse_mode(arguments: &CliArgs) -> Result<Option<OutputMode>, Error> {
+    let name = match arguments.value("mode") {
         Some(name) => name,
         None if arguments.is_set("csv") => "csv",
         None if arguments.is_set("json") => "json",
         None => return Ok(None),
     };
-    let unknown = || Error::Usage(format!("--mode: {name:?} is none of {}", MODES.join(", ")));
-    Mode::parse(name).map(Some).ok_or_else(unknown)
+    let unknown = || {
+        Error::Usage(format!(
+            "--mode: invalid mode {name:?}; expected one of {}",
+            OUTPUT_MODE_NAMES.join(", ")
+        ))
+    };
+    OutputMode::parse(name).map(Some).ok_or_else(unknown)
 }
 
-/// Consistency levels of reads.
-pub const LEVELS: &[&str] = &["none", "weak", "linearizable", "strong"];
+/// Read consistency levels.
+pub const CONSISTENCY_LEVELS: &[&str] = &["none", "weak", "linearizable", "strong"];
 
 /// Settings that dot commands change.
-pub struct Settings {
-    /// Form of results.
-    pub mode: Mode,
-    /// A level of [`LEVELS`].
+pub struct ShellSettings {
+    /// Output format.
+    pub mode: OutputMode,
+    /// One of [`CONSISTENCY_LEVELS`].
     pub consistency: &'static str,
     /// Show how long statements take.
     pub timer: bool,
-    /// Show the last insert id.
+    /// Show the rowid of the last inserted row after each write.
     pub changes: bool,
     /// Show BLOBs as arrays of numbers.
     pub blobarray: bool,
-    /// Send statements to `/db/execute`.
+    /// Send all statements, including queries, to `/db/execute`.
     pub forcewrites: bool,
 }
 
@@ -304,65 +308,78 @@ enum Output {
     File(PathBuf, BufWriter<File>),
 }
 
-/// The source of statements.
+/// Where the shell reads statements from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Source {
-    /// A user who types them.
-    Keys,
-    /// Piped input in rqlite's line mode: each line is one statement, and the output matches rqlite's.
-    Lines,
-    /// Piped input or `-e`: results go to stdout, and errors to stderr.
+pub enum InputSource {
+    /// A user types them in a terminal.
+    Terminal,
+    /// "Line mode": input that is piped to the shell when the shell is invoked as `rqlite`. For compatibility with
+    /// rqlite's shell, each line is one statement, and the output format matches rqlite's.
+    LineMode,
+    /// Input that is piped to `quorlite`, or statements from `-e`. Results go to stdout, and errors go to stderr.
     Script,
 }
 
-/// A run of the shell: runs each line, and stores the state between lines.
+/// A shell session. It runs each line of input, and keeps the state between lines.
 pub struct Session {
-    /// The cluster.
-    pub client: Rc<Client>,
-    /// The name under which the program was started.
-    name: Name,
+    /// Client for the cluster.
+    pub client: Rc<ApiClient>,
+    name: ProgramName,
     /// Settings that dot commands change.
-    pub settings: Settings,
-    /// The user sees the output: it is formatted for people, and Ctrl-C ends a statement.
+    pub settings: ShellSettings,
+    /// Whether results are displayed on a terminal. If so, they are formatted for reading, and Ctrl-C cancels the
+    /// current statement.
     pub is_interactive: bool,
-    /// The source of statements.
-    pub source: Source,
-    /// Names for completion and for advice.
-    pub schema: Rc<Schema>,
-    /// The open transaction.
-    pub transaction: Transaction,
-    /// Statements come from a file of `.read`.
-    pub is_reading: bool,
-    /// The user has the permission to read, but not to write, as an earlier request has shown.
-    is_reader: bool,
-    /// The last SQL that was run.
-    pub last: String,
-    /// Text that the next line begins with.
+    /// Where statements come from.
+    pub source: InputSource,
+    /// Table and column names for completion and suggestions.
+    pub schema: Rc<SchemaCache>,
+    /// State of the current transaction.
+    pub transaction: ShellTransaction,
+    /// Whether `.read` is running a file.
+    pub is_reading_file: bool,
+    /// Whether an earlier request showed that the user has permission to query but not to write. Queries are then sent
+    /// directly to `/db/query`.
+    is_read_only_user: bool,
+    /// The most recently run SQL.
+    pub last_sql: String,
+    /// Text that the next prompt starts with, so that the user can review and submit it. Set by `.edit`.
     pub draft: Option<String>,
-    /// The session ends after this line.
-    pub is_over: bool,
-    /// Long results go through a pager.
-    pub is_paged: bool,
+    /// Whether the session ends after the current line.
+    pub should_exit: bool,
+    /// Whether long results go through a pager.
+    pub uses_pager: bool,
     output: Output,
     /// The position of the current statement, if it comes from a script.
     location: Option<Location>,
-    /// Scripts continue after an error.
+    /// Whether a script continues after an error.
     continues_on_error: bool,
-    /// The script was stopped regardless of `continues_on_error`.
+    /// Whether the script hit a fatal error, such as unreadable input. A fatal error stops the script even if
+    /// `continues_on_error` is set.
     is_aborted: bool,
     error_count: usize,
 }
 
 impl Session {
-    /// Creates a session that shows results in `mode`, or else in the usual mode of a terminal or a script.
-    pub fn new(client: Rc<Client>, name: Name, mode: Option<Mode>, is_interactive: bool, source: Source) -> Session {
-        let usual = if is_interactive { Mode::Auto } else { Mode::Column };
+    /// Creates a session. `mode` defaults to `auto` in interactive sessions and to `column` otherwise.
+    pub fn new(
+        client: Rc<ApiClient>,
+        name: ProgramName,
+        mode: Option<OutputMode>,
+        is_interactive: bool,
+        source: InputSource,
+    ) -> Session {
+        let default_mode = if is_interactive {
+            OutputMode::Auto
+        } else {
+            OutputMode::Column
+        };
         Session {
-            schema: Rc::new(Schema::new(Rc::clone(&client))),
+            schema: Rc::new(SchemaCache::new(Rc::clone(&client))),
             client,
             name,
-            settings: Settings {
-                mode: mode.unwrap_or(usual),
+            settings: ShellSettings {
+                mode: mode.unwrap_or(default_mode),
                 consistency: "weak",
                 timer: false,
                 changes: false,
@@ -371,13 +388,13 @@ impl Session {
             },
             is_interactive,
             source,
-            transaction: Transaction::default(),
-            is_reading: false,
-            is_reader: false,
-            last: String::new(),
+            transaction: ShellTransaction::default(),
+            is_reading_file: false,
+            is_read_only_user: false,
+            last_sql: String::new(),
             draft: None,
-            is_over: false,
-            is_paged: true,
+            should_exit: false,
+            uses_pager: true,
             output: Output::Stdout,
             location: None,
             continues_on_error: false,
@@ -386,7 +403,7 @@ impl Session {
         }
     }
 
-    /// Runs a dot command or SQL, and prints its error.
+    /// Runs a dot command or SQL, and reports any error.
     pub fn run(&mut self, text: &str) {
         let text = text.trim();
         if text.is_empty() {
@@ -395,161 +412,157 @@ impl Session {
         if self.is_interactive {
             self.client.catch_interrupts();
         }
-        if self.source == Source::Keys {
-            self.client.learn();
+        if self.source == InputSource::Terminal {
+            self.client.discover_nodes();
         }
-        let is_piped = self.source == Source::Lines;
-        let line = if is_piped {
+        let is_line_mode = self.source == InputSource::LineMode;
+        let line = if is_line_mode {
             text
         } else {
-            commands::without_semicolon(text)
+            commands::strip_semicolon(text)
         };
-        let outcome = match commands::find(line) {
+        let result = match commands::find_command(line) {
             Some((command, argument)) => {
-                let admitted = self.transaction.admit(command.name);
-                admitted.and_then(|()| (command.run)(self, argument))
+                let allowed = self.transaction.check_command_allowed(command.name);
+                allowed.and_then(|()| (command.run)(self, argument))
             }
-            None if !is_piped && commands::is_command(text) => Err(commands::unknown(text)),
-            None => self.sql(text),
+            None if !is_line_mode && commands::is_command(text) => Err(commands::unknown_command_error(text)),
+            None => self.run_sql(text),
         };
-        if let Err(failure) = outcome {
-            self.complain(&failure);
+        if let Err(error) = result {
+            self.report_error(&error);
         }
     }
 
-    /// Runs SQL as it was typed.
+    /// Runs SQL that the user entered.
     ///
     /// # Errors
     ///
-    /// [`Failure`] if there is no answer. A statement's error is shown as its result.
-    pub fn sql(&mut self, text: &str) -> Result<(), Failure> {
+    /// Fails if the request as a whole fails. An error in an individual statement is printed as that statement's result
+    /// instead.
+    pub fn run_sql(&mut self, text: &str) -> Result<(), ClientError> {
         let text = text.trim();
         if text.is_empty() {
             return Ok(());
         }
-        text.clone_into(&mut self.last);
+        text.clone_into(&mut self.last_sql);
         transaction::run(self, text)
     }
 
-    /// Sends `batch` as one request and shows its results.
+    /// Sends `batch` as one request and prints its results.
     ///
     /// # Errors
     ///
-    /// [`Failure`] if there is no answer. A statement's error is shown as its result.
-    pub fn request(&mut self, batch: &StatementBatch<'_>) -> Result<RequestOutcome, Failure> {
+    /// Fails if the request as a whole fails. An error in an individual statement is printed as that statement's result
+    /// instead.
+    pub fn send_batch(&mut self, batch: &StatementBatch<'_>) -> Result<RequestOutcome, ClientError> {
         if batch.texts.iter().any(|text| sql::changes_schema(text)) {
-            self.schema.forget();
+            self.schema.invalidate();
         }
-        let is_read = !self.settings.forcewrites && batch.texts.iter().all(|text| sql::may_only_read(text));
+        let is_read = !self.settings.forcewrites && batch.texts.iter().all(|text| sql::looks_like_query(text));
         let path = match self.settings.forcewrites {
             true => "db/execute",
-            false if is_read && self.is_reader => "db/query",
+            false if is_read && self.is_read_only_user => "db/query",
             false => "db/request",
         };
-        let outcome = statement::run(self, path, batch);
-        // Users who may only read may not use /db/request, even for queries.
-        if is_read && !self.is_reader && matches!(outcome, Err(Failure::Unauthorized)) {
-            let outcome = statement::run(self, "db/query", batch);
-            self.is_reader = outcome.is_ok();
-            return outcome;
+        let result = statement::send_and_print(self, path, batch);
+        // Read-only users are not authorized to use /db/request, even for queries.
+        if is_read && !self.is_read_only_user && matches!(result, Err(ClientError::Unauthorized)) {
+            let result = statement::send_and_print(self, "db/query", batch);
+            self.is_read_only_user = result.is_ok();
+            return result;
         }
-        // What had no answer is undone with its transaction.
-        let has_no_answer = self.transaction.token().is_none()
+        // If a write received no response, its outcome is unknown. The exception is a write inside an interactive
+        // transaction, because the shell then rolls the transaction back.
+        let is_outcome_unknown = self.transaction.token().is_none()
             && matches!(
-                outcome,
-                Err(Failure::Interrupted | Failure::Lost(_) | Failure::Timeout(_))
+                result,
+                Err(ClientError::Interrupted | ClientError::ConnectionLost(_) | ClientError::Timeout(_))
             );
-        if has_no_answer && !is_read {
-            self.say_error("It may have taken effect all the same: look before you repeat it.")?;
+        if is_outcome_unknown && !is_read {
+            self.print_error(
+                "The statement may still have taken effect. Check the data before you retry the statement.",
+            )?;
         }
-        outcome
+        result
     }
 
-    /// Returns the parameters that all requests for rows have.
-    pub fn parameters(&self) -> String {
+    /// Returns the URL parameters for every request that returns rows.
+    pub fn query_parameters(&self) -> String {
         let mut parameters = format!("level={}", self.settings.consistency);
-        if self.name == Name::Quorlite {
-            // rqlite answers values of DATE and DATETIME columns in another form than they have.
+        if self.name == ProgramName::Quorlite {
+            // By default, the API reformats DATE and DATETIME values as rqlite does. Request the stored values instead.
             parameters.push_str("&stored_dates");
         }
         parameters
     }
 
-    /// Returns whether a script must stop. `errors_before` is the error count at its start.
-    fn must_stop(&self, errors_before: usize) -> bool {
-        self.is_over || self.is_aborted || (self.error_count > errors_before && !self.continues_on_error)
+    /// Returns whether the current script must stop. `errors_before` is the session's error count when that script
+    /// started.
+    fn should_stop_script(&self, errors_before: usize) -> bool {
+        self.should_exit || self.is_aborted || (self.error_count > errors_before && !self.continues_on_error)
     }
 
-    /// Records that a line failed, after its error was printed.
-    pub fn fail(&mut self) {
+    /// Counts a failure whose error message the caller prints itself.
+    pub fn record_error(&mut self) {
         self.error_count += 1;
     }
 
-    /// Prints a message to stdout, even if results go to a file.
-    ///
-    /// # Errors
-    ///
-    /// Stdout is closed.
-    pub fn say(&self, text: &str) -> Result<(), Failure> {
-        writeln!(io::stdout(), "{text}").map_err(Failure::Output)
+    /// Prints a message to stdout, even if results are redirected to a file.
+    pub fn print(&self, text: &str) -> Result<(), ClientError> {
+        writeln!(io::stdout(), "{text}").map_err(ClientError::Output)
     }
 
-    /// Prints an error message with its position in the script. Scripts use stderr, since a program may read stdout.
-    ///
-    /// # Errors
-    ///
-    /// The output is closed.
-    pub fn say_error(&self, text: &str) -> Result<(), Failure> {
+    /// Prints an error or a notice, prefixed with the current script position if there is one. With
+    /// [`InputSource::Script`], the text goes to stderr, because another program may be parsing stdout. Otherwise, it
+    /// goes to stdout.
+    pub fn print_error(&self, text: &str) -> Result<(), ClientError> {
         let text = match &self.location {
             Some(location) => &format!("{location}: {text}"),
             None => text,
         };
-        if self.source == Source::Script {
-            return writeln!(io::stderr(), "{text}").map_err(Failure::Output);
+        if self.source == InputSource::Script {
+            return writeln!(io::stderr(), "{text}").map_err(ClientError::Output);
         }
-        self.say(text)
+        self.print(text)
     }
 
-    /// Names the destination of results, as `.output` shows it.
-    pub fn output(&self) -> String {
+    /// Returns the name of the current output, for display.
+    pub fn output_name(&self) -> String {
         match &self.output {
             Output::Stdout => "stdout".to_owned(),
             Output::File(path, _) => path.display().to_string(),
         }
     }
 
-    /// Sends results to a file, which is emptied, or back to stdout.
-    ///
-    /// # Errors
-    ///
-    /// The file cannot be written.
-    pub fn redirect(&mut self, path: Option<&str>) -> Result<(), Failure> {
+    /// Redirects results to a file, truncating it, or back to stdout if `path` is `None`.
+    pub fn redirect_output(&mut self, path: Option<&str>) -> Result<(), ClientError> {
         self.output = match path {
             None => Output::Stdout,
             Some(path) => Output::File(
                 path.into(),
-                BufWriter::new(File::create(path).map_err(Failure::file(path))?),
+                BufWriter::new(File::create(path).map_err(ClientError::file(path))?),
             ),
         };
         Ok(())
     }
 
-    /// Returns the terminal that results are shown on, if they are.
-    pub fn screen(&self) -> Option<Screen> {
+    /// Returns the terminal size, or `None` if results are not displayed interactively.
+    pub fn terminal_size(&self) -> Option<TerminalSize> {
         if !self.is_interactive || matches!(self.output, Output::File(..)) {
             return None;
         }
         let size = rustix::termios::tcgetwinsize(io::stdout()).ok();
         let size = size.filter(|size| size.ws_col > 0 && size.ws_row > 0);
-        Some(Screen {
+        Some(TerminalSize {
             width: size.map_or(80, |size| size.ws_col.into()),
             height: size.map_or(24, |size| size.ws_row.into()),
         })
     }
 
-    /// Returns the destination of the next results. Output that is longer than the screen goes through a pager.
-    pub fn results(&mut self) -> Box<dyn Write + '_> {
-        let screen = self.screen().filter(|_| self.is_paged);
+    /// Returns a writer for results. Output that is longer than the screen goes through a pager.
+    pub fn result_writer(&mut self) -> Box<dyn Write + '_> {
+        let screen = self.terminal_size().filter(|_| self.uses_pager);
         match (&mut self.output, screen) {
             (Output::File(_, file), _) => Box::new(file),
             (Output::Stdout, Some(screen)) => Box::new(Pager::new(screen.height)),
@@ -557,46 +570,43 @@ impl Session {
         }
     }
 
-    /// Shows a table of the shell's own, in the current mode.
-    ///
-    /// # Errors
-    ///
-    /// The output failed.
-    pub fn table(&mut self, columns: &[&str], rows: &[Vec<String>]) -> Result<(), Failure> {
-        let element = Element {
+    /// Prints a table that the shell generated, in the current output mode.
+    pub fn print_table(&mut self, columns: &[&str], rows: &[Vec<String>]) -> Result<(), ClientError> {
+        let summary = ResultSummary {
             is_table: true,
             columns: columns.iter().map(|name| (*name).to_owned()).collect(),
-            ..Element::default()
+            ..ResultSummary::default()
         };
-        let mut renderer = self.settings.mode.renderer(self.screen());
-        let mut out = self.results();
-        renderer.head(&element, &mut out).map_err(Failure::Output)?;
+        let mut renderer = self.settings.mode.create_renderer(self.terminal_size());
+        let mut out = self.result_writer();
+        renderer.begin_table(&summary, &mut out).map_err(ClientError::Output)?;
         for row in rows {
-            let cells: Vec<Cell<'_>> = row.iter().map(|text| Cell::Text(text.into())).collect();
-            renderer.row(&cells, &mut out).map_err(Failure::Output)?;
+            let cells: Vec<CellValue<'_>> = row.iter().map(|text| CellValue::Text(text.into())).collect();
+            renderer.write_row(&cells, &mut out).map_err(ClientError::Output)?;
         }
         renderer
-            .end(&mut out)
+            .end_table(&mut out)
             .and_then(|()| out.flush())
-            .map_err(Failure::Output)
+            .map_err(ClientError::Output)
     }
 
-    /// Prints `failure`, and records it.
-    pub fn complain(&mut self, failure: &Failure) {
-        if let Failure::Output(error) = failure
-            && error.kind() == io::ErrorKind::BrokenPipe
+    /// Prints `error` and counts it. If a script's transaction is being buffered, also marks that transaction as
+    /// failed, so that it cannot commit.
+    pub fn report_error(&mut self, error: &ClientError) {
+        if let ClientError::Output(io_error) = error
+            && io_error.kind() == io::ErrorKind::BrokenPipe
         {
-            // The user has left the pager, or the program that reads the output has ended.
-            self.is_over = !self.is_interactive;
+            // The user quit the pager, or the program that reads our output exited.
+            self.should_exit = !self.is_interactive;
             return;
         }
         self.error_count += 1;
-        self.transaction.fail(&failure.to_string());
-        let mark = if self.is_interactive {
-            colour("ERR!", RED)
+        self.transaction.mark_failed(&error.to_string());
+        let prefix = if self.is_interactive {
+            colorize("ERR!", RED)
         } else {
             "ERR!".to_owned()
         };
-        self.is_over |= self.say_error(&format!("{mark} {failure}")).is_err();
+        self.should_exit |= self.print_error(&format!("{prefix} {error}")).is_err();
     }
 }

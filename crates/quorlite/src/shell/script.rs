@@ -1,12 +1,13 @@
-//! Runs scripts: piped input and the files of `.read`.
+//! Runs scripts, which come from piped input or from a file given to `.read`.
 //!
 //! As in `sqlite3` and `psql`, a statement ends with a semicolon and can span several lines. A script stops at its
 //! first error, because later statements usually depend on earlier ones. For example, a table rebuild must not reach
 //! its `DROP TABLE` if copying the rows failed.
 //!
-//! When the program is invoked as `rqlite`, piped input uses rqlite's line mode instead: each line is one statement,
-//! and errors from the server do not stop the script. Line mode would run `DELETE FROM pet` without the `WHERE` on the
-//! next line, so the shell looks ahead, rejects such a line, and stops.
+//! When the program is invoked as `rqlite`, piped input is run in "line mode" instead, as rqlite's shell does: each
+//! line is one statement, and errors from the server do not stop the script. This is dangerous for multi-line
+//! statements, because `DELETE FROM pet` would run without the `WHERE` clause on the next line. The shell therefore
+//! reads ahead, and aborts the script if a statement appears to continue on the next line.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -18,22 +19,23 @@ use std::rc::Rc;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
 
-use crate::client::Failure;
-use crate::shell::{Session, Source, commands, say};
+use crate::client::ClientError;
+use crate::shell::{InputSource, Session, commands, print_and_flush};
 use crate::sql;
 
 #[cfg(test)]
 mod tests;
 
-/// How long line mode waits for the next line after a line without a semicolon. A pipe can deliver a script in chunks,
-/// but a program that waits for each result before it writes more must not be blocked.
+/// How long line mode waits for the next line after a line without a semicolon. Some waiting is needed, because a pipe
+/// can deliver a script in chunks. The wait must be short, because the sending program may not write its next line
+/// until it has received a result.
 const LOOKAHEAD_TIMEOUT: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 50_000_000,
 };
 
-const CONTINUED_STATEMENT: &str = "statement continues on the next line, but rqlite's line mode runs each line \
-    separately; write it on one line, or run the script with quorlite";
+const CONTINUED_STATEMENT_MESSAGE: &str = "statement continues on the next line, but when the shell is invoked as rqlite, it runs each input line as a \
+     separate statement; write the statement on one line, or run the script with the quorlite command";
 
 /// The position of a statement in a script, displayed as `migration.sql:12`.
 #[derive(Debug, Clone)]
@@ -53,27 +55,27 @@ impl fmt::Display for Location {
 ///
 /// # Errors
 ///
-/// The script cannot be read or is not UTF-8, stdout is closed, or the user pressed Ctrl-C.
-pub fn run(session: &mut Session, mut reader: LineReader) -> Result<(), Failure> {
+/// Fails if the script cannot be read or is not UTF-8, if stdout is closed, or if the user presses Ctrl-C.
+pub fn run(session: &mut Session, mut reader: LineReader) -> Result<(), ClientError> {
     let outer = session.location.take();
     let result = run_statements(session, &mut reader);
     session.location = outer;
     result
 }
 
-fn run_statements(session: &mut Session, reader: &mut LineReader) -> Result<(), Failure> {
-    let is_line_mode = session.source == Source::Lines;
+fn run_statements(session: &mut Session, reader: &mut LineReader) -> Result<(), ClientError> {
+    let is_line_mode = session.source == InputSource::LineMode;
     // rqlite's shell prints its prompt into pipes and files, and scripts match on that output.
-    let has_prompt = is_line_mode && !session.is_reading && !io::stdout().is_terminal();
+    let has_prompt = is_line_mode && !session.is_reading_file && !io::stdout().is_terminal();
     let errors_before = session.error_count;
     let mut statement = String::new();
-    while !session.must_stop(errors_before) {
+    while !session.should_stop_script(errors_before) {
         if has_prompt {
-            say(&format!("{}> ", session.client.host()))?;
+            print_and_flush(&format!("{}> ", session.client.host()))?;
         }
         let Some(line) = reader.next_line()? else {
             // As in sqlite3 and psql, the last statement does not need a semicolon.
-            return run_sql(session, &statement);
+            return run_sql_and_report_error(session, &statement);
         };
         if statement.is_empty() {
             session.location = (!is_line_mode).then(|| reader.location());
@@ -84,19 +86,22 @@ fn run_statements(session: &mut Session, reader: &mut LineReader) -> Result<(), 
                 session.run(&line);
                 continue;
             }
-            if is_line_mode && !session.transaction.has_semicolons() {
-                match reader.is_continued(&line)? {
-                    true => report(session, &Failure::Usage(CONTINUED_STATEMENT.to_owned())),
-                    false => run_sql(session, &line)?,
+            if is_line_mode && !session.transaction.uses_semicolons() {
+                match reader.continues_on_next_line(&line)? {
+                    true => {
+                        report_statement_error(session, &ClientError::Usage(CONTINUED_STATEMENT_MESSAGE.to_owned()))
+                    }
+                    false => run_sql_and_report_error(session, &line)?,
                 }
                 continue;
             }
         }
         statement.push_str(&line);
-        // Splitting again after every line of a long INSERT would take quadratic time.
+        // Split only if this line may complete the statement. Splitting after every line of a long INSERT would take
+        // quadratic time.
         let may_end = line.contains(';') || line.contains("*/");
-        if may_end && sql::split(&statement).1 {
-            run_sql(session, &std::mem::take(&mut statement))?;
+        if may_end && sql::split_statements(&statement).1 {
+            run_sql_and_report_error(session, &std::mem::take(&mut statement))?;
         } else {
             statement.push('\n');
         }
@@ -104,20 +109,21 @@ fn run_statements(session: &mut Session, reader: &mut LineReader) -> Result<(), 
     Ok(())
 }
 
-fn run_sql(session: &mut Session, text: &str) -> Result<(), Failure> {
-    match session.sql(text) {
-        Err(failure @ (Failure::Interrupted | Failure::Output(_))) => return Err(failure),
-        Err(failure) => report(session, &failure),
+fn run_sql_and_report_error(session: &mut Session, text: &str) -> Result<(), ClientError> {
+    match session.run_sql(text) {
+        Err(error @ (ClientError::Interrupted | ClientError::Output(_))) => return Err(error),
+        Err(error) => report_statement_error(session, &error),
         Ok(()) => {}
     }
     Ok(())
 }
 
-/// Reports a failed statement. Line mode continues after errors from the server, but not after a statement that the
-/// shell itself rejected: rqlite would have run it, so the rest of the script may depend on it.
-pub fn report(session: &mut Session, failure: &Failure) {
-    session.complain(failure);
-    if session.source == Source::Lines && matches!(failure, Failure::Usage(_)) {
+/// Reports a failed statement. In line mode, the script continues after an error from the server, but is aborted if the
+/// shell itself rejected the statement. rqlite's shell would have run that statement, so the rest of the script may
+/// depend on it.
+pub fn report_statement_error(session: &mut Session, error: &ClientError) {
+    session.report_error(error);
+    if session.source == InputSource::LineMode && matches!(error, ClientError::Usage(_)) {
         session.is_aborted = true;
     }
 }
@@ -143,21 +149,20 @@ impl LineReader {
     }
 
     /// Creates a reader for standard input.
-    ///
-    /// # Errors
-    ///
-    /// The file descriptor cannot be duplicated.
-    pub fn stdin() -> Result<LineReader, Failure> {
+    pub fn stdin() -> Result<LineReader, ClientError> {
         let file = io::stdin().as_fd().try_clone_to_owned();
-        Ok(LineReader::new(file.map_err(Failure::file("stdin"))?.into(), "stdin"))
+        Ok(LineReader::new(
+            file.map_err(ClientError::file("stdin"))?.into(),
+            "stdin",
+        ))
     }
 
     /// Returns the next line without its line feed, or `None` at the end of the input.
     ///
     /// # Errors
     ///
-    /// The input cannot be read, or the line is not UTF-8.
-    pub fn next_line(&mut self) -> Result<Option<String>, Failure> {
+    /// Fails if the input cannot be read, or if the line is not UTF-8.
+    pub fn next_line(&mut self) -> Result<Option<String>, ClientError> {
         match self.lookahead.pop_front() {
             Some(line) => Ok(Some(line)),
             None => self.read_line(),
@@ -172,41 +177,43 @@ impl LineReader {
         }
     }
 
-    /// Returns whether the statement in `line` visibly continues in the following lines, ignoring comments.
-    fn is_continued(&mut self, line: &str) -> Result<bool, Failure> {
-        if sql::split(line).1 {
+    /// Looks ahead in the input, and returns whether the statement in `line` appears to continue on the following
+    /// lines. Comments and blank lines are skipped.
+    fn continues_on_next_line(&mut self, line: &str) -> Result<bool, ClientError> {
+        if sql::split_statements(line).1 {
             return Ok(false);
         }
         let mut following: String = self.lookahead.iter().flat_map(|line| [line, "\n"]).collect();
-        while sql::is_blank(&following) && self.is_readable()? {
+        while sql::is_blank(&following) && self.wait_until_readable()? {
             let Some(next) = self.read_line()? else { break };
             following.extend([&next, "\n"]);
             self.lookahead.push_back(next);
         }
-        Ok(sql::goes_on(line, &following))
+        Ok(sql::statement_continues_in(line, &following))
     }
 
-    fn is_readable(&self) -> Result<bool, Failure> {
+    /// Waits up to [`LOOKAHEAD_TIMEOUT`] for more input, and returns whether a read would succeed without blocking.
+    fn wait_until_readable(&self) -> Result<bool, ClientError> {
         if !self.input.buffer().is_empty() {
             return Ok(true);
         }
         let mut files = [PollFd::new(self.input.get_ref(), PollFlags::IN)];
         match retry_on_intr(|| poll(&mut files, Some(&LOOKAHEAD_TIMEOUT))) {
             Ok(count) => Ok(count > 0),
-            Err(error) => Err(Failure::file(&*self.path)(error.into())),
+            Err(error) => Err(ClientError::file(&*self.path)(error.into())),
         }
     }
 
-    fn read_line(&mut self) -> Result<Option<String>, Failure> {
+    fn read_line(&mut self) -> Result<Option<String>, ClientError> {
         let mut bytes = Vec::new();
         let count = self.input.read_until(b'\n', &mut bytes);
-        if count.map_err(Failure::file(&*self.path))? == 0 {
+        if count.map_err(ClientError::file(&*self.path))? == 0 {
             return Ok(None);
         }
         self.line_count += 1;
         bytes.pop_if(|last| *last == b'\n');
         let Ok(mut line) = String::from_utf8(bytes) else {
-            return Err(Failure::Usage(format!(
+            return Err(ClientError::Usage(format!(
                 "{}:{}: invalid UTF-8; convert the script with iconv, or write binary data as x'…' literals",
                 self.path, self.line_count
             )));

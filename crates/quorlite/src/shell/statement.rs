@@ -6,267 +6,294 @@ use std::rc::Rc;
 
 use serde_json::Value;
 
-use crate::client::{Client, Failure, Limit, Request, Upload};
-use crate::output::table::{RED, colour};
-use crate::output::{Mode, Render, Screen, file_renderer};
-use crate::results::{self, Cell, Element, Sink};
+use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Upload};
+use crate::output::table::{RED, colorize};
+use crate::output::{OutputMode, Renderer, TerminalSize, create_file_renderer};
+use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::script::Location;
-use crate::shell::{Session, Source};
-use crate::sql::{self, FUNCTIONS, Fault, KEYWORDS, is_keyword};
+use crate::shell::{InputSource, Session};
+use crate::sql::{self, ErrorSubject, FUNCTIONS, KEYWORDS, is_keyword};
 
-/// Bytes of statements that go as one request. The server takes up to 128 MiB of JSON.
+/// Maximum size of the SQL that `.import` sends in one request. The value leaves headroom below the server's limit of
+/// 128 MiB of JSON.
 pub const REQUEST_BYTES_MAX: u64 = 100_000_000;
 
 /// The outcome of a request.
 #[derive(Debug)]
 pub struct RequestOutcome {
-    /// The first statement that failed, by its place, and its error.
+    /// The index and error of the first failed statement.
     pub error: Option<(usize, String)>,
-    /// The error undid statements which had written.
-    pub is_undone: bool,
+    /// Whether the error rolled back earlier writes in the batch.
+    pub is_rolled_back: bool,
 }
 
 /// Statements that are sent as one request.
 #[derive(Debug)]
 pub struct StatementBatch<'t> {
-    /// The texts, one result for each.
+    /// The SQL strings. Each produces one result.
     pub texts: &'t [&'t str],
-    /// Number of texts at the beginning whose results are not shown: the user did not enter them here.
-    pub hidden: usize,
-    /// The script positions of the texts after the hidden ones. Empty if all are at the current position.
+    /// Number of leading statements that the shell added itself, i.e. repeated session PRAGMAs. Their results are not
+    /// printed.
+    pub hidden_count: usize,
+    /// The script position of each statement that is not hidden. Empty if all statements are at the session's current
+    /// position.
     pub locations: &'t [Option<Location>],
-    /// The longest wait. With [`Limit::None`] the server may take ten minutes, in place of 30 seconds.
-    pub limit: Limit,
+    /// The client-side timeout. With [`RequestTimeout::None`], the shell also raises the server-side timeout from 30
+    /// seconds to ten minutes.
+    pub timeout: RequestTimeout,
 }
 
 impl<'t> StatementBatch<'t> {
-    /// Returns a batch of typed statements.
+    /// Creates a batch with no hidden statements and the default timeout.
     pub fn new(texts: &'t [&'t str]) -> StatementBatch<'t> {
         StatementBatch {
             texts,
-            hidden: 0,
+            hidden_count: 0,
             locations: &[],
-            limit: Limit::Usual,
+            timeout: RequestTimeout::Default,
         }
     }
 }
 
-/// Runs `batch` at `path` and shows its results.
+/// Sends `batch` to the API endpoint `path` and prints its results.
 ///
 /// # Errors
 ///
-/// [`Failure`] if there is no answer, or if the request failed as a whole.
-pub fn run(session: &mut Session, path: &str, batch: &StatementBatch<'_>) -> Result<RequestOutcome, Failure> {
+/// Fails if there is no response, or if the request as a whole fails. An error in an individual statement is printed
+/// and returned in the [`RequestOutcome`] instead.
+pub fn send_and_print(
+    session: &mut Session,
+    path: &str,
+    batch: &StatementBatch<'_>,
+) -> Result<RequestOutcome, ClientError> {
     let client = Rc::clone(&session.client);
     let texts = batch.texts;
     let path = path_with_parameters(session, path, batch);
-    let request = Request::post(&path, body(texts))
-        .within(batch.limit)
-        .part_of(session.transaction.token());
-    let answer = client.send(&request)?.ok()?;
+    let request = OutgoingRequest::post(&path, make_json_body(texts))
+        .with_timeout(batch.timeout)
+        .in_transaction(session.transaction.token());
+    let response = client.send(&request)?.error_for_status()?;
     let source = session.source;
-    let (screen, mode) = (session.screen(), session.settings.mode.clone());
-    let (has_timer, has_changes) = (session.settings.timer, session.settings.changes);
-    let mut printer = Printer {
+    let (screen, mode) = (session.terminal_size(), session.settings.mode.clone());
+    let (shows_timer, shows_last_insert_id) = (session.settings.timer, session.settings.changes);
+    let mut printer = ResultPrinter {
         texts,
-        out: session.results(),
+        out: session.result_writer(),
         mode,
         screen,
         source,
-        has_timer,
-        has_changes,
+        shows_timer,
+        shows_last_insert_id,
         renderer: None,
         errors: Vec::new(),
         warnings: Vec::new(),
-        hidden: batch.hidden,
-        elements: 0,
-        counts: Vec::new(),
-        has_written: false,
+        hidden_count: batch.hidden_count,
+        result_count: 0,
+        row_count_lines: Vec::new(),
+        has_successful_write: false,
     };
-    let outcome = results::read(answer, &mut printer);
+    let outcome = results::parse_response(response, &mut printer);
     printer
-        .tell_counts()
+        .flush_row_count_lines()
         .and_then(|()| printer.out.flush())
-        .map_err(Failure::Output)?;
+        .map_err(ClientError::Output)?;
     let errors = std::mem::take(&mut printer.errors);
     let warnings = std::mem::take(&mut printer.warnings);
-    let is_undone = printer.has_written && !errors.is_empty();
+    let is_rolled_back = printer.has_successful_write && !errors.is_empty();
     drop(printer);
     if !errors.is_empty() {
-        session.fail();
+        session.record_error();
     }
     for (at, error) in &errors {
-        if let Some(location) = at.checked_sub(batch.hidden).and_then(|at| batch.locations.get(at)) {
+        if let Some(location) = at
+            .checked_sub(batch.hidden_count)
+            .and_then(|at| batch.locations.get(at))
+        {
             session.location.clone_from(location);
         }
         if screen.is_some() {
-            show_error(session, texts.get(*at).copied().unwrap_or_default(), error)?;
-        } else if source == Source::Script {
-            session.say_error(&format!("Error: {error}"))?;
+            print_error_details(session, texts.get(*at).copied().unwrap_or_default(), error)?;
+        } else if source == InputSource::Script {
+            session.print_error(&format!("Error: {error}"))?;
         }
     }
-    for (at, warning) in &warnings {
-        let is_repeated = texts.get(*at).is_some_and(|text| sql::switch(text).is_some());
-        match source {
-            // The warning is that the PRAGMA does not outlast its request, but in a script the shell repeats it.
-            Source::Script if is_repeated && session.location.is_some() => {}
-            _ if is_repeated => {
-                session.say_error(&format!(
-                    "Warning: {warning} (this shell repeats it for each BEGIN … COMMIT)"
-                ))?;
-            }
-            _ => session.say_error(&format!("Warning: {warning}"))?,
-        }
-    }
+    print_warnings(session, texts, &warnings)?;
     match outcome? {
-        0 => Err(Failure::Request("the server answered no result".to_owned())),
+        0 => Err(ClientError::Request("the server returned no results".to_owned())),
         _ => Ok(RequestOutcome {
             error: errors.into_iter().next(),
-            is_undone,
+            is_rolled_back,
         }),
     }
 }
 
-/// Appends the parameters that the session's settings and `batch` ask for.
+/// Prints the server's warnings, each of which has the index of its statement in `texts`.
+fn print_warnings(session: &Session, texts: &[&str], warnings: &[(usize, String)]) -> Result<(), ClientError> {
+    for (at, warning) in warnings {
+        let is_resent = texts
+            .get(*at)
+            .is_some_and(|text| sql::session_pragma_name(text).is_some());
+        match session.source {
+            // The server warns that a PRAGMA lasts for only one request. In a script, the shell resends the PRAGMA with
+            // every write, so the warning does not apply.
+            InputSource::Script if is_resent && session.location.is_some() => {}
+            _ if is_resent => {
+                session.print_error(&format!(
+                    "Warning: {warning} (this shell repeats the PRAGMA in each later BEGIN … COMMIT transaction)"
+                ))?;
+            }
+            _ => session.print_error(&format!("Warning: {warning}"))?,
+        }
+    }
+    Ok(())
+}
+
+/// Returns `path` with the URL parameters that the session's settings and `batch` require.
 fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_>) -> String {
-    let mut path = format!("{path}?{}", session.parameters());
+    let mut path = format!("{path}?{}", session.query_parameters());
     if batch.texts.len() > 1 {
-        // As Quorlite has it by default, and rqlite when asked.
+        // Quorlite makes a request atomic by default, but rqlite requires this parameter.
         path.push_str("&transaction");
     }
-    if batch.limit == Limit::None {
+    if batch.timeout == RequestTimeout::None {
         path.push_str("&timeout=10m");
     }
     if session.settings.timer {
         path.push_str("&timings");
     }
-    if session.settings.blobarray || session.settings.mode.tells_blobs_apart() {
+    if session.settings.blobarray || session.settings.mode.distinguishes_blobs() {
         path.push_str("&blob_array");
     }
     path
 }
 
-/// Returns the rows of a query of the shell's own, as text; those of a transaction, if its token is given. With [`Limit::Brief`] the
-/// node answers from its own database.
-///
-/// # Errors
-///
-/// [`Failure`] if there is no answer, or if the statement failed.
-pub fn rows(
-    client: &Client,
+/// Runs one of the shell's internal queries, optionally inside `transaction`, and returns its rows as strings. With
+/// [`RequestTimeout::Short`], the node reads its local database without contacting the leader.
+pub fn query_rows(
+    client: &ApiClient,
     query: &str,
-    limit: Limit,
+    timeout: RequestTimeout,
     transaction: Option<&str>,
-) -> Result<Vec<Vec<String>>, Failure> {
-    let path = if limit == Limit::Brief {
+) -> Result<Vec<Vec<String>>, ClientError> {
+    let path = if timeout == RequestTimeout::Short {
         "db/query?level=none"
     } else {
         "db/query"
     };
-    let request = Request::post(path, body(&[query])).within(limit).part_of(transaction);
-    let mut rows = Rows::default();
-    results::read(client.send(&request)?.ok()?, &mut rows)?;
+    let request = OutgoingRequest::post(path, make_json_body(&[query]))
+        .with_timeout(timeout)
+        .in_transaction(transaction);
+    let mut rows = RowCollector::default();
+    results::parse_response(client.send(&request)?.error_for_status()?, &mut rows)?;
     match rows.error {
-        Some(error) => Err(Failure::Request(error)),
+        Some(error) => Err(ClientError::Request(error)),
         None => Ok(rows.rows),
     }
 }
 
-/// Returns the body of a request with these statements.
-pub fn body(texts: &[&str]) -> Upload {
+/// Encodes statements as a JSON request body.
+pub fn make_json_body(texts: &[&str]) -> Upload {
     Upload::json(Value::from(texts).to_string())
 }
 
-/// Prints the results of a request as they come.
-struct Printer<'s> {
+/// Prints the results of a request as they arrive.
+struct ResultPrinter<'s> {
     texts: &'s [&'s str],
     out: Box<dyn Write + 's>,
-    mode: Mode,
-    screen: Option<Screen>,
-    source: Source,
-    has_timer: bool,
-    has_changes: bool,
-    renderer: Option<Box<dyn Render>>,
-    /// Errors, each with the place of its element. On a screen they are printed after all results, since the place of a
-    /// mistake takes a request. So are those of `-e`, which go to stderr.
+    mode: OutputMode,
+    screen: Option<TerminalSize>,
+    source: InputSource,
+    shows_timer: bool,
+    shows_last_insert_id: bool,
+    renderer: Option<Box<dyn Renderer>>,
+    /// Statement errors, each with the index of its result. In a terminal, they are printed after all results, because
+    /// finding an error's position in the SQL may take another request. In a script, they are also printed last, to
+    /// stderr.
     errors: Vec<(usize, String)>,
-    /// Warnings, each with the place of its element.
+    /// Warnings with their result indexes.
     warnings: Vec<(usize, String)>,
-    /// Elements at the beginning that are not shown.
-    hidden: usize,
-    elements: usize,
-    /// Counts of writes, held back until a table or the end, since a later statement may undo the writes.
-    counts: Vec<u8>,
-    has_written: bool,
+    /// Number of leading results that are not printed.
+    hidden_count: usize,
+    result_count: usize,
+    /// "N rows affected" lines. They are buffered until the next table or the end of the response, because a later
+    /// error may roll the writes back.
+    row_count_lines: Vec<u8>,
+    has_successful_write: bool,
 }
 
-impl Printer<'_> {
-    fn tell_counts(&mut self) -> io::Result<()> {
-        self.out.write_all(&std::mem::take(&mut self.counts))
+impl ResultPrinter<'_> {
+    fn flush_row_count_lines(&mut self) -> io::Result<()> {
+        self.out.write_all(&std::mem::take(&mut self.row_count_lines))
     }
 }
 
-impl Sink for Printer<'_> {
-    fn head(&mut self, element: &Element) -> io::Result<()> {
-        self.tell_counts()?;
+impl ResultSink for ResultPrinter<'_> {
+    fn begin_table(&mut self, summary: &ResultSummary) -> io::Result<()> {
+        self.flush_row_count_lines()?;
         let renderer = match (&self.mode, self.source) {
-            // Such output becomes a file, which `.import` must read. Scripts that pipe know rqlite's form.
-            (Mode::Csv | Mode::Tsv, Source::Script | Source::Keys) => file_renderer(&self.mode),
-            (mode, _) => mode.renderer(self.screen),
+            // CSV and TSV output is usually saved to a file, so write NULL as an empty cell, which `.import` reads back
+            // as NULL. Input that is piped to `rqlite` keeps rqlite's format, which prints `NULL`.
+            (OutputMode::Csv | OutputMode::Tsv, InputSource::Script | InputSource::Terminal) => {
+                create_file_renderer(&self.mode)
+            }
+            (mode, _) => mode.create_renderer(self.screen),
         };
         let renderer = self.renderer.insert(renderer);
-        renderer.head(element, &mut self.out)
+        renderer.begin_table(summary, &mut self.out)
     }
 
-    fn row(&mut self, cells: &[Cell<'_>]) -> io::Result<()> {
+    fn push_row(&mut self, cells: &[CellValue<'_>]) -> io::Result<()> {
         match &mut self.renderer {
-            Some(renderer) => renderer.row(cells, &mut self.out),
+            Some(renderer) => renderer.write_row(cells, &mut self.out),
             None => Ok(()),
         }
     }
 
-    fn end(&mut self, element: Element) -> io::Result<()> {
-        self.elements += 1;
+    fn end_result(&mut self, summary: ResultSummary) -> io::Result<()> {
+        self.result_count += 1;
         if let Some(mut renderer) = self.renderer.take() {
-            renderer.end(&mut self.out)?;
+            renderer.end_table(&mut self.out)?;
         }
-        if let Some(error) = element.error {
-            if self.screen.is_none() && self.source != Source::Script {
+        if let Some(error) = summary.error {
+            if self.screen.is_none() && self.source != InputSource::Script {
                 writeln!(self.out, "Error: {error}")?;
             }
-            self.errors.push((self.elements - 1, error));
-            self.counts.clear();
+            self.errors.push((self.result_count - 1, error));
+            self.row_count_lines.clear();
             return Ok(());
         }
-        if self.elements <= self.hidden {
+        if self.result_count <= self.hidden_count {
             return Ok(());
         }
-        let place = self.elements - 1;
-        self.warnings.extend(element.warning.map(|warning| (place, warning)));
-        let time = element.time.filter(|_| self.has_timer);
-        if element.is_table {
+        let index = self.result_count - 1;
+        self.warnings.extend(summary.warning.map(|warning| (index, warning)));
+        let time = summary.time.filter(|_| self.shows_timer);
+        if summary.is_table {
             return match time {
                 Some(time) => writeln!(self.out, "Run Time: {time:.6} seconds"),
                 None => Ok(()),
             };
         }
-        let text = self.texts.get(self.elements - 1).copied().unwrap_or_default();
-        if (self.texts.len() > 1 || self.source == Source::Keys) && sql::control(text).is_some() {
+        let text = self.texts.get(self.result_count - 1).copied().unwrap_or_default();
+        if (self.texts.len() > 1 || self.source == InputSource::Terminal)
+            && sql::parse_transaction_control(text).is_some()
+        {
             return Ok(());
         }
-        let count = match element.rows_affected {
+        let count = match summary.rows_affected {
             0 => 0,
             _ if !sql::changes_rows(text) => 0,
             count => count,
         };
-        // Scripts know rqlite's "0 row affected".
-        let is_plural = count > 1 || (count == 0 && self.source == Source::Keys);
+        // rqlite's shell prints "0 row affected", and scripts match on that text, so only a terminal gets the plural
+        // for zero.
+        let is_plural = count > 1 || (count == 0 && self.source == InputSource::Terminal);
         let plural = if is_plural { "s" } else { "" };
         let time = time.map(|time| format!(" ({time:.6} sec)")).unwrap_or_default();
-        self.has_written = true;
-        writeln!(self.counts, "{count} row{plural} affected{time}")?;
-        if self.has_changes {
-            writeln!(self.counts, "last insert ID: {}", element.last_insert_id)?;
+        self.has_successful_write = true;
+        writeln!(self.row_count_lines, "{count} row{plural} affected{time}")?;
+        if self.shows_last_insert_id {
+            writeln!(self.row_count_lines, "last insert ID: {}", summary.last_insert_id)?;
         }
         Ok(())
     }
@@ -274,78 +301,87 @@ impl Sink for Printer<'_> {
 
 /// Collects rows as text.
 #[derive(Default)]
-struct Rows {
+struct RowCollector {
     rows: Vec<Vec<String>>,
     error: Option<String>,
 }
 
-impl Sink for Rows {
-    fn head(&mut self, _element: &Element) -> io::Result<()> {
+impl ResultSink for RowCollector {
+    fn begin_table(&mut self, _summary: &ResultSummary) -> io::Result<()> {
         Ok(())
     }
 
-    fn row(&mut self, cells: &[Cell<'_>]) -> io::Result<()> {
+    fn push_row(&mut self, cells: &[CellValue<'_>]) -> io::Result<()> {
         self.rows
-            .push(cells.iter().map(|cell| cell.text("").into_owned()).collect());
+            .push(cells.iter().map(|cell| cell.to_text("").into_owned()).collect());
         Ok(())
     }
 
-    fn end(&mut self, element: Element) -> io::Result<()> {
-        self.error = self.error.take().or(element.error);
+    fn end_result(&mut self, summary: ResultSummary) -> io::Result<()> {
+        self.error = self.error.take().or(summary.error);
         Ok(())
     }
 }
 
-/// Places of the same token that are compared at most.
-const PLACES_MAX: usize = 20;
+/// Maximum number of occurrences of a token to check when locating a syntax error.
+const ERROR_CANDIDATES_MAX: usize = 20;
 
-/// Prints the error of `statement`: its place, and the name that was probably meant.
-///
-/// # Errors
-///
-/// Stdout is closed.
-fn show_error(session: &Session, statement: &str, error: &str) -> Result<(), Failure> {
-    let mut text = format!("{} {error}", colour("Error:", RED));
-    if let Some(fault) = sql::fault(error) {
-        if let Some(place) = locate(session, statement, fault) {
-            let _ = write!(text, "\n{}", sql::marked(statement, place));
+/// Prints the error for `statement`, underlines its position, and suggests a correction.
+fn print_error_details(session: &Session, statement: &str, error: &str) -> Result<(), ClientError> {
+    let mut text = format!("{} {error}", colorize("Error:", RED));
+    if let Some(subject) = sql::parse_error_subject(error) {
+        if let Some(span) = locate_error(session, statement, subject) {
+            let _ = write!(text, "\n{}", sql::underline_span(statement, span));
         }
-        if let Some(meant) = meant(session, statement, fault) {
-            let _ = write!(text, "\n  Did you mean {meant}?");
+        if let Some(suggestion) = suggest_name(session, statement, subject) {
+            let _ = write!(text, "\n  Did you mean {suggestion}?");
         }
     }
-    session.say_error(&text)
+    session.print_error(&text)
 }
 
-/// Finds the place of an error. If several places have the same token, the server's parser decides: the text up to the
-/// right one fails, and all shorter ones are only incomplete.
-fn locate(session: &Session, statement: &str, fault: Fault<'_>) -> Option<(usize, usize)> {
-    let places = sql::places(statement, fault);
-    if places.len() < 2 || !matches!(fault, Fault::Syntax(_)) {
-        return places.first().copied();
+/// Returns the byte range in `statement` that caused an error.
+///
+/// For a syntax error, SQLite reports only the offending token, which may occur several times. In that case, the shell
+/// sends the prefix of the statement up to each occurrence to the server for parsing. The first prefix that fails with
+/// an error other than "incomplete input" ends at the offending occurrence.
+fn locate_error(session: &Session, statement: &str, subject: ErrorSubject<'_>) -> Option<(usize, usize)> {
+    let spans = sql::find_error_spans(statement, subject);
+    if spans.len() < 2 || !matches!(subject, ErrorSubject::Syntax(_)) {
+        return spans.first().copied();
     }
-    let prefixes = places.iter().take(PLACES_MAX).map(|(_, end)| &statement[..*end]);
+    let prefixes = spans
+        .iter()
+        .take(ERROR_CANDIDATES_MAX)
+        .map(|(_, end)| &statement[..*end]);
     let prefixes: Vec<&str> = prefixes.collect();
-    let request = Request::post("db/sql", body(&prefixes)).within(Limit::Brief);
-    let answer = session.client.send(&request).ok()?.ok().ok()?.json().ok()?;
+    let request = OutgoingRequest::post("db/sql", make_json_body(&prefixes)).with_timeout(RequestTimeout::Short);
+    let response = session
+        .client
+        .send(&request)
+        .ok()?
+        .error_for_status()
+        .ok()?
+        .json()
+        .ok()?;
     let fails = |result: &Value| {
         result["error"]
             .as_str()
             .is_some_and(|error| error != "incomplete input")
     };
-    let first = answer["results"].as_array()?.iter().position(fails)?;
-    places.get(first).copied()
+    let first = response["results"].as_array()?.iter().position(fails)?;
+    spans.get(first).copied()
 }
 
-/// Finds the name that was probably meant.
-fn meant(session: &Session, statement: &str, fault: Fault<'_>) -> Option<String> {
-    let names = session.schema.names();
-    let found = match fault {
-        Fault::Table(name) => sql::nearest(name, names.tables()),
-        Fault::Column(name) => sql::nearest(name, names.columns_in(statement)),
-        Fault::Function(name) => sql::nearest(name, FUNCTIONS.iter().copied()),
-        Fault::Syntax(word) if !is_keyword(word) => sql::nearest(word, KEYWORDS.iter().copied()),
-        Fault::Syntax(_) | Fault::End => None,
+/// Suggests the name that the user probably meant.
+fn suggest_name(session: &Session, statement: &str, subject: ErrorSubject<'_>) -> Option<String> {
+    let names = session.schema.load_names();
+    let found = match subject {
+        ErrorSubject::Table(name) => sql::closest_match(name, names.tables()),
+        ErrorSubject::Column(name) => sql::closest_match(name, names.columns_for_statement(statement)),
+        ErrorSubject::Function(name) => sql::closest_match(name, FUNCTIONS.iter().copied()),
+        ErrorSubject::Syntax(word) if !is_keyword(word) => sql::closest_match(word, KEYWORDS.iter().copied()),
+        ErrorSubject::Syntax(_) | ErrorSubject::EndOfInput => None,
     };
     found.map(str::to_owned)
 }

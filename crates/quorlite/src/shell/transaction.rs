@@ -1,64 +1,71 @@
-//! Runs transactions: typed ones on the server, statement by statement, and those of scripts as one request.
+//! Transaction handling in the shell.
+//!
+//! When a user types `BEGIN`, the shell opens an interactive transaction on the server and runs each statement as it is
+//! entered. A script does not react to intermediate results, so the shell buffers its transaction and sends it as one
+//! request at `COMMIT`. That saves a round trip per statement, and supports `sqlite3` dumps with their PRAGMAs and
+//! virtual tables.
 //!
 //! ```text
-//!         BEGIN in a script       COMMIT
-//!  None ───────────► Collecting ─────────► one request, which succeeds or fails as a whole
-//!    │                    ├─ ROLLBACK, or the end of the input: nothing is sent
-//!    │                    └─ an error: nothing is sent, whatever follows until COMMIT or ROLLBACK
+//!        BEGIN in a script        COMMIT
+//!  None ───────────► Buffering ─────────► one atomic request
+//!    │                    ├─ ROLLBACK or end of input: nothing is sent
+//!    │                    └─ error: statements are discarded until COMMIT or ROLLBACK
 //!    │ typed BEGIN                         COMMIT
-//!    └───────────► Open: each statement runs ─────► done, or a conflict
-//!                    └─ BEGIN fails, or the server ends it: Lost, where nothing runs until COMMIT, ROLLBACK or BEGIN
+//!    └───────────► Open: each statement runs ─────► committed, or a conflict
+//!                    └─ BEGIN fails or the server aborts: Failed, nothing runs until COMMIT, ROLLBACK or BEGIN
 //! ```
-//!
-//! Nobody reads the results of a script before it goes on. One request spares it a round trip for each statement, and takes the
-//! dumps of `sqlite3`, with their settings and virtual tables.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::client::{Failure, Limit, Request, StatusCode, Upload};
+use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::shell::script::{self, Location};
 use crate::shell::statement::StatementBatch;
-use crate::shell::{Session, Source, copies};
-use crate::sql::{self, Control};
+use crate::shell::{InputSource, Session, transfer};
+use crate::sql::{self, TransactionControl};
 
 #[cfg(test)]
 mod tests;
 
-/// Commands that may stand between BEGIN and COMMIT. The others run at once, the statements around them at COMMIT.
-const ADMITTED: &[&str] = &[".read", ".exit", ".quit"];
-/// Commands that would write outside of the open transaction, or write a copy without its changes.
-const OUTSIDE: &[&str] = &[".backup", ".boot", ".dump", ".import", ".restore"];
+/// Dot commands that are allowed in a buffered transaction. Any other command would run out of order, before the
+/// buffered statements.
+const COMMANDS_ALLOWED_WHILE_BUFFERING: &[&str] = &[".read", ".exit", ".quit"];
+/// Dot commands that are rejected during an interactive transaction, because they would write outside the transaction,
+/// or copy the database without the transaction's changes.
+const NON_TRANSACTIONAL_COMMANDS: &[&str] = &[".backup", ".boot", ".dump", ".import", ".restore"];
 
-/// Number of times that a COMMIT without an answer is sent. The server gives each the same answer.
-const COMMITS_MAX: u32 = 5;
-/// Pause before a COMMIT is sent again.
-const COMMIT_PAUSE: Duration = Duration::from_millis(300);
+/// Maximum number of attempts for a COMMIT whose outcome is unknown. Retrying is safe, because the server responds to a
+/// repeated COMMIT with the outcome of the first one.
+const COMMIT_ATTEMPTS_MAX: u32 = 5;
+const COMMIT_RETRY_DELAY: Duration = Duration::from_millis(300);
 
-const LOST: &str =
-    "not run: the transaction has failed, and nothing of it took effect: enter ROLLBACK, and begin again";
-const NESTED: &str = "cannot start a transaction within a transaction";
-const TOO_LARGE: &str = "transaction is too large for a script; put it into a file and load it with .restore FILE";
+const TRANSACTION_FAILED_MESSAGE: &str =
+    "statement not run because the transaction failed and was rolled back; enter ROLLBACK and start again";
+const NESTED_TRANSACTION_MESSAGE: &str = "cannot start a transaction within a transaction";
+const TRANSACTION_TOO_LARGE_MESSAGE: &str = "the transaction is too large to run from a script; save its statements to a file and load that file with \
+     .restore FILE";
 
 /// Maximum size of a script's transaction, which the shell keeps in memory until COMMIT.
 const TRANSACTION_BYTES_MAX: usize = 256 << 20;
 
-/// A transaction above either threshold may exceed the server's limits for one write, so it is sent to `/db/load`.
+/// A buffered transaction that exceeds this size or [`LOAD_THRESHOLD_STATEMENTS`] may be over the server's limits for
+/// one write, so the shell sends such a transaction to `/db/load` instead.
 const LOAD_THRESHOLD_BYTES: usize = 32 << 20;
 const LOAD_THRESHOLD_STATEMENTS: usize = 100_000;
 
-/// Size of a transaction above which the server may take longer than for a typed statement.
-const LARGE_BYTES: usize = 1_000_000;
+/// A buffered transaction that is larger than this is sent without the normal request timeout.
+const NO_TIMEOUT_THRESHOLD_BYTES: usize = 1_000_000;
 
-/// Characters of a failed statement that are shown.
-const EXCERPT_CHARACTERS: usize = 100;
+/// Number of characters of a failed statement to include in the error message.
+const EXCERPT_CHARACTERS_MAX: usize = 100;
 
-/// The open transaction of a session, if there is one.
+/// The transaction state of a session.
 #[derive(Debug, Default)]
-pub struct Transaction {
+pub struct ShellTransaction {
     state: State,
-    /// The last PRAGMA of each name that changes how statements work. The server applies them to their own request
-    /// only, so they are sent again with each transaction and each write of a script.
+    /// The latest statement that set each session PRAGMA (e.g. `PRAGMA foreign_keys=OFF`), by PRAGMA name. On the
+    /// server, a PRAGMA lasts for only one request, so the shell resends these statements with each transaction and
+    /// with each write in a script.
     pragmas: BTreeMap<String, String>,
     has_failed: bool,
 }
@@ -67,137 +74,140 @@ pub struct Transaction {
 enum State {
     #[default]
     None,
-    Collecting(OpenTransaction),
+    Buffering(BufferedTransaction),
     Open(ServerTransaction),
-    /// BEGIN has failed, or the server has ended the transaction before its COMMIT. The statements that follow belong to it, and must
-    /// not run by themselves.
-    Lost,
+    /// BEGIN failed, or the server aborted the transaction. The following statements were meant to be part of it, and
+    /// must not run in autocommit mode.
+    Failed,
 }
 
-/// A transaction on the server.
+/// An interactive transaction that is open on the server.
 #[derive(Debug, Default)]
 struct ServerTransaction {
     token: String,
-    /// Names of the savepoints.
+    /// Savepoint names, outermost first.
     savepoints: Vec<String>,
-    /// The first savepoint began the transaction. Its RELEASE commits.
-    is_savepoint: bool,
+    /// Whether a SAVEPOINT started the transaction. Releasing that savepoint commits.
+    started_by_savepoint: bool,
 }
 
-/// The statements since BEGIN.
+/// A script's transaction, which the shell buffers until COMMIT.
 #[derive(Debug, Default)]
-struct OpenTransaction {
+struct BufferedTransaction {
     statements: Vec<String>,
     /// The script position of each statement.
     locations: Vec<Option<Location>>,
     bytes: usize,
-    /// Names of the savepoints, each with the number of statements before it.
+    /// The open savepoints, outermost first. Each has its name and the number of statements that were buffered when the
+    /// savepoint was created.
     savepoints: Vec<(String, usize)>,
-    /// A SAVEPOINT began the transaction. Its RELEASE commits.
-    is_savepoint: bool,
-    /// `BEGIN READONLY` began the transaction.
+    /// Whether a SAVEPOINT started the transaction. Releasing that savepoint commits.
+    started_by_savepoint: bool,
+    /// Whether the transaction was started with `BEGIN READONLY` or `BEGIN READ ONLY`.
     is_read_only: bool,
-    /// BEGIN ended with a semicolon. Then each statement does, and may take several lines.
-    has_semicolons: bool,
+    /// Whether BEGIN ended with a semicolon. If so, every statement of the transaction must end with a semicolon and
+    /// may span several lines, even in [`InputSource::LineMode`].
+    uses_semicolons: bool,
     /// The first error, which prevents the COMMIT.
     error: Option<String>,
 }
 
-impl Transaction {
-    /// Returns whether a transaction of the input failed, or did not end. The exit code reports it.
+impl ShellTransaction {
+    /// Returns whether any transaction in the input failed or was left open. This determines the exit code.
     pub fn has_failed(&self) -> bool {
         self.has_failed
     }
 
-    /// Returns the token of the transaction that is open on the server.
+    /// Returns the token that identifies the session's interactive transaction on the server, or `None` if no such
+    /// transaction is open.
     pub fn token(&self) -> Option<&str> {
         match &self.state {
             State::Open(open) => Some(&open.token),
-            State::None | State::Collecting(_) | State::Lost => None,
+            State::None | State::Buffering(_) | State::Failed => None,
         }
     }
 
-    /// Returns the mark of the prompt: for an open transaction, and for one that has failed.
-    pub fn mark(&self) -> &'static str {
+    /// Returns the prompt marker: `*` for an open transaction and `!` for a failed one.
+    pub fn prompt_marker(&self) -> &'static str {
         match self.state {
             State::Open(_) => "*",
-            State::Lost => "!",
-            State::None | State::Collecting(_) => "",
+            State::Failed => "!",
+            State::None | State::Buffering(_) => "",
         }
     }
 
-    /// Returns whether the next piped statement ends with a semicolon, not with its line.
-    pub fn has_semicolons(&self) -> bool {
-        matches!(&self.state, State::Collecting(open) if open.has_semicolons)
+    /// Returns whether the next statement ends at a semicolon even in [`InputSource::LineMode`], where a statement
+    /// normally ends with its line. This is the case inside a transaction whose BEGIN ended with a semicolon.
+    pub fn uses_semicolons(&self) -> bool {
+        matches!(&self.state, State::Buffering(open) if open.uses_semicolons)
     }
 
-    /// Checks whether the dot command `name` may run now.
-    ///
-    /// # Errors
-    ///
-    /// [`Failure::Usage`] if it may not.
-    pub fn admit(&self, name: &str) -> Result<(), Failure> {
+    /// Fails if the dot command `name` is not allowed in the current transaction state.
+    pub fn check_command_allowed(&self, name: &str) -> Result<(), ClientError> {
         match self.state {
-            State::Collecting(_) if !ADMITTED.contains(&name) => Err(Failure::Usage(format!(
-                "{name} cannot be part of a transaction: move it before BEGIN or behind COMMIT"
-            ))),
-            State::Open(_) | State::Lost if OUTSIDE.contains(&name) => Err(Failure::Usage(format!(
-                "{name} cannot be part of a transaction: enter COMMIT or ROLLBACK first"
-            ))),
+            State::Buffering(_) if !COMMANDS_ALLOWED_WHILE_BUFFERING.contains(&name) => Err(ClientError::Usage(
+                format!("{name} cannot be part of a transaction; move it before BEGIN or after COMMIT"),
+            )),
+            State::Open(_) | State::Failed if NON_TRANSACTIONAL_COMMANDS.contains(&name) => Err(ClientError::Usage(
+                format!("{name} cannot be part of a transaction; enter COMMIT or ROLLBACK first"),
+            )),
             _ => Ok(()),
         }
     }
 
-    /// Prevents the COMMIT of the open transaction, since something in it failed.
-    pub fn fail(&mut self, error: &str) {
-        if let State::Collecting(open) = &mut self.state {
-            open.fail(error);
+    /// Marks a buffered transaction as failed, so that it cannot commit.
+    pub fn mark_failed(&mut self, error: &str) {
+        if let State::Buffering(open) = &mut self.state {
+            open.mark_failed(error);
         }
     }
 
-    fn remember(&mut self, statement: &str) {
-        if let Some(name) = sql::switch(statement) {
+    fn record_pragma(&mut self, statement: &str) {
+        if let Some(name) = sql::session_pragma_name(statement) {
             self.pragmas.insert(name, statement.to_owned());
         }
     }
 }
 
-impl OpenTransaction {
-    fn fail(&mut self, error: &str) {
+impl BufferedTransaction {
+    fn mark_failed(&mut self, error: &str) {
         self.error.get_or_insert_with(|| error.to_owned());
         self.statements.clear();
     }
 
-    /// Returns whether `control` ends the transaction and keeps its work.
-    fn is_committed_by(&self, control: Option<Control<'_>>) -> bool {
+    /// Returns whether the statement `control` commits the transaction. A COMMIT does, and so does a RELEASE of the
+    /// savepoint that started the transaction.
+    fn is_committed_by(&self, control: Option<TransactionControl<'_>>) -> bool {
         match control {
-            Some(Control::Commit) => true,
-            Some(Control::Release(name)) => self.is_savepoint && self.find(name).is_ok_and(|at| at == 0),
+            Some(TransactionControl::Commit) => true,
+            Some(TransactionControl::Release(name)) => {
+                self.started_by_savepoint && self.savepoint_index(name).is_ok_and(|at| at == 0)
+            }
             _ => false,
         }
     }
 
-    /// Adds a statement, or changes the savepoints as it says.
-    fn add(&mut self, statement: &str, control: Option<Control<'_>>) -> Result<(), Failure> {
+    /// Buffers a statement. Savepoint statements are emulated by editing the buffer.
+    fn add_statement(&mut self, statement: &str, control: Option<TransactionControl<'_>>) -> Result<(), ClientError> {
         match control {
-            Some(Control::Begin) => return Err(Failure::Usage(NESTED.to_owned())),
-            Some(Control::InvalidBegin) => return Err(invalid_begin(statement)),
-            Some(Control::Savepoint(name)) => self.savepoints.push((name.to_owned(), self.statements.len())),
-            Some(Control::Release(name)) => self.savepoints.truncate(self.find(name)?),
-            Some(Control::RollbackTo(name)) => {
-                let at = self.find(name)?;
+            Some(TransactionControl::Begin) => return Err(ClientError::Usage(NESTED_TRANSACTION_MESSAGE.to_owned())),
+            Some(TransactionControl::InvalidBegin) => return Err(invalid_begin_error(statement)),
+            Some(TransactionControl::Savepoint(name)) => self.savepoints.push((name.to_owned(), self.statements.len())),
+            Some(TransactionControl::Release(name)) => self.savepoints.truncate(self.savepoint_index(name)?),
+            Some(TransactionControl::RollbackTo(name)) => {
+                let at = self.savepoint_index(name)?;
                 self.statements.truncate(self.savepoints[at].1);
                 self.savepoints.truncate(at + 1);
                 self.bytes = self.statements.iter().map(String::len).sum();
             }
             _ if self.error.is_some() => {}
-            _ if self.is_read_only && !sql::only_reads(statement) => {
-                return Err(Failure::Usage("attempt to write a readonly database".to_owned()));
+            _ if self.is_read_only && !sql::is_read_only(statement) => {
+                return Err(ClientError::Usage("attempt to write a readonly database".to_owned()));
             }
             _ => {
                 self.bytes += statement.len();
                 if self.bytes > TRANSACTION_BYTES_MAX {
-                    return Err(Failure::Usage(TOO_LARGE.to_owned()));
+                    return Err(ClientError::Usage(TRANSACTION_TOO_LARGE_MESSAGE.to_owned()));
                 }
                 self.statements.push(statement.to_owned());
             }
@@ -205,51 +215,53 @@ impl OpenTransaction {
         Ok(())
     }
 
-    fn find(&self, name: &str) -> Result<usize, Failure> {
+    fn savepoint_index(&self, name: &str) -> Result<usize, ClientError> {
         let found = self
             .savepoints
             .iter()
             .rposition(|(savepoint, _)| savepoint.eq_ignore_ascii_case(name));
-        found.ok_or_else(|| no_savepoint(name))
+        found.ok_or_else(|| no_such_savepoint_error(name))
     }
 }
 
-/// Runs SQL: at once, or at the COMMIT of its transaction.
+/// Runs the SQL in `text` immediately. Statements inside a script's transaction are instead buffered until COMMIT.
 ///
 /// # Errors
 ///
-/// [`Failure`] if there is no answer. A statement's error is shown as its result.
-pub fn run(session: &mut Session, text: &str) -> Result<(), Failure> {
-    let (statements, has_ended) = sql::split(text);
-    if matches!(session.transaction.state, State::None) && is_whole(&statements) {
-        return run_at_once(session, text, &statements);
+/// Fails if the request as a whole fails. An error in an individual statement is printed as that statement's result
+/// instead.
+pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
+    let (statements, is_complete) = sql::split_statements(text);
+    if matches!(session.transaction.state, State::None) && can_send_in_one_request(&statements) {
+        return run_immediately(session, text, &statements);
     }
-    let is_typed = session.source == Source::Keys && !session.is_reading;
-    if is_typed || matches!(session.transaction.state, State::Open(_) | State::Lost) {
-        return run_each_typed(session, &statements);
+    let is_typed = session.source == InputSource::Terminal && !session.is_reading_file;
+    if is_typed || matches!(session.transaction.state, State::Open(_) | State::Failed) {
+        return run_typed_statements(session, &statements);
     }
     let errors_before = session.error_count;
     for statement in statements {
-        if session.must_stop(errors_before) {
+        if session.should_stop_script(errors_before) {
             break;
         }
-        match step(session, statement, has_ended) {
-            Err(failure @ (Failure::Interrupted | Failure::Output(_))) => return Err(failure),
-            Err(failure) => script::report(session, &failure),
+        match run_script_statement(session, statement, is_complete) {
+            Err(error @ (ClientError::Interrupted | ClientError::Output(_))) => return Err(error),
+            Err(error) => script::report_statement_error(session, &error),
             Ok(()) => {}
         }
     }
     Ok(())
 }
 
-/// Runs statements that were typed or pasted together, up to the first that fails: a COMMIT behind it would commit the others.
-fn run_each_typed(session: &mut Session, statements: &[&str]) -> Result<(), Failure> {
-    for (place, statement) in statements.iter().enumerate() {
+/// Runs statements that were typed or pasted together. Stops at the first error, because a later COMMIT would commit a
+/// partial transaction.
+fn run_typed_statements(session: &mut Session, statements: &[&str]) -> Result<(), ClientError> {
+    for (index, statement) in statements.iter().enumerate() {
         let errors_before = session.error_count;
-        let outcome = run_typed(session, statement);
+        let outcome = run_typed_statement(session, statement);
         let has_failed = outcome.is_err() || session.error_count > errors_before;
-        if has_failed && place + 1 < statements.len() {
-            session.say_error("The statements behind the one that failed were not run.")?;
+        if has_failed && index + 1 < statements.len() {
+            session.print_error("The statements after the failed one were not run.")?;
         }
         if has_failed {
             return outcome;
@@ -258,84 +270,96 @@ fn run_each_typed(session: &mut Session, statements: &[&str]) -> Result<(), Fail
     Ok(())
 }
 
-/// Runs a typed statement: in the transaction on the server, if one is open.
-fn run_typed(session: &mut Session, statement: &str) -> Result<(), Failure> {
-    let control = sql::control(statement);
-    if matches!(session.transaction.state, State::Lost) {
+/// Runs a statement that the user typed. If a transaction is open on the server, the statement runs inside that
+/// transaction.
+fn run_typed_statement(session: &mut Session, statement: &str) -> Result<(), ClientError> {
+    let control = sql::parse_transaction_control(statement);
+    if matches!(session.transaction.state, State::Failed) {
         return match control {
-            // Only the user can end what was typed.
-            _ if session.is_reading => Err(Failure::Usage(LOST.to_owned())),
-            Some(Control::Rollback) => {
+            // A `.read` file must not end a transaction that the user started.
+            _ if session.is_reading_file => Err(ClientError::Usage(TRANSACTION_FAILED_MESSAGE.to_owned())),
+            Some(TransactionControl::Rollback) => {
                 session.transaction.state = State::None;
                 Ok(())
             }
-            Some(Control::Commit) => {
+            Some(TransactionControl::Commit) => {
                 session.transaction.state = State::None;
-                Err(Failure::Usage(
-                    "nothing was committed: the transaction had failed before".to_owned(),
+                Err(ClientError::Usage(
+                    "nothing was committed because the transaction had already failed".to_owned(),
                 ))
             }
-            Some(Control::Begin) => begin(session, sql::transaction_mode(statement)),
-            _ => Err(Failure::Usage(LOST.to_owned())),
+            Some(TransactionControl::Begin) => begin_server_transaction(session, sql::transaction_mode(statement)),
+            _ => Err(ClientError::Usage(TRANSACTION_FAILED_MESSAGE.to_owned())),
         };
     }
     let State::Open(open) = &session.transaction.state else {
         return match control {
-            Some(Control::Begin) => begin(session, sql::transaction_mode(statement)),
-            Some(Control::InvalidBegin) => {
-                session.transaction.state = State::Lost;
-                Err(invalid_begin(statement))
+            Some(TransactionControl::Begin) => begin_server_transaction(session, sql::transaction_mode(statement)),
+            Some(TransactionControl::InvalidBegin) => {
+                session.transaction.state = State::Failed;
+                Err(invalid_begin_error(statement))
             }
-            Some(Control::Savepoint(_)) => {
-                begin(session, "deferred")?;
+            Some(TransactionControl::Savepoint(_)) => {
+                begin_server_transaction(session, "deferred")?;
                 if let State::Open(open) = &mut session.transaction.state {
-                    open.is_savepoint = true;
+                    open.started_by_savepoint = true;
                 }
-                run_within(session, statement, control)
+                run_in_transaction(session, statement, control)
             }
-            Some(Control::Release(name) | Control::RollbackTo(name)) => Err(no_savepoint(name)),
-            _ => run_at_once(session, statement, &[statement]),
+            Some(TransactionControl::Release(name) | TransactionControl::RollbackTo(name)) => {
+                Err(no_such_savepoint_error(name))
+            }
+            _ => run_immediately(session, statement, &[statement]),
         };
     };
     match control {
-        Some(Control::Begin) if session.is_reading => {
-            // The COMMIT of the file would commit what was typed.
-            lose(session);
-            Err(Failure::Usage(format!("{NESTED}: the open one was rolled back")))
+        Some(TransactionControl::Begin) if session.is_reading_file => {
+            // Abort the transaction. Otherwise, the COMMIT in the `.read` file would also commit the statements that
+            // the user typed earlier.
+            abort_server_transaction(session);
+            Err(ClientError::Usage(format!(
+                "{NESTED_TRANSACTION_MESSAGE}; the open transaction was rolled back"
+            )))
         }
-        Some(Control::Begin) => Err(Failure::Usage(NESTED.to_owned())),
-        Some(Control::Commit) => commit_open(session),
-        Some(Control::Release(name)) if open.is_savepoint && open.place(name) == Some(0) => commit_open(session),
-        Some(Control::Rollback) => rollback_open(session),
-        _ => run_within(session, statement, control),
+        Some(TransactionControl::Begin) => Err(ClientError::Usage(NESTED_TRANSACTION_MESSAGE.to_owned())),
+        Some(TransactionControl::Commit) => commit_server_transaction(session),
+        Some(TransactionControl::Release(name))
+            if open.started_by_savepoint && open.savepoint_index(name) == Some(0) =>
+        {
+            commit_server_transaction(session)
+        }
+        Some(TransactionControl::Rollback) => rollback_server_transaction(session),
+        _ => run_in_transaction(session, statement, control),
     }
 }
 
-fn no_savepoint(name: &str) -> Failure {
-    Failure::Usage(format!("no such savepoint: {name}"))
+fn no_such_savepoint_error(name: &str) -> ClientError {
+    ClientError::Usage(format!("no such savepoint: {name}"))
 }
 
-fn invalid_begin(statement: &str) -> Failure {
-    Failure::Usage(format!(
-        "syntax error, or a missing semicolon, in: {}",
-        excerpt(statement)
+fn invalid_begin_error(statement: &str) -> ClientError {
+    ClientError::Usage(format!(
+        "syntax error or missing semicolon in: {}",
+        statement_excerpt(statement)
     ))
 }
 
-/// Begins a transaction on the server, with the settings of the PRAGMAs that were entered before it.
-fn begin(session: &mut Session, mode: &str) -> Result<(), Failure> {
-    // This state remains if the request fails.
-    session.transaction.state = State::Lost;
+/// Begins a transaction on the server, and applies the session PRAGMAs to it.
+fn begin_server_transaction(session: &mut Session, mode: &str) -> Result<(), ClientError> {
+    // Enter the failed state first, so that later statements do not run in autocommit mode if the BEGIN request fails.
+    session.transaction.state = State::Failed;
     let mut pragmas = session.transaction.pragmas.clone();
-    // SQLite ignores this one within a transaction.
-    let foreign_keys = pragmas.remove("foreign_keys").map(|pragma| sql::is_on(&pragma));
+    // SQLite ignores `PRAGMA foreign_keys` inside a transaction, so pass it as an option of the BEGIN request.
+    let foreign_keys = pragmas
+        .remove("foreign_keys")
+        .map(|pragma| sql::pragma_enables_setting(&pragma));
     let body = serde_json::json!({ "mode": mode, "foreign_keys": foreign_keys }).to_string();
-    let answer = session
+    let response = session
         .client
-        .send(&Request::post("db/transaction", Upload::json(body)))?;
-    let answer = answer.ok()?.json()?;
-    let Some(token) = answer["transaction"].as_str() else {
-        return Err(Failure::Request(error_in(&answer)));
+        .send(&OutgoingRequest::post("db/transaction", Upload::json(body)))?;
+    let response = response.error_for_status()?.json()?;
+    let Some(token) = response["transaction"].as_str() else {
+        return Err(ClientError::Request(error_message(&response)));
     };
     session.transaction.state = State::Open(ServerTransaction {
         token: token.to_owned(),
@@ -345,53 +369,57 @@ fn begin(session: &mut Session, mode: &str) -> Result<(), Failure> {
     if pragmas.is_empty() {
         return Ok(());
     }
-    let outcome = session.request(&StatementBatch {
-        hidden: pragmas.len(),
+    let outcome = session.send_batch(&StatementBatch {
+        hidden_count: pragmas.len(),
         ..StatementBatch::new(&pragmas)
     });
     outcome.map(drop)
 }
 
 /// Runs a statement in the open transaction.
-fn run_within(session: &mut Session, statement: &str, control: Option<Control<'_>>) -> Result<(), Failure> {
-    match session.request(&StatementBatch::new(&[statement])) {
+fn run_in_transaction(
+    session: &mut Session,
+    statement: &str,
+    control: Option<TransactionControl<'_>>,
+) -> Result<(), ClientError> {
+    match session.send_batch(&StatementBatch::new(&[statement])) {
         Ok(result) => {
             if let (State::Open(open), None) = (&mut session.transaction.state, result.error) {
-                open.follow(control);
+                open.track_savepoints(control);
             }
             Ok(())
         }
-        // The server has ended the transaction, and says why.
-        Err(Failure::Status { status, body }) if status == StatusCode::CONFLICT => {
-            let answer: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
-            session.transaction.state = match answer["code"] == "transaction_committed" {
+        // The server has ended the transaction. The body contains the reason.
+        Err(ClientError::Status { status, body }) if status == StatusCode::CONFLICT => {
+            let response: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
+            session.transaction.state = match response["code"] == "transaction_committed" {
                 true => State::None,
-                false => State::Lost,
+                false => State::Failed,
             };
-            Err(Failure::Request(error_in(&answer)))
+            Err(ClientError::Request(error_message(&response)))
         }
-        Err(failure @ (Failure::Interrupted | Failure::Lost(_) | Failure::Timeout(_))) => {
-            lose(session);
-            session.say_error("The transaction was rolled back, since this statement had no answer.")?;
-            Err(failure)
+        Err(error @ (ClientError::Interrupted | ClientError::ConnectionLost(_) | ClientError::Timeout(_))) => {
+            abort_server_transaction(session);
+            session.print_error("The transaction was rolled back because this statement received no response.")?;
+            Err(error)
         }
-        Err(failure) => Err(failure),
+        Err(error) => Err(error),
     }
 }
 
-/// Commits the open transaction. Sends the COMMIT again if it had no answer, which is harmless.
-fn commit_open(session: &mut Session) -> Result<(), Failure> {
-    let mut tries = 1;
+/// Commits the open transaction. COMMIT is idempotent, so it is retried while its outcome is unknown.
+fn commit_server_transaction(session: &mut Session) -> Result<(), ClientError> {
+    let mut attempts = 1;
     loop {
-        let request = Request::post("db/transaction/commit", None).part_of(session.transaction.token());
-        let answer = session.client.send(&request).and_then(|answer| {
-            let status = answer.status();
+        let request = OutgoingRequest::post("db/transaction/commit", None).in_transaction(session.transaction.token());
+        let response = session.client.send(&request).and_then(|response| {
+            let status = response.status();
             match status {
-                StatusCode::OK | StatusCode::CONFLICT => Ok((status, answer.json()?)),
-                _ => answer.ok()?.json().map(|json| (status, json)),
+                StatusCode::OK | StatusCode::CONFLICT => Ok((status, response.json()?)),
+                _ => response.error_for_status()?.json().map(|json| (status, json)),
             }
         });
-        let failure = match answer {
+        let error = match response {
             Ok((_, json)) if json["error"].is_null() => {
                 session.transaction.state = State::None;
                 return Ok(());
@@ -400,78 +428,83 @@ fn commit_open(session: &mut Session) -> Result<(), Failure> {
                 if status == StatusCode::CONFLICT {
                     session.transaction.state = State::None;
                 }
-                let failure = Failure::Request(error_in(&json));
+                let error = ClientError::Request(error_message(&json));
                 if json["code"] != "outcome_unknown" {
-                    return Err(failure);
+                    return Err(error);
                 }
-                failure
+                error
             }
-            Err(failure @ (Failure::Interrupted | Failure::Unauthorized)) => return Err(failure),
-            Err(failure) => failure,
+            Err(error @ (ClientError::Interrupted | ClientError::Unauthorized)) => return Err(error),
+            Err(error) => error,
         };
-        if tries == COMMITS_MAX {
-            return Err(Failure::Request(format!(
-                "{failure}. It is not known whether the transaction was committed: enter COMMIT again"
+        if attempts == COMMIT_ATTEMPTS_MAX {
+            return Err(ClientError::Request(format!(
+                "{error}; the outcome of the transaction is unknown; enter COMMIT again to retry"
             )));
         }
-        tries += 1;
-        session.client.pause(COMMIT_PAUSE)?;
+        attempts += 1;
+        session.client.sleep(COMMIT_RETRY_DELAY)?;
     }
 }
 
-/// Rolls the open transaction back. After a COMMIT that was cut off, the server may say that it is committed.
-fn rollback_open(session: &mut Session) -> Result<(), Failure> {
-    let request = Request::post("db/transaction/rollback", None).part_of(session.transaction.token());
-    let answer = session.client.send(&request);
+/// Rolls back the open transaction. Fails if the server reports that the transaction has already committed, which can
+/// happen after the user interrupted a COMMIT.
+fn rollback_server_transaction(session: &mut Session) -> Result<(), ClientError> {
+    let request = OutgoingRequest::post("db/transaction/rollback", None).in_transaction(session.transaction.token());
+    let response = session.client.send(&request);
     session.transaction.state = State::None;
-    let answer = answer?;
-    match answer.status() {
-        StatusCode::CONFLICT => Err(Failure::Request(error_in(&answer.json()?))),
-        _ => answer.ok().map(drop),
+    let response = response?;
+    match response.status() {
+        StatusCode::CONFLICT => Err(ClientError::Request(error_message(&response.json()?))),
+        _ => response.error_for_status().map(drop),
     }
 }
 
-/// Rolls back the transaction that is open on the server, and refuses statements until the user ends it.
-fn lose(session: &mut Session) {
-    let request = Request::post("db/transaction/rollback", None)
-        .within(Limit::Brief)
-        .part_of(session.transaction.token());
-    // Without an answer the server rolls it back later: nothing takes effect without a COMMIT.
+/// Rolls back the server's transaction and enters the failed state, which rejects further statements until the user
+/// enters COMMIT, ROLLBACK or BEGIN.
+fn abort_server_transaction(session: &mut Session) {
+    let request = OutgoingRequest::post("db/transaction/rollback", None)
+        .with_timeout(RequestTimeout::Short)
+        .in_transaction(session.transaction.token());
+    // Ignore a failure of this request. An abandoned transaction has no effect, and the server eventually rolls it
+    // back.
     let _ = session.client.send(&request);
-    session.transaction.state = State::Lost;
+    session.transaction.state = State::Failed;
 }
 
-/// Ends the session: rolls back the transaction that is open on the server, if there is one.
-pub fn abandon(session: &mut Session) {
+/// Rolls back the server's transaction, if any, when the session ends.
+pub fn rollback_on_exit(session: &mut Session) {
     if session.transaction.token().is_some() {
-        lose(session);
-        // The terminal may be gone.
-        let _ = session.say_error("The open transaction was rolled back.");
+        abort_server_transaction(session);
+        // The terminal may already be closed.
+        let _ = session.print_error("The open transaction was rolled back.");
     }
 }
 
-fn error_in(answer: &serde_json::Value) -> String {
-    answer["error"]
+fn error_message(response: &serde_json::Value) -> String {
+    response["error"]
         .as_str()
-        .unwrap_or("the server's answer makes no sense")
+        .unwrap_or("invalid response from the server")
         .to_owned()
 }
 
 impl ServerTransaction {
-    /// Returns the place of a savepoint among those that are open.
-    fn place(&self, name: &str) -> Option<usize> {
+    /// Returns the index of the innermost savepoint called `name`.
+    fn savepoint_index(&self, name: &str) -> Option<usize> {
         self.savepoints
             .iter()
             .rposition(|savepoint| savepoint.eq_ignore_ascii_case(name))
     }
 
-    /// Notes what a statement that succeeded did to the savepoints.
-    fn follow(&mut self, control: Option<Control<'_>>) {
+    /// Updates the savepoint stack after a successful statement.
+    fn track_savepoints(&mut self, control: Option<TransactionControl<'_>>) {
         match control {
-            Some(Control::Savepoint(name)) => self.savepoints.push(name.to_owned()),
-            Some(Control::Release(name)) => self.savepoints.truncate(self.place(name).unwrap_or(usize::MAX)),
-            Some(Control::RollbackTo(name)) => {
-                let kept = self.place(name).map_or(usize::MAX, |place| place + 1);
+            Some(TransactionControl::Savepoint(name)) => self.savepoints.push(name.to_owned()),
+            Some(TransactionControl::Release(name)) => self
+                .savepoints
+                .truncate(self.savepoint_index(name).unwrap_or(usize::MAX)),
+            Some(TransactionControl::RollbackTo(name)) => {
+                let kept = self.savepoint_index(name).map_or(usize::MAX, |index| index + 1);
                 self.savepoints.truncate(kept);
             }
             _ => {}
@@ -479,27 +512,32 @@ impl ServerTransaction {
     }
 }
 
-/// Ends the input: a transaction without COMMIT is not run.
-pub fn end(session: &mut Session) {
-    let is_collecting = matches!(session.transaction.state, State::Collecting(_));
-    if is_collecting && let State::Collecting(open) = std::mem::take(&mut session.transaction.state) {
+/// If a script's transaction is still being buffered at the end of the input, discards the transaction and reports an
+/// error.
+pub fn discard_unfinished_transaction(session: &mut Session) {
+    let is_buffering = matches!(session.transaction.state, State::Buffering(_));
+    if is_buffering && let State::Buffering(open) = std::mem::take(&mut session.transaction.state) {
         session.transaction.has_failed = true;
-        session.complain(&Failure::Usage(match open.error {
-            Some(error) => format!("nothing of the transaction was run: {error}"),
-            None => "the input ends before COMMIT: nothing of the transaction was run".to_owned(),
+        session.report_error(&ClientError::Usage(match open.error {
+            Some(error) => format!("the transaction was not run: {error}"),
+            None => "the input ended before COMMIT; the transaction was not run".to_owned(),
         }));
     }
 }
 
-/// Returns whether `statements` can be sent as they are: the server takes BEGIN and COMMIT within one request.
-fn is_whole(statements: &[&str]) -> bool {
+/// Returns whether `statements` can be sent unchanged in one request. This is the case if they leave no transaction
+/// open, and use no savepoints, special transaction modes or PostgreSQL syntax. The server accepts a BEGIN and its
+/// COMMIT in the same request.
+fn can_send_in_one_request(statements: &[&str]) -> bool {
     let mut is_open = false;
     for statement in statements {
-        match sql::control(statement) {
-            Some(Control::Begin) if !matches!(sql::transaction_mode(statement), "deferred" | "write") => return false,
-            Some(_) if sql::is_foreign(statement) => return false,
-            Some(Control::Begin) => is_open = true,
-            Some(Control::Commit | Control::Rollback) => is_open = false,
+        match sql::parse_transaction_control(statement) {
+            Some(TransactionControl::Begin) if !matches!(sql::transaction_mode(statement), "deferred" | "write") => {
+                return false;
+            }
+            Some(_) if sql::uses_postgres_only_syntax(statement) => return false,
+            Some(TransactionControl::Begin) => is_open = true,
+            Some(TransactionControl::Commit | TransactionControl::Rollback) => is_open = false,
             Some(_) => return false,
             None => {}
         }
@@ -507,25 +545,31 @@ fn is_whole(statements: &[&str]) -> bool {
     !is_open
 }
 
-fn run_at_once(session: &mut Session, text: &str, statements: &[&str]) -> Result<(), Failure> {
-    if statements.is_empty() && session.source != Source::Lines {
+/// Sends `statements`, which were split from `text`, as one request without buffering them.
+fn run_immediately(session: &mut Session, text: &str, statements: &[&str]) -> Result<(), ClientError> {
+    if statements.is_empty() && session.source != InputSource::LineMode {
         return Ok(());
     }
-    let is_transaction = statements.iter().any(|statement| sql::control(statement).is_some());
-    // A script's `PRAGMA foreign_keys=OFF` must still apply to its DROP TABLE, which would otherwise cascade.
-    let is_script = session.source == Source::Script || session.location.is_some();
+    let is_transaction = statements
+        .iter()
+        .any(|statement| sql::parse_transaction_control(statement).is_some());
+    // The server applies a PRAGMA to only one request, so resend the script's earlier PRAGMAs with each write. For
+    // example, without the earlier `PRAGMA foreign_keys=OFF`, a DROP TABLE would cascade to child rows.
+    let is_script = session.source == InputSource::Script || session.location.is_some();
     let needs_pragmas = is_script && statements.iter().any(|statement| sql::depends_on_pragmas(statement));
     let pragmas: Vec<String> = match is_transaction || needs_pragmas {
         true => session.transaction.pragmas.values().cloned().collect(),
         false => Vec::new(),
     };
-    // Only after the copy above: a PRAGMA in `statements` must not affect the statements before it.
+    // Record new PRAGMAs only after `pragmas` has been copied above, because a PRAGMA in `statements` must not affect
+    // the statements that precede it.
     for statement in statements {
-        session.transaction.remember(statement);
+        session.transaction.record_pragma(statement);
     }
-    // One line of a script is one text, as from rqlite's shell, and has one result.
+    // If the input is piped to `rqlite` (line mode), send the whole line as one string, as rqlite's shell does. The
+    // line then produces one result.
     let line = [text];
-    let entered: &[&str] = if session.source == Source::Lines && !is_transaction {
+    let entered: &[&str] = if session.source == InputSource::LineMode && !is_transaction {
         &line
     } else {
         statements
@@ -535,132 +579,145 @@ fn run_at_once(session: &mut Session, text: &str, statements: &[&str]) -> Result
         .map(String::as_str)
         .chain(entered.iter().copied())
         .collect();
-    let outcome = session.request(&StatementBatch {
-        hidden: pragmas.len(),
+    let outcome = session.send_batch(&StatementBatch {
+        hidden_count: pragmas.len(),
         ..StatementBatch::new(&texts)
     });
     let has_failed = !matches!(&outcome, Ok(result) if result.error.is_none());
     session.transaction.has_failed |= is_transaction && has_failed;
-    if outcome?.is_undone {
-        session.say_error("Nothing was changed: statements that are sent together succeed or fail together.")?;
+    if outcome?.is_rolled_back {
+        session.print_error("Nothing was changed, because statements that are sent together are atomic.")?;
     }
     Ok(())
 }
 
-fn step(session: &mut Session, statement: &str, has_semicolons: bool) -> Result<(), Failure> {
-    let control = sql::control(statement);
+/// Runs or buffers one statement of a script. `uses_semicolons` is true if the text that contained the statement ended
+/// with a semicolon.
+fn run_script_statement(session: &mut Session, statement: &str, has_semicolons: bool) -> Result<(), ClientError> {
+    let control = sql::parse_transaction_control(statement);
     match std::mem::take(&mut session.transaction.state) {
         State::None => match control {
-            Some(Control::Begin | Control::InvalidBegin | Control::Savepoint(_)) => {
-                let mut open = OpenTransaction {
-                    is_savepoint: matches!(control, Some(Control::Savepoint(_))),
-                    is_read_only: control == Some(Control::Begin) && sql::transaction_mode(statement) == "read",
-                    has_semicolons,
-                    ..OpenTransaction::default()
+            Some(TransactionControl::Begin | TransactionControl::InvalidBegin | TransactionControl::Savepoint(_)) => {
+                let mut open = BufferedTransaction {
+                    started_by_savepoint: matches!(control, Some(TransactionControl::Savepoint(_))),
+                    is_read_only: control == Some(TransactionControl::Begin)
+                        && sql::transaction_mode(statement) == "read",
+                    uses_semicolons: has_semicolons,
+                    ..BufferedTransaction::default()
                 };
                 let outcome = match control {
-                    Some(Control::Begin) => Ok(()),
-                    _ => open.add(statement, control),
+                    Some(TransactionControl::Begin) => Ok(()),
+                    _ => open.add_statement(statement, control),
                 };
-                session.transaction.state = State::Collecting(open);
+                session.transaction.state = State::Buffering(open);
                 outcome
             }
-            _ => run_at_once(session, statement, &[statement]),
+            _ => run_immediately(session, statement, &[statement]),
         },
-        state @ (State::Open(_) | State::Lost) => {
+        state @ (State::Open(_) | State::Failed) => {
             session.transaction.state = state;
-            run_typed(session, statement)
+            run_typed_statement(session, statement)
         }
-        State::Collecting(open) if open.is_committed_by(control) => commit(session, &open),
-        State::Collecting(open) if control == Some(Control::Rollback) => match open.statements.len() {
+        State::Buffering(open) if open.is_committed_by(control) => commit_buffered_transaction(session, &open),
+        State::Buffering(open) if control == Some(TransactionControl::Rollback) => match open.statements.len() {
             0 => Ok(()),
-            1 => session.say_error("ROLLBACK: 1 statement was not run."),
-            count => session.say_error(&format!("ROLLBACK: {count} statements were not run.")),
+            1 => session.print_error("ROLLBACK: 1 statement was not run."),
+            count => session.print_error(&format!("ROLLBACK: {count} statements were not run.")),
         },
-        State::Collecting(mut open) => {
-            let outcome = open.add(statement, control);
+        State::Buffering(mut open) => {
+            let outcome = open.add_statement(statement, control);
             open.locations.resize(open.statements.len(), session.location.clone());
-            session.transaction.state = State::Collecting(open);
+            session.transaction.state = State::Buffering(open);
             outcome
         }
     }
 }
 
-fn commit(session: &mut Session, open: &OpenTransaction) -> Result<(), Failure> {
-    let outcome = send(session, open);
+fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
+    let outcome = send_buffered_transaction(session, open);
     session.transaction.has_failed |= outcome.is_err();
     outcome
 }
 
-fn send(session: &mut Session, open: &OpenTransaction) -> Result<(), Failure> {
+fn send_buffered_transaction(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
     if let Some(error) = &open.error {
-        return Err(Failure::Usage(format!("nothing of the transaction was run: {error}")));
+        return Err(ClientError::Usage(format!("the transaction was not run: {error}")));
     }
     if open.statements.is_empty() {
         return Ok(());
     }
     let is_large = open.bytes > LOAD_THRESHOLD_BYTES || open.statements.len() > LOAD_THRESHOLD_STATEMENTS;
-    // A load returns no rows, so it cannot replace a transaction that contains a query.
-    let is_bulk_load = is_large && !open.statements.iter().any(|statement| sql::only_reads(statement));
-    if is_bulk_load || open.statements.iter().any(|statement| sql::opens_schema(statement)) {
-        return load(session, open);
+    // `/db/load` returns no rows, so it cannot be used for a transaction that contains a query.
+    let is_bulk_load = is_large && !open.statements.iter().any(|statement| sql::is_read_only(statement));
+    if is_bulk_load
+        || open
+            .statements
+            .iter()
+            .any(|statement| sql::is_writable_schema_pragma(statement))
+    {
+        return send_buffered_transaction_as_load(session, open);
     }
     let pragmas: Vec<String> = session.transaction.pragmas.values().cloned().collect();
     let texts: Vec<&str> = pragmas.iter().chain(&open.statements).map(String::as_str).collect();
     let batch = StatementBatch {
         texts: &texts,
-        hidden: pragmas.len(),
+        hidden_count: pragmas.len(),
         locations: &open.locations,
-        limit: if open.bytes > LARGE_BYTES {
-            Limit::None
+        timeout: if open.bytes > NO_TIMEOUT_THRESHOLD_BYTES {
+            RequestTimeout::None
         } else {
-            Limit::Usual
+            RequestTimeout::Default
         },
     };
-    let result = session.request(&batch).map_err(|failure| match failure {
-        Failure::Status { status, .. } if status == StatusCode::PAYLOAD_TOO_LARGE => {
-            Failure::Usage(format!("nothing of the transaction was run: {TOO_LARGE}"))
+    let result = session.send_batch(&batch).map_err(|failure| match failure {
+        ClientError::Status { status, .. } if status == StatusCode::PAYLOAD_TOO_LARGE => {
+            ClientError::Usage(format!("the transaction was not run: {TRANSACTION_TOO_LARGE_MESSAGE}"))
         }
         failure => failure,
     })?;
     let Some((at, error)) = result.error else { return Ok(()) };
     let statement = texts.get(at).copied().unwrap_or_default();
-    let advice = if error.starts_with("statement stopped") {
-        ". In a file that .restore loads, each statement may take as much by itself"
+    let hint = if error.starts_with("statement stopped") {
+        "; to apply the write limits to each statement instead of the whole transaction, load the script with \
+         .restore FILE"
     } else {
         ""
     };
-    Err(Failure::Request(format!(
-        "the transaction was undone, since this failed: {}{advice}",
-        excerpt(statement)
+    Err(ClientError::Request(format!(
+        "the transaction was rolled back because this statement failed: {}{hint}",
+        statement_excerpt(statement)
     )))
 }
 
-/// Sends a transaction to `/db/load`, which accepts any size and the `sqlite_schema` rows of virtual tables.
-fn load(session: &mut Session, open: &OpenTransaction) -> Result<(), Failure> {
+/// Sends a buffered transaction to `/db/load`. Unlike a normal write, a load can have any size and can insert into
+/// `sqlite_schema`, which dumps do to restore virtual tables.
+fn send_buffered_transaction_as_load(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
     let pragmas = session.transaction.pragmas.values().map(|pragma| (pragma, &None));
     let (mut text, mut line) = (String::new(), 1);
     for (statement, location) in pragmas.chain(open.statements.iter().zip(&open.locations)) {
-        // Keep each statement on its line in the script, because the server's errors include line numbers.
+        // Pad with newlines so that each statement keeps its line number from the script, because the server's error
+        // messages include line numbers.
         let padding = location
             .as_ref()
             .map_or(0, |location| location.line.saturating_sub(line));
-        // A trailing comment would hide a semicolon on the same line.
+        // Put the semicolon on a new line, because the statement may end with a `--` comment.
         text.extend([&"\n".repeat(padding), statement, "\n;"]);
         line += padding + statement.lines().count();
     }
-    let request = Request::post("db/load", Upload::sql(text)).within(Limit::None);
-    match copies::load(session, &request)? {
-        Ok(_) => session.say_error("The dump was loaded."),
-        Err(error) => Err(Failure::Request(format!("the transaction was undone: {error}"))),
+    let request = OutgoingRequest::post("db/load", Upload::sql(text)).with_timeout(RequestTimeout::None);
+    match transfer::send_load_request(session, &request)? {
+        Ok(_) => session.print_error("The dump was loaded."),
+        Err(error) => Err(ClientError::Request(format!(
+            "the transaction was rolled back: {error}"
+        ))),
     }
 }
 
-/// Returns the beginning of a statement, in one line.
-fn excerpt(statement: &str) -> String {
+/// Returns the start of a statement on a single line.
+fn statement_excerpt(statement: &str) -> String {
     let words: Vec<&str> = statement.split_whitespace().collect();
     let text = words.join(" ");
-    match text.char_indices().nth(EXCERPT_CHARACTERS) {
+    match text.char_indices().nth(EXCERPT_CHARACTERS_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,
     }

@@ -1,10 +1,10 @@
-//! Tests of tokens, of the ends of statements, and of the places of errors.
+//! Tests for tokenizing, statement splitting and error locations.
 
 use super::*;
 
 #[test]
 fn statements_end_at_their_semicolons() {
-    for (text, statements, has_ended) in [
+    for (text, statements, is_complete) in [
         ("SELECT 1", vec!["SELECT 1"], false),
         ("SELECT 1;", vec!["SELECT 1"], true),
         (
@@ -26,7 +26,7 @@ fn statements_end_at_their_semicolons() {
         ("", vec![], true),
         ("  -- nothing", vec![], true),
     ] {
-        assert_eq!(split(text), (statements, has_ended), "{text}");
+        assert_eq!(split_statements(text), (statements, is_complete), "{text}");
     }
 }
 
@@ -36,14 +36,14 @@ fn tokens_cover_each_byte_once() {
     let joined: String = tokens(text).map(|token| token.text(text)).collect();
     assert_eq!(joined, text);
     let words: Vec<&str> = tokens(text)
-        .filter(|token| token.kind == Kind::Word)
+        .filter(|token| token.kind == TokenKind::Word)
         .map(|token| token.text(text))
         .collect();
     assert_eq!(words, ["SELECT", "a", "FROM", "WHERE", "x", "AND", "é"]);
 }
 
 #[test]
-fn names_are_quoted_where_they_must_be() {
+fn identifiers_are_quoted_only_when_necessary() {
     for (bare, quoted) in [
         ("pet", "pet"),
         ("order", "\"order\""),
@@ -51,71 +51,80 @@ fn names_are_quoted_where_they_must_be() {
         ("1a", "\"1a\""),
         ("", "\"\""),
     ] {
-        assert_eq!(name(bare), quoted);
+        assert_eq!(quote_identifier(bare), quoted);
     }
 }
 
 #[test]
-fn messages_point_at_a_place() {
-    for (message, about) in [
-        ("near \"FRM\": syntax error", Some(Fault::Syntax("FRM"))),
-        ("no such table: main.pets", Some(Fault::Table("pets"))),
-        ("no such column: p.nik", Some(Fault::Column("nik"))),
+fn error_messages_map_to_spans() {
+    for (message, subject) in [
+        ("near \"FRM\": syntax error", Some(ErrorSubject::Syntax("FRM"))),
+        ("no such table: main.pets", Some(ErrorSubject::Table("pets"))),
+        ("no such column: p.nik", Some(ErrorSubject::Column("nik"))),
         (
             "no such column: \"nik\" - should this be a string literal in single-quotes?",
-            Some(Fault::Column("\"nik\"")),
+            Some(ErrorSubject::Column("\"nik\"")),
         ),
-        ("table pet has no column named nik", Some(Fault::Column("nik"))),
-        ("incomplete input", Some(Fault::End)),
+        ("table pet has no column named nik", Some(ErrorSubject::Column("nik"))),
+        ("incomplete input", Some(ErrorSubject::EndOfInput)),
         ("UNIQUE constraint failed: pet.id", None),
     ] {
-        assert_eq!(fault(message), about, "{message}");
+        assert_eq!(parse_error_subject(message), subject, "{message}");
     }
     let sql = "SELECT nik\nFROM pets -- pets\nWHERE x";
-    let found = places(sql, Fault::Table("pets"));
+    let found = find_error_spans(sql, ErrorSubject::Table("pets"));
     assert_eq!(found, [(16, 20)]);
-    assert_eq!(marked(sql, found[0]), "  FROM pets -- pets\n       ^^^^");
-    assert_eq!(marked("SELECT", places("SELECT", Fault::End)[0]), "  SELECT\n        ^");
+    assert_eq!(underline_span(sql, found[0]), "  FROM pets -- pets\n       ^^^^");
+    assert_eq!(
+        underline_span("SELECT", find_error_spans("SELECT", ErrorSubject::EndOfInput)[0]),
+        "  SELECT\n        ^"
+    );
 }
 
 #[test]
-fn a_mistyped_name_finds_its_like() {
+fn suggests_the_closest_name() {
     let names = ["pet", "owner", "flights"];
-    for (typed, meant) in [("pets", Some("pet")), ("Flihgts", Some("flights")), ("invoice", None)] {
-        assert_eq!(nearest(typed, names.into_iter()), meant, "{typed}");
+    for (typed, suggestion) in [("pets", Some("pet")), ("Flihgts", Some("flights")), ("invoice", None)] {
+        assert_eq!(closest_match(typed, names.into_iter()), suggestion, "{typed}");
     }
 }
 
 #[test]
-fn statements_that_control_transactions_are_known() {
+fn recognizes_transaction_control() {
     for (statement, expected) in [
-        ("begin", Some(Control::Begin)),
+        ("begin", Some(TransactionControl::Begin)),
         (
             "-- all or nothing\n/* now */ BEGIN IMMEDIATE TRANSACTION",
-            Some(Control::Begin),
+            Some(TransactionControl::Begin),
         ),
-        ("COMMIT", Some(Control::Commit)),
-        ("END TRANSACTION", Some(Control::Commit)),
-        ("ROLLBACK", Some(Control::Rollback)),
-        ("START TRANSACTION", Some(Control::Begin)),
-        ("ABORT", Some(Control::Rollback)),
-        ("BEGIN TRANSACTION move", Some(Control::Begin)),
-        ("BEGIN ISOLATION LEVEL READ UNCOMMITTED", Some(Control::Begin)),
-        ("ROLLBACK TRANSACTION move", Some(Control::Rollback)),
-        ("ROLLBACK TRANSACTION move TO a", Some(Control::RollbackTo("a"))),
-        ("ROLLBACK TO SAVEPOINT a", Some(Control::RollbackTo("a"))),
-        ("SAVEPOINT \"a\"", Some(Control::Savepoint("a"))),
-        ("RELEASE a", Some(Control::Release("a"))),
+        ("COMMIT", Some(TransactionControl::Commit)),
+        ("END TRANSACTION", Some(TransactionControl::Commit)),
+        ("ROLLBACK", Some(TransactionControl::Rollback)),
+        ("START TRANSACTION", Some(TransactionControl::Begin)),
+        ("ABORT", Some(TransactionControl::Rollback)),
+        ("BEGIN TRANSACTION move", Some(TransactionControl::Begin)),
+        (
+            "BEGIN ISOLATION LEVEL READ UNCOMMITTED",
+            Some(TransactionControl::Begin),
+        ),
+        ("ROLLBACK TRANSACTION move", Some(TransactionControl::Rollback)),
+        (
+            "ROLLBACK TRANSACTION move TO a",
+            Some(TransactionControl::RollbackTo("a")),
+        ),
+        ("ROLLBACK TO SAVEPOINT a", Some(TransactionControl::RollbackTo("a"))),
+        ("SAVEPOINT \"a\"", Some(TransactionControl::Savepoint("a"))),
+        ("RELEASE a", Some(TransactionControl::Release("a"))),
         ("CREATE TRIGGER a AFTER DELETE ON t BEGIN DELETE FROM b; END", None),
         ("INSERT INTO t VALUES('BEGIN')", None),
         ("", None),
     ] {
-        assert_eq!(control(statement), expected, "{statement}");
+        assert_eq!(parse_transaction_control(statement), expected, "{statement}");
     }
 }
 
 #[test]
-fn pragmas_that_change_later_statements_are_known() {
+fn recognizes_session_pragmas() {
     for (statement, expected) in [
         ("PRAGMA foreign_keys=OFF", Some("foreign_keys")),
         ("pragma main.Recursive_Triggers (1)", Some("recursive_triggers")),
@@ -123,18 +132,24 @@ fn pragmas_that_change_later_statements_are_known() {
         ("PRAGMA user_version=7", None),
         ("SELECT foreign_keys = 1", None),
     ] {
-        assert_eq!(switch(statement).as_deref(), expected, "{statement}");
+        assert_eq!(session_pragma_name(statement).as_deref(), expected, "{statement}");
     }
     for value in ["=ON", " = 1", "(true)", "='yes'"] {
-        assert!(is_on(&format!("PRAGMA foreign_keys{value}")), "{value}");
+        assert!(
+            pragma_enables_setting(&format!("PRAGMA foreign_keys{value}")),
+            "{value}"
+        );
     }
     for value in ["=OFF", " = 0", "(false)", "=no"] {
-        assert!(!is_on(&format!("PRAGMA foreign_keys{value}")), "{value}");
+        assert!(
+            !pragma_enables_setting(&format!("PRAGMA foreign_keys{value}")),
+            "{value}"
+        );
     }
 }
 
 #[test]
-fn the_mode_of_a_transaction_follows_its_begin() {
+fn begin_determines_the_transaction_mode() {
     for (statement, mode) in [
         ("BEGIN", "deferred"),
         ("begin immediate transaction", "write"),
@@ -148,7 +163,7 @@ fn the_mode_of_a_transaction_follows_its_begin() {
 }
 
 #[test]
-fn a_lost_semicolon_hides_no_statement() {
+fn a_missing_semicolon_does_not_hide_a_statement() {
     for statement in [
         "COMMIT\nINSERT INTO t VALUES(2)",
         "COMMIT AND CHAIN",
@@ -157,9 +172,13 @@ fn a_lost_semicolon_hides_no_statement() {
         "ROLLBACK TRANSACTION VACUUM",
         "RELEASE",
     ] {
-        assert_eq!(control(statement), None, "{statement}");
+        assert_eq!(parse_transaction_control(statement), None, "{statement}");
     }
     for statement in ["BEGIN INSERT INTO t VALUES(1)", "BEGIN IMEDIATE", "SAVEPOINT a b"] {
-        assert_eq!(control(statement), Some(Control::InvalidBegin), "{statement}");
+        assert_eq!(
+            parse_transaction_control(statement),
+            Some(TransactionControl::InvalidBegin),
+            "{statement}"
+        );
     }
 }

@@ -1,18 +1,18 @@
-//! Runs of the load generator: counts and values against what the server has, and liars.
+//! Runs the load generator against correct and faulty servers, and compares its report with the server's data.
 
 use std::process::Command;
 
 use serde_json::Value;
 
-use crate::server::{Character, Server};
+use crate::server::{Server, ServerBehavior};
 
-/// Runs `quorlite bench LINE --json -a ADDRESSES` and answers the report and the exit code.
-fn bench(line: &str, addresses: &[&Server]) -> (Value, i32) {
+/// Runs `quorlite bench LINE --json -a ADDRESSES` and returns the report and the exit code.
+fn run_bench(line: &str, addresses: &[&Server]) -> (Value, i32) {
     let addresses: Vec<String> = addresses.iter().map(|server| server.address.to_string()).collect();
-    bench_at(line, &addresses.join(","))
+    run_bench_at(line, &addresses.join(","))
 }
 
-fn bench_at(line: &str, addresses: &str) -> (Value, i32) {
+fn run_bench_at(line: &str, addresses: &str) -> (Value, i32) {
     let output = Command::new(env!("CARGO_BIN_EXE_quorlite"))
         .arg("bench")
         .args(line.split_whitespace())
@@ -27,14 +27,14 @@ fn bench_at(line: &str, addresses: &str) -> (Value, i32) {
 
 #[test]
 fn every_write_reaches_the_server_once_and_is_counted() {
-    let server = Server::start(Character::Honest);
+    let server = Server::start(ServerBehavior::Correct);
     for (line, requests, rows) in [
         ("write -n 300 -c 8 --verify", 300, 300),
         ("bulk -n 5 -c 2 -b 100 --verify", 5, 500),
         ("queued -n 50 -c 4 --verify", 50, 50),
     ] {
-        let before = server.rows("bench_write") as u64;
-        let (report, code) = bench(line, &[&server]);
+        let before = server.row_count("bench_write") as u64;
+        let (report, code) = run_bench(line, &[&server]);
         assert_eq!(code, 0, "{line}: {report}");
         assert_eq!(
             (report["requests"].as_u64(), report["rows"].as_u64()),
@@ -43,15 +43,15 @@ fn every_write_reaches_the_server_once_and_is_counted() {
         );
         assert_eq!(report["verified"]["acknowledged"], rows, "{line}");
         assert_eq!(report["verified"]["found"], rows, "{line}");
-        assert_eq!(server.rows("bench_write") as u64, before + rows, "{line}");
+        assert_eq!(server.row_count("bench_write") as u64, before + rows, "{line}");
     }
 }
 
 #[test]
-fn reads_are_checked_against_the_values_that_were_filled_in() {
-    let server = Server::start(Character::Honest);
-    let (report, code) = bench("read -n 500 -c 8 --keys 1500 -l strong", &[&server]);
-    assert_eq!((code, server.rows("bench_read")), (0, 1500), "{report}");
+fn reads_are_checked_against_the_populated_values() {
+    let server = Server::start(ServerBehavior::Correct);
+    let (report, code) = run_bench("read -n 500 -c 8 --keys 1500 -l strong", &[&server]);
+    assert_eq!((code, server.row_count("bench_read")), (0, 1500), "{report}");
     assert_eq!(
         (
             report["requests"].as_u64(),
@@ -59,23 +59,23 @@ fn reads_are_checked_against_the_values_that_were_filled_in() {
         ),
         (Some(500), Some(0))
     );
-    let (report, code) = bench("big -n 3 --rows 2500", &[&server]);
+    let (report, code) = run_bench("big -n 3 --rows 2500", &[&server]);
     assert_eq!((code, report["rows"].as_u64()), (0, Some(7500)), "{report}");
-    // Tables that are already there are not filled again: that would write keys twice, which the server forbids.
-    let (report, code) = bench("mixed -n 200 -c 4 --keys 1500 --reads 50 --verify", &[&server]);
+    // Existing tables are not populated again. That would write keys twice, which makes the fake server panic.
+    let (report, code) = run_bench("mixed -n 200 -c 4 --keys 1500 --reads 50 --verify", &[&server]);
     assert_eq!(code, 0, "{report}");
     assert_eq!(
         report["verified"]["found"].as_u64(),
-        Some(server.rows("bench_write") as u64)
+        Some(server.row_count("bench_write") as u64)
     );
 }
 
 #[test]
-fn an_open_loop_sends_what_its_rate_says() {
-    let server = Server::start(Character::Honest);
-    let (report, code) = bench("write -r 2000 -n 400 -c 16 --verify --timeline", &[&server]);
+fn an_open_loop_sends_at_the_configured_rate() {
+    let server = Server::start(ServerBehavior::Correct);
+    let (report, code) = run_bench("write -r 2000 -n 400 -c 16 --verify --timeline", &[&server]);
     assert_eq!((code, report["requests"].as_u64()), (0, Some(400)), "{report}");
-    // 400 requests at 2,000 per second take 0.2 s and no less.
+    // 400 requests at 2,000 per second take at least 0.2 s.
     assert!(report["seconds"].as_f64().unwrap() >= 0.199, "{report}");
     let windows = report["windows"].as_array().unwrap();
     assert_eq!(
@@ -88,70 +88,77 @@ fn an_open_loop_sends_what_its_rate_says() {
 }
 
 #[test]
-fn a_server_that_lies_is_caught() {
-    for (character, line, kind) in [
-        (Character::StaleReads, "read -n 200 --keys 100", "wrong answer"),
+fn incorrect_responses_fail_the_benchmark() {
+    for (behavior, line, kind) in [
         (
-            Character::StaleReads,
-            "read -n 200 --keys 100 --keep-going",
-            "wrong answer",
+            ServerBehavior::StaleReads,
+            "read -n 200 --keys 100",
+            "incorrect response",
         ),
-        (Character::ShortResults, "big -n 2 --rows 50", "wrong answer"),
+        (
+            ServerBehavior::StaleReads,
+            "read -n 200 --keys 100 --keep-going",
+            "incorrect response",
+        ),
+        (ServerBehavior::ShortResults, "big -n 2 --rows 50", "incorrect response"),
     ] {
-        let (report, code) = bench(line, &[&Server::start(character)]);
+        let (report, code) = run_bench(line, &[&Server::start(behavior)]);
         assert_eq!(code, 1, "{line}: {report}");
         assert!(report["failures"][kind]["count"].as_u64() > Some(0), "{line}: {report}");
     }
 }
 
 #[test]
-fn rows_that_were_acknowledged_and_lost_are_missed() {
-    let server = Server::start(Character::LosesWrites);
-    let (report, code) = bench("write -n 100 -c 4 --verify", &[&server]);
-    assert_eq!((code, report["good"].as_bool()), (1, Some(false)), "{report}");
+fn verify_detects_lost_writes() {
+    let server = Server::start(ServerBehavior::LosesWrites);
+    let (report, code) = run_bench("write -n 100 -c 4 --verify", &[&server]);
+    assert_eq!((code, report["valid"].as_bool()), (1, Some(false)), "{report}");
     assert_eq!(report["verified"]["acknowledged"], 100);
     assert_eq!(report["verified"]["found"], 90);
-    // Without the count nothing is wrong with these answers, so the count is what caught it.
-    assert_eq!(bench("write -n 100", &[&Server::start(Character::LosesWrites)]).1, 0);
+    // The same run passes without `--verify`, which shows that only the final row count detects the lost writes.
+    assert_eq!(
+        run_bench("write -n 100", &[&Server::start(ServerBehavior::LosesWrites)]).1,
+        0
+    );
 }
 
 #[test]
-fn failures_are_counted_by_kind_and_the_rest_is_verified() {
-    for (character, kind) in [
-        (Character::HangsUp, "connection lost"),
-        (Character::Leaderless, "status 503"),
-        (Character::Constrained, "statement error"),
+fn failures_are_counted_by_kind_and_acknowledged_writes_are_verified() {
+    for (behavior, kind) in [
+        (ServerBehavior::DropsConnections, "connection lost"),
+        (ServerBehavior::Leaderless, "status 503"),
+        (ServerBehavior::ConstraintErrors, "statement error"),
     ] {
-        let server = Server::start(character);
-        let (report, code) = bench("write -n 100 --keep-going --verify", &[&server]);
-        assert_eq!(code, 0, "{character:?}: {report}");
-        assert_eq!(report["failures"][kind]["count"], 10, "{character:?}: {report}");
-        assert_eq!(report["verified"]["acknowledged"], 90, "{character:?}: {report}");
-        assert_eq!(report["verified"]["found"], 90, "{character:?}: {report}");
-        let (report, code) = bench("write -n 100", &[&server]);
+        let server = Server::start(behavior);
+        let (report, code) = run_bench("write -n 100 --keep-going --verify", &[&server]);
+        assert_eq!(code, 0, "{behavior:?}: {report}");
+        assert_eq!(report["failures"][kind]["count"], 10, "{behavior:?}: {report}");
+        assert_eq!(report["verified"]["acknowledged"], 90, "{behavior:?}: {report}");
+        assert_eq!(report["verified"]["found"], 90, "{behavior:?}: {report}");
+        let (report, code) = run_bench("write -n 100", &[&server]);
         assert_eq!(
             (code, report["failures"][kind]["count"].as_u64()),
             (1, Some(1)),
-            "{character:?}: {report}"
+            "{behavior:?}: {report}"
         );
     }
 }
 
 #[test]
-fn a_failover_trace_names_the_gap_and_goes_on_at_the_other_node() {
-    let gone = Server::start(Character::Honest);
-    let stays = Server::start(Character::Honest);
-    // Both hold the table; then one of them goes.
-    for server in [&gone, &stays] {
-        assert_eq!(bench("write -n 1", &[server]).1, 0);
+fn a_failover_trace_reports_the_gap_and_continues_on_the_other_node() {
+    let stopped = Server::start(ServerBehavior::Correct);
+    let survivor = Server::start(ServerBehavior::Correct);
+    // Create the table on both servers, then stop one.
+    for server in [&stopped, &survivor] {
+        assert_eq!(run_bench("write -n 1", &[server]).1, 0);
     }
-    let (gone_address, stays_address) = (gone.address.to_string(), stays.address.to_string());
-    drop(gone);
-    let addresses = format!("{gone_address},{stays_address}");
+    let (stopped_address, survivor_address) = (stopped.address.to_string(), survivor.address.to_string());
+    drop(stopped);
+    let addresses = format!("{stopped_address},{survivor_address}");
     let line = "write -n 50 -c 2 --failover-trace --verify";
-    let (report, code) = bench_at(line, &addresses);
+    let (report, code) = run_bench_at(line, &addresses);
     assert_eq!(code, 0, "{report}");
     assert_eq!(report["verified"]["found"], report["requests"], "{report}");
-    assert_eq!(report["gap"]["until_node"], stays_address, "{report}");
+    assert_eq!(report["gap"]["until_node"], survivor_address, "{report}");
     assert!(report["gap"]["ms"].as_f64() > Some(0.0), "{report}");
 }

@@ -1,20 +1,22 @@
-//! The golden dialogues of `tests/dialogues/`: lines that are piped into the shell as `rqlite`, and what it prints for each.
+//! Golden tests. Each file in `tests/dialogues/` contains lines that are piped into the shell (invoked as `rqlite`),
+//! and the expected output for each line.
 //!
 //! ```text
 //! # What this file covers.
 //! > SELECT 1 AS a        a line of input
-//! +---+                  what comes back for it
-//! Run Time: … seconds    `…` stands for any text of a line, a line of `…` alone for any lines
+//! +---+                  its expected output
+//! Run Time: … seconds    `…` matches any text; on a line of its own, it matches any number of lines
 //! ```
 //!
-//! `{port}` and `{folder}` stand for the node's. `UPDATE=1` rewrites what does not match.
+//! `{port}` and `{dir}` expand to the node's port and directory. Set `UPDATE=1` to rewrite output that does not
+//! match.
 
 use std::path::Path;
 
-use crate::node::{Node, pipe};
+use crate::node::{Node, run_with_stdin};
 
-/// Stands for whatever differs from run to run.
-const ANY: &str = "…";
+/// Wildcard for output that varies between runs.
+const WILDCARD: &str = "…";
 
 struct Exchange {
     comment: String,
@@ -22,7 +24,7 @@ struct Exchange {
     output: Vec<String>,
 }
 
-fn parse(text: &str) -> Vec<Exchange> {
+fn parse_golden_file(text: &str) -> Vec<Exchange> {
     let mut lines: Vec<Exchange> = Vec::new();
     let mut comment = String::new();
     for line in text.lines() {
@@ -42,16 +44,16 @@ fn parse(text: &str) -> Vec<Exchange> {
     lines
 }
 
-/// Whether `text` is what `pattern` says: its pieces, in order, with anything between them.
-fn fits(pattern: &str, text: &str) -> bool {
-    let pieces: Vec<&str> = pattern.split(ANY).collect();
-    let [first, middle @ .., last] = pieces.as_slice() else {
+/// Returns whether `text` matches `pattern`, which may contain wildcards.
+fn matches_line(pattern: &str, text: &str) -> bool {
+    let parts: Vec<&str> = pattern.split(WILDCARD).collect();
+    let [first, middle @ .., last] = parts.as_slice() else {
         return pattern == text;
     };
     let Some(mut rest) = text.strip_prefix(first).and_then(|rest| rest.strip_suffix(last)) else {
         return false;
     };
-    middle.iter().all(|piece| match rest.split_once(piece) {
+    middle.iter().all(|part| match rest.split_once(part) {
         Some((_, after)) => {
             rest = after;
             true
@@ -60,81 +62,84 @@ fn fits(pattern: &str, text: &str) -> bool {
     })
 }
 
-fn matches(patterns: &[String], lines: &[String]) -> bool {
+fn matches_lines(patterns: &[String], lines: &[String]) -> bool {
     match patterns.split_first() {
         None => lines.is_empty(),
-        Some((any, rest)) if any == ANY => (0..=lines.len()).any(|at| matches(rest, &lines[at..])),
+        Some((any, rest)) if any == WILDCARD => (0..=lines.len()).any(|at| matches_lines(rest, &lines[at..])),
         Some((pattern, rest)) => lines
             .split_first()
-            .is_some_and(|(line, after)| fits(pattern, line) && matches(rest, after)),
+            .is_some_and(|(line, after)| matches_line(pattern, line) && matches_lines(rest, after)),
     }
 }
 
-/// Runs a file in one shell and answers what it should say.
-fn check(node: &Node, path: &Path) -> Result<(), String> {
+/// Runs a golden file in one shell session. If the output does not match, returns an error that contains the actual
+/// output.
+fn check_golden_file(node: &Node, path: &Path) -> Result<(), String> {
     let text = std::fs::read_to_string(path).unwrap();
-    let script = parse(&text);
-    let (port, folder) = (node.port.to_string(), node.path(""));
-    let real = |text: &str| text.replace("{port}", &port).replace("{folder}", &folder);
-    let input: String = script.iter().map(|line| real(&line.input) + "\n").collect();
-    let output = pipe(&mut node.rqlite_shell(&[]), &input);
-    assert_eq!(output.status.code(), Some(0), "piped input ends with 0");
-    let said = String::from_utf8(output.stdout).unwrap();
+    let script = parse_golden_file(&text);
+    let (port, dir) = (node.port.to_string(), node.path(""));
+    let expand = |text: &str| text.replace("{port}", &port).replace("{dir}", &dir);
+    let input: String = script.iter().map(|line| expand(&line.input) + "\n").collect();
+    let output = run_with_stdin(&mut node.rqlite_shell_command(&[]), &input);
+    assert_eq!(output.status.code(), Some(0), "piped input exits with 0");
+    let printed = String::from_utf8(output.stdout).unwrap();
     let prompt = format!("127.0.0.1:{port}> ");
-    let mut parts: Vec<&str> = said.split(&prompt).collect();
+    let mut parts: Vec<&str> = printed.split(&prompt).collect();
     let greeting = parts.remove(0);
     assert!(
         greeting.starts_with(
             "Welcome to the rqlite CLI.\nEnter \".help\" for usage hints.\nConnected to http://127.0.0.1:"
         )
     );
-    assert_eq!(parts.pop(), Some("bye~\n"), "the end of the input ends the shell");
+    assert_eq!(parts.pop(), Some("bye~\n"), "the shell exits at the end of the input");
     let mut parts = parts.into_iter();
-    let (mut new, mut wrong) = (String::new(), String::new());
+    let (mut new, mut mismatches) = (String::new(), String::new());
     for line in &script {
-        let said = parts
+        let printed = parts
             .next()
             .unwrap_or_default()
-            .replace(&folder, "{folder}")
+            .replace(&dir, "{dir}")
             .replace(&port, "{port}");
-        let said: Vec<String> = said.lines().map(str::to_owned).collect();
-        let fits = matches(&line.output, &said);
-        if !fits {
-            wrong.push_str(&format!("> {}\n{}\n", line.input, said.join("\n")));
+        let printed: Vec<String> = printed.lines().map(str::to_owned).collect();
+        let is_match = matches_lines(&line.output, &printed);
+        if !is_match {
+            mismatches.push_str(&format!("> {}\n{}\n", line.input, printed.join("\n")));
         }
-        let kept = if fits { &line.output } else { &said };
+        let kept = if is_match { &line.output } else { &printed };
         new.push_str(&format!("{}> {}\n", line.comment, line.input));
         kept.iter().for_each(|line| new.push_str(&format!("{line}\n")));
     }
-    if !wrong.is_empty() && std::env::var_os("UPDATE").is_some() {
+    if !mismatches.is_empty() && std::env::var_os("UPDATE").is_some() {
         std::fs::write(path, new).unwrap();
         return Ok(());
     }
-    if wrong.is_empty() {
+    if mismatches.is_empty() {
         Ok(())
     } else {
-        Err(format!("{}:\n{wrong}", path.display()))
+        Err(format!("{}:\n{mismatches}", path.display()))
     }
 }
 
 #[test]
-fn the_shell_says_what_scripts_expect() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/dialogues");
-    let mut paths: Vec<_> = std::fs::read_dir(folder)
+fn shell_output_matches_the_golden_files() {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/dialogues");
+    let mut paths: Vec<_> = std::fs::read_dir(dir)
         .unwrap()
         .map(|entry| entry.unwrap().path())
         .collect();
     paths.sort();
     assert!(!paths.is_empty());
-    let wrong: Vec<String> = paths
+    let mismatches: Vec<String> = paths
         .iter()
-        .filter_map(|path| check(&Node::start(), path).err())
+        .filter_map(|path| check_golden_file(&Node::start(), path).err())
         .collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
 #[test]
-fn patterns_match_what_they_should() {
-    assert!(fits("a…c", "abc") && fits("…", "") && fits("a", "a") && fits("a…b…", "a1b2"));
-    assert!(!fits("a…c", "ab") && !fits("a", "ab") && !fits("aa…aa", "aaa"));
+fn wildcard_patterns_match() {
+    assert!(
+        matches_line("a…c", "abc") && matches_line("…", "") && matches_line("a", "a") && matches_line("a…b…", "a1b2")
+    );
+    assert!(!matches_line("a…c", "ab") && !matches_line("a", "ab") && !matches_line("aa…aa", "aaa"));
 }

@@ -1,27 +1,27 @@
-//! Imports and exports against a real node: what goes in comes out, and nothing stays of what fails.
+//! Imports and exports against a real node. Data must round-trip, and a failure must leave nothing behind.
 
-use crate::node::{Node, pipe};
+use crate::node::{Node, run_with_stdin};
 
-/// The exit code, and what is said on stdout and then on stderr.
-fn run(node: &Node, line: &str) -> (i32, String) {
-    let output = node.shell(&["-e", line]).output().unwrap();
-    let said = [output.stdout, output.stderr].concat();
-    (output.status.code().unwrap(), String::from_utf8(said).unwrap())
+/// Runs `line` with `quorlite -e`. Returns the exit code, and stdout followed by stderr.
+fn run_shell(node: &Node, line: &str) -> (i32, String) {
+    let output = node.shell_command(&["-e", line]).output().unwrap();
+    let printed = [output.stdout, output.stderr].concat();
+    (output.status.code().unwrap(), String::from_utf8(printed).unwrap())
 }
 
 #[test]
-fn rows_go_in_and_come_out_again() {
+fn import_and_export_round_trip() {
     let node = Node::start();
     let rows: String = (0..12_345)
         .map(|n| format!("{n},{}.5,\"name, {n}\",0{n}\n", n % 7))
         .collect();
     let text = format!("id,weight,name,zip\n{rows}");
-    let (from, to) = (node.write("pets.csv", &text), node.path("out.csv"));
-    let (code, said) = run(&node, &format!(".import {from} pets"));
-    assert_eq!(code, 0, "{said}");
+    let (from, to) = (node.write_file("pets.csv", &text), node.path("out.csv"));
+    let (code, printed) = run_shell(&node, &format!(".import {from} pets"));
+    assert_eq!(code, 0, "{printed}");
     assert!(
-        said.contains("new table pets(id INTEGER, weight REAL, name TEXT, zip TEXT)"),
-        "{said}"
+        printed.contains("new table pets(id INTEGER, weight REAL, name TEXT, zip TEXT)"),
+        "{printed}"
     );
     assert_eq!(
         node.execute("SELECT count(*), sum(id), sum(weight), typeof(zip) FROM pets"),
@@ -34,10 +34,10 @@ fn rows_go_in_and_come_out_again() {
             }
         )
     );
-    let (code, said) = run(&node, &format!(".export {to} pets"));
-    assert_eq!((code, said.contains("12345 rows")), (0, true), "{said}");
+    let (code, printed) = run_shell(&node, &format!(".export {to} pets"));
+    assert_eq!((code, printed.contains("12345 rows")), (0, true), "{printed}");
     assert_eq!(std::fs::read_to_string(&to).unwrap(), text);
-    // The other forms carry the same rows.
+    // The other formats round-trip the same rows.
     for name in ["pets.tsv", "pets.jsonl"] {
         let file = node.path(name);
         let table = name.replace('.', "_");
@@ -45,8 +45,8 @@ fn rows_go_in_and_come_out_again() {
             format!(".export {file} SELECT * FROM pets"),
             format!(".import {file} {table}"),
         ] {
-            let (code, said) = run(&node, &line);
-            assert_eq!(code, 0, "{line}: {said}");
+            let (code, printed) = run_shell(&node, &line);
+            assert_eq!(code, 0, "{line}: {printed}");
         }
         let difference = format!("SELECT count(*) AS n FROM (SELECT * FROM pets EXCEPT SELECT * FROM {table})");
         assert_eq!(node.execute(&difference), "n\n0\n", "{name}");
@@ -54,45 +54,48 @@ fn rows_go_in_and_come_out_again() {
 }
 
 #[test]
-fn one_bad_line_is_named_and_nothing_stays() {
+fn a_bad_line_is_reported_and_rolls_back_the_import() {
     let node = Node::start();
     node.execute("CREATE TABLE pets(id INTEGER PRIMARY KEY, name TEXT)");
     node.execute("INSERT INTO pets VALUES(7000, 'here before')");
     let rows: String = (1..=9_000).map(|n| format!("{n},x\n")).collect();
-    let file = node.write("pets.csv", format!("id,name\n{rows}"));
-    let (code, said) = run(&node, &format!(".import {file} pets"));
-    assert_eq!(code, 1, "{said}");
-    assert!(said.contains("line 7001: UNIQUE constraint failed: pets.id"), "{said}");
+    let file = node.write_file("pets.csv", format!("id,name\n{rows}"));
+    let (code, printed) = run_shell(&node, &format!(".import {file} pets"));
+    assert_eq!(code, 1, "{printed}");
+    assert!(
+        printed.contains("line 7001: UNIQUE constraint failed: pets.id"),
+        "{printed}"
+    );
     assert_eq!(node.execute("SELECT count(*) AS n FROM pets"), "n\n1\n");
-    let file = node.write("short.csv", "id,name\n1,a\n2\n");
-    let (code, said) = run(&node, &format!(".import {file} new"));
-    assert_eq!((code, said.contains("line 3")), (1, true), "{said}");
-    assert!(!run(&node, ".tables").1.contains("new"));
+    let file = node.write_file("short.csv", "id,name\n1,a\n2\n");
+    let (code, printed) = run_shell(&node, &format!(".import {file} new"));
+    assert_eq!((code, printed.contains("line 3")), (1, true), "{printed}");
+    assert!(!run_shell(&node, ".tables").1.contains("new"));
 }
 
 #[test]
-fn a_table_that_a_killed_import_left_is_told_of() {
+fn reports_a_leftover_staging_table() {
     let node = Node::start();
     node.execute("CREATE TABLE \"pets: unfinished import 4711\"(id INTEGER)");
-    let file = node.write("pets.csv", "id\n1\n");
-    let advice = "Unless it still runs somewhere: DROP TABLE \"pets: unfinished import 4711\";";
-    let (code, said) = run(&node, &format!(".import {file} pets"));
-    assert_eq!((code, said.contains(advice)), (0, true), "{said}");
-    let (_, said) = run(&node, &format!(".import {file} others"));
-    assert!(!said.contains(advice), "{said}");
-    let (_, said) = run(&node, ".doctor");
-    assert!(said.contains(advice), "{said}");
+    let file = node.write_file("pets.csv", "id\n1\n");
+    let hint = "If the import is no longer running: DROP TABLE \"pets: unfinished import 4711\";";
+    let (code, printed) = run_shell(&node, &format!(".import {file} pets"));
+    assert_eq!((code, printed.contains(hint)), (0, true), "{printed}");
+    let (_, printed) = run_shell(&node, &format!(".import {file} others"));
+    assert!(!printed.contains(hint), "{printed}");
+    let (_, printed) = run_shell(&node, ".doctor");
+    assert!(printed.contains(hint), "{printed}");
     node.execute("DROP TABLE \"pets: unfinished import 4711\";");
-    let (_, said) = run(&node, ".doctor");
-    assert!(said.contains("All is well."), "{said}");
+    let (_, printed) = run_shell(&node, ".doctor");
+    assert!(printed.contains("No problems found."), "{printed}");
 }
 
 #[test]
-fn what_is_undone_is_not_told_as_done() {
+fn rolled_back_writes_print_no_row_count() {
     let node = Node::start();
     node.execute("CREATE TABLE pet(id INTEGER PRIMARY KEY)");
     let output = node
-        .shell(&["--csv", "-e", "INSERT INTO pet VALUES(1); INSERT INTO pet VALUES(1)"])
+        .shell_command(&["--csv", "-e", "INSERT INTO pet VALUES(1); INSERT INTO pet VALUES(1)"])
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(1));
@@ -100,7 +103,7 @@ fn what_is_undone_is_not_told_as_done() {
     assert_eq!(
         String::from_utf8(output.stderr).unwrap(),
         "Error: UNIQUE constraint failed: pet.id\n\
-         Nothing was changed: statements that are sent together succeed or fail together.\n"
+         Nothing was changed, because statements that are sent together are atomic.\n"
     );
     assert_eq!(node.execute("SELECT count(*) AS n FROM pet"), "n\n0\n");
     let mixed = "INSERT INTO pet VALUES(1); SELECT id FROM pet; DELETE FROM pet";
@@ -108,15 +111,23 @@ fn what_is_undone_is_not_told_as_done() {
 }
 
 #[test]
-fn exit_codes_are_those_of_scripts() {
+fn errors_set_the_exit_code_except_when_piped_to_rqlite() {
     let node = Node::start();
-    assert_eq!(run(&node, "SELECT * FROM nothing").0, 1);
-    assert_eq!(run(&node, "SELECT 1").0, 0);
+    assert_eq!(run_shell(&node, "SELECT * FROM nothing").0, 1);
+    assert_eq!(run_shell(&node, "SELECT 1").0, 0);
     let broken = "SELECT * FROM nothing;\nSELECT 1;\n";
-    assert_eq!(pipe(&mut node.shell(&[]), broken).status.code(), Some(1));
-    assert_eq!(pipe(&mut node.rqlite_shell(&[]), broken).status.code(), Some(0));
+    assert_eq!(
+        run_with_stdin(&mut node.shell_command(&[]), broken).status.code(),
+        Some(1)
+    );
+    assert_eq!(
+        run_with_stdin(&mut node.rqlite_shell_command(&[]), broken)
+            .status
+            .code(),
+        Some(0)
+    );
     let output = node
-        .shell(&["--json", "-e", "SELECT 1 AS a; SELECT 2 AS b"])
+        .shell_command(&["--json", "-e", "SELECT 1 AS a; SELECT 2 AS b"])
         .output()
         .unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
@@ -124,9 +135,9 @@ fn exit_codes_are_those_of_scripts() {
 }
 
 #[test]
-fn statements_of_the_command_line_run_in_order_until_one_fails() {
+fn statements_from_execute_flags_run_in_order_until_one_fails() {
     let node = Node::start();
-    let words = [
+    let args = [
         "--csv",
         "-e",
         "CREATE TABLE pet(nick TEXT)",
@@ -139,9 +150,9 @@ fn statements_of_the_command_line_run_in_order_until_one_fails() {
         "-e",
         "DELETE FROM pet",
     ];
-    let output = node.shell(&words).output().unwrap();
+    let output = node.shell_command(&args).output().unwrap();
     assert_eq!(output.status.code(), Some(1));
-    // NULL is a cell that imports as NULL again, and errors are no data.
+    // NULL is written so that `.import` reads it back as NULL, and errors do not go to stdout.
     assert_eq!(
         String::from_utf8(output.stdout).unwrap(),
         "0 row affected\n2 rows affected\nnick\nmomo\n\"\"\n"
@@ -154,26 +165,26 @@ fn statements_of_the_command_line_run_in_order_until_one_fails() {
 }
 
 #[test]
-fn a_mistyped_table_leaves_the_file_as_it_was() {
+fn a_failed_export_preserves_the_existing_file() {
     let node = Node::start();
     node.execute("CREATE TABLE pet(nick TEXT)");
     for (name, command) in [("pets.csv", ".export"), ("pets.sql", ".dump")] {
-        let file = node.write(name, "precious");
-        let (code, said) = run(&node, &format!("{command} {file} pets"));
-        assert_eq!((code, said.contains("no such table: pets")), (1, true), "{said}");
+        let file = node.write_file(name, "precious");
+        let (code, printed) = run_shell(&node, &format!("{command} {file} pets"));
+        assert_eq!((code, printed.contains("no such table: pets")), (1, true), "{printed}");
         assert_eq!(std::fs::read_to_string(&file).unwrap(), "precious", "{command}");
         assert!(!std::path::Path::new(&format!("{file}.part")).exists());
-        assert_eq!(run(&node, &format!("{command} {file} pet")).0, 0);
+        assert_eq!(run_shell(&node, &format!("{command} {file} pet")).0, 0);
         assert_ne!(std::fs::read_to_string(&file).unwrap(), "precious", "{command}");
     }
 }
 
 #[test]
-fn a_file_of_longer_statements_is_read_with_e() {
+fn read_command_runs_multi_line_statements() {
     let node = Node::start();
     let text = "CREATE TABLE pet(\n  nick TEXT\n);\nINSERT INTO pet VALUES('momo'), ('rex');\n\nDELETE FROM pet\n\nWHERE nick = 'rex';\n";
-    let file = node.write("pets.sql", text);
-    let (code, said) = run(&node, &format!(".read {file}"));
-    assert_eq!(code, 0, "{said}");
+    let file = node.write_file("pets.sql", text);
+    let (code, printed) = run_shell(&node, &format!(".read {file}"));
+    assert_eq!(code, 0, "{printed}");
     assert_eq!(node.execute("SELECT nick FROM pet"), "nick\nmomo\n");
 }

@@ -1,6 +1,6 @@
-//! The built `quorlite` against servers that the tests own, and against real nodes: what it says, counts and draws.
+//! Integration tests that run the `quorlite` binary against fake servers and real nodes.
 
-#![allow(clippy::unwrap_used, reason = "a test fails where it stands")]
+#![allow(clippy::unwrap_used, reason = "tests should panic at the point of failure")]
 
 mod bench;
 mod command;

@@ -1,4 +1,4 @@
-//! A real `quorlited` on free ports, ended with the test.
+//! Runs a real `quorlited` on free ports, and kills it when the test ends.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -15,8 +15,8 @@ use tempfile::TempDir;
 
 use crate::ports::free_port;
 
-/// Time limit of everything that tests wait for.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout for every wait in the tests.
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running node.
 pub struct Node {
@@ -25,24 +25,24 @@ pub struct Node {
     raft_address: SocketAddr,
     /// HTTP port on 127.0.0.1.
     pub port: u16,
-    /// Holds its data, and files of the test.
-    pub folder: TempDir,
+    /// Contains the node's data and the test's files.
+    pub dir: TempDir,
 }
 
-/// The server's binary, which cargo puts beside the shell's when it builds the workspace.
-fn binary() -> PathBuf {
+/// Returns the server binary, which cargo places next to the shell binary in a workspace build.
+fn server_binary_path() -> PathBuf {
     let path = Path::new(env!("CARGO_BIN_EXE_quorlite")).with_file_name("quorlited");
     assert!(path.exists(), "{} is missing: cargo build -p quorlited", path.display());
     path
 }
 
 impl Node {
-    /// Starts a lone one and waits until it is ready.
+    /// Starts a single-node cluster and waits until it is ready.
     pub fn start() -> Node {
         Node::start_with(&["-node-id", "1"])
     }
 
-    /// Starts three that are one cluster, and waits until all of them vote.
+    /// Starts a three-node cluster and waits until all nodes are voters.
     pub fn start_cluster() -> Vec<Node> {
         let mut nodes = vec![Node::start_with(&[])];
         for _ in 0..2 {
@@ -52,64 +52,64 @@ impl Node {
         nodes
     }
 
-    /// Returns the node id in a cluster.
-    pub fn name(&self) -> String {
+    /// Returns the node ID, which defaults to the inter-node address.
+    pub fn id(&self) -> String {
         self.raft_address.to_string()
     }
 
     /// Returns the process id.
-    pub fn process(&self) -> u32 {
+    pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// Starts one with further flags and waits until it is ready.
+    /// Starts a node with extra flags and waits until it is ready.
     pub fn start_with(flags: &[&str]) -> Node {
-        let folder = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         let (http_address, raft_address) = (free_address(), free_address());
-        let child = command([http_address, raft_address], folder.path(), flags)
+        let child = server_command([http_address, raft_address], dir.path(), flags)
             .spawn()
             .unwrap();
         let node = Node {
             child,
             raft_address,
             port: http_address.port(),
-            folder,
+            dir,
         };
-        wait_until("being ready", || is_ready(node.port));
+        wait_until("node readiness", || is_ready(node.port));
         node
     }
 
-    /// A path in its folder.
+    /// Returns a path in the node's directory.
     pub fn path(&self, name: &str) -> String {
-        self.folder.path().join(name).to_str().unwrap().to_owned()
+        self.dir.path().join(name).to_str().unwrap().to_owned()
     }
 
-    /// Writes a file into its folder and answers the path.
-    pub fn write(&self, name: &str, text: impl AsRef<[u8]>) -> String {
+    /// Writes a file in the node's directory and returns its path.
+    pub fn write_file(&self, name: &str, text: impl AsRef<[u8]>) -> String {
         let path = self.path(name);
         std::fs::write(&path, text).unwrap();
         path
     }
 
     /// Returns a command that runs the shell against this node.
-    pub fn shell(&self, words: &[&str]) -> Command {
-        self.connect(Command::new(env!("CARGO_BIN_EXE_quorlite")), words)
+    pub fn shell_command(&self, args: &[&str]) -> Command {
+        self.add_connection_args(Command::new(env!("CARGO_BIN_EXE_quorlite")), args)
     }
 
-    /// Like [`Node::shell`], but invoked as `rqlite`.
-    pub fn rqlite_shell(&self, words: &[&str]) -> Command {
-        self.connect(rqlite_command(), words)
+    /// Like [`Node::shell_command`], but invoked as `rqlite`.
+    pub fn rqlite_shell_command(&self, args: &[&str]) -> Command {
+        self.add_connection_args(rqlite_command(), args)
     }
 
-    fn connect(&self, mut command: Command, words: &[&str]) -> Command {
-        command.args(["-p", &self.port.to_string()]).args(words);
-        command.env("HOME", self.folder.path()).env_remove("RQLITE_HOST");
+    fn add_connection_args(&self, mut command: Command, args: &[&str]) -> Command {
+        command.args(["-p", &self.port.to_string()]).args(args);
+        command.env("HOME", self.dir.path()).env_remove("RQLITE_HOST");
         command
     }
 
-    /// Runs the shell with `-e SQL` and answers what it prints.
+    /// Runs the shell with `-e SQL` and returns its output.
     pub fn execute(&self, sql: &str) -> String {
-        let output = self.shell(&["--csv", "-e", sql]).output().unwrap();
+        let output = self.shell_command(&["--csv", "-e", sql]).output().unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
         assert!(output.status.success(), "{sql}: {text}");
         text
@@ -123,44 +123,47 @@ impl Drop for Node {
     }
 }
 
-/// A node that is started again whenever it ends, as a service manager does.
-pub struct Service {
+/// A node that is restarted whenever it exits, as under a service manager.
+pub struct SupervisedNode {
     /// HTTP port on 127.0.0.1.
     pub port: u16,
     raft_address: SocketAddr,
-    process: Arc<AtomicU32>,
-    is_over: Arc<AtomicBool>,
-    manager: Option<JoinHandle<()>>,
+    pid: Arc<AtomicU32>,
+    should_stop: Arc<AtomicBool>,
+    supervisor: Option<JoinHandle<()>>,
 }
 
-impl Service {
-    /// Starts three that are one cluster. The process id of each is in `folder`, in a file with the node's name. Processes are
-    /// as many releases ahead as the file `releases-ahead` there says when they start.
-    pub fn start_cluster(folder: &Path) -> Vec<Service> {
-        let mut services = vec![Service::start(folder, &[])];
+impl SupervisedNode {
+    /// Starts a three-node cluster. Each node's PID is written to a file in `dir` that is named after the node's
+    /// inter-node address.
+    ///
+    /// To simulate an upgrade, write a number N to the file `releases-ahead` in `dir`. Each node that starts afterward
+    /// behaves as if it were N versions newer.
+    pub fn start_cluster(dir: &Path) -> Vec<SupervisedNode> {
+        let mut nodes = vec![SupervisedNode::start(dir, &[])];
         for _ in 0..2 {
-            let join = services[0].raft_address.to_string();
-            services.push(Service::start(folder, &["-join", &join]));
+            let join = nodes[0].raft_address.to_string();
+            nodes.push(SupervisedNode::start(dir, &["-join", &join]));
         }
-        services
+        nodes
     }
 
-    /// Kills its process, so that another one starts.
+    /// Kills the node's process, which causes a restart.
     pub fn restart(&self) {
-        kill(self.process.load(Ordering::SeqCst), Signal::KILL);
+        send_signal(self.pid.load(Ordering::SeqCst), Signal::KILL);
     }
 
-    fn start(folder: &Path, flags: &[&str]) -> Service {
+    fn start(dir: &Path, flags: &[&str]) -> SupervisedNode {
         let addresses = [free_address(), free_address()];
-        let file = folder.join(addresses[1].to_string());
-        let home = folder.join(addresses[0].to_string());
-        let release = folder.join("releases-ahead");
-        let mut command = command(addresses, &home, flags);
-        let (process, is_over) = (Arc::new(AtomicU32::new(0)), Arc::new(AtomicBool::new(false)));
-        let shared = (Arc::clone(&process), Arc::clone(&is_over));
-        let manager = std::thread::spawn(move || {
+        let file = dir.join(addresses[1].to_string());
+        let home = dir.join(addresses[0].to_string());
+        let release = dir.join("releases-ahead");
+        let mut command = server_command(addresses, &home, flags);
+        let (pid, should_stop) = (Arc::new(AtomicU32::new(0)), Arc::new(AtomicBool::new(false)));
+        let shared = (Arc::clone(&pid), Arc::clone(&should_stop));
+        let supervisor = std::thread::spawn(move || {
             while !shared.1.load(Ordering::SeqCst) {
-                // What an upgrade has installed.
+                // Simulate the version that an upgrade installed.
                 let ahead = std::fs::read_to_string(&release).unwrap_or_default();
                 let mut child = command.env("QUORLITE_TEST_RELEASES_AHEAD", ahead).spawn().unwrap();
                 std::fs::write(&file, child.id().to_string()).unwrap();
@@ -168,67 +171,69 @@ impl Service {
                 child.wait().unwrap();
             }
         });
-        wait_until("being ready", || is_ready(addresses[0].port()));
-        Service {
+        wait_until("node readiness", || is_ready(addresses[0].port()));
+        SupervisedNode {
             port: addresses[0].port(),
             raft_address: addresses[1],
-            process,
-            is_over,
-            manager: Some(manager),
+            pid,
+            should_stop,
+            supervisor: Some(supervisor),
         }
     }
 }
 
-impl Drop for Service {
+impl Drop for SupervisedNode {
     fn drop(&mut self) {
-        self.is_over.store(true, Ordering::SeqCst);
-        let Some(manager) = self.manager.take() else { return };
-        while !manager.is_finished() {
-            kill(self.process.load(Ordering::SeqCst), Signal::KILL);
+        self.should_stop.store(true, Ordering::SeqCst);
+        let Some(supervisor) = self.supervisor.take() else {
+            return;
+        };
+        while !supervisor.is_finished() {
+            send_signal(self.pid.load(Ordering::SeqCst), Signal::KILL);
             std::thread::yield_now();
         }
     }
 }
 
-fn command([http, raft]: [SocketAddr; 2], folder: &Path, flags: &[&str]) -> Command {
-    let mut command = Command::new(binary());
+fn server_command([http, raft]: [SocketAddr; 2], dir: &Path, flags: &[&str]) -> Command {
+    let mut command = Command::new(server_binary_path());
     command
         .args(["-http-addr", &http.to_string(), "-raft-addr", &raft.to_string()])
         .arg("-stop-delay=0s")
         .args(flags)
-        .arg(folder.join("data"))
+        .arg(dir.join("data"))
         .stdout(Stdio::null())
         .stderr(Stdio::null());
     command
 }
 
 pub fn is_ready(port: u16) -> bool {
-    fetch(port, "/readyz").is_some_and(|answer| answer.starts_with("HTTP/1.1 200"))
+    http_get(port, "/readyz").is_some_and(|response| response.starts_with("HTTP/1.1 200"))
 }
 
-/// The answer to a GET, with its head; `None` if there is none.
-pub fn fetch(port: u16, path: &str) -> Option<String> {
+/// Sends a GET request and returns the raw response including its headers, or `None` on failure.
+pub fn http_get(port: u16, path: &str) -> Option<String> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).ok()?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).ok()?;
-    Some(answer)
+    let mut response = String::new();
+    stream.read_to_string(&mut response).ok()?;
+    Some(response)
 }
 
-/// Waits for what `holds` looks at.
-pub fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < deadline, "{what} takes too long");
+/// Waits until `condition` is true. Panics after [`WAIT_TIMEOUT`].
+pub fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
+    let deadline = Instant::now() + WAIT_TIMEOUT;
+    while !condition() {
+        assert!(Instant::now() < deadline, "timed out waiting for {what}");
         std::thread::yield_now();
     }
 }
 
-/// Sends a signal to a process that this test has started; one that is gone already gets none.
-pub fn kill(process: u32, signal: Signal) {
-    if let Some(process) = i32::try_from(process).ok().and_then(Pid::from_raw) {
-        let _ = kill_process(process, signal);
+/// Sends a signal to a process that this test started. Ignores a process that has already exited.
+pub fn send_signal(pid: u32, signal: Signal) {
+    if let Some(pid) = i32::try_from(pid).ok().and_then(Pid::from_raw) {
+        let _ = kill_process(pid, signal);
     }
 }
 
@@ -243,8 +248,8 @@ pub fn rqlite_command() -> Command {
     command
 }
 
-/// Runs `command` with `input` in its pipe.
-pub fn pipe(command: &mut Command, input: impl AsRef<[u8]>) -> Output {
+/// Runs `command` with `input` piped to its stdin.
+pub fn run_with_stdin(command: &mut Command, input: impl AsRef<[u8]>) -> Output {
     let mut child = command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -253,7 +258,8 @@ pub fn pipe(command: &mut Command, input: impl AsRef<[u8]>) -> Output {
         .unwrap();
     let (mut stdin, input) = (child.stdin.take().unwrap(), input.as_ref());
     std::thread::scope(|scope| {
-        // The shell may stop reading at an error, and its output must be drained while it reads.
+        // Write from a separate thread, because the shell's output must be drained at the same time to avoid a
+        // deadlock. Write errors are ignored, because the shell may stop reading after an error.
         scope.spawn(move || stdin.write_all(input));
         child.wait_with_output().unwrap()
     })

@@ -1,4 +1,4 @@
-//! `quorlite proxy` before three real nodes: what an ordinary client sees when one of them dies.
+//! `quorlite proxy` in front of three real nodes: what an ordinary client sees when a node fails.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -10,9 +10,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::node::{Node, PATIENCE, kill, wait_until};
+use crate::node::{Node, WAIT_TIMEOUT, send_signal, wait_until};
 
-/// A running proxy, ended with the test.
+/// A running proxy, which is killed when the test ends.
 pub struct Proxy {
     child: Child,
     /// Address for clients, as the proxy prints it.
@@ -20,7 +20,7 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    /// Starts one that knows the node at `port` alone.
+    /// Starts a proxy that is configured with only the node at `port`.
     pub fn start(port: u16, listen: &str) -> Proxy {
         let child = Command::new(env!("CARGO_BIN_EXE_quorlite"))
             .args(["proxy", "-l", listen, "-H", &format!("127.0.0.1:{port}")])
@@ -39,7 +39,7 @@ impl Proxy {
             Some(address.trim_start_matches("http://").to_owned())
         });
         proxy.address = address.unwrap();
-        // Whoever stops reading would end it with its next line.
+        // Keep draining stderr, so that the proxy can continue to write log lines to the pipe.
         std::thread::spawn(move || lines.for_each(drop));
         proxy
     }
@@ -52,111 +52,115 @@ impl Drop for Proxy {
     }
 }
 
-fn ask(mut stream: impl std::io::Read + std::io::Write, line: &str, body: &str) -> (u16, String) {
+fn send_request_on_stream(mut stream: impl std::io::Read + std::io::Write, line: &str, body: &str) -> (u16, String) {
     let length = body.len();
     let head =
         format!("{line} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}");
     stream.write_all(head.as_bytes()).unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    let status = answer.split(' ').nth(1).unwrap().parse().unwrap();
-    (status, answer.split_once("\r\n\r\n").unwrap().1.to_owned())
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    let status = response.split(' ').nth(1).unwrap().parse().unwrap();
+    (status, response.split_once("\r\n\r\n").unwrap().1.to_owned())
 }
 
-/// Sends an ordinary request once, without a key, on a connection of its own.
-fn send(address: &str, line: &str, body: &str) -> (u16, String) {
+/// Sends a request on a new connection, without retries or an idempotency key.
+fn send_request(address: &str, line: &str, body: &str) -> (u16, String) {
     let stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    ask(stream, line, body)
+    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
+    send_request_on_stream(stream, line, body)
 }
 
-fn leader(address: &str) -> Option<String> {
-    let (status, answer) = send(address, "GET /leader", "");
-    let answer: Value = serde_json::from_str(&answer).ok()?;
+fn fetch_leader_id(address: &str) -> Option<String> {
+    let (status, response) = send_request(address, "GET /leader", "");
+    let response: Value = serde_json::from_str(&response).ok()?;
     (status == 200)
-        .then(|| answer["id"].as_str().map(str::to_owned))
+        .then(|| response["id"].as_str().map(str::to_owned))
         .flatten()
 }
 
-/// Writes until `is_over`, each number once, and counts how many it has written.
-fn write(address: &str, numbers: &AtomicU64, is_over: &AtomicBool) {
-    while !is_over.load(Ordering::Relaxed) {
+/// Inserts unique numbers until `should_stop` is set.
+fn insert_until_stopped(address: &str, numbers: &AtomicU64, should_stop: &AtomicBool) {
+    while !should_stop.load(Ordering::Relaxed) {
         let number = numbers.fetch_add(1, Ordering::Relaxed);
         let insert = format!("[\"INSERT INTO t VALUES({number})\"]");
-        let (status, answer) = send(address, "POST /db/execute", &insert);
+        let (status, response) = send_request(address, "POST /db/execute", &insert);
         assert!(
-            status == 200 && !answer.contains("error"),
-            "{number}: {status} {answer}"
+            status == 200 && !response.contains("error"),
+            "{number}: {status} {response}"
         );
     }
 }
 
-/// Has four clients write through the proxy at `address` while `happens`, which is told how many writes began. None
-/// of them may see an error, and each write must be there once.
-pub fn write_while(address: &str, happens: impl FnOnce(&AtomicU64)) {
-    assert_eq!(send(address, "POST /db/execute", "[\"CREATE TABLE t (n)\"]").0, 200);
-    let (numbers, is_over) = (AtomicU64::new(0), AtomicBool::new(false));
+/// Runs `scenario` while four clients write through the proxy at `address`. `scenario` receives the count of started
+/// writes. Asserts that no client sees an error and that each write is applied exactly once.
+pub fn run_under_write_load(address: &str, scenario: impl FnOnce(&AtomicU64)) {
+    assert_eq!(
+        send_request(address, "POST /db/execute", "[\"CREATE TABLE t (n)\"]").0,
+        200
+    );
+    let (numbers, should_stop) = (AtomicU64::new(0), AtomicBool::new(false));
     std::thread::scope(|scope| {
-        let writers = [(); 4].map(|()| scope.spawn(|| write(address, &numbers, &is_over)));
-        // A failure in here must end the writers too.
-        let happened = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| happens(&numbers)));
-        is_over.store(true, Ordering::Relaxed);
+        let writers = [(); 4].map(|()| scope.spawn(|| insert_until_stopped(address, &numbers, &should_stop)));
+        // Stop the writers even if the scenario panics.
+        let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| scenario(&numbers)));
+        should_stop.store(true, Ordering::Relaxed);
         writers.into_iter().for_each(|writer| writer.join().unwrap());
-        happened.unwrap();
+        result.unwrap();
     });
     let count = "[\"SELECT count(*), count(DISTINCT n), max(n) + 1 FROM t\"]";
-    let (_, answer) = send(address, "POST /db/query?level=strong", count);
-    let answer: Value = serde_json::from_str(&answer).unwrap();
+    let (_, response) = send_request(address, "POST /db/query?level=strong", count);
+    let response: Value = serde_json::from_str(&response).unwrap();
     let all = numbers.load(Ordering::Relaxed);
-    assert_eq!(answer["results"][0]["values"][0], serde_json::json!([all, all, all]));
+    assert_eq!(response["results"][0]["values"][0], serde_json::json!([all, all, all]));
 }
 
-/// Waits until 50 more writes have begun.
-fn wait_writing(numbers: &AtomicU64, how: &str) {
+/// Waits until 50 more writes have started.
+fn wait_for_writes(numbers: &AtomicU64, description: &str) {
     let before = numbers.load(Ordering::Relaxed);
-    wait_until(how, || numbers.load(Ordering::Relaxed) > before + 50);
+    wait_until(description, || numbers.load(Ordering::Relaxed) > before + 50);
 }
 
 #[test]
-fn no_client_notices_that_a_leader_freezes_or_dies() {
+fn clients_see_no_errors_when_the_leader_freezes_or_crashes() {
     let mut nodes = Node::start_cluster();
     let proxy = Proxy::start(nodes[0].port, "127.0.0.1:0");
     let address = proxy.address.as_str();
-    write_while(address, |numbers| {
-        wait_writing(numbers, "writing");
-        // The proxy has learned of the others from the first one.
-        let first = leader(address).unwrap();
-        let frozen = nodes.iter().position(|node| node.name() == first).unwrap();
-        kill(nodes[frozen].process(), Signal::STOP);
-        wait_writing(numbers, "writing without the frozen leader");
-        kill(nodes[frozen].process(), Signal::CONT);
+    run_under_write_load(address, |numbers| {
+        wait_for_writes(numbers, "writing");
+        // The proxy has discovered the other nodes through the first one.
+        let first = fetch_leader_id(address).unwrap();
+        let frozen = nodes.iter().position(|node| node.id() == first).unwrap();
+        send_signal(nodes[frozen].pid(), Signal::STOP);
+        wait_for_writes(numbers, "writing without the frozen leader");
+        send_signal(nodes[frozen].pid(), Signal::CONT);
         let mut second = None;
         wait_until("another leader", || {
-            second = leader(address).filter(|name| *name != first);
+            second = fetch_leader_id(address).filter(|name| *name != first);
             second.is_some()
         });
-        let dead = nodes.iter().position(|node| Some(node.name()) == second).unwrap();
+        let dead = nodes.iter().position(|node| Some(node.id()) == second).unwrap();
         drop(nodes.remove(dead));
-        wait_writing(numbers, "writing without the dead leader");
+        wait_for_writes(numbers, "writing without the dead leader");
     });
 }
 
-/// Passes requests on to `port`, and keeps the answer to the first write for itself.
-fn lossy_relay(port: u16) -> u16 {
+/// Starts a TCP relay that forwards requests to `port`, but drops the response to the first write. Returns the relay's
+/// port.
+fn start_response_dropping_relay(port: u16) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let relay = listener.local_addr().unwrap().port();
     std::thread::spawn(move || {
-        let has_lost = Arc::new(AtomicBool::new(false));
+        let has_dropped = Arc::new(AtomicBool::new(false));
         for client in listener.incoming() {
-            let has_lost = Arc::clone(&has_lost);
-            std::thread::spawn(move || pass_on(client.unwrap(), port, &has_lost));
+            let has_dropped = Arc::clone(&has_dropped);
+            std::thread::spawn(move || relay_request(client.unwrap(), port, &has_dropped));
         }
     });
     relay
 }
 
-/// Passes on one request, if one comes on this connection.
-fn pass_on(mut client: TcpStream, port: u16, has_lost: &AtomicBool) -> Option<()> {
+/// Relays one request, if the connection carries one.
+fn relay_request(mut client: TcpStream, port: u16, has_dropped: &AtomicBool) -> Option<()> {
     let mut reader = BufReader::new(client.try_clone().unwrap());
     let mut line = String::new();
     reader.read_line(&mut line).ok().filter(|length| *length > 0)?;
@@ -174,47 +178,47 @@ fn pass_on(mut client: TcpStream, port: u16, has_lost: &AtomicBool) -> Option<()
     let mut node = TcpStream::connect(("127.0.0.1", port)).unwrap();
     node.write_all(&[line.as_bytes(), headers.as_bytes(), &body].concat())
         .unwrap();
-    let mut answer = Vec::new();
-    node.read_to_end(&mut answer).unwrap();
-    let is_kept = line.contains("/db/execute") && !has_lost.swap(true, Ordering::SeqCst);
-    (!is_kept).then(|| client.write_all(&answer).unwrap())
+    let mut response = Vec::new();
+    node.read_to_end(&mut response).unwrap();
+    let should_drop = line.contains("/db/execute") && !has_dropped.swap(true, Ordering::SeqCst);
+    (!should_drop).then(|| client.write_all(&response).unwrap())
 }
 
 #[test]
-fn a_write_whose_answer_is_lost_runs_once() {
+fn a_write_whose_response_is_lost_runs_once() {
     let node = Node::start();
     node.execute("CREATE TABLE t (n)");
-    let proxy = Proxy::start(lossy_relay(node.port), "127.0.0.1:0");
-    let (status, answer) = send(&proxy.address, "POST /db/execute", "[\"INSERT INTO t VALUES(7)\"]");
+    let proxy = Proxy::start(start_response_dropping_relay(node.port), "127.0.0.1:0");
+    let (status, response) = send_request(&proxy.address, "POST /db/execute", "[\"INSERT INTO t VALUES(7)\"]");
     assert!(
-        status == 200 && answer.contains("\"rows_affected\":1"),
-        "{status} {answer}"
+        status == 200 && response.contains("\"rows_affected\":1"),
+        "{status} {response}"
     );
     assert_eq!(node.execute("SELECT count(*) AS n FROM t"), "n\n1\n");
 }
 
 #[test]
-fn a_socket_serves_as_a_port_does_and_no_other_site() {
+fn serves_a_unix_socket_and_rejects_foreign_host_names() {
     let node = Node::start();
     let path = node.path("proxy.sock");
-    // What a dead process has left is replaced.
+    // The proxy replaces a stale socket file.
     drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
     let mut proxy = Proxy::start(node.port, &path);
     assert_eq!(proxy.address, path);
-    let (status, answer) = ask(
+    let (status, response) = send_request_on_stream(
         UnixStream::connect(&path).unwrap(),
         "POST /db/query",
         "[\"SELECT 6*7\"]",
     );
-    assert!(status == 200 && answer.contains("[[42]]"), "{answer}");
-    kill(proxy.child.id(), Signal::TERM);
+    assert!(status == 200 && response.contains("[[42]]"), "{response}");
+    send_signal(proxy.child.id(), Signal::TERM);
     assert!(proxy.child.wait().unwrap().success());
     assert!(!std::path::Path::new(&path).exists());
     let proxy = Proxy::start(node.port, "127.0.0.1:0");
     let request = "GET /db/query?q=SELECT+1 HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n";
     let mut stream = TcpStream::connect(&proxy.address).unwrap();
     stream.write_all(request.as_bytes()).unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    assert!(answer.starts_with("HTTP/1.1 403"), "{answer}");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    assert!(response.starts_with("HTTP/1.1 403"), "{response}");
 }

@@ -1,11 +1,11 @@
-//! `quorlite rolling-restart` with three real nodes that a service manager starts again.
+//! `quorlite rolling-restart` against three real nodes under a simulated service manager.
 
 use std::process::Command;
 
-use crate::node::{Service, fetch, is_ready, wait_until};
-use crate::proxy::{Proxy, write_while};
+use crate::node::{SupervisedNode, http_get, is_ready, wait_until};
+use crate::proxy::{Proxy, run_under_write_load};
 
-fn restart(port: u16, command: &str) -> (bool, String) {
+fn run_rolling_restart(port: u16, command: &str) -> (bool, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_quorlite"))
         .args([
             "rolling-restart",
@@ -19,72 +19,73 @@ fn restart(port: u16, command: &str) -> (bool, String) {
         .env_remove("RQLITE_HOST")
         .output()
         .unwrap();
-    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    (output.status.success(), said)
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    (output.status.success(), printed)
 }
 
 #[test]
 fn all_nodes_are_upgraded_under_load_and_no_write_fails() {
-    let folder = tempfile::tempdir().unwrap();
-    let nodes = Service::start_cluster(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let nodes = SupervisedNode::start_cluster(dir.path());
     let proxy = Proxy::start(nodes[0].port, "127.0.0.1:0");
-    let home = folder.path().display();
+    let home = dir.path().display();
     let command = format!("echo 1 > {home}/releases-ahead; kill $(cat {home}/$NODE_ADDRESS)");
-    write_while(&proxy.address, |_| {
-        let (is_done, said) = restart(nodes[0].port, &command);
-        assert!(is_done, "{said}");
-        let lines: Vec<&str> = said.lines().collect();
+    run_under_write_load(&proxy.address, |_| {
+        let (succeeded, printed) = run_rolling_restart(nodes[0].port, &command);
+        assert!(succeeded, "{printed}");
+        let lines: Vec<&str> = printed.lines().collect();
         let restarted: Vec<&str> = lines
             .iter()
             .filter_map(|line| line.strip_suffix(": restarting"))
             .collect();
-        assert_eq!(restarted.len(), 3, "{said}");
-        // The first one led, and is the last one to go.
-        let handed_over = lines
+        assert_eq!(restarted.len(), 3, "{printed}");
+        // The leader transfers leadership and is restarted last.
+        let transfer_line = lines
             .iter()
-            .position(|line| line.contains("handed leadership over"))
+            .position(|line| line.contains("transferred leadership"))
             .unwrap();
         assert_eq!(
-            lines[handed_over + 1],
+            lines[transfer_line + 1],
             format!("{}: restarting", restarted[2]),
-            "{said}"
+            "{printed}"
         );
         assert!(
-            lines.last().unwrap().starts_with("all nodes have restarted, with v"),
-            "{said}"
+            lines.last().unwrap().starts_with("all nodes restarted, running v"),
+            "{printed}"
         );
     });
-    refuses_a_release_too_far(&nodes, |ahead| {
-        std::fs::write(folder.path().join("releases-ahead"), ahead.to_string()).unwrap();
+    check_version_skip_is_rejected(&nodes, |ahead| {
+        std::fs::write(dir.path().join("releases-ahead"), ahead.to_string()).unwrap();
     });
 }
 
-/// From the first release after this one, a node cannot jump to the third, but goes to the second.
-fn refuses_a_release_too_far(nodes: &[Service], install: impl Fn(u8)) {
-    // The one that is not told to join whenever it starts.
+/// Checks that a node in a cluster at version N+1 cannot skip to N+3, but can upgrade to N+2. `install(k)` makes a node
+/// run version N+k after its next restart.
+fn check_version_skip_is_rejected(nodes: &[SupervisedNode], install: impl Fn(u8)) {
+    // Use the only node that starts without `-join`.
     let node = &nodes[0];
     install(3);
     node.restart();
-    let mut told = String::new();
-    wait_until("the refusal", || {
-        told = fetch(node.port, "/readyz").unwrap_or_default();
-        told.contains("upgrade one release at a time")
+    let mut response = String::new();
+    wait_until("the version error", || {
+        response = http_get(node.port, "/readyz").unwrap_or_default();
+        response.contains("upgrade one release at a time")
     });
     assert!(
-        told.contains("it speaks versions 2 to 3 of the protocol between nodes, this node 4 to 5"),
-        "{told}"
+        response.contains("peer supports protocol versions 2 to 3, but this node supports 4 to 5"),
+        "{response}"
     );
     install(2);
     node.restart();
-    wait_until("the next release but one", || is_ready(node.port));
+    wait_until("the upgrade by one version", || is_ready(node.port));
 }
 
 #[test]
-fn a_command_that_fails_ends_it() {
+fn failed_restart_command_stops_the_rolling_restart() {
     let node = crate::node::Node::start();
-    let (is_done, said) = restart(node.port, "exit 3");
+    let (succeeded, printed) = run_rolling_restart(node.port, "exit 3");
     assert!(
-        !is_done && said.contains("the command failed (exit status: 3)"),
-        "{said}"
+        !succeeded && printed.contains("the command failed (exit status: 3)"),
+        "{printed}"
     );
 }

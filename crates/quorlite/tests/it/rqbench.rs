@@ -1,11 +1,11 @@
-//! `rqbench` against a real node, under its own name and as a sub-command.
+//! `rqbench` against a real node, both under its own name and as a subcommand.
 
 use std::process::Command;
 
 use crate::node::Node;
 
 #[test]
-fn it_sends_what_it_is_told_and_reports() {
+fn sends_the_requested_statements_and_prints_a_report() {
     let node = Node::start();
     let address = format!("127.0.0.1:{}", node.port);
     let link = node.path("rqbench");

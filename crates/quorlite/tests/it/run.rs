@@ -1,5 +1,5 @@
-//! `quorlite run` with a real application and a real node: existing data, refusals, the forwarded port, and what moves to the next
-//! machine. Two folders and two ports stand for two machines. `scripts/takeovers` kills them.
+//! `quorlite run` with a real application and a real node: existing data, unsupported setups, port forwarding and
+//! failover. Two directories and two ports simulate two machines. `scripts/takeovers` tests crashes.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -7,42 +7,42 @@ use std::process::{Child, Command, Stdio};
 
 use rustix::process::Signal;
 
-use crate::node::{Node, fetch, kill, wait_until};
+use crate::node::{Node, http_get, send_signal, wait_until};
 use crate::ports::free_port;
 
-const APPLICATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/run/notes.py");
+const APPLICATION_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/run/notes.py");
 
-/// A `quorlite run` with the application.
+/// A `quorlite run` process and its application.
 struct Machine<'n> {
     node: &'n Node,
-    folder: PathBuf,
+    dir: PathBuf,
     port: u16,
     process: Option<Child>,
 }
 
 impl Machine<'_> {
     fn new<'n>(node: &'n Node, name: &str) -> Machine<'n> {
-        let folder = node.folder.path().join(name);
-        std::fs::create_dir_all(&folder).unwrap();
+        let dir = node.dir.path().join(name);
+        std::fs::create_dir_all(&dir).unwrap();
         Machine {
             node,
-            folder,
+            dir,
             port: free_port(),
             process: None,
         }
     }
 
-    fn log(&self) -> PathBuf {
-        self.folder.with_extension("log")
+    fn log_path(&self) -> PathBuf {
+        self.dir.with_extension("log")
     }
 
-    fn text(&self) -> String {
-        std::fs::read_to_string(self.log()).unwrap_or_default()
+    fn log_text(&self) -> String {
+        std::fs::read_to_string(self.log_path()).unwrap_or_default()
     }
 
     fn start(&mut self, flags: &[&str]) {
-        let (folder, port) = (self.folder.display().to_string(), self.port.to_string());
-        self.start_command(flags, &["python3", APPLICATION, &folder, &port]);
+        let (dir, port) = (self.dir.display().to_string(), self.port.to_string());
+        self.start_command(flags, &["python3", APPLICATION_PATH, &dir, &port]);
     }
 
     fn start_command(&mut self, flags: &[&str], application: &[&str]) {
@@ -51,132 +51,131 @@ impl Machine<'_> {
             .args(["run", "--name", "notes", "--address", "127.0.0.1"])
             .args(["--nodes", &format!("127.0.0.1:{}", self.node.port)])
             .args(["--port", &self.port.to_string(), "--data"])
-            .arg(&self.folder)
+            .arg(&self.dir)
             .args(flags)
             .arg("--")
             .args(application);
-        let log = File::create(self.log()).unwrap();
+        let log = File::create(self.log_path()).unwrap();
         command.stdin(Stdio::null()).stderr(log).stdout(Stdio::null());
         self.process = Some(command.spawn().unwrap());
     }
 
-    fn wait_for(&self, text: &str) {
-        let log = self.log();
+    fn wait_for_log(&self, text: &str) {
+        let log = self.log_path();
         wait_until(text, || std::fs::read_to_string(&log).unwrap().contains(text));
     }
 
-    /// Waits until the supervisor has ended, and returns its exit code and what it said.
-    fn end(&mut self) -> (Option<i32>, String) {
+    /// Waits for the `quorlite run` process (the supervisor) to exit, and returns its exit code and log.
+    fn wait_for_exit(&mut self) -> (Option<i32>, String) {
         let code = self.process.take().unwrap().wait().unwrap().code();
-        (code, self.text())
+        (code, self.log_text())
     }
 
-    /// Ends it as a service manager does.
+    /// Stops the supervisor with SIGTERM, as a service manager would.
     fn stop(&mut self) -> (Option<i32>, String) {
-        kill(self.process.as_ref().unwrap().id(), Signal::TERM);
-        self.end()
+        send_signal(self.process.as_ref().unwrap().id(), Signal::TERM);
+        self.wait_for_exit()
     }
 
-    /// Asks the application that answers on this machine's port.
-    fn ask(&self, what: &str) -> String {
-        let mut answer = None;
+    /// Sends a request to the application through this machine's port, and returns the response body.
+    fn send_request(&self, what: &str) -> String {
+        let mut response = None;
         wait_until(what, || {
-            answer = fetch(self.port, &what.replace(' ', "+"));
-            answer.as_ref().is_some_and(|answer| !answer.is_empty())
+            response = http_get(self.port, &what.replace(' ', "+"));
+            response.as_ref().is_some_and(|response| !response.is_empty())
         });
-        let answer = answer.unwrap();
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-        assert!(head.contains(" 200 "), "{what}: {answer}");
+        let response = response.unwrap();
+        let (head, body) = response.split_once("\r\n\r\n").unwrap();
+        assert!(head.contains(" 200 "), "{what}: {response}");
         body.to_owned()
     }
 }
 
 impl Drop for Machine<'_> {
-    #[expect(clippy::print_stderr, reason = "it explains a failed test")]
+    #[expect(clippy::print_stderr, reason = "the log explains a test failure")]
     fn drop(&mut self) {
         if let Some(mut process) = self.process.take() {
-            // The guard ends the application.
-            kill(process.id(), Signal::KILL);
+            // When the supervisor is killed, its guard process kills the application.
+            send_signal(process.id(), Signal::KILL);
             let _ = process.wait();
         }
         if std::thread::panicking() {
-            eprintln!("{}: {}", self.folder.display(), self.text());
+            eprintln!("{}: {}", self.dir.display(), self.log_text());
         }
     }
 }
 
-/// Makes a database without any supervisor.
-fn make_database(path: &Path, sql: &str) {
+/// Runs `sql` directly on the database at `path`, outside of `quorlite run`. Creates the database if it does not exist.
+fn run_sql_unsupervised(path: &Path, sql: &str) {
     let program = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript(sys.argv[2])";
-    let made = Command::new("python3")
+    let result = Command::new("python3")
         .args(["-c", program])
         .arg(path)
         .arg(sql)
         .status();
-    assert!(made.unwrap().success());
+    assert!(result.unwrap().success());
 }
 
-const ROWS: &str = "/sql/notes.db?SELECT text FROM note ORDER BY text";
+const SELECT_NOTES_PATH: &str = "/sql/notes.db?SELECT text FROM note ORDER BY text";
 
 #[test]
-fn existing_data_is_stored_and_moves_to_the_next_machine() {
+fn existing_data_is_replicated_and_survives_failover() {
     let node = Node::start();
     let (mut ada, mut bob) = (Machine::new(&node, "ada"), Machine::new(&node, "bob"));
-    let made = "PRAGMA journal_mode=WAL; CREATE TABLE note(text); INSERT INTO note VALUES('old')";
-    make_database(&ada.folder.join("notes.db"), made);
+    let setup_sql = "PRAGMA journal_mode=WAL; CREATE TABLE note(text); INSERT INTO note VALUES('old')";
+    run_sql_unsupervised(&ada.dir.join("notes.db"), setup_sql);
     ada.start(&[]);
-    ada.wait_for("stored 1 databases of this machine");
-    assert_eq!(ada.ask(ROWS), "old");
+    ada.wait_for_log("imported 1 local databases");
+    assert_eq!(ada.send_request(SELECT_NOTES_PATH), "old");
     bob.start(&[]);
-    bob.wait_for("runs the application; this machine follows");
-    // Any machine's port leads to the application.
-    assert_eq!(bob.ask("/sql/notes.db?INSERT INTO note VALUES('new')"), "");
-    // A second database, and one commit for both.
+    bob.wait_for_log("is running the application; this machine is on standby");
+    // Every machine's port reaches the application.
+    assert_eq!(bob.send_request("/sql/notes.db?INSERT INTO note VALUES('new')"), "");
+    // Attach a second database, and commit to both in one transaction.
     let both = "/sql/notes.db?ATTACH 'FOLDER/tags.db' AS tags;CREATE TABLE tags.tag(name);BEGIN;INSERT INTO tag VALUES('red');INSERT INTO note VALUES('red');COMMIT";
-    ada.ask(&both.replace("FOLDER", ada.folder.to_str().unwrap()));
-    ada.ask("/write/keys/private?secret");
-    ada.ask("/write/keys/empty?");
-    // A restore by the application's own means.
-    ada.ask("/copy/notes.db?copy.db");
-    ada.ask("/sql/copy.db?DELETE FROM note");
-    ada.ask("/copy/notes.db?copy.db");
-    ada.ask("/sql/copy.db?INSERT INTO note VALUES('copied')");
-    wait_until("being stored", || run_status(&node).contains("keys/private"));
-    let status = run_status(&node);
+    ada.send_request(&both.replace("FOLDER", ada.dir.to_str().unwrap()));
+    ada.send_request("/write/keys/private?secret");
+    ada.send_request("/write/keys/empty?");
+    // The application restores a database by copying a file.
+    ada.send_request("/copy/notes.db?copy.db");
+    ada.send_request("/sql/copy.db?DELETE FROM note");
+    ada.send_request("/copy/notes.db?copy.db");
+    ada.send_request("/sql/copy.db?INSERT INTO note VALUES('copied')");
+    wait_until("the file to be replicated", || {
+        run_status_command(&node).contains("keys/private")
+    });
+    let status = run_status_command(&node);
     assert!(
         status.contains("notes: runs on ") && status.contains("notes.db: "),
         "{status}"
     );
-    // The application may start itself again.
-    let _ = fetch(ada.port, "/restart");
-    assert_eq!(ada.ask(ROWS), "new\nold\nred");
+    // The application can restart itself.
+    let _ = http_get(ada.port, "/restart");
+    assert_eq!(ada.send_request(SELECT_NOTES_PATH), "new\nold\nred");
 
-    let (code, text) = ada.stop();
-    assert_eq!(code, Some(0), "{text}");
-    bob.wait_for("runs notes");
-    assert_eq!(bob.ask(ROWS), "new\nold\nred");
-    assert_eq!(bob.ask("/sql/tags.db?SELECT * FROM tag"), "red");
+    let (code, log_text) = ada.stop();
+    assert_eq!(code, Some(0), "{log_text}");
+    bob.wait_for_log("is running notes");
+    assert_eq!(bob.send_request(SELECT_NOTES_PATH), "new\nold\nred");
+    assert_eq!(bob.send_request("/sql/tags.db?SELECT * FROM tag"), "red");
     assert_eq!(
-        bob.ask("/sql/copy.db?SELECT count(*) FROM note WHERE text='copied'"),
+        bob.send_request("/sql/copy.db?SELECT count(*) FROM note WHERE text='copied'"),
         "1"
     );
-    assert_eq!(bob.ask("/sql/copy.db?PRAGMA integrity_check"), "ok");
-    assert_eq!(
-        std::fs::read_to_string(bob.folder.join("keys/private")).unwrap(),
-        "secret"
-    );
-    // What the first machine has left is known, and it may follow.
+    assert_eq!(bob.send_request("/sql/copy.db?PRAGMA integrity_check"), "ok");
+    assert_eq!(std::fs::read_to_string(bob.dir.join("keys/private")).unwrap(), "secret");
+    // The cluster recognizes the first machine's old files, so that machine can rejoin as a standby.
     ada.start(&[]);
-    ada.wait_for("this machine follows");
-    assert_eq!(ada.ask(ROWS), "new\nold\nred");
-    // An application that ends by itself leaves its exit code, and the other machine goes on.
-    let _ = fetch(bob.port, "/end?3");
-    assert_eq!(bob.end().0, Some(3));
-    ada.wait_for("runs notes");
-    assert_eq!(ada.ask(ROWS), "new\nold\nred");
+    ada.wait_for_log("this machine is on standby");
+    assert_eq!(ada.send_request(SELECT_NOTES_PATH), "new\nold\nred");
+    // If the application exits, the supervisor returns its exit code and the other machine takes over.
+    let _ = http_get(bob.port, "/end?3");
+    assert_eq!(bob.wait_for_exit().0, Some(3));
+    ada.wait_for_log("is running notes");
+    assert_eq!(ada.send_request(SELECT_NOTES_PATH), "new\nold\nred");
 }
 
-fn run_status(node: &Node) -> String {
+fn run_status_command(node: &Node) -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_quorlite"))
         .args(["run", "status", "--nodes", &format!("127.0.0.1:{}", node.port)])
         .output()
@@ -185,140 +184,145 @@ fn run_status(node: &Node) -> String {
 }
 
 #[test]
-fn unknown_data_is_neither_used_nor_lost() {
+fn unknown_local_databases_require_import_or_discard() {
     let node = Node::start();
     let (mut ada, mut bob) = (Machine::new(&node, "ada"), Machine::new(&node, "bob"));
     ada.start(&[]);
-    ada.ask("/sql/notes.db?CREATE TABLE note(text);INSERT INTO note VALUES('first')");
-    make_database(
-        &bob.folder.join("notes.db"),
+    ada.send_request("/sql/notes.db?CREATE TABLE note(text);INSERT INTO note VALUES('first')");
+    run_sql_unsupervised(
+        &bob.dir.join("notes.db"),
         "CREATE TABLE note(text); INSERT INTO note VALUES('mine')",
     );
 
     bob.start(&[]);
-    let (code, text) = bob.end();
+    let (code, log_text) = bob.wait_for_exit();
     assert!(
-        code == Some(1) && text.contains("notes.db (") && text.contains("--import"),
-        "{text}"
+        code == Some(1) && log_text.contains("notes.db (") && log_text.contains("--import"),
+        "{log_text}"
     );
     bob.start(&["--import"]);
-    let (code, text) = bob.end();
+    let (code, log_text) = bob.wait_for_exit();
     assert!(
-        code == Some(1) && text.contains("on all other machines first"),
-        "{text}"
+        code == Some(1) && log_text.contains("on all other machines first"),
+        "{log_text}"
     );
 
     ada.stop();
     bob.start(&["--import"]);
-    assert_eq!(bob.ask(ROWS), "mine");
+    assert_eq!(bob.send_request(SELECT_NOTES_PATH), "mine");
     bob.stop();
-    // It was stored: an empty folder gets it. What was there before stays on the machine that had it.
+    // The imported database was replicated, so the first machine now receives it too.
     ada.start(&[]);
-    assert_eq!(ada.ask(ROWS), "mine");
+    assert_eq!(ada.send_request(SELECT_NOTES_PATH), "mine");
     ada.stop();
 
-    // The application has run without a supervisor.
+    // Simulate running the application without a supervisor.
     let later = std::time::SystemTime::now() + std::time::Duration::from_secs(60);
-    make_database(&ada.folder.join("notes.db"), "INSERT INTO note VALUES('alone')");
+    run_sql_unsupervised(&ada.dir.join("notes.db"), "INSERT INTO note VALUES('alone')");
     File::options()
         .write(true)
-        .open(ada.folder.join("notes.db"))
+        .open(ada.dir.join("notes.db"))
         .unwrap()
         .set_modified(later)
         .unwrap();
     ada.start(&[]);
-    assert!(ada.end().1.contains("--discard"));
+    assert!(ada.wait_for_exit().1.contains("--discard"));
     ada.start(&["--discard"]);
-    assert_eq!(ada.ask(ROWS), "mine");
+    assert_eq!(ada.send_request(SELECT_NOTES_PATH), "mine");
     ada.stop();
-    // Nothing removes it, however often the application starts.
+    // The discarded database is preserved across restarts.
     ada.start(&["--discard"]);
-    assert_eq!(ada.ask(ROWS), "mine");
-    let kept = std::fs::read_dir(ada.folder.join(".quorlite")).unwrap().flatten();
+    assert_eq!(ada.send_request(SELECT_NOTES_PATH), "mine");
+    let kept = std::fs::read_dir(ada.dir.join(".quorlite")).unwrap().flatten();
     let mut kept = kept.filter(|entry| entry.file_name().to_str().unwrap().starts_with("kept-"));
     let kept = std::fs::read(kept.next().unwrap().path().join("notes.db")).unwrap();
     assert!(kept.windows(5).any(|bytes| bytes == b"alone"));
 }
 
 #[test]
-fn a_restored_cluster_waits_for_a_decision() {
+fn restoring_the_cluster_stops_the_application_until_an_operator_imports() {
     let node = Node::start();
     let (mut ada, mut bob) = (Machine::new(&node, "ada"), Machine::new(&node, "bob"));
     ada.start(&[]);
-    ada.ask("/sql/notes.db?CREATE TABLE note(text);INSERT INTO note VALUES('old')");
+    ada.send_request("/sql/notes.db?CREATE TABLE note(text);INSERT INTO note VALUES('old')");
     bob.start(&[]);
-    bob.wait_for("this machine follows");
+    bob.wait_for_log("this machine is on standby");
     let backup = node.path("backup.db");
     assert!(
-        node.shell(&["-e", &format!(".backup {backup}")])
+        node.shell_command(&["-e", &format!(".backup {backup}")])
             .output()
             .unwrap()
             .status
             .success()
     );
-    ada.ask("/sql/notes.db?INSERT INTO note VALUES('new')");
-    // Without the new row, this machine could not tell that the cluster has lost it.
+    ada.send_request("/sql/notes.db?INSERT INTO note VALUES('new')");
+    // Wait until the standby has a copy of the new row. Otherwise, the standby could not detect that the restore
+    // removed the row from the cluster.
     let has_row = |path| std::fs::read(path).is_ok_and(|bytes| bytes.windows(3).any(|text| text == b"new"));
     wait_until("a copy of the new row", || {
-        let mut files = std::fs::read_dir(bob.folder.join(".quorlite/copy")).unwrap().flatten();
+        let mut files = std::fs::read_dir(bob.dir.join(".quorlite/copy")).unwrap().flatten();
         files.any(|file| has_row(file.path()))
     });
     let url = format!("http://127.0.0.1:{}/db/load", node.port);
     let load = |url: &str| {
-        let words = ["-s", "-H", "Content-Type: application/octet-stream", "--data-binary"];
+        let args = ["-s", "-H", "Content-Type: application/octet-stream", "--data-binary"];
         let output = Command::new("curl")
-            .args(words)
+            .args(args)
             .arg(format!("@{backup}"))
             .arg(url)
             .output()
             .unwrap();
         String::from_utf8(output.stdout).unwrap()
     };
-    let refused = load(&url);
-    assert!(refused.contains("holds the files of applications"), "{refused}");
+    let rejected = load(&url);
+    assert!(
+        rejected.contains("stores the files of `quorlite run` applications"),
+        "{rejected}"
+    );
     let loaded = load(&format!("{url}?force"));
     assert!(!loaded.contains("error"), "{loaded}");
 
-    // The running application must not go on from either state by itself.
-    let _ = fetch(ada.port, "/sql/notes.db?INSERT+INTO+note+VALUES('lost')");
-    let (code, text) = ada.end();
+    // The application's local files are now newer than the restored cluster. The application must stop until an
+    // operator decides which copy to keep.
+    let _ = http_get(ada.port, "/sql/notes.db?INSERT+INTO+note+VALUES('lost')");
+    let (code, text) = ada.wait_for_exit();
     assert!(code == Some(1) && text.contains("restored from a backup"), "{text}");
-    bob.wait_for("nobody runs the application");
+    bob.wait_for_log("no machine is running the application");
     ada.start(&[]);
-    assert!(ada.end().1.contains("--import"));
+    assert!(ada.wait_for_exit().1.contains("--import"));
     ada.start(&["--import"]);
-    let (_, text) = ada.end();
-    assert!(text.contains("was not closed in good order"), "{text}");
-    make_database(&ada.folder.join("notes.db"), "SELECT count(*) FROM note");
+    let (_, text) = ada.wait_for_exit();
+    assert!(text.contains("was not closed cleanly"), "{text}");
+    run_sql_unsupervised(&ada.dir.join("notes.db"), "SELECT count(*) FROM note");
     ada.start(&["--import"]);
     assert_eq!(
-        ada.ask("/sql/notes.db?SELECT count(*) FROM note WHERE text IN ('old', 'new')"),
+        ada.send_request("/sql/notes.db?SELECT count(*) FROM note WHERE text IN ('old', 'new')"),
         "2"
     );
     ada.stop();
-    bob.wait_for("runs notes");
+    bob.wait_for_log("is running notes");
     assert_eq!(
-        bob.ask("/sql/notes.db?SELECT count(*) FROM note WHERE text IN ('old', 'new')"),
+        bob.send_request("/sql/notes.db?SELECT count(*) FROM note WHERE text IN ('old', 'new')"),
         "2"
     );
 }
 
 #[test]
-fn what_cannot_be_protected_is_refused_by_name() {
+fn unsupported_setups_are_rejected_with_a_reason() {
     let node = Node::start();
     let mut ada = Machine::new(&node, "ada");
-    let elsewhere = node.folder.path().join("elsewhere.db");
-    make_database(&elsewhere, "CREATE TABLE note(text)");
-    std::os::unix::fs::symlink(&elsewhere, ada.folder.join("notes.db")).unwrap();
+    let elsewhere = node.dir.path().join("elsewhere.db");
+    run_sql_unsupervised(&elsewhere, "CREATE TABLE note(text)");
+    std::os::unix::fs::symlink(&elsewhere, ada.dir.join("notes.db")).unwrap();
     ada.start(&[]);
-    let (code, text) = ada.end();
+    let (code, log_text) = ada.wait_for_exit();
     assert!(
-        code == Some(1) && text.contains("notes.db is a symbolic link"),
-        "{text}"
+        code == Some(1) && log_text.contains("notes.db is a symbolic link"),
+        "{log_text}"
     );
-    std::fs::remove_file(ada.folder.join("notes.db")).unwrap();
+    std::fs::remove_file(ada.dir.join("notes.db")).unwrap();
 
-    let path = ada.folder.to_str().unwrap().to_owned();
+    let path = ada.dir.to_str().unwrap().to_owned();
     ada.start_command(
         &[],
         &[
@@ -334,23 +338,23 @@ fn what_cannot_be_protected_is_refused_by_name() {
             "true",
         ],
     );
-    let (code, text) = ada.end();
+    let (code, log_text) = ada.wait_for_exit();
     assert!(
-        code == Some(1) && text.contains("another program already answers the system calls"),
-        "{text}"
+        code == Some(1) && log_text.contains("another program already intercepts them"),
+        "{log_text}"
     );
 
     for mode in ["OFF", "MEMORY"] {
         ada.start(&[]);
-        ada.ask("/sql/notes.db?CREATE TABLE IF NOT EXISTS note(text)");
-        let _ = fetch(
+        ada.send_request("/sql/notes.db?CREATE TABLE IF NOT EXISTS note(text)");
+        let _ = http_get(
             ada.port,
             &format!("/sql/notes.db?PRAGMA+journal_mode={mode};INSERT+INTO+note+VALUES(1)"),
         );
-        let (code, text) = ada.end();
+        let (code, log_text) = ada.wait_for_exit();
         assert!(
-            code == Some(1) && text.contains("PRAGMA journal_mode is OFF or MEMORY"),
-            "{mode}: {text}"
+            code == Some(1) && log_text.contains("PRAGMA journal_mode is OFF or MEMORY"),
+            "{mode}: {log_text}"
         );
     }
 
@@ -358,16 +362,16 @@ fn what_cannot_be_protected_is_refused_by_name() {
     let program = "import sqlite3, sys, time; db = sqlite3.connect(sys.argv[1]); db.execute('SELECT * FROM note'); print(1, flush=True); time.sleep(60)";
     let mut other = Command::new("python3")
         .args(["-c", program])
-        .arg(ada.folder.join("notes.db"))
+        .arg(ada.dir.join("notes.db"))
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
     std::io::Read::read_exact(other.stdout.as_mut().unwrap(), &mut [0]).unwrap();
     ada.start(&[]);
-    let (code, text) = ada.end();
+    let (code, log_text) = ada.wait_for_exit();
     other.kill().unwrap();
     other.wait().unwrap();
-    assert!(code == Some(1) && text.contains("has a database in"), "{text}");
+    assert!(code == Some(1) && log_text.contains("has a database in"), "{log_text}");
     ada.start(&[]);
-    assert_eq!(ada.ask("/sql/notes.db?SELECT count(*) FROM note"), "0");
+    assert_eq!(ada.send_request("/sql/notes.db?SELECT count(*) FROM note"), "0");
 }

@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 use std::process::Command;
 
-use crate::node::{Node, pipe};
+use crate::node::{Node, run_with_stdin};
 
 /// Output of `prisma migrate diff` for a table rebuild.
-const PRISMA_REBUILD: &str = r#"/*
+const PRISMA_TABLE_REBUILD_SCRIPT: &str = r#"/*
   Warnings:
 
   - Added the required column `name` to the `User` table; existing rows get the default.
@@ -26,8 +26,9 @@ PRAGMA foreign_keys=ON;
 PRAGMA defer_foreign_keys=OFF;
 "#;
 
-/// Starts a node with foreign keys enabled, two users and a post that references one of them.
-fn node_with_users() -> Node {
+/// Starts a node with foreign keys enabled. Its `User` table has two rows, and its `Post` table has one row that
+/// references the first user.
+fn start_node_with_user_table() -> Node {
     let node = Node::start_with(&["-fk"]);
     node.execute(
         "CREATE TABLE User(id INTEGER PRIMARY KEY); INSERT INTO User VALUES(1), (2);
@@ -36,14 +37,14 @@ fn node_with_users() -> Node {
     node
 }
 
-/// Returns the exit code, stdout and stderr.
-fn run(mut shell: Command, script: impl AsRef<[u8]>) -> (i32, String, String) {
-    let output = pipe(&mut shell, script);
+/// Pipes `script` into `shell`, and returns the exit code, stdout and stderr.
+fn run_script(mut shell: Command, script: impl AsRef<[u8]>) -> (i32, String, String) {
+    let output = run_with_stdin(&mut shell, script);
     let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     (output.status.code().unwrap(), stdout, stderr)
 }
 
-fn user_ids(node: &Node) -> String {
+fn query_user_ids(node: &Node) -> String {
     node.execute("SELECT group_concat(id, ' ') AS ids FROM User")
         .replace("ids\n", "")
         .replace('\n', "")
@@ -52,11 +53,14 @@ fn user_ids(node: &Node) -> String {
 #[test]
 fn a_prisma_table_rebuild_keeps_parent_and_child_rows() {
     for is_piped in [true, false] {
-        let node = node_with_users();
-        let read = format!(".read {}", node.write("migration.sql", PRISMA_REBUILD));
+        let node = start_node_with_user_table();
+        let read = format!(
+            ".read {}",
+            node.write_file("migration.sql", PRISMA_TABLE_REBUILD_SCRIPT)
+        );
         let (code, _, stderr) = match is_piped {
-            true => run(node.shell(&[]), PRISMA_REBUILD),
-            false => run(node.shell(&["-e", &read]), ""),
+            true => run_script(node.shell_command(&[]), PRISMA_TABLE_REBUILD_SCRIPT),
+            false => run_script(node.shell_command(&["-e", &read]), ""),
         };
         assert_eq!(code, 0, "{stderr}");
         assert_eq!(node.execute("SELECT * FROM User"), "id,name\n1,unknown\n2,unknown\n");
@@ -66,9 +70,10 @@ fn a_prisma_table_rebuild_keeps_parent_and_child_rows() {
 
 #[test]
 fn a_pragma_does_not_affect_earlier_statements_on_its_line() {
-    let node = node_with_users();
-    let script = "PRAGMA foreign_keys=OFF;\nDELETE FROM User; PRAGMA foreign_keys=ON;\nINSERT INTO Post VALUES(7);\n";
-    let (code, _, stderr) = run(node.shell(&[]), script);
+    let node = start_node_with_user_table();
+    let script =
+        "PRAGMA foreign_keys=OFF;\nDELETE FROM User; PRAGMA foreign_keys=ON;\nINSERT INTO Post VALUES(7);\n";
+    let (code, _, stderr) = run_script(node.shell_command(&[]), script);
     assert_eq!(
         (code, stderr.as_str()),
         (1, "stdin:3: Error: FOREIGN KEY constraint failed\n")
@@ -80,24 +85,24 @@ fn a_pragma_does_not_affect_earlier_statements_on_its_line() {
 fn an_error_in_a_loaded_dump_reports_the_line_of_the_script() {
     let node = Node::start();
     let script = "PRAGMA foreign_keys=OFF;\nBEGIN;\nPRAGMA writable_schema=ON;\n\nCREATE TABLE t(\na);\nDROP TABLE missing;\nCOMMIT;\n";
-    let (code, _, stderr) = run(node.shell(&[]), script);
+    let (code, _, stderr) = run_script(node.shell_command(&[]), script);
     assert!(code == 1 && stderr.contains("(line 7)"), "{stderr}");
 }
 
 #[test]
 fn statements_end_at_semicolons_and_only_results_are_printed() {
-    let node = node_with_users();
+    let node = start_node_with_user_table();
     let script = "\u{feff}/* a comment */\n.mode csv\nDELETE FROM User\n/* only;\nthis one */\nWHERE id = 2;\r\n\
                   VACUUM;\nSELECT 'a;\n\n.quit\n-- b' AS text";
-    let (code, stdout, stderr) = run(node.shell(&[]), script);
+    let (code, stdout, stderr) = run_script(node.shell_command(&[]), script);
     assert_eq!((code, stderr.as_str()), (0, ""));
     assert_eq!(stdout, "1 row affected\n0 row affected\ntext\n\"a;\n\n.quit\n-- b\"\n");
-    assert_eq!(user_ids(&node), "1");
+    assert_eq!(query_user_ids(&node), "1");
 }
 
 #[test]
 fn a_script_stops_at_its_first_error_and_reports_the_line() {
-    let node = node_with_users();
+    let node = start_node_with_user_table();
     for (script, line) in [
         ("SELECT 1;\n\n-- copy\nINSERT INTO missing\nSELECT * FROM User;\n", 4),
         (".tabels\n", 1),
@@ -109,38 +114,38 @@ fn a_script_stops_at_its_first_error_and_reports_the_line() {
         ("SELECT missing; BEGIN; DELETE FROM Post;\nCOMMIT;\n", 1),
     ] {
         let script = format!("{script}DELETE FROM User;\n");
-        let (code, _, stderr) = run(node.shell(&[]), &script);
+        let (code, _, stderr) = run_script(node.shell_command(&[]), &script);
         assert!(
             code == 1 && stderr.starts_with(&format!("stdin:{line}: ")),
             "{script}{stderr}"
         );
         // An error in a file also stops the script that reads it.
-        let path = node.write("script.sql", &script);
-        let (code, _, stderr) = run(node.shell(&[]), format!(".read {path}\nDELETE FROM User;\n"));
+        let path = node.write_file("script.sql", &script);
+        let (code, _, stderr) = run_script(node.shell_command(&[]), format!(".read {path}\nDELETE FROM User;\n"));
         assert!(
             code == 1 && stderr.starts_with(&format!("{path}:{line}: ")),
             "{script}{stderr}"
         );
-        assert_eq!(user_ids(&node), "1 2", "{script}");
+        assert_eq!(query_user_ids(&node), "1 2", "{script}");
         assert_eq!(node.execute("SELECT * FROM Post"), "author\n1\n", "{script}");
     }
 }
 
 #[test]
 fn continue_on_error_runs_the_rest_and_still_exits_with_1() {
-    let node = node_with_users();
+    let node = start_node_with_user_table();
     let script = "DELETE FROM missing;\nINSERT INTO User VALUES(3);\nINSERT INTO User VALUES(3);\n";
-    let (code, _, stderr) = run(node.shell(&["--continue-on-error"]), script);
+    let (code, _, stderr) = run_script(node.shell_command(&["--continue-on-error"]), script);
     let expected = "stdin:1: Error: no such table: missing\nstdin:3: Error: UNIQUE constraint failed: User.id\n";
     assert_eq!((code, stderr.as_str()), (1, expected));
-    assert_eq!(user_ids(&node), "1 2 3");
+    assert_eq!(query_user_ids(&node), "1 2 3");
 }
 
 #[test]
 fn invalid_utf8_is_rejected_instead_of_replaced() {
-    let node = node_with_users();
-    let (code, _, stderr) = run(
-        node.shell(&[]),
+    let node = start_node_with_user_table();
+    let (code, _, stderr) = run_script(
+        node.shell_command(&[]),
         b"BEGIN;\nINSERT INTO Post VALUES('Zo\xeb');\nCOMMIT;\n",
     );
     assert!(code == 1 && stderr.contains("stdin:2: invalid UTF-8"), "{stderr}");
@@ -148,11 +153,11 @@ fn invalid_utf8_is_rejected_instead_of_replaced() {
 }
 
 #[test]
-fn line_mode_stops_after_a_statement_that_the_shell_rejects() {
-    let node = node_with_users();
+fn script_piped_to_rqlite_stops_after_a_statement_that_the_shell_rejects() {
+    let node = start_node_with_user_table();
     let read = format!(
         ".read {}\nDELETE FROM User\n",
-        node.write("migration.sql", PRISMA_REBUILD)
+        node.write_file("migration.sql", PRISMA_TABLE_REBUILD_SCRIPT)
     );
     for script in [
         "CREATE TABLE copy(\n  id\n);\nDROP TABLE User;\n",
@@ -160,9 +165,9 @@ fn line_mode_stops_after_a_statement_that_the_shell_rejects() {
         "BEGIN\nRELEASE missing\nROLLBACK\nDELETE FROM User\n",
         &read,
     ] {
-        let (code, stdout, _) = run(node.rqlite_shell(&[]), script);
+        let (code, stdout, _) = run_script(node.rqlite_shell_command(&[]), script);
         assert!(code == 1 && stdout.contains("ERR! "), "{script}{stdout}");
-        assert_eq!(user_ids(&node), "1 2", "{script}");
+        assert_eq!(query_user_ids(&node), "1 2", "{script}");
     }
 }
 
@@ -175,7 +180,7 @@ fn a_piped_dump_of_100_mb_is_loaded() {
     for id in 0..1_000 {
         writeln!(dump, "INSERT INTO t VALUES({id},'{body}');").unwrap();
     }
-    let (code, _, stderr) = run(node.shell(&[]), dump + "COMMIT;\n");
+    let (code, _, stderr) = run_script(node.shell_command(&[]), dump + "COMMIT;\n");
     assert_eq!(code, 0, "{stderr}");
     assert_eq!(
         node.execute("SELECT sum(length(body)) AS bytes FROM t"),

@@ -1,4 +1,4 @@
-//! A server that knows the statements of the load generator and nothing else, and that can be told to lie.
+//! A fake server that supports only the load generator's statements, and can inject faults.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,26 +12,26 @@ use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 
-/// The way in which a server deviates from the truth.
+/// The fault that the server injects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Character {
-    /// Does what it says.
-    Honest,
+pub enum ServerBehavior {
+    /// No faults.
+    Correct,
     /// Acknowledges every tenth write without storing it.
     LosesWrites,
-    /// Answers every tenth read with the value of another key.
+    /// Returns another key's value for every tenth read.
     StaleReads,
-    /// Leaves the last row of a big result out.
+    /// Omits the last row of a large result.
     ShortResults,
-    /// Closes the connection instead of every tenth answer.
-    HangsUp,
-    /// Has no leader for every tenth write.
+    /// Closes the connection instead of responding to every tenth write.
+    DropsConnections,
+    /// Fails every tenth write with "leader not found".
     Leaderless,
-    /// Refuses every tenth write as a statement.
-    Constrained,
+    /// Fails every tenth write with a constraint violation.
+    ConstraintErrors,
 }
 
-/// A running server; it ends with the test's runtime.
+/// A running server. Dropping it stops its runtime.
 pub struct Server {
     /// Address of the server.
     pub address: SocketAddr,
@@ -48,7 +48,7 @@ struct State {
 
 impl Server {
     /// Starts a server on a free port.
-    pub fn start(character: Character) -> Server {
+    pub fn start(behavior: ServerBehavior) -> Server {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
@@ -61,7 +61,7 @@ impl Server {
         runtime.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let state = Arc::clone(&shared);
-                let serve = service_fn(move |request| answer(character, Arc::clone(&state), request));
+                let serve = service_fn(move |request| handle_request(behavior, Arc::clone(&state), request));
                 tokio::spawn(hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), serve));
             }
         });
@@ -72,14 +72,14 @@ impl Server {
         }
     }
 
-    /// Rows of a table.
-    pub fn rows(&self, table: &str) -> usize {
+    /// Returns the number of rows in a table.
+    pub fn row_count(&self, table: &str) -> usize {
         self.state.lock().unwrap().tables.get(table).map_or(0, BTreeMap::len)
     }
 }
 
-async fn answer(
-    character: Character,
+async fn handle_request(
+    behavior: ServerBehavior,
     state: Arc<Mutex<State>>,
     request: Request<Incoming>,
 ) -> Result<Response<Full<Bytes>>, &'static str> {
@@ -94,16 +94,16 @@ async fn answer(
     let mut state = state.lock().unwrap();
     if statements
         .iter()
-        .any(|statement| sql(statement).starts_with("INSERT INTO bench_write"))
+        .any(|statement| statement_sql(statement).starts_with("INSERT INTO bench_write"))
     {
         state.writes += 1;
-        match character {
-            Character::HangsUp if state.writes.is_multiple_of(10) => return Err("hung up"),
-            Character::Leaderless if state.writes.is_multiple_of(10) => {
-                return Ok(reply(503, "leader not found\n".to_owned()));
+        match behavior {
+            ServerBehavior::DropsConnections if state.writes.is_multiple_of(10) => return Err("hung up"),
+            ServerBehavior::Leaderless if state.writes.is_multiple_of(10) => {
+                return Ok(make_response(503, "leader not found\n".to_owned()));
             }
-            Character::Constrained if state.writes.is_multiple_of(10) => {
-                return Ok(reply(
+            ServerBehavior::ConstraintErrors if state.writes.is_multiple_of(10) => {
+                return Ok(make_response(
                     200,
                     r#"{"results":[{"error":"UNIQUE constraint failed"}]}"#.to_owned(),
                 ));
@@ -113,26 +113,26 @@ async fn answer(
     }
     let results: Vec<Value> = statements
         .iter()
-        .map(|statement| state.run(character, statement))
+        .map(|statement| state.execute_statement(behavior, statement))
         .collect();
     let body = match path.as_str() {
         "/db/execute?queue" => json!({"results": [], "sequence_number": 1}),
         _ => json!({"results": results}),
     };
-    Ok(reply(200, body.to_string()))
+    Ok(make_response(200, body.to_string()))
 }
 
-fn reply(status: u16, body: String) -> Response<Full<Bytes>> {
+fn make_response(status: u16, body: String) -> Response<Full<Bytes>> {
     Response::builder().status(status).body(Full::from(body)).unwrap()
 }
 
-fn sql(statement: &Value) -> &str {
+fn statement_sql(statement: &Value) -> &str {
     statement.as_str().or_else(|| statement[0].as_str()).unwrap()
 }
 
 impl State {
-    fn run(&mut self, character: Character, statement: &Value) -> Value {
-        let words: Vec<&str> = sql(statement).split([' ', '(']).collect();
+    fn execute_statement(&mut self, behavior: ServerBehavior, statement: &Value) -> Value {
+        let words: Vec<&str> = statement_sql(statement).split([' ', '(']).collect();
         let number = |at: usize| statement[at].as_u64().unwrap();
         match words.as_slice() {
             ["CREATE", "TABLE", "IF", "NOT", "EXISTS", table, ..] => {
@@ -140,8 +140,9 @@ impl State {
                 json!({})
             }
             ["INSERT", "INTO", table, ..] => {
-                let loses =
-                    character == Character::LosesWrites && *table == "bench_write" && self.writes.is_multiple_of(10);
+                let loses = behavior == ServerBehavior::LosesWrites
+                    && *table == "bench_write"
+                    && self.writes.is_multiple_of(10);
                 if !loses {
                     let row = statement.as_array().unwrap()[1..].to_vec();
                     let before = self.tables.get_mut(*table).unwrap().insert(number(1), row);
@@ -149,7 +150,7 @@ impl State {
                 }
                 json!({"last_insert_id": number(1), "rows_affected": 1})
             }
-            ["SELECT", "count", .., "FROM", table] => integer(self.tables[*table].len() as u64),
+            ["SELECT", "count", .., "FROM", table] => integer_result(self.tables[*table].len() as u64),
             [
                 "SELECT",
                 "count",
@@ -162,27 +163,27 @@ impl State {
                 "?",
                 "AND",
                 "?",
-            ] => integer(self.tables[*table].range(number(1)..=number(2)).count() as u64),
+            ] => integer_result(self.tables[*table].range(number(1)..=number(2)).count() as u64),
             ["SELECT", "coalesce", .., "FROM", table] => {
-                integer(self.tables[*table].last_key_value().map_or(0, |(key, _)| *key))
+                integer_result(self.tables[*table].last_key_value().map_or(0, |(key, _)| *key))
             }
             ["SELECT", "v", "FROM", table, ..] => {
                 self.reads += 1;
-                let stale = character == Character::StaleReads && self.reads.is_multiple_of(10);
+                let stale = behavior == ServerBehavior::StaleReads && self.reads.is_multiple_of(10);
                 let key = if stale { number(1) % 5 + 1 } else { number(1) };
                 json!({"columns": ["v"], "types": ["text"], "values": [[self.tables[*table][&key][1]]]})
             }
             ["SELECT", "id,name,weight,born,note", "FROM", table, ..] => {
                 let rows = &self.tables[*table];
-                let shown = rows.len() - usize::from(character == Character::ShortResults);
+                let shown = rows.len() - usize::from(behavior == ServerBehavior::ShortResults);
                 json!({"columns": ["id"], "values": rows.values().take(shown).collect::<Vec<_>>()})
             }
-            ["SELECT", "1"] => integer(1),
-            other => panic!("the load generator said {other:?}"),
+            ["SELECT", "1"] => integer_result(1),
+            other => panic!("unexpected statement from the load generator: {other:?}"),
         }
     }
 }
 
-fn integer(number: u64) -> Value {
+fn integer_result(number: u64) -> Value {
     json!({"columns": ["n"], "types": ["integer"], "values": [[number]]})
 }

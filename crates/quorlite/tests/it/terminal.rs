@@ -1,4 +1,4 @@
-//! The shell in a pseudo-terminal: keys are typed, and the screen is compared.
+//! Runs the shell in a pseudo-terminal, types keys, and checks the screen.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -9,7 +9,7 @@ use std::time::Instant;
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 
-use crate::node::{Node, PATIENCE, fetch};
+use crate::node::{Node, WAIT_TIMEOUT, http_get};
 
 const CTRL_C: &str = "\x03";
 const CTRL_D: &str = "\x04";
@@ -17,10 +17,10 @@ const CTRL_R: &str = "\x12";
 const ENTER: &str = "\r";
 const TAB: &str = "\t";
 
-/// A terminal of 24 lines with a shell in it.
+/// A 24-line terminal that runs the shell.
 struct Terminal {
     child: Child,
-    /// The terminal: takes the keys, and shows the screen.
+    /// The master side of the pseudo-terminal.
     keys: File,
     output: Receiver<Vec<u8>>,
     screen: vt100::Parser,
@@ -44,11 +44,11 @@ impl Terminal {
             .write(true)
             .open(path.to_str().unwrap())
             .unwrap();
-        // It becomes the controlling terminal, so that Ctrl-C is a signal.
+        // Make the pseudo-terminal the shell's controlling terminal, so that Ctrl-C raises SIGINT.
         let mut command = Command::new("setsid");
         command.args(["--ctty", env!("CARGO_BIN_EXE_quorlite"), "-p", &node.port.to_string()]);
         command.env("TERM", "xterm-256color");
-        command.env("HOME", node.folder.path());
+        command.env("HOME", node.dir.path());
         command.env_remove("RQLITE_HOST");
         command.env_remove("NO_COLOR");
         command.envs(environment.iter().copied());
@@ -60,9 +60,9 @@ impl Terminal {
         let mut reader = keys.try_clone().unwrap();
         let (sender, output) = mpsc::channel();
         std::thread::spawn(move || {
-            let mut piece = [0; 4096];
-            while let Ok(count @ 1..) = reader.read(&mut piece) {
-                if sender.send(piece[..count].to_vec()).is_err() {
+            let mut chunk = [0; 4096];
+            while let Ok(count @ 1..) = reader.read(&mut chunk) {
+                if sender.send(chunk[..count].to_vec()).is_err() {
                     break;
                 }
             }
@@ -73,7 +73,7 @@ impl Terminal {
             output,
             screen: vt100::Parser::new(24.try_into().unwrap(), width.try_into().unwrap(), 0),
         };
-        terminal.wait("Welcome to the ");
+        terminal.wait_for_text("Welcome to the ");
         terminal.wait_for_prompt();
         terminal
     }
@@ -82,43 +82,44 @@ impl Terminal {
         self.keys.write_all(keys.as_bytes()).unwrap();
     }
 
-    /// Keys that are typed before are for whatever runs.
+    /// Waits for the shell's main prompt. Keys that are typed before the prompt appears would go to the running
+    /// command.
     fn wait_for_prompt(&mut self) {
         let is_prompt = |screen: &str| screen.ends_with('>') && !screen.ends_with("...>");
-        self.until("a prompt", |screen| is_prompt(screen.trim_end()));
+        self.wait_until("a prompt", |screen| is_prompt(screen.trim_end()));
     }
 
     /// Waits until the screen shows `text`.
-    fn wait(&mut self, text: &str) -> String {
-        self.until(text, |screen| screen.contains(text))
+    fn wait_for_text(&mut self, text: &str) -> String {
+        self.wait_until(text, |screen| screen.contains(text))
     }
 
-    fn until(&mut self, what: &str, is_there: impl Fn(&str) -> bool) -> String {
-        let deadline = Instant::now() + PATIENCE;
+    fn wait_until(&mut self, what: &str, condition: impl Fn(&str) -> bool) -> String {
+        let deadline = Instant::now() + WAIT_TIMEOUT;
         loop {
             let screen = self.screen.screen().contents();
-            if is_there(&screen) {
+            if condition(&screen) {
                 return screen;
             }
-            let left = deadline.saturating_duration_since(Instant::now());
-            match self.output.recv_timeout(left) {
-                Ok(piece) => self.screen.process(&piece),
+            let remaining = deadline.saturating_duration_since(Instant::now());
+            match self.output.recv_timeout(remaining) {
+                Ok(chunk) => self.screen.process(&chunk),
                 Err(error) => panic!("{error}: {what:?} is not on the screen:\n{screen}"),
             }
         }
     }
 
-    /// Runs a statement on an empty screen and waits for `text`.
-    fn run(&mut self, line: &str, text: &str) -> String {
+    /// Clears the screen, enters `line`, and waits until the screen shows `text`.
+    fn enter_and_wait(&mut self, line: &str, text: &str) -> String {
         self.wait_for_prompt();
         self.type_keys(&format!("\x0c{line}{ENTER}"));
-        self.wait(text)
+        self.wait_for_text(text)
     }
 
-    fn end(mut self) {
+    fn exit(mut self) {
         self.wait_for_prompt();
         self.type_keys(CTRL_D);
-        self.wait("bye~");
+        self.wait_for_text("bye~");
         assert!(self.child.wait().unwrap().success());
     }
 }
@@ -130,7 +131,7 @@ impl Drop for Terminal {
     }
 }
 
-fn node_with_pets() -> Node {
+fn start_node_with_pet_table() -> Node {
     let node = Node::start();
     node.execute("CREATE TABLE pet(id INTEGER PRIMARY KEY, nick TEXT, weight REAL)");
     node.execute("INSERT INTO pet(nick, weight) VALUES('momo', 4.25), ('rex', NULL)");
@@ -138,11 +139,11 @@ fn node_with_pets() -> Node {
 }
 
 #[test]
-fn a_statement_over_several_lines_becomes_a_table() {
-    let node = node_with_pets();
+fn a_multi_line_statement_prints_a_table() {
+    let node = start_node_with_pet_table();
     let mut terminal = Terminal::open(&node, 80, &[]);
     terminal.type_keys(&format!("SELECT *{ENTER}FROM pet{ENTER}WHERE id < 3;{ENTER}"));
-    let screen = terminal.wait("└");
+    let screen = terminal.wait_for_text("└");
     let table = "\
 ┌────┬──────┬────────┐
 │ id │ nick │ weight │
@@ -152,297 +153,295 @@ fn a_statement_over_several_lines_becomes_a_table() {
 └────┴──────┴────────┘
 ";
     assert!(screen.contains(table.trim_end()), "{screen}");
-    // Ctrl-C forgets a line.
+    // Ctrl-C discards the current line.
     terminal.wait_for_prompt();
     terminal.type_keys("nonsense");
-    terminal.wait("nonsense");
+    terminal.wait_for_text("nonsense");
     terminal.type_keys(CTRL_C);
-    terminal.run("SELECT 'with' || 'out' AS a;", "without");
-    terminal.end();
-    // The next session remembers.
+    terminal.enter_and_wait("SELECT 'with' || 'out' AS a;", "without");
+    terminal.exit();
+    // The history persists across sessions.
     let mut terminal = Terminal::open(&node, 80, &[]);
     terminal.type_keys(&format!("{CTRL_R}FROM p"));
-    terminal.wait("WHERE id < 3;");
+    terminal.wait_for_text("WHERE id < 3;");
     terminal.type_keys(ENTER);
-    terminal.wait("momo");
-    terminal.end();
+    terminal.wait_for_text("momo");
+    terminal.exit();
 }
 
 #[test]
 fn an_empty_line_does_not_end_a_statement() {
-    let node = node_with_pets();
+    let node = start_node_with_pet_table();
     let mut terminal = Terminal::open(&node, 100, &[]);
-    terminal.run(&format!("DELETE FROM pet{ENTER}"), "...>");
+    terminal.enter_and_wait(&format!("DELETE FROM pet{ENTER}"), "...>");
     terminal.type_keys(&format!(".tables{ENTER}"));
-    terminal.until("advice and a prompt", |screen| {
+    terminal.wait_until("advice and a prompt", |screen| {
         screen.contains("end it with ; or cancel it with Ctrl-C") && screen.trim_end().ends_with("...>")
     });
     terminal.type_keys(CTRL_C);
-    terminal.run("SELECT count(*) AS pets FROM pet;", "2 │");
-    terminal.run(
+    terminal.enter_and_wait("SELECT count(*) AS pets FROM pet;", "2 │");
+    terminal.enter_and_wait(
         &format!("DELETE FROM pet{ENTER}{ENTER}WHERE nick = 'rex';"),
         "1 row affected",
     );
-    terminal.run("SELECT count(*) AS pets FROM pet;", "1 │");
-    terminal.end();
+    terminal.enter_and_wait("SELECT count(*) AS pets FROM pet;", "1 │");
+    terminal.exit();
 }
 
 #[test]
-fn a_terminal_that_cannot_edit_waits_for_the_semicolon_too() {
-    let node = node_with_pets();
+fn a_dumb_terminal_waits_for_the_semicolon() {
+    let node = start_node_with_pet_table();
     let mut terminal = Terminal::open(&node, 100, &[("TERM", "dumb")]);
     terminal.type_keys(&format!("DELETE FROM pet{ENTER}{ENTER}WHERE nick = 'rex';{ENTER}"));
-    terminal.wait("1 row affected");
-    terminal.end();
+    terminal.wait_for_text("1 row affected");
+    terminal.exit();
     assert_eq!(node.execute("SELECT nick FROM pet"), "nick\nmomo\n");
 }
 
 #[test]
-fn wide_rows_become_lines_and_long_cells_are_cut() {
-    let node = node_with_pets();
+fn wide_rows_are_printed_one_cell_per_line_and_long_cells_are_truncated() {
+    let node = start_node_with_pet_table();
     let mut terminal = Terminal::open(&node, 40, &[]);
-    let screen = terminal.run("SELECT 7 AS n, printf('%.80c', 'x') AS long;", "└");
+    let screen = terminal.enter_and_wait("SELECT 7 AS n, printf('%.80c', 'x') AS long;", "└");
     assert!(screen.contains("…") && !screen.contains(&"x".repeat(40)), "{screen}");
     let columns: Vec<String> = (1..9).map(|n| format!("'cell number {n}' AS c{n}")).collect();
-    let screen = terminal.run(&format!("SELECT {};", columns.join(",")), "c8 = cell number 8");
+    let screen = terminal.enter_and_wait(&format!("SELECT {};", columns.join(",")), "c8 = cell number 8");
     assert!(screen.contains("c1 = cell number 1"), "{screen}");
-    terminal.end();
+    terminal.exit();
 }
 
 #[test]
-fn tab_completes_and_a_slip_is_pointed_at() {
-    let node = node_with_pets();
+fn tab_key_completes_names_and_typos_are_underlined() {
+    let node = start_node_with_pet_table();
     let mut terminal = Terminal::open(&node, 80, &[]);
     terminal.type_keys(&format!("sel{TAB} ni{TAB} from pe{TAB};{ENTER}"));
-    terminal.wait("select nick from pet;");
-    terminal.wait("momo");
-    let screen = terminal.run("SELECT nikc FROM pet;", "Did you mean nick?");
+    terminal.wait_for_text("select nick from pet;");
+    terminal.wait_for_text("momo");
+    let screen = terminal.enter_and_wait("SELECT nikc FROM pet;", "Did you mean nick?");
     assert!(screen.contains("SELECT nikc FROM pet\n         ^^^^"), "{screen}");
-    terminal.run("SELECT 1 FROM pets;", "Did you mean pet?");
-    // The second FROM is the wrong one.
-    let screen = terminal.run("SELECT 1 FROM pet WHERE FROM 2;", "syntax error");
+    terminal.enter_and_wait("SELECT 1 FROM pets;", "Did you mean pet?");
+    // The error is at the second FROM.
+    let screen = terminal.enter_and_wait("SELECT 1 FROM pet WHERE FROM 2;", "syntax error");
     let screen = if screen.contains('^') {
         screen
     } else {
-        terminal.wait("^")
+        terminal.wait_for_text("^")
     };
     assert!(screen.contains("\n                          ^^^^"), "{screen}");
-    terminal.run("SELCT 1;", "Did you mean SELECT?");
-    terminal.run(".tabels", "did you mean .tables?");
+    terminal.enter_and_wait("SELCT 1;", "Did you mean SELECT?");
+    terminal.enter_and_wait(".tabels", "did you mean .tables?");
     terminal.wait_for_prompt();
     terminal.type_keys(&format!(".mo{TAB}js{TAB}"));
-    terminal.wait(".mode json");
+    terminal.wait_for_text(".mode json");
     terminal.type_keys(CTRL_C);
-    terminal.end();
+    terminal.exit();
 }
 
 #[test]
-fn ctrl_c_ends_the_statement_and_keeps_the_shell() {
-    let node = node_with_pets();
+fn ctrl_c_cancels_the_statement_without_exiting() {
+    let node = start_node_with_pet_table();
     let mut terminal = Terminal::open(&node, 80, &[]);
     let endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n;";
     terminal.type_keys(&format!("{endless}{ENTER}"));
-    let queries = || node.execute("SELECT 1") + &fetch(node.port, "/quorlite/queries").unwrap();
-    let deadline = Instant::now() + PATIENCE;
+    let queries = || node.execute("SELECT 1") + &http_get(node.port, "/quorlite/queries").unwrap();
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     while !queries().contains("RECURSIVE") {
         assert!(Instant::now() < deadline, "the query never ran");
     }
     terminal.type_keys(CTRL_C);
-    terminal.wait("cancelled");
+    terminal.wait_for_text("cancelled");
     while queries().contains("RECURSIVE") {
-        assert!(Instant::now() < deadline, "the query goes on");
+        assert!(Instant::now() < deadline, "the query was not cancelled");
     }
-    terminal.run("SELECT nick FROM pet WHERE id = 1;", "momo");
-    terminal.end();
+    terminal.enter_and_wait("SELECT nick FROM pet WHERE id = 1;", "momo");
+    terminal.exit();
 }
 
 #[test]
 fn long_results_go_through_the_pager() {
-    let node = node_with_pets();
+    let node = start_node_with_pet_table();
     let seen = node.path("seen");
     let mut terminal = Terminal::open(&node, 80, &[("PAGER", &format!("tee {seen} | tail -n 3"))]);
     let numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 5000) SELECT i FROM n;";
-    terminal.run(numbers, "│ 5000 │");
+    terminal.enter_and_wait(numbers, "│ 5000 │");
     assert_eq!(std::fs::read_to_string(&seen).unwrap().lines().count(), 5004);
-    terminal.run("SELECT nick FROM pet;", "momo");
+    terminal.enter_and_wait("SELECT nick FROM pet;", "momo");
     assert_eq!(std::fs::read_to_string(&seen).unwrap().lines().count(), 5004);
-    terminal.end();
+    terminal.exit();
 }
 
 #[test]
-fn commands_for_people_work() {
-    let node = node_with_pets();
-    let editor = node.write("editor", "#!/bin/sh\nprintf 'SELECT 6 * 7 AS answer;' > \"$1\"\n");
+fn dot_commands_produce_terminal_output() {
+    let node = start_node_with_pet_table();
+    let editor = node.write_file("editor", "#!/bin/sh\nprintf 'SELECT 6 * 7 AS answer;' > \"$1\"\n");
     let mut terminal = Terminal::open(&node, 120, &[("EDITOR", &format!("sh {editor}"))]);
-    terminal.run(".edit", "SELECT 6 * 7 AS answer;");
+    terminal.enter_and_wait(".edit", "SELECT 6 * 7 AS answer;");
     terminal.type_keys(ENTER);
-    terminal.wait("42");
-    terminal.run(
+    terminal.wait_for_text("42");
+    terminal.enter_and_wait(
         ".plan SELECT * FROM pet WHERE id = 1",
         "└─ SEARCH pet USING INTEGER PRIMARY KEY (rowid=?)",
     );
-    terminal.run(
+    terminal.enter_and_wait(
         ".schema",
         "CREATE TABLE pet(id INTEGER PRIMARY KEY, nick TEXT, weight REAL);",
     );
-    terminal.run(".schema PET;", "weight REAL);");
-    terminal.run(".schema pets", "There is no such definition.");
-    for (line, advice) in [
-        (".headers on", "always have a line of names"),
+    terminal.enter_and_wait(".schema PET;", "weight REAL);");
+    terminal.enter_and_wait(".schema pets", "No matching schema objects.");
+    for (line, hint) in [
+        (".headers on", "always include a header"),
         ("\\d", "enter .tables, or .schema TABLE"),
         ("help", "enter .help"),
     ] {
-        terminal.run(line, advice);
+        terminal.enter_and_wait(line, hint);
     }
-    terminal.run(".nodes", "│ leader │ ready");
-    terminal.run(".doctor", "All is well.");
-    terminal.run("SELECT count(*) AS pets FROM pet;", "2 │");
+    terminal.enter_and_wait(".nodes", "│ leader │ ready");
+    terminal.enter_and_wait(".doctor", "No problems found.");
+    terminal.enter_and_wait("SELECT count(*) AS pets FROM pet;", "2 │");
     terminal.wait_for_prompt();
     terminal.type_keys(&format!(".watch 0.1{ENTER}"));
-    terminal.wait("Every 0.1 s, until Ctrl-C: SELECT count(*) AS pets FROM pet;");
+    terminal.wait_for_text("Every 0.1 s, until Ctrl-C: SELECT count(*) AS pets FROM pet;");
     node.execute("INSERT INTO pet(nick) VALUES('kiki')");
-    terminal.wait("3 │");
+    terminal.wait_for_text("3 │");
     terminal.type_keys(CTRL_C);
-    terminal.run("SELECT 'still' || ' here' AS a;", "still here");
-    terminal.end();
+    terminal.enter_and_wait("SELECT 'still' || ' here' AS a;", "still here");
+    terminal.exit();
 }
 
 #[test]
 fn a_watched_query_is_shown_again_whenever_its_result_changes() {
-    let node = node_with_pets();
+    let node = start_node_with_pet_table();
     let mut terminal = Terminal::open(&node, 100, &[]);
-    terminal.run("SELECT count(*) AS pets FROM pet;", "2 │");
+    terminal.enter_and_wait("SELECT count(*) AS pets FROM pet;", "2 │");
     terminal.wait_for_prompt();
     terminal.type_keys(&format!(".watch{ENTER}"));
-    terminal.wait("Whenever it changes, until Ctrl-C: SELECT count(*) AS pets FROM pet;");
-    terminal.wait("2 │");
+    terminal.wait_for_text("Whenever it changes, until Ctrl-C: SELECT count(*) AS pets FROM pet;");
+    terminal.wait_for_text("2 │");
     for (sql, shows) in [
         ("INSERT INTO pet(nick) VALUES('kiki')", "3 │"),
         ("DELETE FROM pet WHERE nick='momo'", "2 │"),
         ("DELETE FROM pet", "0 │"),
     ] {
         node.execute(sql);
-        terminal.wait(shows);
+        terminal.wait_for_text(shows);
     }
     terminal.type_keys(CTRL_C);
-    terminal.run("SELECT 'still' || ' here' AS a;", "still here");
-    terminal.end();
+    terminal.enter_and_wait("SELECT 'still' || ' here' AS a;", "still here");
+    terminal.exit();
 }
 
 #[test]
-fn another_node_takes_over_and_what_was_done_is_said() {
+fn fails_over_to_a_discovered_node_and_reports_it() {
     let mut nodes = Node::start_cluster();
-    let first = nodes.remove(0);
-    let mut terminal = Terminal::open(&first, 160, &[]);
-    terminal.run("SELECT 6 * 7 AS answer;", "42");
-    let home = first.port;
-    // Before the next prompt the shell may still ask this node something.
-    terminal.wait_for_prompt();
-    drop(first);
-    terminal.run(
+    let mut terminal = Terminal::open(&nodes[0], 160, &[]);
+    terminal.enter_and_wait("SELECT 6 * 7 AS answer;", "42");
+    // The shell follows the leader, which may have changed, so stop the node that the next prompt shows.
+    let is_in_prompt = |node: &Node, screen: &str| screen.trim_end().ends_with(&format!("127.0.0.1:{}>", node.port));
+    let screen = terminal.wait_until("a prompt", |screen| nodes.iter().any(|node| is_in_prompt(node, screen)));
+    let current = nodes.iter().position(|node| is_in_prompt(node, &screen)).unwrap();
+    let first_port = nodes.remove(current).port;
+    terminal.enter_and_wait(
         "SELECT 'still' || ' here' AS a;",
-        &format!("[client] 127.0.0.1:{home}: Connection refused"),
+        &format!("[client] 127.0.0.1:{first_port}: Connection refused"),
     );
-    terminal.wait("still here");
-    let screen = terminal.until("the prompt of another node", |screen| {
-        nodes
-            .iter()
-            .any(|node| screen.trim_end().ends_with(&format!("127.0.0.1:{}>", node.port)))
+    terminal.wait_for_text("still here");
+    let screen = terminal.wait_until("the prompt of another node", |screen| {
+        nodes.iter().any(|node| is_in_prompt(node, screen))
     });
     assert!(!screen.contains("ERR!"), "{screen}");
-    terminal.run(".remove nobody", "no node has the id");
-    terminal.run(".mode csv", "");
-    terminal.run("SELECT NULL AS a, 2 AS b;", "\n,2");
-    terminal.end();
+    terminal.enter_and_wait(".remove nobody", "no node has the id");
+    terminal.enter_and_wait(".mode csv", "");
+    terminal.enter_and_wait("SELECT NULL AS a, 2 AS b;", "\n,2");
+    terminal.exit();
 }
 
 #[test]
-fn nothing_runs_behind_a_transaction_that_has_ended_by_itself() {
-    let node = node_with_pets();
+fn nothing_runs_after_the_server_aborts_a_transaction() {
+    let node = start_node_with_pet_table();
     let mut terminal = Terminal::open(&node, 100, &[]);
-    terminal.run("BEGIN;", "*>");
-    terminal.run("SELECT count(*) AS pets FROM pet;", "2 │");
+    terminal.enter_and_wait("BEGIN;", "*>");
+    terminal.enter_and_wait("SELECT count(*) AS pets FROM pet;", "2 │");
     node.execute("INSERT INTO pet(nick) VALUES('tom')");
-    terminal.run("DELETE FROM pet WHERE id = 1;", "database is locked");
-    terminal.run("DELETE FROM pet WHERE id = 2;", "enter ROLLBACK");
-    terminal.run("COMMIT;", "nothing was committed");
-    terminal.run("SELECT count(*) AS pets FROM pet;", "3 │");
-    terminal.end();
+    terminal.enter_and_wait("DELETE FROM pet WHERE id = 1;", "database is locked");
+    terminal.enter_and_wait("DELETE FROM pet WHERE id = 2;", "enter ROLLBACK");
+    terminal.enter_and_wait("COMMIT;", "nothing was committed");
+    terminal.enter_and_wait("SELECT count(*) AS pets FROM pet;", "3 │");
+    terminal.exit();
 }
 
 #[test]
-fn nothing_runs_behind_a_begin_that_has_failed() {
+fn nothing_runs_after_a_failed_begin() {
     let node = Node::start_with(&["-txn-max-open", "1"]);
     node.execute("CREATE TABLE pet(nick); INSERT INTO pet VALUES('momo'), ('rex')");
     let mut terminal = Terminal::open(&node, 100, &[]);
-    terminal.run("BEGIN IMEDIATE;", "syntax error");
-    terminal.run("DELETE FROM pet;", "enter ROLLBACK");
-    terminal.run("COMMIT;", "nothing was committed");
+    terminal.enter_and_wait("BEGIN IMEDIATE;", "syntax error");
+    terminal.enter_and_wait("DELETE FROM pet;", "enter ROLLBACK");
+    terminal.enter_and_wait("COMMIT;", "nothing was committed");
     let mut other = Terminal::open(&node, 100, &[]);
-    other.run("BEGIN;", "*>");
-    terminal.run("BEGIN;", "too many transactions");
-    terminal.run("DELETE FROM pet;", "enter ROLLBACK");
-    other.end();
-    terminal.run("BEGIN;", "*>");
-    terminal.run("SELECT count(*) AS pets FROM pet;", "2 │");
-    terminal.end();
+    other.enter_and_wait("BEGIN;", "*>");
+    terminal.enter_and_wait("BEGIN;", "too many transactions are open");
+    terminal.enter_and_wait("DELETE FROM pet;", "enter ROLLBACK");
+    other.exit();
+    terminal.enter_and_wait("BEGIN;", "*>");
+    terminal.enter_and_wait("SELECT count(*) AS pets FROM pet;", "2 │");
+    terminal.exit();
 }
 
 #[test]
-fn only_the_user_commits_a_typed_transaction() {
-    let node = node_with_pets();
-    let file = node.write("migration.sql", "BEGIN;\nCOMMIT;\nDELETE FROM pet;\n");
+fn typed_transaction_is_not_committed_by_a_script_file_or_after_a_pasted_error() {
+    let node = start_node_with_pet_table();
+    let file = node.write_file("migration.sql", "BEGIN;\nCOMMIT;\nDELETE FROM pet;\n");
     let mut terminal = Terminal::open(&node, 200, &[]);
-    terminal.run("BEGIN; DELETE FROM pet WHERE id = 1;", "1 row affected");
-    terminal.run(&format!(".read {file}"), "was rolled back");
-    terminal.run("ROLLBACK; SELECT count(*) AS pets FROM pet;", "2 │");
+    terminal.enter_and_wait("BEGIN; DELETE FROM pet WHERE id = 1;", "1 row affected");
+    terminal.enter_and_wait(&format!(".read {file}"), "was rolled back");
+    terminal.enter_and_wait("ROLLBACK; SELECT count(*) AS pets FROM pet;", "2 │");
     let pasted = "BEGIN; SAVEPOINT s; DELETE FROM pet WHERE id = 1; INSERT INTO pet(id) VALUES(2); COMMIT;";
-    terminal.run(pasted, "were not run");
-    terminal.end();
+    terminal.enter_and_wait(pasted, "were not run");
+    terminal.exit();
     assert_eq!(node.execute("SELECT count(*) AS pets FROM pet"), "pets\n2\n");
 }
 
 #[test]
 fn a_typed_transaction_takes_effect_at_its_commit() {
-    const COUNT: &str = "SELECT count(*) AS pets FROM pet;";
-    let node = node_with_pets();
+    const COUNT_PETS_SQL: &str = "SELECT count(*) AS pets FROM pet;";
+    let node = start_node_with_pet_table();
     let mut terminal = Terminal::open(&node, 100, &[]);
-    terminal.run("BEGIN;", "*>");
-    terminal.run("DELETE FROM pet;", "2 rows affected");
-    terminal.run(COUNT, "0 │");
-    assert!(node.execute(COUNT).contains("\n2\n"));
-    terminal.run("BEGIN;", "cannot start a transaction within a transaction");
-    terminal.run("ROLLBACK;", "> ");
-    terminal.run(COUNT, "2 │");
-    terminal.run("ROLLBACK;", "no transaction is active");
-    // Savepoints, the first of which is the transaction.
-    terminal.run("SAVEPOINT a; DELETE FROM pet;", "2 rows affected");
-    terminal.run("SAVEPOINT b; INSERT INTO pet(nick) VALUES('tom');", "1 row affected");
-    terminal.run(
+    terminal.enter_and_wait("BEGIN;", "*>");
+    terminal.enter_and_wait("DELETE FROM pet;", "2 rows affected");
+    terminal.enter_and_wait(COUNT_PETS_SQL, "0 │");
+    assert!(node.execute(COUNT_PETS_SQL).contains("\n2\n"));
+    terminal.enter_and_wait("BEGIN;", "cannot start a transaction within a transaction");
+    terminal.enter_and_wait("ROLLBACK;", "> ");
+    terminal.enter_and_wait(COUNT_PETS_SQL, "2 │");
+    terminal.enter_and_wait("ROLLBACK;", "no transaction is active");
+    // Nested savepoints, where the outermost one starts the transaction.
+    terminal.enter_and_wait("SAVEPOINT a; DELETE FROM pet;", "2 rows affected");
+    terminal.enter_and_wait("SAVEPOINT b; INSERT INTO pet(nick) VALUES('tom');", "1 row affected");
+    terminal.enter_and_wait(
         "ROLLBACK TO b; ROLLBACK TO a; INSERT INTO pet(nick) VALUES('kiki');",
         "1 row affected",
     );
-    assert!(node.execute(COUNT).contains("\n2\n"));
-    terminal.run("RELEASE a;", "> ");
-    terminal.run(COUNT, "3 │");
-    assert!(node.execute(COUNT).contains("\n3\n"));
-    terminal.run("DELETE FROM pet WHERE nick = 'kiki';", "1 row affected");
-    terminal.run(
+    assert!(node.execute(COUNT_PETS_SQL).contains("\n2\n"));
+    terminal.enter_and_wait("RELEASE a;", "> ");
+    terminal.enter_and_wait(COUNT_PETS_SQL, "3 │");
+    assert!(node.execute(COUNT_PETS_SQL).contains("\n3\n"));
+    terminal.enter_and_wait("DELETE FROM pet WHERE nick = 'kiki';", "1 row affected");
+    terminal.enter_and_wait(
         "BEGIN; DELETE FROM pet; SELECT count(*) AS pets FROM pet; ROLLBACK;",
         "0 │",
     );
-    terminal.run("SELECT count(*) AS pets FROM pet;", "2 │");
-    terminal.run("BEGIN; DELETE FROM pet WHERE id = 1; COMMIT;", "1 row affected");
-    terminal.run("RELEASE c;", "no such savepoint: c");
-    // Settings hold for it, commands see its changes, and PostgreSQL's words are known.
-    terminal.run("PRAGMA foreign_keys=ON;", "this shell repeats it");
-    terminal.run("START TRANSACTION;", "*>");
-    terminal.run("CREATE TABLE visit(pet REFERENCES pet(id));", "affected");
-    terminal.run(".schema visit", "CREATE TABLE visit(pet REFERENCES pet(id));");
-    terminal.run("INSERT INTO visit VALUES(99);", "FOREIGN KEY constraint failed");
-    terminal.run(".dump pets.sql", ".dump cannot be part of a transaction");
-    terminal.run("ABORT;", "> ");
-    terminal.run(".schema visit", "There is no such definition.");
-    terminal.end();
+    terminal.enter_and_wait("SELECT count(*) AS pets FROM pet;", "2 │");
+    terminal.enter_and_wait("BEGIN; DELETE FROM pet WHERE id = 1; COMMIT;", "1 row affected");
+    terminal.enter_and_wait("RELEASE c;", "no such savepoint: c");
+    // PRAGMAs apply to the transaction, dot commands see its changes, and PostgreSQL syntax is accepted.
+    terminal.enter_and_wait("PRAGMA foreign_keys=ON;", "this shell repeats the PRAGMA");
+    terminal.enter_and_wait("START TRANSACTION;", "*>");
+    terminal.enter_and_wait("CREATE TABLE visit(pet REFERENCES pet(id));", "affected");
+    terminal.enter_and_wait(".schema visit", "CREATE TABLE visit(pet REFERENCES pet(id));");
+    terminal.enter_and_wait("INSERT INTO visit VALUES(99);", "FOREIGN KEY constraint failed");
+    terminal.enter_and_wait(".dump pets.sql", ".dump cannot be part of a transaction");
+    terminal.enter_and_wait("ABORT;", "> ");
+    terminal.enter_and_wait(".schema visit", "No matching schema objects.");
+    terminal.exit();
     assert_eq!(node.execute("SELECT nick FROM pet"), "nick\nrex\n");
 }

@@ -1,4 +1,4 @@
-//! HTTPS: a proxy with certificates of the test's own in front of a real node.
+//! HTTPS tests, using a TLS proxy with generated certificates in front of a real node.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
@@ -13,13 +13,13 @@ use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 
 use crate::node::Node;
 
-/// Certificates in the node's folder, and a proxy that asks for the client's.
+/// A TLS proxy that requires a client certificate. The certificates are written to the node's directory.
 struct Proxy {
     port: u16,
     _runtime: tokio::runtime::Runtime,
 }
 
-fn signed(issuer: &CertifiedIssuer<'_, KeyPair>, name: &str) -> (CertificateDer<'static>, KeyPair, String) {
+fn sign_certificate(issuer: &CertifiedIssuer<'_, KeyPair>, name: &str) -> (CertificateDer<'static>, KeyPair, String) {
     let key = KeyPair::generate().unwrap();
     let certificate = CertificateParams::new(vec![name.to_owned()])
         .unwrap()
@@ -29,16 +29,16 @@ fn signed(issuer: &CertifiedIssuer<'_, KeyPair>, name: &str) -> (CertificateDer<
 }
 
 impl Proxy {
-    #[expect(deprecated, reason = "the provider of the whole workspace: client/tls.rs says why")]
+    #[expect(deprecated, reason = "the whole workspace uses ring; see client/options.rs")]
     fn start(node: &Node) -> Proxy {
         let mut authority = CertificateParams::new(Vec::new()).unwrap();
         authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate().unwrap()).unwrap();
-        node.write("ca.pem", authority.pem());
-        let (_, client_key, client) = signed(&authority, "client");
-        node.write("client.pem", client);
-        node.write("client.key", client_key.serialize_pem());
-        let (server, server_key, _) = signed(&authority, "localhost");
+        node.write_file("ca.pem", authority.pem());
+        let (_, client_key, client) = sign_certificate(&authority, "client");
+        node.write_file("client.pem", client);
+        node.write_file("client.key", client_key.serialize_pem());
+        let (server, server_key, _) = sign_certificate(&authority, "localhost");
         let mut roots = RootCertStore::empty();
         roots.add(authority.der().clone()).unwrap();
         let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
@@ -61,13 +61,13 @@ impl Proxy {
             .build()
             .unwrap();
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
-        let (port, behind) = (listener.local_addr().unwrap().port(), node.port);
+        let (port, node_port) = (listener.local_addr().unwrap().port(), node.port);
         runtime.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let acceptor = acceptor.clone();
                 tokio::spawn(async move {
                     let mut client = acceptor.accept(stream).await?;
-                    let mut server = TcpStream::connect(("127.0.0.1", behind)).await?;
+                    let mut server = TcpStream::connect(("127.0.0.1", node_port)).await?;
                     tokio::io::copy_bidirectional(&mut client, &mut server).await
                 });
             }
@@ -80,12 +80,12 @@ impl Proxy {
 }
 
 #[test]
-fn servers_are_verified_and_clients_show_who_they_are() {
+fn verifies_the_server_and_presents_a_client_certificate() {
     let node = Node::start();
     let proxy = Proxy::start(&node);
     let port = proxy.port.to_string();
     let (ca, certificate, key) = (node.path("ca.pem"), node.path("client.pem"), node.path("client.key"));
-    let run = |words: &[&str]| {
+    let run = |args: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
         command
             .args([
@@ -99,29 +99,29 @@ fn servers_are_verified_and_clients_show_who_they_are() {
                 "-e",
                 "SELECT 6*7 AS n",
             ])
-            .args(words);
+            .args(args);
         let output = command.output().unwrap();
-        let said = [output.stdout, output.stderr].concat();
-        (output.status.success(), String::from_utf8(said).unwrap())
+        let printed = [output.stdout, output.stderr].concat();
+        (output.status.success(), String::from_utf8(printed).unwrap())
     };
     let client = ["-d", &certificate, "-k", &key];
     assert_eq!(run(&[&["-c", &ca], &client[..]].concat()), (true, "n\n42\n".to_owned()));
     assert_eq!(run(&[&["-i"], &client[..]].concat()), (true, "n\n42\n".to_owned()));
-    // An unknown authority, a client without a certificate, a file that is none.
-    let (is_good, said) = run(&client);
-    assert!(!is_good && said.contains("ertificate"), "{said}");
+    // These fail: an unknown CA, a missing client certificate, and a CA file without a certificate.
+    let (succeeded, printed) = run(&client);
+    assert!(!succeeded && printed.contains("ertificate"), "{printed}");
     assert!(!run(&["-c", &ca]).0);
-    let (is_good, said) = run(&["-c", &key]);
-    assert!(!is_good && said.contains("client.key"), "{said}");
+    let (succeeded, printed) = run(&["-c", &key]);
+    assert!(!succeeded && printed.contains("client.key"), "{printed}");
 }
 
 #[test]
-fn nothing_goes_to_a_plain_address_when_tls_was_asked_for() {
+fn never_sends_plaintext_when_tls_is_required() {
     let node = Node::start();
     let tls = Proxy::start(&node);
     let (ca, certificate, key) = (node.path("ca.pem"), node.path("client.pem"), node.path("client.key"));
     let port = tls.port.to_string();
-    let words = [
+    let args = [
         "-s",
         "https",
         "-H",
@@ -135,29 +135,29 @@ fn nothing_goes_to_a_plain_address_when_tls_was_asked_for() {
         "-k",
         &key,
     ];
-    // The node advertises its plain address.
+    // The node advertises its plaintext address.
     let dump = node.path("dump.txt");
     let mut shell = Command::new(env!("CARGO_BIN_EXE_quorlite"));
     let output = shell
-        .args(words)
+        .args(args)
         .args(["-e", &format!(".sysdump {dump}")])
         .output()
         .unwrap();
     assert!(output.status.success(), "{output:?}");
     let dump = std::fs::read_to_string(&dump).unwrap();
-    assert_eq!(dump.matches("nothing was sent").count(), 4, "{dump}");
+    assert_eq!(dump.matches("request not sent").count(), 4, "{dump}");
     let mut proxy = Command::new(env!("CARGO_BIN_EXE_quorlite"))
         .args(["proxy", "-l", "127.0.0.1:0"])
-        .args(words)
+        .args(args)
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
     let lines = BufReader::new(proxy.stderr.take().unwrap())
         .lines()
         .map_while(Result::ok);
-    let said: Vec<String> = lines.take_while(|line| !line.contains("listening on")).collect();
+    let printed: Vec<String> = lines.take_while(|line| !line.contains("listening on")).collect();
     proxy.kill().unwrap();
     proxy.wait().unwrap();
-    let refused = format!("http://127.0.0.1:{} gets no requests", node.port);
-    assert!(said.iter().any(|line| line.contains(&refused)), "{said:?}");
+    let expected = format!("ignoring http://127.0.0.1:{} because", node.port);
+    assert!(printed.iter().any(|line| line.contains(&expected)), "{printed:?}");
 }

@@ -1,17 +1,17 @@
-//! Transactions in scripts: all of their statements take effect at COMMIT, or none does and the exit code says so.
+//! Transactions in scripts. Either all statements take effect at COMMIT, or none do and the exit code reports it.
 
 use std::process::Command;
 
-use crate::node::{Node, pipe};
+use crate::node::{Node, run_with_stdin};
 
-fn node_with_accounts() -> Node {
+fn start_node_with_accounts() -> Node {
     let node = Node::start();
     node.execute("CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER CHECK(balance >= 0))");
     node.execute("INSERT INTO account VALUES(1, 100), (2, 0)");
     node
 }
 
-fn balances(node: &Node) -> String {
+fn query_balances(node: &Node) -> String {
     node.execute("SELECT group_concat(balance) AS balances FROM account")
         .replace("balances\n", "")
         .trim()
@@ -19,23 +19,24 @@ fn balances(node: &Node) -> String {
         .to_owned()
 }
 
-/// Pipes `script` into the shell in line mode. Returns the exit code and what it printed, without prompts.
-fn piped(node: &Node, script: &str) -> (i32, String) {
-    let output = pipe(&mut node.rqlite_shell(&[]), script);
+/// Pipes `script` into the shell, invoked as `rqlite` (line mode). Returns the exit code and the output without
+/// prompts.
+fn run_piped_script(node: &Node, script: &str) -> (i32, String) {
+    let output = run_with_stdin(&mut node.rqlite_shell_command(&[]), script);
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     let text = text.replace(&format!("127.0.0.1:{}> ", node.port), "");
     (output.status.code().unwrap(), text)
 }
 
-const MOVE: &str = "UPDATE account SET balance = balance - 70 WHERE id = 1;\n\
+const TRANSFER_SQL: &str = "UPDATE account SET balance = balance - 70 WHERE id = 1;\n\
                     UPDATE account SET balance = balance + 70 WHERE id = 2;\n";
 
 #[test]
 fn rollback_and_a_missing_commit_change_nothing() {
-    let node = node_with_accounts();
-    let (code, said) = piped(&node, &format!("BEGIN;\n{MOVE}ROLLBACK;\n"));
-    assert_eq!((code, balances(&node).as_str()), (0, "100,0"), "{said}");
-    assert!(said.contains("ROLLBACK: 2 statements were not run."), "{said}");
+    let node = start_node_with_accounts();
+    let (code, printed) = run_piped_script(&node, &format!("BEGIN;\n{TRANSFER_SQL}ROLLBACK;\n"));
+    assert_eq!((code, query_balances(&node).as_str()), (0, "100,0"), "{printed}");
+    assert!(printed.contains("ROLLBACK: 2 statements were not run."), "{printed}");
     for begin in [
         "BEGIN",
         "BEGIN;",
@@ -43,109 +44,127 @@ fn rollback_and_a_missing_commit_change_nothing() {
         "/* now */ begin exclusive transaction",
         "SAVEPOINT a;",
     ] {
-        let (code, said) = piped(&node, &format!("{begin}\n{MOVE}"));
-        assert_eq!((code, balances(&node).as_str()), (1, "100,0"), "{begin}: {said}");
-        assert!(said.contains("ERR! the input ends before COMMIT"), "{begin}: {said}");
+        let (code, printed) = run_piped_script(&node, &format!("{begin}\n{TRANSFER_SQL}"));
+        assert_eq!(
+            (code, query_balances(&node).as_str()),
+            (1, "100,0"),
+            "{begin}: {printed}"
+        );
+        assert!(
+            printed.contains("ERR! the input ended before COMMIT"),
+            "{begin}: {printed}"
+        );
     }
-    let (code, said) = piped(&node, &format!("BEGIN;\n{MOVE}quit\n"));
-    assert_eq!((code, balances(&node).as_str()), (1, "100,0"), "{said}");
+    let (code, printed) = run_piped_script(&node, &format!("BEGIN;\n{TRANSFER_SQL}quit\n"));
+    assert_eq!((code, query_balances(&node).as_str()), (1, "100,0"), "{printed}");
 }
 
 #[test]
-fn nothing_runs_behind_a_mistyped_begin() {
-    let node = node_with_accounts();
+fn nothing_runs_after_a_mistyped_begin() {
+    let node = start_node_with_accounts();
     for begin in ["BEGIN IMEDIATE;", "START TRANSACTON", "SAVEPOINT;"] {
-        let (code, said) = piped(&node, &format!("{begin}\n{MOVE}COMMIT;\n"));
-        assert_eq!((code, balances(&node).as_str()), (1, "100,0"), "{begin}: {said}");
-        assert!(said.contains("was run: syntax error"), "{begin}: {said}");
+        let (code, printed) = run_piped_script(&node, &format!("{begin}\n{TRANSFER_SQL}COMMIT;\n"));
+        assert_eq!(
+            (code, query_balances(&node).as_str()),
+            (1, "100,0"),
+            "{begin}: {printed}"
+        );
+        assert!(printed.contains("was not run: syntax error"), "{begin}: {printed}");
     }
 }
 
 #[test]
-fn nothing_runs_behind_a_begin_that_is_part_of_something_else() {
-    let node = node_with_accounts();
+fn nothing_runs_after_a_begin_in_a_multi_line_statement() {
+    let node = start_node_with_accounts();
     for begin in ["BEGIN\nTRANSACTION;", "/* all\nor nothing */ BEGIN;"] {
-        let (_, said) = piped(&node, &format!("{begin}\n{MOVE}ROLLBACK;\n"));
-        assert_eq!(balances(&node), "100,0", "{begin}: {said}");
+        let (_, printed) = run_piped_script(&node, &format!("{begin}\n{TRANSFER_SQL}ROLLBACK;\n"));
+        assert_eq!(query_balances(&node), "100,0", "{begin}: {printed}");
     }
-    let file = node.write("psql.sql", format!("\\set ON_ERROR_STOP on\nBEGIN;\n{MOVE}ROLLBACK;\n"));
-    let (_, said) = piped(&node, &format!(".read {file}\n"));
-    assert_eq!(balances(&node), "100,0", "{said}");
+    let file = node.write_file(
+        "psql.sql",
+        format!("\\set ON_ERROR_STOP on\nBEGIN;\n{TRANSFER_SQL}ROLLBACK;\n"),
+    );
+    let (_, printed) = run_piped_script(&node, &format!(".read {file}\n"));
+    assert_eq!(query_balances(&node), "100,0", "{printed}");
 }
 
 #[test]
-fn the_words_of_postgresql_mean_the_same() {
-    let node = node_with_accounts();
-    let (code, said) = piped(
+fn accepts_postgresql_transaction_syntax() {
+    let node = start_node_with_accounts();
+    let (code, printed) = run_piped_script(
         &node,
         "BEGIN READ ONLY;\nWITH x AS (SELECT 1) DELETE FROM account;\nCOMMIT;\n",
     );
-    assert_eq!((code, balances(&node).as_str()), (1, "100,0"), "{said}");
-    let line = MOVE.replace('\n', " ");
-    let (code, said) = piped(
+    assert_eq!((code, query_balances(&node).as_str()), (1, "100,0"), "{printed}");
+    let line = TRANSFER_SQL.replace('\n', " ");
+    let (code, printed) = run_piped_script(
         &node,
         &format!("BEGIN ISOLATION LEVEL SERIALIZABLE; {line}COMMIT WORK;\n"),
     );
-    assert_eq!((code, balances(&node).as_str()), (0, "30,70"), "{said}");
+    assert_eq!((code, query_balances(&node).as_str()), (0, "30,70"), "{printed}");
 }
 
 #[test]
-fn commit_runs_all_or_nothing() {
-    let node = node_with_accounts();
+fn commit_is_atomic() {
+    let node = start_node_with_accounts();
     for (begin, commit) in [("BEGIN;", "COMMIT;"), ("BEGIN CONCURRENT", "END")] {
         let query = "SELECT sum(balance) AS total FROM account;\n";
-        let (code, said) = piped(&node, &format!("{begin}\n{MOVE}{query}{commit}\n"));
-        assert_eq!((code, balances(&node).as_str()), (0, "30,70"), "{said}");
+        let (code, printed) = run_piped_script(&node, &format!("{begin}\n{TRANSFER_SQL}{query}{commit}\n"));
+        assert_eq!((code, query_balances(&node).as_str()), (0, "30,70"), "{printed}");
         let results = "1 row affected\n1 row affected\n+-------+\n| total |\n+-------+\n| 100   |\n+-------+\nbye~";
-        assert!(said.contains(results), "{said}");
-        // The second time it fails at its first statement, and what follows the transaction runs.
-        let (code, said) = piped(
+        assert!(printed.contains(results), "{printed}");
+        // The second transfer fails at its first statement, and the statement after the transaction still runs.
+        let (code, printed) = run_piped_script(
             &node,
-            &format!("{begin}\n{MOVE}{commit}\nDELETE FROM account WHERE id = 1;\n"),
+            &format!("{begin}\n{TRANSFER_SQL}{commit}\nDELETE FROM account WHERE id = 1;\n"),
         );
-        assert_eq!((code, balances(&node).as_str()), (1, "70"), "{said}");
+        assert_eq!((code, query_balances(&node).as_str()), (1, "70"), "{printed}");
         assert!(
-            said.contains(
-                "ERR! the transaction was undone, since this failed: UPDATE account SET balance = balance - 70"
+            printed.contains(
+                "ERR! the transaction was rolled back because this statement failed: UPDATE account SET balance = balance - 70"
             ),
-            "{said}"
+            "{printed}"
         );
         node.execute("DELETE FROM account; INSERT INTO account VALUES(1, 100), (2, 0)");
     }
-    // In one line, and in several options.
-    let line = MOVE.replace('\n', " ");
-    let (code, said) = piped(&node, &format!("BEGIN; {line}COMMIT;\nBEGIN; {line}COMMIT;\n"));
-    assert_eq!((code, balances(&node).as_str()), (1, "30,70"), "{said}");
-    let run = |words: &[&str]| node.shell(words).output().unwrap().status.code();
+    // A transaction can be on one line, or spread over several `-e` options.
+    let line = TRANSFER_SQL.replace('\n', " ");
+    let (code, printed) = run_piped_script(&node, &format!("BEGIN; {line}COMMIT;\nBEGIN; {line}COMMIT;\n"));
+    assert_eq!((code, query_balances(&node).as_str()), (1, "30,70"), "{printed}");
+    let run = |args: &[&str]| node.shell_command(args).output().unwrap().status.code();
     assert_eq!(
         run(&["-e", "BEGIN", "-e", "DELETE FROM account", "-e", "ROLLBACK"]),
         Some(0)
     );
     assert_eq!(run(&["-e", "BEGIN; DELETE FROM account", "-e", "SELECT 1"]), Some(1));
-    assert_eq!(balances(&node), "30,70");
+    assert_eq!(query_balances(&node), "30,70");
     assert_eq!(run(&["-e", "BEGIN; DELETE FROM account", "-e", "COMMIT"]), Some(0));
-    assert_eq!(balances(&node), "");
+    assert_eq!(query_balances(&node), "");
 }
 
 #[test]
-fn savepoints_and_other_errors_are_kept_apart() {
-    let node = node_with_accounts();
+fn savepoints_roll_back_partially_and_errors_abort() {
+    let node = start_node_with_accounts();
     let script = "BEGIN;\nUPDATE account SET balance = 1;\nSAVEPOINT a;\nUPDATE account SET balance = -1;\n\
                   ROLLBACK TO a;\nRELEASE a;\nCOMMIT;\n";
-    let (code, said) = piped(&node, script);
-    assert_eq!((code, balances(&node).as_str()), (0, "1,1"), "{said}");
+    let (code, printed) = run_piped_script(&node, script);
+    assert_eq!((code, query_balances(&node).as_str()), (0, "1,1"), "{printed}");
     for mistake in ["BEGIN;", "ROLLBACK TO b;", ".tables", ".read nothing.sql"] {
-        let (code, said) = piped(&node, &format!("BEGIN;\nDELETE FROM account;\n{mistake}\nCOMMIT;\n"));
-        assert_eq!((code, balances(&node).as_str()), (1, "1,1"), "{mistake}: {said}");
+        let (code, printed) = run_piped_script(&node, &format!("BEGIN;\nDELETE FROM account;\n{mistake}\nCOMMIT;\n"));
+        assert_eq!(
+            (code, query_balances(&node).as_str()),
+            (1, "1,1"),
+            "{mistake}: {printed}"
+        );
         assert!(
-            said.contains("ERR! nothing of the transaction was run: "),
-            "{mistake}: {said}"
+            printed.contains("ERR! the transaction was not run: "),
+            "{mistake}: {printed}"
         );
     }
 }
 
-/// Output of `sqlite3 .dump`, with a row before the one that it refers to.
-const DUMP: &str = "PRAGMA foreign_keys=OFF;
+/// Output of `sqlite3 .dump`, in which a child row precedes its parent row.
+const SQLITE3_DUMP: &str = "PRAGMA foreign_keys=OFF;
 BEGIN TRANSACTION;
 CREATE TABLE visit(
   id INTEGER PRIMARY KEY, -- of the visit; not of the pet
@@ -166,35 +185,39 @@ COMMIT;
 ";
 
 #[test]
-fn dumps_are_loaded_whole() {
-    let check = |node: &Node, code: i32, said: &str| {
-        assert_eq!(code, 0, "{said}");
+fn dumps_load_atomically() {
+    let check = |node: &Node, code: i32, printed: &str| {
+        assert_eq!(code, 0, "{printed}");
         assert_eq!(node.execute("SELECT nick FROM visitors"), "nick\n\"momo;\n\nBEGIN\"\n");
-        // The second time nothing of it stays.
-        let broken = DUMP.replace("visit", "call").replace("momo", "rex");
-        let (code, said) = piped(node, &broken);
-        assert_eq!((code, said.contains("table pet already exists")), (1, true), "{said}");
+        // A second load fails and is rolled back completely.
+        let broken = SQLITE3_DUMP.replace("visit", "call").replace("momo", "rex");
+        let (code, printed) = run_piped_script(node, &broken);
+        assert_eq!(
+            (code, printed.contains("table pet already exists")),
+            (1, true),
+            "{printed}"
+        );
         assert!(!node.execute("SELECT name FROM sqlite_schema").contains("call"));
     };
     let node = Node::start();
     let set = ["settings", "-p", &node.port.to_string(), "set", "foreign_keys=on"];
     let status = Command::new(env!("CARGO_BIN_EXE_quorlite")).args(set).status();
     assert!(status.unwrap().success());
-    let (code, said) = piped(&node, DUMP);
-    check(&node, code, &said);
-    // What a PRAGMA says holds for later transactions of the script.
+    let (code, printed) = run_piped_script(&node, SQLITE3_DUMP);
+    check(&node, code, &printed);
+    // A PRAGMA applies to later transactions in the script.
     let orphan = "BEGIN; INSERT INTO visit VALUES(5, 99); COMMIT;\n";
-    let (code, said) = piped(&node, orphan);
+    let (code, printed) = run_piped_script(&node, orphan);
     assert_eq!(
-        (code, said.contains("FOREIGN KEY constraint failed")),
+        (code, printed.contains("FOREIGN KEY constraint failed")),
         (1, true),
-        "{said}"
+        "{printed}"
     );
-    let (code, said) = piped(&node, &format!("PRAGMA foreign_keys=OFF;\n{orphan}"));
-    assert_eq!((code, said.contains("1 row affected")), (0, true), "{said}");
+    let (code, printed) = run_piped_script(&node, &format!("PRAGMA foreign_keys=OFF;\n{orphan}"));
+    assert_eq!((code, printed.contains("1 row affected")), (0, true), "{printed}");
     let node = Node::start();
-    let file = node.write("dump.sql", DUMP);
-    let output = node.shell(&["-e", &format!(".read {file}")]).output().unwrap();
+    let file = node.write_file("dump.sql", SQLITE3_DUMP);
+    let output = node.shell_command(&["-e", &format!(".read {file}")]).output().unwrap();
     check(
         &node,
         output.status.code().unwrap(),
@@ -202,7 +225,7 @@ fn dumps_are_loaded_whole() {
     );
 }
 
-/// The same of a full-text table, whose row of the schema is written by itself.
+/// A dump of a full-text table, which inserts directly into `sqlite_schema`.
 const FULL_TEXT_DUMP: &str = "PRAGMA foreign_keys=OFF;
 BEGIN TRANSACTION;
 PRAGMA writable_schema=ON;
@@ -224,18 +247,18 @@ COMMIT;
 ";
 
 #[test]
-fn dumps_of_full_text_tables_are_loaded_too() {
+fn loads_dumps_of_full_text_tables() {
     let node = Node::start();
-    let (code, said) = piped(&node, FULL_TEXT_DUMP);
-    assert_eq!((code, said.contains("The dump was loaded.")), (0, true), "{said}");
+    let (code, printed) = run_piped_script(&node, FULL_TEXT_DUMP);
+    assert_eq!((code, printed.contains("The dump was loaded.")), (0, true), "{printed}");
     assert_eq!(
         node.execute("SELECT t FROM f WHERE f MATCH 'hello'"),
         "t\nhello world\n"
     );
-    let (code, said) = piped(&node, FULL_TEXT_DUMP);
+    let (code, printed) = run_piped_script(&node, FULL_TEXT_DUMP);
     assert_eq!(
-        (code, said.contains("ERR! the transaction was undone: ")),
+        (code, printed.contains("ERR! the transaction was rolled back: ")),
         (1, true),
-        "{said}"
+        "{printed}"
     );
 }

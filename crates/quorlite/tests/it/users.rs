@@ -1,12 +1,12 @@
-//! The shell as a user with few permissions.
+//! Authentication and permissions in the shell.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use crate::node::Node;
 
-/// A node with users, and the file that names them.
-fn node_with_users() -> (Node, tempfile::NamedTempFile) {
+/// Starts a node with authentication enabled. Also returns its users file.
+fn start_node_with_authentication() -> (Node, tempfile::NamedTempFile) {
     let mut users = tempfile::NamedTempFile::new().unwrap();
     let text = r#"[{"username": "ada", "password": "s3:cret", "perms": ["all"]},
                    {"username": "reader", "password": "r3ad", "perms": ["query"]},
@@ -17,12 +17,12 @@ fn node_with_users() -> (Node, tempfile::NamedTempFile) {
 }
 
 #[test]
-fn a_user_who_may_only_read_reads() {
-    let (node, _users) = node_with_users();
-    let run = |words: &[&str]| {
+fn a_read_only_user_can_query_but_not_write() {
+    let (node, _users) = start_node_with_authentication();
+    let run = |args: &[&str]| {
         let output = node
-            .shell(&["-u", "reader:r3ad", "--csv"])
-            .args(words)
+            .shell_command(&["-u", "reader:r3ad", "--csv"])
+            .args(args)
             .output()
             .unwrap();
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
@@ -33,8 +33,8 @@ fn a_user_who_may_only_read_reads() {
 
 #[test]
 fn passwords_need_not_be_on_the_command_line() {
-    let (node, _users) = node_with_users();
-    let file = node.write("password", "s3:cret\n");
+    let (node, _users) = start_node_with_authentication();
+    let file = node.write_file("password", "s3:cret\n");
     let port = node.port.to_string();
     let address = format!("127.0.0.1:{port}");
     for line in [
@@ -42,24 +42,24 @@ fn passwords_need_not_be_on_the_command_line() {
         vec!["settings", "-p", &port, "-u", "ada"],
         vec!["bench", "write", "-n", "1", "-a", &address, "-u", "ada"],
     ] {
-        let run = |words: &[&str], password: &str| {
+        let run = |args: &[&str], password: &str| {
             let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
-            command.args(&line).args(words).stdin(Stdio::null());
+            command.args(&line).args(args).stdin(Stdio::null());
             let output = command.env("QUORLITE_PASSWORD", password).output().unwrap();
             (
                 output.status.success(),
                 String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
             )
         };
-        for (is_right, words, password) in [
+        for (should_succeed, args, password) in [
             (true, vec!["--password-file", &file], ""),
             (true, vec![], "s3:cret"),
             (false, vec![], "wrong"),
             (false, vec![], ""),
         ] {
-            let (is_done, said) = run(&words, password);
-            assert_eq!(is_done, is_right, "{line:?} {words:?} {password:?}: {said}");
-            assert!(!said.contains("cret"), "{said}");
+            let (succeeded, printed) = run(&args, password);
+            assert_eq!(succeeded, should_succeed, "{line:?} {args:?} {password:?}: {printed}");
+            assert!(!printed.contains("cret"), "{printed}");
         }
     }
 }

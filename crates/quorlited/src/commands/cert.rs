@@ -1,13 +1,13 @@
-//! `quorlited cert`, `quorlited password` and `quorlited token`: create certificates, and the hashes of the file of
-//! users.
+//! The `quorlited cert`, `quorlited password` and `quorlited token` subcommands, which generate TLS certificates and
+//! hashed credentials for the users file.
 //!
-//! `quorlited cert DIR HOST…` writes:
+//! `quorlited cert DIR HOST…` writes these files to `DIR`:
 //!
 //! ```text
-//!  DIR   ca.pem     the authority's certificate, for clients and nodes      made once
-//!        ca.key     its key, which belongs on no node                       made once
-//!        HOST.pem   the node's certificate                                  made anew each time
-//!        HOST.key   its key                                                 made once, so that the pair always matches
+//!  ca.pem     CA certificate, for all clients and nodes    created once
+//!  ca.key     CA private key; do not copy it to a node     created once
+//!  HOST.pem   node certificate                             reissued on every run
+//!  HOST.key   node private key                             created once, so it always matches the certificate
 //! ```
 
 use std::fs::{self, OpenOptions};
@@ -18,7 +18,7 @@ use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
 use auth::users;
-use net::tls::Authorities;
+use net::tls::TrustStore;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SerialNumber,
@@ -31,148 +31,145 @@ mod tests;
 
 const USAGE: &str = "Usage: quorlited cert <directory> <host>...
 
-Makes a certificate for each host, signed by an authority that is made at the first call and lies in the same directory.
-A host is a name or an IP address, or several of one machine: db1.lan,10.0.0.1. Each certificate is also good for localhost.
-Run it again to add hosts, and to renew certificates: they last 10 years.
+Generates a TLS certificate for each host. The first run also creates a certificate authority (CA) in the directory.
+A host is a DNS name or an IP address, or a comma-separated list of them for one machine, e.g. db1.lan,10.0.0.1.
+Certificates are also valid for localhost, and expire after 10 years. Run the command again to renew them or to add hosts.
 ";
 
-/// Lifetime of certificates.
-const LIFETIME: Duration = Duration::from_hours(10 * 365 * 24);
+const CERTIFICATE_LIFETIME: Duration = Duration::from_hours(10 * 365 * 24);
 
-/// Time by which clocks of other machines may be behind.
+/// Certificates are backdated by this much, so that machines whose clocks are behind accept them immediately.
 const CLOCK_SKEW_MAX: Duration = Duration::from_hours(24);
 
-/// The authority's name.
-const AUTHORITY: &str = "Quorlite cluster CA";
+const CA_COMMON_NAME: &str = "Quorlite cluster CA";
 
-/// Bytes of a serial number; X.509 allows 20.
-const SERIAL_BYTES: usize = 16;
+/// Length of a serial number. X.509 allows up to 20 bytes.
+const SERIAL_NUMBER_BYTES: usize = 16;
 
-/// Names that every certificate has, for clients on the machine itself.
-const OWN_NAMES: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
+/// Names added to every certificate, so that local clients can connect.
+const LOOPBACK_NAMES: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
 /// The longest common name that X.509 allows, in bytes.
 const COMMON_NAME_BYTES_MAX: usize = 64;
 
-/// The exit code for words that make no sense.
-const MISUSED: u8 = 2;
+const EXIT_USAGE: u8 = 2;
 
-/// The reason why there are no certificates.
+/// An error while generating certificates.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub enum CertError {
     /// A file operation failed.
-    #[error("{what} {path}: {source}")]
+    #[error("could not {operation} {path}: {source}")]
     File {
-        /// The operation.
-        what: &'static str,
+        /// The operation that failed, as a verb such as `read`.
+        operation: &'static str,
         /// The file or directory.
         path: PathBuf,
         /// The cause.
         source: io::Error,
     },
-    /// A word is no host.
+    /// An argument is not a valid host name or IP address.
     #[error("{0:?} is neither a host name nor an IP address")]
-    Host(String),
-    /// A host whose files would take the place of the authority's.
-    #[error("a host called ca has no place here: give it another of its names first (ca.lan,ca)")]
-    NamedAuthority,
-    /// The directory holds an authority of another origin, whose name on certificates would be another.
-    #[error("{path} was not made by this command, choose another directory: {source}")]
-    Foreign {
-        /// The authority's certificate.
+    InvalidHost(String),
+    /// A host is named `ca`, so its files would overwrite the CA's files.
+    #[error(
+        "the host name \"ca\" is reserved because its files would overwrite ca.pem and ca.key; list another name \
+         first, e.g. ca.lan,ca"
+    )]
+    ReservedHostName,
+    /// The directory contains a CA that this command did not create. New certificates would have the wrong issuer name
+    /// for that CA, and would fail verification.
+    #[error("CA certificate {path} was not created by this command: {source}; choose another directory")]
+    ForeignCa {
+        /// The path of the CA certificate.
         path: PathBuf,
-        /// The reason why the authority does not trust a certificate that was made in its name.
+        /// The error from verifying a newly issued certificate against the CA.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// The authority's certificate cannot be read.
+    /// The CA certificate could not be read.
     #[error(transparent)]
-    Authority(#[from] net::tls::Error),
-    /// A key or certificate could not be made or read.
+    ReadCa(#[from] net::tls::Error),
+    /// A key or certificate could not be generated or parsed.
     #[error("{path}: {source}")]
     Certificate {
-        /// The file of the key or certificate.
+        /// The path of the key or certificate.
         path: PathBuf,
         /// The cause.
         source: rcgen::Error,
     },
 }
 
-/// Runs `quorlited cert`, and returns its exit code. Returns `None` if the words are for something else.
-pub fn run_cert(words: &[String]) -> Option<ExitCode> {
-    let (_, rest) = words.split_first().filter(|(command, _)| *command == "cert")?;
-    // If the output is closed, the exit code still reports the result.
-    if rest
-        .iter()
-        .any(|word| ["-h", "-help", "--help"].contains(&word.as_str()))
-    {
+/// Runs `quorlited cert` and returns its exit code, or `None` if the arguments do not select this subcommand.
+pub fn run_cert(args: &[String]) -> Option<ExitCode> {
+    let (_, rest) = args.split_first().filter(|(command, _)| *command == "cert")?;
+    // Ignore write errors: if stdout or stderr is closed, the exit code still reports the result.
+    if rest.iter().any(|arg| ["-h", "-help", "--help"].contains(&arg.as_str())) {
         let _ = write!(io::stdout(), "{USAGE}");
         return Some(ExitCode::SUCCESS);
     }
     let (dir, hosts) = match rest {
-        [dir, hosts @ ..] if !hosts.is_empty() && !rest.iter().any(|word| word.starts_with('-')) => (dir, hosts),
+        [dir, hosts @ ..] if !hosts.is_empty() && !rest.iter().any(|arg| arg.starts_with('-')) => (dir, hosts),
         _ => {
             let _ = write!(io::stderr(), "{USAGE}");
-            return Some(ExitCode::from(MISUSED));
+            return Some(ExitCode::from(EXIT_USAGE));
         }
     };
-    let made = make(Path::new(dir), hosts);
-    let _ = match &made {
-        Ok(()) => write!(io::stdout(), "{}", told(dir, hosts)),
+    let result = generate_certificates(Path::new(dir), hosts);
+    let _ = match &result {
+        Ok(()) => write!(io::stdout(), "{}", format_summary(dir, hosts)),
         Err(error) => writeln!(io::stderr(), "fatal: {error}"),
     };
-    Some(ExitCode::from(u8::from(made.is_err())))
+    Some(ExitCode::from(u8::from(result.is_err())))
 }
 
-/// Makes certificates for `hosts` in `dir`.
-///
-/// # Errors
-///
-/// [`Error`]; hosts are checked before anything is written.
-pub fn make(dir: &Path, hosts: &[String]) -> Result<(), Error> {
+/// Generates certificates for `hosts` in `dir`. All host names are validated before any file is written.
+pub fn generate_certificates(dir: &Path, hosts: &[String]) -> Result<(), CertError> {
     for name in hosts.iter().flat_map(|host| host.split(',')) {
-        check_name(name)?;
+        validate_host_name(name)?;
     }
     if hosts.iter().any(|host| host.split(',').next() == Some("ca")) {
-        return Err(Error::NamedAuthority);
+        return Err(CertError::ReservedHostName);
     }
-    fs::create_dir_all(dir).map_err(file("create", dir))?;
-    let authority = dir.join("ca.pem");
-    let issuer = issuer(dir, &authority)?;
-    let authorities = Authorities::read(&authority)?;
+    fs::create_dir_all(dir).map_err(map_file_error("create", dir))?;
+    let ca_path = dir.join("ca.pem");
+    let issuer = load_or_create_ca(dir, &ca_path)?;
+    let authorities = TrustStore::read(&ca_path)?;
     for host in hosts {
         let names: Vec<&str> = host.split(',').collect();
         let path = dir.join(format!("{}.pem", names[0]));
-        let key = key(&dir.join(format!("{}.key", names[0])))?;
-        let certificate = params(&names).and_then(|params| params.signed_by(&key, &issuer));
-        let certificate = certificate.map_err(unusable(&path))?;
-        let trusted = authorities.check(certificate.der(), names[0]);
-        trusted.map_err(|source| Error::Foreign {
-            path: authority.clone(),
+        let key = load_or_create_key(&dir.join(format!("{}.key", names[0])))?;
+        let certificate = host_certificate_params(&names).and_then(|params| params.signed_by(&key, &issuer));
+        let certificate = certificate.map_err(map_certificate_error(&path))?;
+        // The issuer is rebuilt from `ca.key` and a fixed name instead of being parsed from `ca.pem`. Verify the new
+        // certificate against `ca.pem`, to detect a CA that some other tool created.
+        let trusted = authorities.verify_for_host(certificate.der(), names[0]);
+        trusted.map_err(|source| CertError::ForeignCa {
+            path: ca_path.clone(),
             source: Box::new(source),
         })?;
-        write(&path, &certificate.pem(), 0o644)?;
+        write_atomically(&path, &certificate.pem(), 0o644)?;
     }
     Ok(())
 }
 
-/// Opens the authority of `dir`, and creates its certificate if there is none.
-fn issuer(dir: &Path, authority: &Path) -> Result<Issuer<'static, KeyPair>, Error> {
-    let key = key(&dir.join("ca.key"))?;
+/// Loads the CA in `dir`, creating its key and certificate if they do not exist.
+fn load_or_create_ca(dir: &Path, ca_path: &Path) -> Result<Issuer<'static, KeyPair>, CertError> {
+    let key = load_or_create_key(&dir.join("ca.key"))?;
     let mut params = CertificateParams::default();
-    params.distinguished_name.push(DnType::CommonName, AUTHORITY);
+    params.distinguished_name.push(DnType::CommonName, CA_COMMON_NAME);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    date(&mut params);
-    if !authority.exists() {
-        let certificate = params.self_signed(&key).map_err(unusable(authority))?;
-        write(authority, &certificate.pem(), 0o644)?;
+    set_validity_period(&mut params);
+    if !ca_path.exists() {
+        let certificate = params.self_signed(&key).map_err(map_certificate_error(ca_path))?;
+        write_atomically(ca_path, &certificate.pem(), 0o644)?;
     }
     Ok(Issuer::new(params, key))
 }
 
-/// Returns the contents of a machine's certificate. For other nodes, the machine is both a server and a client.
-fn params(names: &[&str]) -> Result<CertificateParams, rcgen::Error> {
-    let others = OWN_NAMES.iter().filter(|name| !names.contains(name));
+/// Returns the certificate parameters for one machine. Nodes connect to each other, so the certificate allows both
+/// server and client authentication.
+fn host_certificate_params(names: &[&str]) -> Result<CertificateParams, rcgen::Error> {
+    let others = LOOPBACK_NAMES.iter().filter(|name| !names.contains(name));
     let all: Vec<String> = names.iter().chain(others).map(|&name| name.to_owned()).collect();
     let mut params = CertificateParams::new(all)?;
     params.distinguished_name = DistinguishedName::new();
@@ -182,122 +179,126 @@ fn params(names: &[&str]) -> Result<CertificateParams, rcgen::Error> {
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     params.use_authority_key_identifier_extension = true;
-    // By default it is made of the key, which stays: browsers refuse a second certificate of the same number.
-    params.serial_number = Some(serial_number()?);
-    date(&mut params);
+    // Use a random serial number. The default is derived from the key, which is reused on renewal, and browsers reject
+    // two certificates with the same serial number.
+    params.serial_number = Some(random_serial_number()?);
+    set_validity_period(&mut params);
     Ok(params)
 }
 
-/// Draws a serial number.
-fn serial_number() -> Result<SerialNumber, rcgen::Error> {
-    let mut bytes = [0; SERIAL_BYTES];
-    let drawn = SystemRandom::new().fill(&mut bytes);
-    drawn.map_err(|_| rcgen::Error::RingUnspecified)?;
+fn random_serial_number() -> Result<SerialNumber, rcgen::Error> {
+    let mut bytes = [0; SERIAL_NUMBER_BYTES];
+    let filled = SystemRandom::new().fill(&mut bytes);
+    filled.map_err(|_| rcgen::Error::RingUnspecified)?;
     Ok(SerialNumber::from_slice(&bytes))
 }
 
-fn date(params: &mut CertificateParams) {
+fn set_validity_period(params: &mut CertificateParams) {
     let now = SystemTime::now();
     params.not_before = (now - CLOCK_SKEW_MAX).into();
-    params.not_after = (now + LIFETIME).into();
+    params.not_after = (now + CERTIFICATE_LIFETIME).into();
 }
 
-/// Reads the key of a file, and creates it if there is none.
-fn key(path: &Path) -> Result<KeyPair, Error> {
+/// Loads a private key, or generates and saves one if the file does not exist.
+fn load_or_create_key(path: &Path) -> Result<KeyPair, CertError> {
     if path.exists() {
-        let text = fs::read_to_string(path).map_err(file("read", path))?;
-        return KeyPair::from_pem(&text).map_err(unusable(path));
+        let text = fs::read_to_string(path).map_err(map_file_error("read", path))?;
+        return KeyPair::from_pem(&text).map_err(map_certificate_error(path));
     }
-    // The curve whose signatures are quickest to make: each new connection takes one.
-    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(unusable(path))?;
-    write(path, &key.serialize_pem(), 0o600)?;
+    // P-256 has the fastest signatures, and every TLS handshake needs one.
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(map_certificate_error(path))?;
+    write_atomically(path, &key.serialize_pem(), 0o600)?;
     Ok(key)
 }
 
-/// Replaces a file as a whole, since a node may be reading it.
-fn write(path: &Path, text: &str, mode: u32) -> Result<(), Error> {
-    let new = path.with_added_extension("new");
+/// Replaces a file atomically, because a running node may reload it at any time.
+fn write_atomically(path: &Path, text: &str, mode: u32) -> Result<(), CertError> {
+    let temp_path = path.with_added_extension("new");
     let written = OpenOptions::new()
         .write(true)
         .create(true)
         .truncate(true)
         .mode(mode)
-        .open(&new)
+        .open(&temp_path)
         .and_then(|mut file| {
             file.write_all(text.as_bytes())?;
             file.sync_all()
         });
     written
-        .and_then(|()| fs::rename(&new, path))
-        .map_err(file("write", path))
+        .and_then(|()| fs::rename(&temp_path, path))
+        .map_err(map_file_error("write", path))
 }
 
-fn check_name(name: &str) -> Result<(), Error> {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-.:_".contains(c);
-    if name.starts_with(|c: char| c.is_ascii_alphanumeric() || c == ':') && name.chars().all(is_plain) {
+fn validate_host_name(name: &str) -> Result<(), CertError> {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-.:_".contains(c);
+    if name.starts_with(|c: char| c.is_ascii_alphanumeric() || c == ':') && name.chars().all(is_allowed) {
         return Ok(());
     }
-    Err(Error::Host(name.to_owned()))
+    Err(CertError::InvalidHost(name.to_owned()))
 }
 
-/// Returns a list of the files, each with its purpose.
-fn told(dir: &str, hosts: &[String]) -> String {
+/// Formats the final output of `quorlited cert`, which lists the generated files and where to copy each of them.
+fn format_summary(dir: &str, hosts: &[String]) -> String {
     let dir = dir.trim_end_matches('/');
-    let mut text = format!("{dir}/ca.pem   for every node and client\n");
+    let mut text = format!("{dir}/ca.pem   CA certificate: copy to every node and client\n");
     for host in hosts {
         let host = host.split(',').next().unwrap_or_default();
-        text += &format!("{dir}/{host}.pem, {dir}/{host}.key   for {host} alone\n");
+        text += &format!("{dir}/{host}.pem, {dir}/{host}.key   copy to {host} only\n");
     }
-    text + &format!("{dir}/ca.key   makes further certificates: keep it safe, and on no node\n")
+    text + &format!("{dir}/ca.key   CA private key: store it securely, and do not copy it to any node\n")
 }
 
-fn file(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Error {
+fn map_file_error(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> CertError {
     let path = path.to_owned();
-    move |source| Error::File { what, path, source }
+    move |source| CertError::File {
+        operation,
+        path,
+        source,
+    }
 }
 
-fn unusable(path: &Path) -> impl FnOnce(rcgen::Error) -> Error {
+fn map_certificate_error(path: &Path) -> impl FnOnce(rcgen::Error) -> CertError {
     let path = path.to_owned();
-    move |source| Error::Certificate { path, source }
+    move |source| CertError::Certificate { path, source }
 }
 
-/// Runs `quorlited password` or `quorlited token`, and returns the exit code. They print the hash that the file of
-/// users (`-auth`) holds in place of a secret. Returns `None` if the words are for something else: each is the only
-/// word of its command line.
-pub fn run_secret(words: &[String]) -> Option<ExitCode> {
-    let made = match words {
-        [word] if word == "password" => password_hash(),
-        [word] if word == "token" => token(),
+/// Runs `quorlited password` or `quorlited token`. Both print a hash, so that the `-auth` file does not have to contain
+/// the secret itself. Returns the exit code, or `None` if the arguments are anything other than `password` or `token`
+/// alone.
+pub fn run_password_or_token(args: &[String]) -> Option<ExitCode> {
+    let result = match args {
+        [arg] if arg == "password" => read_and_hash_password(),
+        [arg] if arg == "token" => generate_token_and_hash(),
         _ => return None,
     };
-    Some(match made.and_then(|text| writeln!(io::stdout(), "{text}")) {
+    Some(match result.and_then(|text| writeln!(io::stdout(), "{text}")) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // If the output is closed, the exit code still reports the result.
+            // Ignore write errors: if stderr is closed, the exit code still reports the failure.
             let _ = writeln!(io::stderr(), "fatal: {error}");
             ExitCode::FAILURE
         }
     })
 }
 
-/// Reads a password, and returns its hash.
-fn password_hash() -> io::Result<String> {
+/// Reads a password from standard input, and returns its hash.
+fn read_and_hash_password() -> io::Result<String> {
     let password = read_password()?;
     let password = password.trim_end_matches(['\r', '\n']);
     if password.is_empty() {
         return Err(io::Error::other("no password on standard input"));
     }
-    users::hash(password).map_err(io::Error::other)
+    users::hash_password(password).map_err(io::Error::other)
 }
 
-/// Draws a token. Returns its text and its hash.
-fn token() -> io::Result<String> {
-    let token = users::draw_token().map_err(io::Error::other)?;
+/// Generates an API token, and returns two lines of output: the token and its hash.
+fn generate_token_and_hash() -> io::Result<String> {
+    let token = users::generate_token().map_err(io::Error::other)?;
     let hash = users::hash_token(&token);
     Ok(format!("token       {token}\ntoken_hash  {hash}"))
 }
 
-/// Reads a line from standard input. On a terminal, asks for it and does not show it.
+/// Reads a line from standard input. On a terminal, prints a prompt and disables echo.
 fn read_password() -> io::Result<String> {
     let stdin = io::stdin();
     let mut line = String::new();
@@ -306,12 +307,12 @@ fn read_password() -> io::Result<String> {
         return Ok(line);
     }
     write!(io::stderr(), "Password: ")?;
-    let shown = tcgetattr(&stdin)?;
-    let mut hidden = shown.clone();
-    hidden.local_modes.remove(LocalModes::ECHO);
-    tcsetattr(&stdin, OptionalActions::Flush, &hidden)?;
+    let original = tcgetattr(&stdin)?;
+    let mut no_echo = original.clone();
+    no_echo.local_modes.remove(LocalModes::ECHO);
+    tcsetattr(&stdin, OptionalActions::Flush, &no_echo)?;
     let read = stdin.lock().read_line(&mut line);
-    tcsetattr(&stdin, OptionalActions::Flush, &shown)?;
+    tcsetattr(&stdin, OptionalActions::Flush, &original)?;
     writeln!(io::stderr())?;
     read.map(|_| line)
 }

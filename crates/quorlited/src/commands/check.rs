@@ -1,7 +1,7 @@
-//! `quorlited check DIR`: checks the files of a stopped node, and prints the findings.
+//! `quorlited check DIR`: checks the files of a stopped node for corruption.
 //!
-//! The checks are those of `store::recovery::check`, and `cluster::bootstrap` reads the promise file. This file has the
-//! words of the subcommand, its output and its exit code.
+//! Most checks are implemented in `store::recovery::check`. This module adds the check of the bootstrap reservation
+//! file, which belongs to the `cluster` crate, and handles the arguments, the output and the exit code.
 
 use std::io::{self, Write};
 use std::path::Path;
@@ -11,179 +11,193 @@ use std::time::{Duration, Instant};
 
 use cluster::bootstrap;
 use serde_json::{Value, json};
-use store::error::chain;
-use store::recovery::check::{Finding, Listener, Part, Verdict};
+use store::error::error_chain;
+use store::recovery::check::{CheckFinding, CheckListener, CheckSeverity, CheckedComponent};
 
 #[cfg(test)]
 mod tests;
 
 const USAGE: &str = "Usage: quorlited check [--json] [--reindex] <data directory>
 
-Looks at the files of a node that does not run, and changes nothing: identity, log, database, and whether they agree.
-Prints a line for each thing that it looked at. Exit code 0: the node can start on them, 1: something is damaged,
-2: it could not be checked, since the node runs, say.
+Checks a stopped node's identity, Raft log and database for corruption, and checks that they are consistent with each
+other. Prints one line per check, and does not modify any files unless --reindex is given.
+Exit status: 0 if the node can start, 1 if corruption was found, 2 if the check could not run (e.g. the node is running).
 
   --json
-    \tprint one JSON document instead of lines
+    \tprint the results as one JSON document
   --reindex
-    \tfirst make the indexes of the database anew from their tables, if that leaves it sound; copy the directory before
+    \tfirst rebuild the database's indexes from its tables, if that repairs the database; back up the directory beforehand
 ";
 
-const RESTORE_PROMISE: &str =
-    "restore the file from a copy of it, or move the data directory away and let the node join anew";
+const RESERVATION_FILE_REMEDY: &str = "restore the file from a copy, or move the data directory elsewhere and rejoin the cluster with an empty \
+     directory";
 
-/// Exit code if something is damaged.
-const DAMAGED: u8 = 1;
+/// Exit code if corruption was found.
+const EXIT_CORRUPT: u8 = 1;
 
-/// Exit code if the files could not be checked.
-const UNCHECKED: u8 = 2;
+/// Exit code if the check could not run, e.g. because the node is running or the arguments are invalid.
+const EXIT_NOT_CHECKED: u8 = 2;
 
-/// Time without output after which a check prints that it goes on.
-const SILENCE_MAX: Duration = Duration::from_secs(3);
+/// A progress message is printed after this long without any output.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 
-/// The request in the words after `check`.
+/// The parsed arguments of `quorlited check`.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Asked {
-    /// The usage.
+pub enum CheckCommand {
+    /// Print the help text.
     Help,
-    /// A check.
+    /// Check a data directory.
     Check {
         /// The data directory.
         dir: String,
-        /// Print JSON.
+        /// Whether to print the results as JSON.
         is_json: bool,
-        /// Rebuild the indexes first.
-        reindexes: bool,
+        /// Whether to rebuild the indexes before checking.
+        should_reindex: bool,
     },
-    /// Something that there is not: a line for the user.
-    Misuse(String),
+    /// The arguments are invalid. Contains the error message.
+    UsageError(String),
 }
 
-/// Reads the words of `quorlited check`. Returns `None` if the first word is another.
-pub fn asked(words: &[String]) -> Option<Asked> {
-    let (first, rest) = words.split_first()?;
+/// Parses the arguments of `quorlited check`. Returns `None` if they do not select this subcommand.
+pub fn parse_args(args: &[String]) -> Option<CheckCommand> {
+    let (first, rest) = args.split_first()?;
     if first != "check" {
         return None;
     }
-    let (mut dir, mut is_json, mut reindexes) = (None, false, false);
-    for word in rest {
-        match word.as_str() {
-            "-h" | "-help" | "--help" => return Some(Asked::Help),
+    let (mut dir, mut is_json, mut should_reindex) = (None, false, false);
+    for arg in rest {
+        match arg.as_str() {
+            "-h" | "-help" | "--help" => return Some(CheckCommand::Help),
             "-json" | "--json" => is_json = true,
-            "-reindex" | "--reindex" => reindexes = true,
-            flag if flag.starts_with('-') => return Some(Asked::Misuse(format!("check does not know {flag}"))),
-            _ if dir.is_some() => return Some(Asked::Misuse("check takes one data directory".to_owned())),
-            _ => dir = Some(word.clone()),
+            "-reindex" | "--reindex" => should_reindex = true,
+            flag if flag.starts_with('-') => return Some(CheckCommand::UsageError(format!("unknown flag {flag}"))),
+            _ if dir.is_some() => return Some(CheckCommand::UsageError("check takes one data directory".to_owned())),
+            _ => dir = Some(arg.clone()),
         }
     }
     Some(match dir {
-        Some(dir) => Asked::Check {
+        Some(dir) => CheckCommand::Check {
             dir,
             is_json,
-            reindexes,
+            should_reindex,
         },
-        None => Asked::Misuse("check needs a data directory".to_owned()),
+        None => CheckCommand::UsageError("check requires a data directory".to_owned()),
     })
 }
 
 /// Runs the command, and returns its exit code.
-pub fn run(asked: Asked) -> ExitCode {
-    match asked {
-        Asked::Help => {
-            // If the output is closed, the exit code still reports the result.
+pub fn run(command: CheckCommand) -> ExitCode {
+    match command {
+        CheckCommand::Help => {
+            // Ignore write errors: if stdout or stderr is closed, the exit code still reports the result.
             let _ = write!(io::stdout(), "{USAGE}");
             ExitCode::SUCCESS
         }
-        Asked::Misuse(line) => {
+        CheckCommand::UsageError(line) => {
             let _ = write!(io::stderr(), "{line}\n{USAGE}");
-            ExitCode::from(UNCHECKED)
+            ExitCode::from(EXIT_NOT_CHECKED)
         }
-        Asked::Check {
+        CheckCommand::Check {
             dir,
             is_json,
-            reindexes,
+            should_reindex,
         } => {
-            if reindexes && let Err(why) = reindex(Path::new(&dir)) {
+            if should_reindex && let Err(error) = rebuild_indexes(Path::new(&dir)) {
                 let _ = writeln!(
                     io::stderr(),
-                    "the indexes were not made anew, nothing was changed: {why}"
+                    "could not rebuild the indexes: {error}; nothing was changed"
                 );
             }
-            check(Path::new(&dir), is_json)
+            check_and_report(Path::new(&dir), is_json)
         }
     }
 }
 
-fn reindex(dir: &Path) -> Result<(), String> {
-    store::recovery::check::rebuild_indexes(dir).map_err(|error| chain(&error))?;
-    let _ = writeln!(io::stderr(), "the indexes were made anew");
+fn rebuild_indexes(dir: &Path) -> Result<(), String> {
+    store::recovery::check::rebuild_indexes(dir).map_err(|error| error_chain(&error))?;
+    let _ = writeln!(io::stderr(), "rebuilt the indexes");
     Ok(())
 }
 
-fn check(dir: &Path, is_json: bool) -> ExitCode {
-    let teller = Arc::new(Teller::new(is_json));
-    let listener: Arc<dyn Listener> = Arc::<Teller>::clone(&teller);
-    let checked = store::recovery::check::check(dir, listener).map_err(|error| chain(&error));
-    let checked = checked.and_then(|()| promise(dir, &teller));
-    let damaged = teller
+/// Runs all checks on `dir`, prints the findings and a summary, and returns the exit code.
+fn check_and_report(dir: &Path, is_json: bool) -> ExitCode {
+    let reporter = Arc::new(FindingReporter::new(is_json));
+    let listener: Arc<dyn CheckListener> = Arc::<FindingReporter>::clone(&reporter);
+    let result = store::recovery::check::check(dir, listener).map_err(|error| error_chain(&error));
+    let result = result.and_then(|()| check_reservation_file(dir, &reporter));
+    let corrupt_count = reporter
         .findings()
         .iter()
-        .filter(|finding| finding.verdict == Verdict::Damaged)
+        .filter(|finding| finding.severity == CheckSeverity::Corrupt)
         .count();
-    let code = match (&checked, damaged) {
-        (Err(_), _) => UNCHECKED,
+    let code = match (&result, corrupt_count) {
+        (Err(_), _) => EXIT_NOT_CHECKED,
         (Ok(()), 0) => 0,
-        (Ok(()), _) => DAMAGED,
+        (Ok(()), _) => EXIT_CORRUPT,
     };
-    let end = match &checked {
-        Err(why) => format!("not checked: {why}"),
-        Ok(()) if damaged == 0 => format!("{} is sound", dir.display()),
-        Ok(()) => format!("{} is damaged in {damaged} places; nothing was changed", dir.display()),
+    let summary = match &result {
+        Err(reason) => format!("could not run the check: {reason}"),
+        Ok(()) if corrupt_count == 0 => format!("{} is intact", dir.display()),
+        Ok(()) => format!(
+            "{} is corrupt (problems found: {corrupt_count}); nothing was changed",
+            dir.display()
+        ),
     };
     let mut out = io::stdout().lock();
     let _ = if is_json {
-        writeln!(out, "{:#}", document(dir, &teller.findings(), checked.err(), code))
-    } else if code == UNCHECKED {
-        writeln!(io::stderr(), "{end}")
+        writeln!(
+            out,
+            "{:#}",
+            build_json_report(dir, &reporter.findings(), result.err(), code)
+        )
+    } else if code == EXIT_NOT_CHECKED {
+        writeln!(io::stderr(), "{summary}")
     } else {
-        writeln!(out, "{end}")
+        writeln!(out, "{summary}")
     };
     ExitCode::from(code)
 }
 
-/// Checks the promise file.
-fn promise(dir: &Path, teller: &Teller) -> Result<(), String> {
-    let path = bootstrap::path(dir);
-    let finding = match bootstrap::read(&path) {
-        Ok(_) if !path.exists() => Finding::new(Part::Promise, Verdict::Sound, "none, and none is needed"),
+/// Checks the bootstrap reservation file. With `-bootstrap-expect`, several nodes may try to form a cluster
+/// concurrently. Each node records in this file the one attempt that it has agreed to join, so that the node cannot end
+/// up in two clusters.
+fn check_reservation_file(dir: &Path, reporter: &FindingReporter) -> Result<(), String> {
+    let path = bootstrap::reservation_path(dir);
+    let finding = match bootstrap::read_reservation(&path) {
+        Ok(_) if !path.exists() => CheckFinding::new(
+            CheckedComponent::BootstrapReservation,
+            CheckSeverity::Intact,
+            "no bootstrap reservation file (this is normal; only -bootstrap-expect uses the file)",
+        ),
         Ok(record) => {
-            let text = match &record.promise {
+            let text = match &record.reservation {
                 Some(attempt) => format!(
-                    "promised to attempt {} of node {:016x}",
-                    attempt.round, attempt.coordinator
+                    "this node is reserved for bootstrap attempt {}, which was started by node {:016x}",
+                    attempt.number, attempt.coordinator
                 ),
-                None => "nothing is promised".to_owned(),
+                None => "no bootstrap reservation recorded".to_owned(),
             };
-            Finding::new(Part::Promise, Verdict::Sound, text).of(&path)
+            CheckFinding::new(CheckedComponent::BootstrapReservation, CheckSeverity::Intact, text).with_file(&path)
         }
-        Err(cluster::Error::Damaged { path, what }) => Finding {
-            remedy: Some(RESTORE_PROMISE.to_owned()),
-            ..Finding::new(Part::Promise, Verdict::Damaged, what).of(&path)
+        Err(cluster::Error::Corrupt { path, what }) => CheckFinding {
+            remedy: Some(RESERVATION_FILE_REMEDY.to_owned()),
+            ..CheckFinding::new(CheckedComponent::BootstrapReservation, CheckSeverity::Corrupt, what).with_file(&path)
         },
-        Err(error) => return Err(chain(&error)),
+        Err(error) => return Err(error_chain(&error)),
     };
-    teller.found(finding);
+    reporter.on_finding(finding);
     Ok(())
 }
 
-/// Returns all findings as a document for machines. Members are added, never renamed.
-fn document(dir: &Path, findings: &[Finding], error: Option<String>, code: u8) -> Value {
+/// Builds the `--json` output. Scripts depend on its keys, so add new keys but never rename existing ones.
+fn build_json_report(dir: &Path, findings: &[CheckFinding], error: Option<String>, code: u8) -> Value {
     let findings: Vec<Value> = findings
         .iter()
         .map(|finding| {
             json!({
-                "part": finding.part.name(),
-                "verdict": word(finding.verdict),
+                "component": finding.component.name(),
+                "severity": severity_label(finding.severity),
                 "text": finding.text,
                 "file": finding.file,
                 "offset": finding.offset,
@@ -193,23 +207,27 @@ fn document(dir: &Path, findings: &[Finding], error: Option<String>, code: u8) -
         .collect();
     json!({
         "directory": dir.display().to_string(),
-        "sound": code == 0,
+        "intact": code == 0,
         "error": error,
         "findings": findings,
     })
 }
 
-fn word(verdict: Verdict) -> &'static str {
-    match verdict {
-        Verdict::Sound => "ok",
-        Verdict::Remark => "note",
-        Verdict::Damaged => "DAMAGED",
+fn severity_label(severity: CheckSeverity) -> &'static str {
+    match severity {
+        CheckSeverity::Intact => "ok",
+        CheckSeverity::Note => "note",
+        CheckSeverity::Corrupt => "CORRUPT",
     }
 }
 
-/// Formats a finding as a line, and its remedy as another.
-fn line(finding: &Finding) -> String {
-    let mut line = format!("{:<8} {:<10} ", word(finding.verdict), finding.part.name());
+/// Formats a finding as one line, followed by a second line if it has a remedy.
+fn format_finding(finding: &CheckFinding) -> String {
+    let mut line = format!(
+        "{:<8} {:<11} ",
+        severity_label(finding.severity),
+        finding.component.name()
+    );
     match (&finding.file, finding.offset) {
         (Some(file), Some(offset)) => line += &format!("{file} at offset {offset}: "),
         (Some(file), None) => line += &format!("{file}: "),
@@ -217,62 +235,61 @@ fn line(finding: &Finding) -> String {
     }
     line += &finding.text;
     if let Some(remedy) = &finding.remedy {
-        line += &format!("\n{:>19} {remedy}", "remedy:");
+        line += &format!("\n{:>20} {remedy}", "remedy:");
     }
     line
 }
 
-/// Prints findings as they come, or collects them for the JSON document.
-struct Teller {
+/// Collects the findings of the check. Also prints each finding immediately, unless the output is JSON.
+struct FindingReporter {
     is_json: bool,
-    told: Mutex<Told>,
+    state: Mutex<FindingReporterState>,
 }
 
-struct Told {
-    findings: Vec<Finding>,
-    /// Time of the last output.
-    at: Instant,
-    began: Instant,
+struct FindingReporterState {
+    findings: Vec<CheckFinding>,
+    last_output: Instant,
+    started: Instant,
 }
 
-impl Teller {
+impl FindingReporter {
     fn new(is_json: bool) -> Self {
         let now = Instant::now();
-        let told = Mutex::new(Told {
+        let state = Mutex::new(FindingReporterState {
             findings: Vec::new(),
-            at: now,
-            began: now,
+            last_output: now,
+            started: now,
         });
-        Self { is_json, told }
+        Self { is_json, state }
     }
 
-    fn findings(&self) -> Vec<Finding> {
-        self.told().findings.clone()
+    fn findings(&self) -> Vec<CheckFinding> {
+        self.state().findings.clone()
     }
 
-    fn told(&self) -> MutexGuard<'_, Told> {
-        self.told.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, FindingReporterState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Listener for Teller {
-    fn found(&self, finding: Finding) {
+impl CheckListener for FindingReporter {
+    fn on_finding(&self, finding: CheckFinding) {
         if !self.is_json {
-            let _ = writeln!(io::stdout(), "{}", line(&finding));
+            let _ = writeln!(io::stdout(), "{}", format_finding(&finding));
         }
-        let mut told = self.told();
-        told.findings.push(finding);
-        told.at = Instant::now();
+        let mut state = self.state();
+        state.findings.push(finding);
+        state.last_output = Instant::now();
     }
 
-    fn goes_on(&self, what: &str) {
-        let mut told = self.told();
-        if told.at.elapsed() >= SILENCE_MAX {
-            told.at = Instant::now();
+    fn on_progress(&self, what: &str) {
+        let mut state = self.state();
+        if state.last_output.elapsed() >= PROGRESS_INTERVAL {
+            state.last_output = Instant::now();
             let _ = writeln!(
                 io::stderr(),
-                "         {what}, {} s so far",
-                told.began.elapsed().as_secs()
+                "         {what}, {} s elapsed",
+                state.started.elapsed().as_secs()
             );
         }
     }

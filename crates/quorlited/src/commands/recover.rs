@@ -1,9 +1,14 @@
-//! `quorlited recover --only-me DIR`: lets the last node of a cluster go on alone. Also reads and writes
-//! `raft/peers.json`.
+//! Recovery from permanent quorum loss: `quorlited recover` and the `raft/peers.json` file.
 //!
-//! An operator names the new members of a cluster without a majority in `raft/peers.json`. The command writes the file
-//! for a single member, after a warning and a question. The store carries it out when the node starts, and the server
-//! then renames it to `raft/peers.info`.
+//! To recover a cluster, an operator lists its new members in `raft/peers.json`:
+//!
+//! ```text
+//! [{"id": "n1", "address": "db1.lan:4002"}]
+//! ```
+//!
+//! `quorlited recover --single-node DIR` writes this file for a single member, after printing a warning and prompting
+//! for confirmation. At the next startup, the store applies the new membership and the server renames the file to
+//! `raft/peers.info`.
 
 use std::fs;
 use std::io::{self, BufRead, Write};
@@ -11,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use serde_json::{Value, json};
-use store::member::{Member, NamedMember};
+use store::member::{ClusterMember, RecoveryMember};
 use store::recovery::new_membership;
 
 use crate::config::split_address;
@@ -22,108 +27,118 @@ mod tests {
     mod recover;
 }
 
-const USAGE: &str = "Usage: quorlited recover [--yes] --only-me <data directory>
+const USAGE: &str = "Usage: quorlited recover [--yes] --single-node <data directory>
 
-Lets the node of this data directory, which does not run, go on as the only member of its cluster. For the case that a
-majority of the voters is gone for good. Says what may be lost and asks before it changes anything.
+Makes a stopped node the only member of its cluster. Use this only if a majority of the voters is permanently lost.
+Explains what data may be lost, and prompts for confirmation before changing anything.
 
   --yes
-    \tdo not ask
+    \tskip the confirmation prompt
 ";
 
-/// The request in the words after `recover`.
+/// The parsed arguments of `quorlited recover`.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Asked {
-    /// The usage.
+pub enum RecoverCommand {
+    /// Print the help text.
     Help,
-    /// The node of this directory is to go on alone.
-    OnlyMe {
+    /// Make this node the only member of its cluster.
+    SingleNode {
         /// The data directory.
         dir: String,
-        /// Go on without asking the user.
-        is_sure: bool,
+        /// Whether `--yes` was given, which skips the confirmation prompt.
+        is_confirmed: bool,
     },
-    /// Something that there is not: a line for the user.
-    Misuse(String),
+    /// The arguments are invalid. Contains the error message.
+    UsageError(String),
 }
 
-/// Reads the words of `quorlited recover`. Returns `None` if the first word is another.
-pub fn asked(words: &[String]) -> Option<Asked> {
-    let (first, rest) = words.split_first()?;
+/// Parses the arguments of `quorlited recover`. Returns `None` if they do not select this subcommand.
+pub fn parse_args(args: &[String]) -> Option<RecoverCommand> {
+    let (first, rest) = args.split_first()?;
     if first != "recover" {
         return None;
     }
-    let (mut dir, mut is_sure, mut is_alone) = (None, false, false);
-    for word in rest {
-        match word.as_str() {
-            "-h" | "-help" | "--help" => return Some(Asked::Help),
-            "-yes" | "--yes" => is_sure = true,
-            "-only-me" | "--only-me" => is_alone = true,
-            flag if flag.starts_with('-') => return Some(Asked::Misuse(format!("recover does not know {flag}"))),
-            _ if dir.is_some() => return Some(Asked::Misuse("recover takes one data directory".to_owned())),
-            _ => dir = Some(word.clone()),
+    let (mut dir, mut is_confirmed, mut has_single_node) = (None, false, false);
+    for arg in rest {
+        match arg.as_str() {
+            "-h" | "-help" | "--help" => return Some(RecoverCommand::Help),
+            "-yes" | "--yes" => is_confirmed = true,
+            "-single-node" | "--single-node" => has_single_node = true,
+            flag if flag.starts_with('-') => return Some(RecoverCommand::UsageError(format!("unknown flag {flag}"))),
+            _ if dir.is_some() => {
+                return Some(RecoverCommand::UsageError(
+                    "recover accepts only one data directory".to_owned(),
+                ));
+            }
+            _ => dir = Some(arg.clone()),
         }
     }
     Some(match dir {
-        None => Asked::Misuse("recover needs a data directory".to_owned()),
-        Some(_) if !is_alone => Asked::Misuse(
-            "recover needs --only-me; to go on with several nodes, write raft/peers.json (docs/operations/disaster-recovery.md)"
+        None => RecoverCommand::UsageError("recover requires a data directory".to_owned()),
+        Some(_) if !has_single_node => RecoverCommand::UsageError(
+            "recover requires --single-node; to recover several nodes, write raft/peers.json (see \
+             docs/operations/disaster-recovery.md)"
                 .to_owned(),
         ),
-        Some(dir) => Asked::OnlyMe { dir, is_sure },
+        Some(dir) => RecoverCommand::SingleNode { dir, is_confirmed },
     })
 }
 
-/// Runs the command, and returns its exit code: 0 if the node can be started, 1 if nothing was changed.
-pub fn run(asked: Asked) -> ExitCode {
-    // If the output is closed, the exit code still reports the result.
+/// Runs the command and returns its exit code: 0 if `peers.json` was written and the node is ready to start, 1 if the
+/// recovery failed or was not confirmed, and 2 for a usage error.
+pub fn run(command: RecoverCommand) -> ExitCode {
+    // Ignore write errors: if stdout or stderr is closed, the exit code still reports the result.
     let fail = |text: &str| {
         let _ = write!(io::stderr(), "{text}");
         ExitCode::FAILURE
     };
-    match asked {
-        Asked::Help => {
+    match command {
+        RecoverCommand::Help => {
             let _ = write!(io::stdout(), "{USAGE}");
             ExitCode::SUCCESS
         }
-        Asked::Misuse(line) => {
+        RecoverCommand::UsageError(line) => {
             fail(&format!("{line}\n{USAGE}"));
             ExitCode::from(2)
         }
-        Asked::OnlyMe { dir, is_sure } => match only_me(Path::new(&dir), is_sure) {
+        RecoverCommand::SingleNode { dir, is_confirmed } => match recover_single_node(Path::new(&dir), is_confirmed) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => fail(&format!("nothing was changed: {error:#}\n")),
         },
     }
 }
 
-fn only_me(dir: &Path, is_sure: bool) -> anyhow::Result<()> {
-    let (id, members) = new_membership::read(dir)?;
+/// Prints the data loss warning, prompts for confirmation unless `is_confirmed`, and writes a `peers.json` that lists
+/// only this node.
+fn recover_single_node(dir: &Path, is_confirmed: bool) -> anyhow::Result<()> {
+    let (id, members) = new_membership::read_last_members(dir)?;
     let me = members.iter().find(|member| member.peer.id == id);
-    let me = me.ok_or_else(|| anyhow::anyhow!("this node is no member of the cluster that it knows"))?;
+    let me =
+        me.ok_or_else(|| anyhow::anyhow!("the data directory does not list this node as a member of the cluster"))?;
     let mut out = io::stdout().lock();
-    write!(out, "{}", warning(me, &members))?;
-    if !is_sure {
-        write!(out, "\nType \"yes\" to go on: ")?;
+    write!(out, "{}", format_data_loss_warning(me, &members))?;
+    if !is_confirmed {
+        write!(out, "\nType \"yes\" to continue: ")?;
         out.flush()?;
-        let mut answer = String::new();
-        io::stdin().lock().read_line(&mut answer)?;
-        anyhow::ensure!(answer.trim() == "yes", "the answer was not \"yes\"");
+        let mut input = String::new();
+        io::stdin().lock().read_line(&mut input)?;
+        anyhow::ensure!(input.trim() == "yes", "recovery was not confirmed with \"yes\"");
     }
-    let path = write_peers(dir, &me.peer.name, &me.peer.address)?;
+    let path = write_peers_file(dir, &me.peer.name, &me.peer.address)?;
     writeln!(
         out,
-        "Wrote {}. Now start the node as before, at {}, with -join or without: it goes on alone, and other nodes can join it.",
+        "Wrote {}. Now start the node at its previous address, {}, with or without -join. It will run as a \
+         single-node cluster that other nodes can join.",
         path.display(),
         me.peer.address
     )?;
     Ok(())
 }
 
-/// Returns the text that says what may be lost.
-fn warning(me: &Member, members: &[Member]) -> String {
+/// Lists the members that will be removed, and explains what data may be lost.
+fn format_data_loss_warning(me: &ClusterMember, members: &[ClusterMember]) -> String {
     let mut text = format!(
-        "Node {} is to go on without the other members of its cluster:\n",
+        "Node {} will become the only member of its cluster. These members will be removed:\n",
         me.peer.name
     );
     for member in members.iter().filter(|member| member.peer.id != me.peer.id) {
@@ -132,116 +147,102 @@ fn warning(me: &Member, members: &[Member]) -> String {
     }
     text.push_str(
         "
-Writes that this node had not received are lost, acknowledged ones too. It was behind if it was slow or down when the
-others were still at work: of several nodes that are left, choose the one with the highest last entry (quorlited check).
+Any writes that this node has not received will be lost, including acknowledged writes. A node can be behind if it was
+slow or down while the others were running. If several nodes survive, choose the node with the highest last log entry
+(see quorlited check).
 
-Make sure that the others cannot start again: this node refuses them, but a majority of them would go on as the old cluster,
-and take writes. Keep their data until you know that nothing in them is missing here.
-Then let the nodes join this one with new data directories.
-If a majority of the voters can still be started, start it instead: nothing is lost then.
+Make sure that the other nodes cannot restart. This node will reject them, but a majority of them could continue as the
+old cluster and accept writes. Keep their data until you have confirmed that nothing is missing from this node.
+Then join them to this node with empty data directories.
+If you can still start a majority of the voters, do that instead, because it loses no data.
 ",
     );
     text
 }
 
-/// Folder of the file, in the data directory.
-const FOLDER: &str = "raft";
-/// Name of the file with the new members.
+/// The subdirectory of the data directory that contains the peers file.
+const RAFT_DIR: &str = "raft";
+/// The file that lists the new members.
 const PEERS_FILE: &str = "peers.json";
-/// Name of the file after it was carried out.
-const PEERS_FILE_DONE: &str = "peers.info";
+/// The name given to the peers file after it has been applied.
+const APPLIED_PEERS_FILE: &str = "peers.info";
 
-/// An error of `raft/peers.json`.
+/// An error while reading or writing `raft/peers.json`.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// The disk failed.
-    #[error("{what} {}: {source}", path.display())]
+pub enum PeersFileError {
+    /// A file operation failed.
+    #[error("could not {operation} {}: {source}", path.display())]
     Io {
-        /// The operation.
-        what: &'static str,
-        /// The file or folder.
+        /// The operation that failed, as a verb such as `read`.
+        operation: &'static str,
+        /// The file or directory.
         path: PathBuf,
         /// The cause.
         source: io::Error,
     },
-    /// The file does not name members as it should.
+    /// The file does not contain a valid membership.
     #[error("{}: {reason}", path.display())]
-    Wrong {
+    Invalid {
         /// The file.
         path: PathBuf,
-        /// The mistake, and what is expected.
+        /// What is wrong with the contents.
         reason: String,
     },
 }
 
-/// Reads the members from `raft/peers.json` in the data directory `dir`. Returns `None` if there is no such file.
-///
-/// # Errors
-///
-/// [`Error`]. The file stays.
-pub fn read_peers(dir: &Path) -> Result<Option<Vec<NamedMember>>, Error> {
-    let path = dir.join(FOLDER).join(PEERS_FILE);
+/// Reads the members from `raft/peers.json` in the data directory `dir`. Returns `None` if the file does not exist. An
+/// invalid file causes an error and is left in place, so that the operator can correct it.
+pub fn read_peers_file(dir: &Path) -> Result<Option<Vec<RecoveryMember>>, PeersFileError> {
+    let path = dir.join(RAFT_DIR).join(PEERS_FILE);
     let bytes = match fs::read(&path) {
         Ok(bytes) => bytes,
-        // Errors of the data directory itself are reported when the store opens it.
+        // If the data directory itself is unusable, opening the store reports that error later.
         Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
             return Ok(None);
         }
-        Err(error) => return Err(failed("read", &path)(error)),
+        Err(error) => return Err(map_io_error("read", &path)(error)),
     };
-    parse_peers(&bytes)
+    parse_peers_file(&bytes)
         .map(Some)
-        .map_err(|reason| Error::Wrong { path, reason })
+        .map_err(|reason| PeersFileError::Invalid { path, reason })
 }
 
-/// Creates the folder in which operators put the file.
-///
-/// # Errors
-///
-/// [`Error::Io`]
-pub fn make_peers_folder(dir: &Path) -> Result<(), Error> {
-    let folder = dir.join(FOLDER);
-    fs::create_dir_all(&folder).map_err(failed("create", &folder))
+/// Creates the `raft` directory, so that operators can put `peers.json` in it.
+pub fn create_peers_file_dir(dir: &Path) -> Result<(), PeersFileError> {
+    let raft_dir = dir.join(RAFT_DIR);
+    fs::create_dir_all(&raft_dir).map_err(map_io_error("create", &raft_dir))
 }
 
-/// Renames the file, after it was carried out.
-///
-/// # Errors
-///
-/// [`Error::Io`]
-pub fn finish_peers(dir: &Path) -> Result<(), Error> {
-    let folder = dir.join(FOLDER);
-    let path = folder.join(PEERS_FILE);
-    match fs::rename(&path, folder.join(PEERS_FILE_DONE)) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed("rename", &path)(error)),
+/// Renames `peers.json` to `peers.info`, so that the next startup does not apply the membership again.
+pub fn mark_peers_file_applied(dir: &Path) -> Result<(), PeersFileError> {
+    let raft_dir = dir.join(RAFT_DIR);
+    let path = raft_dir.join(PEERS_FILE);
+    match fs::rename(&path, raft_dir.join(APPLIED_PEERS_FILE)) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(map_io_error("rename", &path)(error)),
         Err(_) | Ok(()) => Ok(()),
     }
 }
 
-/// Writes a file that names one voter, and returns its path.
-///
-/// # Errors
-///
-/// [`Error::Io`]
-fn write_peers(dir: &Path, name: &str, address: &str) -> Result<PathBuf, Error> {
-    make_peers_folder(dir)?;
-    let path = dir.join(FOLDER).join(PEERS_FILE);
+/// Writes a `peers.json` that lists a single voter, and returns its path.
+fn write_peers_file(dir: &Path, name: &str, address: &str) -> Result<PathBuf, PeersFileError> {
+    create_peers_file_dir(dir)?;
+    let path = dir.join(RAFT_DIR).join(PEERS_FILE);
     let text = format!("{:#}\n", json!([{"id": name, "address": address}]));
-    fs::write(&path, text).map_err(failed("write", &path))?;
+    fs::write(&path, text).map_err(map_io_error("write", &path))?;
     Ok(path)
 }
 
-/// Parses the file. The error says what is wrong with it.
-fn parse_peers(bytes: &[u8]) -> Result<Vec<NamedMember>, String> {
-    let value: Value = serde_json::from_slice(bytes).map_err(|error| format!("no JSON: {error}"))?;
-    let list = value.as_array().ok_or("a list of nodes is expected")?;
-    let mut members: Vec<NamedMember> = Vec::new();
+/// Parses and validates the contents of `peers.json`.
+fn parse_peers_file(bytes: &[u8]) -> Result<Vec<RecoveryMember>, String> {
+    let value: Value = serde_json::from_slice(bytes).map_err(|error| format!("invalid JSON: {error}"))?;
+    let list = value.as_array().ok_or("expected a JSON array of nodes")?;
+    let mut members: Vec<RecoveryMember> = Vec::new();
     for entry in list {
         let text = |key: &str| entry[key].as_str().filter(|text| !text.is_empty());
         let name = text("id").ok_or_else(|| format!("{entry} has no \"id\""))?;
-        let at = text("address").ok_or_else(|| format!("node {name} has no \"address\""))?;
-        if at.contains("://") || split_address(at).is_none() {
-            return Err(format!("the address of node {name} must be host:port, not {at}"));
+        let addr = text("address").ok_or_else(|| format!("node {name} has no \"address\""))?;
+        if addr.contains("://") || split_address(addr).is_none() {
+            return Err(format!("the address of node {name} must be host:port, not {addr}"));
         }
         let is_replica = match &entry["non_voter"] {
             Value::Null => false,
@@ -252,22 +253,29 @@ fn parse_peers(bytes: &[u8]) -> Result<Vec<NamedMember>, String> {
                 ));
             }
         };
-        if let Some(twin) = members.iter().find(|known| known.name == name || known.address == at) {
-            return Err(format!("nodes {} and {name} have the same id or address", twin.name));
+        if let Some(duplicate) = members.iter().find(|known| known.name == name || known.address == addr) {
+            return Err(format!(
+                "nodes {} and {name} have the same id or address",
+                duplicate.name
+            ));
         }
-        members.push(NamedMember {
+        members.push(RecoveryMember {
             name: name.to_owned(),
-            address: at.to_owned(),
+            address: addr.to_owned(),
             voter: !is_replica,
         });
     }
     if !members.iter().any(|member| member.voter) {
-        return Err("at least one voter is needed".to_owned());
+        return Err("at least one voter is required".to_owned());
     }
     Ok(members)
 }
 
-fn failed(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Error {
+fn map_io_error(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> PeersFileError {
     let path = path.to_owned();
-    move |source| Error::Io { what, path, source }
+    move |source| PeersFileError::Io {
+        operation,
+        path,
+        source,
+    }
 }

@@ -1,10 +1,15 @@
-//! `quorlited restore`: builds a data directory as of a past moment from the archive, or lists what the archive has.
+//! `quorlited restore`: point-in-time recovery from the log archive. With `--list`, prints the archived entries
+//! instead.
+//!
+//! For example, `quorlited restore --from backup.json --at "2026-12-01 10:15:00" DIR` creates a single-node cluster in
+//! `DIR` with the database as it was at that time:
 //!
 //! ```text
-//!  archive ──► DIR/restoring/replay: the copy, then the log's entries ──► DIR/restoring/node: a new cluster ──► DIR
+//!  log archive ──► DIR/restoring/replay ──► DIR/restoring/node ──► DIR
+//!                  base backup + entries    new cluster
 //! ```
 //!
-//! Invariant: until everything is there and checked, no node can take `DIR` for one with data.
+//! Invariant: a node cannot mistake `DIR` for a valid data directory until the restore is complete and verified.
 
 use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
@@ -14,146 +19,155 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
-use backup::archive::{LISTED_US, ListedEntry, Recovery, parse as time, utc};
+use backup::archive::{DEFAULT_LIST_WINDOW_US, ListedEntry, Recovery, format_utc, parse_time as time};
 use net::{NodeSecrets, TcpTransport};
-use store::config::EXTENSIONS_FOLDER;
-use store::environment::{self, Environment, Machine, Runner, log_disk};
-use store::error::chain;
-use store::node::archive::Until;
+use store::config::EXTENSIONS_DIR;
+use store::environment::{self, Environment, HostMachine, Runner, open_log_disk};
+use store::error::error_chain;
+use store::node::archive::RecoveryTarget;
 
 use crate::extensions;
-use crate::process::{SeededStream, WallClock};
+use crate::process::{SplitMix64, WallClock};
 
 #[cfg(test)]
 mod tests;
 
-const USAGE: &str = "Usage: quorlited restore --from FILE [--at TIME | --index N] <data directory>
+const USAGE: &str = "\
+Usage: quorlited restore --from FILE [--at TIME | --index N] <data directory>
        quorlited restore --from FILE --list [--since TIME] [--at TIME | --index N]
 
-Builds the data directory of a new cluster of one node, with the database as it was at a past moment, out of the archive that
-leaders keep with -auto-backup FILE and \"continuous\": true in it. Nothing that runs is touched.
+Restores the database to a point in time, as a new single-node cluster in an empty data directory. Requires a log
+archive, which is enabled by \"continuous\": true in the -auto-backup configuration. Running clusters are not affected.
 
   --from FILE
-    \tthe file of -auto-backup
+    \tpath to the -auto-backup configuration file
   --at TIME
-    \tas of this moment, such as \"2026-12-01 10:15:00\": UTC, unless it ends in an offset such as +01:00
+    \trestore to this time, e.g. \"2026-12-01 10:15:00\"; UTC unless it ends with an offset such as +01:00
   --index N
-    \tup to this entry, and with it
+    \trestore up to and including this log entry
   --list
-    \tshow index, time and statements of the entries, to find the last good one
+    \tlist the index, time and statements of archived entries, to help you find the last good entry
   --since TIME
-    \tlist from this moment on; an hour before the end if there is none
+    \tstart the list at this time; defaults to one hour before the end of the list
   --cluster ID
-    \tof this cluster, where several have kept their archive at the same time
+    \tcluster to restore, if several clusters wrote to the archive at the same time
   --extensions-path PATH
-    \ta SQLite extension of the cluster; once for each
+    \tpath to a SQLite extension that the cluster uses; can be repeated
 
-Without --at and --index: the latest state that the archive has.
+Without --at or --index, the latest archived state is restored.
 ";
 
-/// The folder in which everything is built.
-const BUILDING: &str = "restoring";
+/// The subdirectory of the target data directory in which the restored node is assembled.
+const STAGING_DIR: &str = "restoring";
 
-/// File that is moved last into the data directory. A directory without it is refused.
-const LAST: &str = "identity";
+/// The name of the node's identity file. This file is moved into the data directory last. A node does not start on
+/// existing data that has no identity file, so an interrupted restore cannot be mistaken for a complete one.
+const IDENTITY_FILE: &str = "identity";
 
-/// Pause between two lines of progress.
-const PROGRESS_PAUSE: Duration = Duration::from_secs(2);
+/// Minimum time between progress messages.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
-/// An archive.
+/// The log archive to restore from.
 #[derive(Debug, PartialEq, Eq)]
-struct Source {
-    /// The file of `-auto-backup`.
-    from: PathBuf,
-    /// The id of the cluster that is meant.
+struct ArchiveSource {
+    /// The `-auto-backup` configuration file.
+    config_path: PathBuf,
+    /// The cluster ID given with `--cluster`.
     cluster: Option<String>,
 }
 
-/// The request in the words after `restore`.
+/// The parsed arguments of `quorlited restore`.
 #[derive(Debug, PartialEq, Eq)]
-enum Asked {
+enum RestoreCommand {
     Help,
     List {
-        source: Source,
+        source: ArchiveSource,
         since_us: Option<i64>,
-        until: Until,
+        until: RecoveryTarget,
     },
     Restore {
-        source: Source,
-        until: Until,
+        source: ArchiveSource,
+        until: RecoveryTarget,
         dir: PathBuf,
         extensions: Vec<PathBuf>,
     },
 }
 
-/// Runs `quorlited restore`, and returns its exit code: 0, 1 if it failed, 2 for misuse. Returns `None` if the first
-/// word is another.
-pub fn run(words: &[String]) -> Option<ExitCode> {
-    let (first, rest) = words.split_first()?;
+/// Runs `quorlited restore` and returns its exit code: 0 on success, 1 on failure, 2 for a usage error. Returns `None`
+/// if the arguments do not select this subcommand.
+pub fn run(args: &[String]) -> Option<ExitCode> {
+    let (first, rest) = args.split_first()?;
     if first != "restore" {
         return None;
     }
-    // If the output is closed, the exit code still reports the result.
-    let say = |text: &str| drop(write!(io::stderr(), "{text}"));
-    Some(match asked(rest) {
-        Ok(Asked::Help) => {
-            say(USAGE);
+    // Ignore write errors: if stderr is closed, the exit code still reports the result.
+    let print_stderr = |text: &str| drop(write!(io::stderr(), "{text}"));
+    Some(match parse_args(rest) {
+        Ok(RestoreCommand::Help) => {
+            print_stderr(USAGE);
             ExitCode::SUCCESS
         }
-        Err(misuse) => {
-            say(&format!("{misuse}\n\n{USAGE}"));
+        Err(message) => {
+            print_stderr(&format!("{message}\n\n{USAGE}"));
             ExitCode::from(2)
         }
-        Ok(asked) => match carry_out(asked) {
+        Ok(command) => match execute_command(command) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
-                say(&format!("failed: {error:#}\n"));
+                print_stderr(&format!("failed: {error:#}\n"));
                 ExitCode::FAILURE
             }
         },
     })
 }
 
-fn asked(words: &[String]) -> Result<Asked, String> {
+fn parse_args(args: &[String]) -> Result<RestoreCommand, String> {
     let (mut from, mut dir, mut is_list, mut since_us) = (None, None, false, None);
-    let (mut until, mut extensions, mut cluster) = (Until::End, Vec::new(), None);
-    let mut words = words.iter();
-    while let Some(word) = words.next() {
-        let name = word.trim_start_matches('-');
-        let mut value = || words.next().ok_or(format!("{word} needs a value"));
-        match (word.starts_with('-'), name) {
-            (true, "h" | "help") => return Ok(Asked::Help),
+    let (mut until, mut extensions, mut cluster) = (RecoveryTarget::End, Vec::new(), None);
+    let mut args = args.iter();
+    while let Some(arg) = args.next() {
+        let name = arg.trim_start_matches('-');
+        let mut value = || args.next().ok_or(format!("{arg} requires a value"));
+        match (arg.starts_with('-'), name) {
+            (true, "h" | "help") => return Ok(RestoreCommand::Help),
             (true, "list") => is_list = true,
             (true, "from") => from = Some(PathBuf::from(value()?)),
             (true, "cluster") => cluster = Some(value()?.clone()),
             (true, "since") => since_us = Some(time(value()?)?),
             (true, "extensions-path") => extensions.push(PathBuf::from(value()?)),
-            (true, "at" | "index") if until != Until::End => return Err("either --at or --index, once".to_owned()),
-            (true, "at") => until = Until::Time(time(value()?)?),
+            (true, "at" | "index") if until != RecoveryTarget::End => {
+                return Err("specify either --at or --index, and only once".to_owned());
+            }
+            (true, "at") => until = RecoveryTarget::Time(time(value()?)?),
             (true, "index") => {
                 let text = value()?;
                 let index = text
                     .parse()
-                    .map_err(|_| format!("--index {text}: not the index of an entry"))?;
-                until = Until::Index(index);
+                    .map_err(|_| format!("invalid log index for --index: {text}"))?;
+                until = RecoveryTarget::Index(index);
             }
-            (true, _) => return Err(format!("restore does not know {word}")),
-            (false, _) if dir.is_some() => return Err("restore takes one data directory".to_owned()),
-            (false, _) => dir = Some(PathBuf::from(word)),
+            (true, _) => return Err(format!("unknown flag {arg}")),
+            (false, _) if dir.is_some() => return Err("restore accepts only one data directory".to_owned()),
+            (false, _) => dir = Some(PathBuf::from(arg)),
         }
     }
-    let from = from.ok_or("restore needs --from FILE: the file of -auto-backup")?;
-    let source = Source { from, cluster };
+    let from = from.ok_or("restore requires --from FILE, the path to the -auto-backup configuration")?;
+    let source = ArchiveSource {
+        config_path: from,
+        cluster,
+    };
     match (is_list, dir) {
-        (true, None) => Ok(Asked::List {
+        (true, None) => Ok(RestoreCommand::List {
             source,
             since_us,
             until,
         }),
-        (true, Some(_)) => Err("--list takes no data directory".to_owned()),
-        (false, None) => Err("restore needs a data directory, which is empty or is not there yet".to_owned()),
-        (false, Some(_)) if since_us.is_some() => Err("--since goes with --list; restore with --at".to_owned()),
-        (false, Some(dir)) => Ok(Asked::Restore {
+        (true, Some(_)) => Err("--list takes no data directory, because listing does not restore anything".to_owned()),
+        (false, None) => Err("restore requires a data directory, which must be empty or not exist yet".to_owned()),
+        (false, Some(_)) if since_us.is_some() => {
+            Err("--since requires --list; use --at to choose the time to restore to".to_owned())
+        }
+        (false, Some(dir)) => Ok(RestoreCommand::Restore {
             source,
             until,
             dir,
@@ -162,164 +176,201 @@ fn asked(words: &[String]) -> Result<Asked, String> {
     }
 }
 
-fn carry_out(asked: Asked) -> anyhow::Result<()> {
+fn execute_command(command: RestoreCommand) -> anyhow::Result<()> {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.thread_stack_size(store::STACK_BYTES).enable_all().build()?;
-    let done = runtime.block_on(async {
-        match asked {
-            Asked::Help => Ok(()),
-            Asked::List {
+    let result = runtime.block_on(async {
+        match command {
+            RestoreCommand::Help => Ok(()),
+            RestoreCommand::List {
                 source,
                 since_us,
                 until,
-            } => list(&source, since_us, until).await,
-            Asked::Restore {
+            } => list_archived_entries(&source, since_us, until).await,
+            RestoreCommand::Restore {
                 source,
                 until,
                 dir,
                 extensions,
-            } => restore(&source, until, &dir, extensions).await,
+            } => restore_into_data_dir(&source, until, &dir, extensions).await,
         }
     });
     runtime.shutdown_background();
-    done
+    result
 }
 
-async fn list(source: &Source, since_us: Option<i64>, until: Until) -> anyhow::Result<()> {
-    let recovery = Recovery::open(&source.from, source.cluster.as_deref()).await?;
+/// Prints the index, time and statements of each archived entry from `since_us` (microseconds since the Unix epoch) to
+/// `until`.
+async fn list_archived_entries(
+    source: &ArchiveSource,
+    since_us: Option<i64>,
+    until: RecoveryTarget,
+) -> anyhow::Result<()> {
+    let recovery = Recovery::open(&source.config_path, source.cluster.as_deref()).await?;
     let end_us = match until.time_us() {
         Some(time_us) => time_us,
-        None => recovery.end_us(until).await?,
+        None => recovery.fetch_end_time_us(until).await?,
     };
-    let since_us = since_us.unwrap_or(end_us.saturating_sub(LISTED_US));
-    let mut broken = None;
-    let mut show = |line: ListedEntry| {
-        let text = line.text.replace(['\n', '\r'], " ");
-        let written = writeln!(io::stdout(), "{:>12}  {}  {text}", line.index, utc(line.time_us));
-        broken = broken.take().or(written.err());
+    let since_us = since_us.unwrap_or(end_us.saturating_sub(DEFAULT_LIST_WINDOW_US));
+    let mut write_error = None;
+    let mut print_entry = |entry: ListedEntry| {
+        let text = entry.text.replace(['\n', '\r'], " ");
+        let written = writeln!(
+            io::stdout(),
+            "{:>12}  {}  {text}",
+            entry.index,
+            format_utc(entry.time_us)
+        );
+        write_error = write_error.take().or(written.err());
     };
-    recovery.list(since_us, until, &mut show).await?;
-    // A reader such as `head` may end early.
-    let failed = broken.filter(|error| error.kind() != io::ErrorKind::BrokenPipe);
+    recovery.list(since_us, until, &mut print_entry).await?;
+    // Ignore a broken pipe: a reader such as `head` may exit early.
+    let failed = write_error.filter(|error| error.kind() != io::ErrorKind::BrokenPipe);
     failed.map_or(Ok(()), |error| Err(error.into()))
 }
 
-async fn restore(source: &Source, until: Until, dir: &Path, extensions: Vec<PathBuf>) -> anyhow::Result<()> {
-    let recovery = Recovery::open(&source.from, source.cluster.as_deref()).await?;
-    let building = prepare(dir)?;
-    let restored = build(&recovery, until, &building, extensions).await;
+/// Restores the database as of `until` into the data directory `dir`, and prints the command that starts the new node.
+async fn restore_into_data_dir(
+    source: &ArchiveSource,
+    until: RecoveryTarget,
+    dir: &Path,
+    extensions: Vec<PathBuf>,
+) -> anyhow::Result<()> {
+    let recovery = Recovery::open(&source.config_path, source.cluster.as_deref()).await?;
+    let staging = create_staging_dir(dir)?;
+    let restored = restore_to_staging(&recovery, until, &staging, extensions).await;
     if restored.is_err() {
-        // The failure is what counts; the next try removes what is left.
-        fs::remove_dir_all(&building).ok();
+        // Report the original error even if cleanup fails. The next attempt removes any leftovers.
+        fs::remove_dir_all(&staging).ok();
     }
     let restored = restored?;
-    publish(&building, dir).with_context(|| format!("put the restored files into {}", dir.display()))?;
+    move_into_data_dir(&staging, dir)
+        .with_context(|| format!("could not move the restored files into {}", dir.display()))?;
     let mut out = io::stdout().lock();
-    let (index, time) = (restored.index, utc(restored.time_us));
+    let (index, time) = (restored.index, format_utc(restored.time_us));
     writeln!(
         out,
-        "restored: entry {index} of {time} UTC, content hash {:016x}",
+        "restored: entry {index} at {time} UTC, content hash {:016x}",
         restored.hash
     )?;
     let mut flags = if restored.foreign_keys { " -fk" } else { "" }.to_owned();
-    flags.push_str(&restored.flags);
+    flags.push_str(&restored.extension_flags);
     writeln!(out, "start it:  quorlited{flags} {}", dir.display())?;
     writeln!(
         out,
-        "It is a new cluster of one node. Others join it with empty data directories."
+        "This is a new single-node cluster. Other nodes must join it with empty data directories."
     )?;
     Ok(())
 }
 
-/// The result of a restore.
-struct Restored {
+/// The state that was restored, and the settings that the new node needs.
+struct RestoreSummary {
+    /// The index of the last log entry that was replayed.
     index: u64,
+    /// The time of that entry, in microseconds since the Unix epoch.
     time_us: i64,
+    /// The content hash of the restored database.
     hash: u64,
     foreign_keys: bool,
-    /// The flags for the cluster's extensions, with a blank before each.
-    flags: String,
+    /// The command-line flags that load the cluster's SQLite extensions, each preceded by a space.
+    extension_flags: String,
 }
 
-async fn build(recovery: &Recovery, until: Until, building: &Path, paths: Vec<PathBuf>) -> anyhow::Result<Restored> {
-    let (replayed, node) = (building.join("replay"), building.join("node"));
-    let libraries = extensions::libraries(&paths, &node.join(EXTENSIONS_FOLDER))?;
-    let mut shown = None::<Instant>;
+/// Replays the log archive up to `until` in `staging/replay`, and creates a single-node cluster from the result in
+/// `staging/node`.
+async fn restore_to_staging(
+    recovery: &Recovery,
+    until: RecoveryTarget,
+    staging: &Path,
+    extension_paths: Vec<PathBuf>,
+) -> anyhow::Result<RestoreSummary> {
+    let (replay_dir, node_dir) = (staging.join("replay"), staging.join("node"));
+    let libraries = extensions::extract_libraries(&extension_paths, &node_dir.join(EXTENSIONS_DIR))?;
+    let mut last_report = None::<Instant>;
     let mut progress = |index: u64, time_us: i64| {
-        if shown.is_none_or(|shown| shown.elapsed() >= PROGRESS_PAUSE) {
-            shown = Some(Instant::now());
+        if last_report.is_none_or(|last_report| last_report.elapsed() >= PROGRESS_INTERVAL) {
+            last_report = Some(Instant::now());
             let end = if io::stderr().is_terminal() { "\r" } else { "\n" };
-            // A closed standard error does not stop the restore.
-            let _ = write!(io::stderr(), "at entry {index} of {} UTC{end}", utc(time_us));
+            // Keep restoring even if standard error is closed.
+            let _ = write!(
+                io::stderr(),
+                "replayed the log archive up to entry {index} ({} UTC){end}",
+                format_utc(time_us)
+            );
         }
     };
-    let replay = recovery.build(until, &replayed, libraries, &mut progress).await?;
+    let replay = recovery.build(until, &replay_dir, libraries, &mut progress).await?;
     let revision = replay.revision();
-    let foreign_keys = replay.foreign_keys();
-    let flags = extensions::flags(&replay.extensions(), &paths);
+    let foreign_keys = replay.enforces_foreign_keys();
+    let flags = extensions::format_extension_flags(&replay.extensions(), &extension_paths);
     let environment = Environment {
         transport: Arc::new(TcpTransport::new(
-            PROGRESS_PAUSE,
-            environment::runtime,
+            PROGRESS_INTERVAL,
+            environment::transfer_runtime,
             NodeSecrets::default(),
         )),
-        disk: log_disk(&node).map_err(|error| anyhow::anyhow!(chain(&error)))?,
+        disk: open_log_disk(&node_dir).map_err(|error| anyhow::anyhow!(error_chain(&error)))?,
         clock: Arc::new(WallClock),
-        random: Arc::new(SeededStream::from_system()?),
+        random: Arc::new(SplitMix64::from_system()?),
         runner: Runner::Threads,
-        machine: Machine::default(),
-        guard: Arc::default(),
+        machine: HostMachine::default(),
+        crash_guard: Arc::default(),
     };
-    let hash = replay.found(&node, environment).await;
-    Ok(Restored {
+    let hash = replay.create_cluster(&node_dir, environment).await;
+    Ok(RestoreSummary {
         index: revision.index,
         time_us: revision.clock_us,
-        hash: hash.map_err(|error| anyhow::anyhow!(chain(&error)))?,
+        hash: hash.map_err(|error| anyhow::anyhow!(error_chain(&error)))?,
         foreign_keys,
-        flags,
+        extension_flags: flags,
     })
 }
 
-/// Creates the folder to build in, in place of one that an earlier try has left. Refuses a directory with other files.
-fn prepare(dir: &Path) -> anyhow::Result<PathBuf> {
-    let building = dir.join(BUILDING);
-    let create = || format!("create {}", building.display());
+/// Creates the staging directory inside `dir`, after removing any leftovers from an earlier attempt. Fails if `dir`
+/// contains other files.
+fn create_staging_dir(dir: &Path) -> anyhow::Result<PathBuf> {
+    let staging = dir.join(STAGING_DIR);
+    let create = || format!("could not create {}", staging.display());
     fs::create_dir_all(dir).with_context(create)?;
-    for entry in fs::read_dir(dir).with_context(|| format!("list {}", dir.display()))? {
+    for entry in fs::read_dir(dir).with_context(|| format!("could not list {}", dir.display()))? {
         let name = entry?.file_name();
-        // A folder that a new file system has.
-        if name != "lost+found" && name != BUILDING {
+        // Allow `lost+found`, because a newly created file system contains that directory.
+        if name != "lost+found" && name != STAGING_DIR {
             bail!(
-                "{} holds {name:?}: restore into an empty directory, or one that is not there yet",
+                "{} contains {name:?}; restore into a new or empty directory",
                 dir.display()
             );
         }
     }
-    if building.exists() {
-        fs::remove_dir_all(&building).with_context(|| format!("remove {}", building.display()))?;
+    if staging.exists() {
+        fs::remove_dir_all(&staging).with_context(|| format!("could not remove {}", staging.display()))?;
     }
     for part in ["replay", "node"] {
-        fs::create_dir_all(building.join(part)).with_context(create)?;
+        fs::create_dir_all(staging.join(part)).with_context(create)?;
     }
-    Ok(building)
+    Ok(staging)
 }
 
-/// Moves the new node's files to their place, durably.
-fn publish(building: &Path, dir: &Path) -> anyhow::Result<()> {
-    let node = building.join("node");
+/// Moves the new node's files from the staging directory into `dir`, and fsyncs `dir`.
+fn move_into_data_dir(staging: &Path, dir: &Path) -> anyhow::Result<()> {
+    let node_dir = staging.join("node");
     let mut names = Vec::new();
-    for entry in fs::read_dir(&node)? {
+    for entry in fs::read_dir(&node_dir)? {
         names.push(entry?.file_name());
     }
-    ensure!(names.iter().any(|name| name == LAST), "the new node has no identity");
-    names.sort_by_key(|name| name == LAST);
+    ensure!(
+        names.iter().any(|name| name == IDENTITY_FILE),
+        "the restored data directory has no identity file"
+    );
+    names.sort_by_key(|name| name == IDENTITY_FILE);
     for name in names {
-        if name == LAST {
+        // Make the other renames durable first, so that a crash cannot leave the identity file without the data.
+        if name == IDENTITY_FILE {
             File::open(dir)?.sync_all()?;
         }
-        fs::rename(node.join(&name), dir.join(&name))?;
+        fs::rename(node_dir.join(&name), dir.join(&name))?;
     }
     File::open(dir)?.sync_all()?;
-    fs::remove_dir_all(building)?;
+    fs::remove_dir_all(staging)?;
     Ok(())
 }

@@ -1,30 +1,30 @@
-//! Tests of every rule of validation, and of the derived configuration.
+//! Tests the validation of flags, and the configuration that is derived from valid flags.
 
 use std::time::Duration;
 
-use net::tls::{Demand, Options};
+use net::tls::{ServerVerification, TlsOptions};
 
-use crate::config::{Config, Refused};
+use crate::config::{Config, ConfigError};
 use crate::flags;
 
-fn resolve(text: &str) -> Result<Config, Refused> {
-    let words = text.split_whitespace().map(str::to_owned);
-    Config::resolve(&flags::parse(words).unwrap_or_else(|misuse| panic!("{text}: {misuse:?}")))
+fn parse_config(text: &str) -> Result<Config, ConfigError> {
+    let args = text.split_whitespace().map(str::to_owned);
+    Config::from_args(&flags::parse(args).unwrap_or_else(|error| panic!("{text}: {error:?}")))
 }
 
-fn accepted(text: &str) -> Config {
-    resolve(text).unwrap_or_else(|refused| panic!("{text}: {refused}"))
+fn parse_valid_config(text: &str) -> Config {
+    parse_config(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
-fn refused(text: &str) -> String {
-    match resolve(text) {
+fn parse_config_error(text: &str) -> String {
+    match parse_config(text) {
         Ok(_) => panic!("{text}: accepted"),
-        Err(refused) => refused.to_string(),
+        Err(error) => error.to_string(),
     }
 }
 
-/// Words, and a part of why they are refused.
-const REFUSED: &[(&str, &str)] = &[
+/// Invalid command lines, each with a substring of the expected error.
+const INVALID_COMMAND_LINES: &[(&str, &str)] = &[
     (
         "-raft-reap-node-timeout=0h d",
         "-raft-reap-node-timeout must be greater than 0",
@@ -43,26 +43,26 @@ const REFUSED: &[(&str, &str)] = &[
     ("-node-cert c d", "-node-cert and -node-key must be given together"),
     (
         "-http-verify-common-name n d",
-        "-http-verify-common-name needs -http-verify-client",
+        "-http-verify-common-name requires -http-verify-client",
     ),
     (
         "-node-verify-common-name n d",
-        "-node-verify-common-name needs -node-verify-client",
+        "-node-verify-common-name requires -node-verify-client",
     ),
-    ("-http-ca-cert c d", "-http-ca-cert needs -http-cert and -http-key"),
+    ("-http-ca-cert c d", "-http-ca-cert requires -http-cert and -http-key"),
     (
         "-http-verify-client d",
-        "-http-verify-client needs -http-cert and -http-key",
+        "-http-verify-client requires -http-cert and -http-key",
     ),
-    ("-node-ca-cert c d", "-node-ca-cert needs -node-cert and -node-key"),
-    ("-node-no-verify d", "-node-no-verify needs -node-cert and -node-key"),
+    ("-node-ca-cert c d", "-node-ca-cert requires -node-cert and -node-key"),
+    ("-node-no-verify d", "-node-no-verify requires -node-cert and -node-key"),
     (
         "-node-verify-client d",
-        "-node-verify-client needs -node-cert and -node-key",
+        "-node-verify-client requires -node-cert and -node-key",
     ),
     (
         "-node-verify-server-name n d",
-        "-node-verify-server-name needs -node-cert and -node-key",
+        "-node-verify-server-name requires -node-cert and -node-key",
     ),
     ("-http-addr h:1 -raft-addr h:1 d", "must differ"),
     (
@@ -101,10 +101,10 @@ const REFUSED: &[(&str, &str)] = &[
         "-cdc-config cannot be used with -raft-non-voter",
     ),
     ("-otlp-cert c d", "-otlp-cert and -otlp-key must be given together"),
-    ("-otlp-insecure d", "OTLP TLS flags need -otlp-endpoint"),
-    ("-otlp-no-verify d", "OTLP TLS flags need -otlp-endpoint"),
-    ("-otlp-ca-cert c d", "OTLP TLS flags need -otlp-endpoint"),
-    ("-otlp-cert c -otlp-key k d", "OTLP TLS flags need -otlp-endpoint"),
+    ("-otlp-insecure d", "OTLP TLS flags require -otlp-endpoint"),
+    ("-otlp-no-verify d", "OTLP TLS flags require -otlp-endpoint"),
+    ("-otlp-ca-cert c d", "OTLP TLS flags require -otlp-endpoint"),
+    ("-otlp-cert c -otlp-key k d", "OTLP TLS flags require -otlp-endpoint"),
     (
         "-otlp-endpoint http://h:1 d",
         "-otlp-endpoint must be host:port without a scheme",
@@ -126,8 +126,11 @@ const REFUSED: &[(&str, &str)] = &[
         "-disco-mode etcd-kv -bootstrap-expect 3 d",
         "-bootstrap-expect cannot be used with -disco-mode etcd-kv",
     ),
-    ("-disco-mode dns d", "-disco-mode dns needs -bootstrap-expect"),
-    ("-disco-mode dns-srv d", "-disco-mode dns-srv needs -bootstrap-expect"),
+    ("-disco-mode dns d", "-disco-mode dns requires -bootstrap-expect"),
+    (
+        "-disco-mode dns-srv d",
+        "-disco-mode dns-srv requires -bootstrap-expect",
+    ),
     ("-disco-mode mdns d", "-disco-mode must be"),
     (
         "-raft-heartbeat-timeout 4ms d",
@@ -167,55 +170,55 @@ const REFUSED: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn each_rule_refuses() {
-    for (text, part) in REFUSED {
-        let text = refused(text);
+fn invalid_command_lines_are_rejected() {
+    for (text, part) in INVALID_COMMAND_LINES {
+        let text = parse_config_error(text);
         assert!(
             text.starts_with("fatal: ") && text.contains(part),
-            "{text}\ndoes not hold\n{part}"
+            "{text}\ndoes not contain\n{part}"
         );
     }
 }
 
 #[test]
-fn a_blank_directory_is_none() {
+fn blank_data_directory_is_rejected() {
     let parsed = flags::parse(vec!["-fk".to_owned(), "  ".to_owned()]).unwrap();
     assert_eq!(
-        Config::resolve(&parsed).unwrap_err().to_string(),
+        Config::from_args(&parsed).unwrap_err().to_string(),
         "fatal: data directory path is required"
     );
 }
 
 #[test]
-fn words_after_the_directory_are_refused_without_prefix() {
+fn extra_arguments_are_rejected_without_fatal_prefix() {
     assert_eq!(
-        refused("d -version x"),
+        parse_config_error("d -version x"),
         "arguments after data directory (DIR) are not accepted ([-version x])"
     );
     assert_eq!(
-        refused("-fk false DIR"),
+        parse_config_error("-fk false DIR"),
         "arguments after data directory (DIR) are not accepted ([DIR])"
     );
 }
 
 #[test]
-fn rules_come_in_order() {
-    assert!(refused("-raft-reap-node-timeout=0 a b").contains("reap"));
-    assert!(refused("-http-cert c a b").contains("arguments after"));
-    assert!(refused("-http-cert c -http-addr http://x d").contains("-http-key"));
-    assert!(refused("-join a:1, -disco-mode nonsense d").contains("-join entry"));
-    assert!(refused("-auth f -disco-mode nonsense d").contains("-disco-mode must be"));
+fn validation_reports_the_first_error() {
+    assert!(parse_config_error("-raft-reap-node-timeout=0 a b").contains("reap"));
+    assert!(parse_config_error("-http-cert c a b").contains("arguments after"));
+    assert!(parse_config_error("-http-cert c -http-addr http://x d").contains("-http-key"));
+    assert!(parse_config_error("-join a:1, -disco-mode nonsense d").contains("-join entry"));
+    assert!(parse_config_error("-auth f -disco-mode nonsense d").contains("-disco-mode must be"));
 }
 
 #[test]
-fn what_is_still_to_come_is_refused_by_name() {
-    let text = refused("-cpu-profile f d");
+fn unsupported_flag_is_rejected_by_name() {
+    let text = parse_config_error("-cpu-profile f d");
     assert!(text.starts_with("fatal: -cpu-profile is not supported yet: "), "{text}");
-    assert!(text.ends_with(" still to come"), "{text}");
+    assert!(text.ends_with(" is not implemented"), "{text}");
 }
 
 #[test]
-fn what_leaves_a_feature_off_is_accepted() {
+fn zero_empty_and_default_values_are_accepted() {
     for text in [
         "-auto-vacuum-int=0 d",
         "-auto-optimize-int=24h d",
@@ -227,12 +230,12 @@ fn what_leaves_a_feature_off_is_accepted() {
         "-otlp-interval 30s d",
         "-raft-snap-int 0 d",
     ] {
-        accepted(text);
+        parse_valid_config(text);
     }
 }
 
 #[test]
-fn what_must_not_be_refused() {
+fn unusual_valid_command_lines_are_accepted() {
     for text in [
         "-join localhost:4002 -bootstrap-expect 3 d",
         "-http-addr :4001 -raft-addr :4002 d",
@@ -241,13 +244,13 @@ fn what_must_not_be_refused() {
         "-raft-heartbeat-timeout 2s -raft-election-timeout 2s -raft-leader-lease-timeout 500ms d",
         "-raft-log-level nonsense d",
     ] {
-        accepted(text);
+        parse_valid_config(text);
     }
 }
 
 #[test]
-fn addresses_and_names_derive() {
-    let config = accepted("d");
+fn advertised_addresses_and_node_id_have_defaults() {
+    let config = parse_valid_config("d");
     assert_eq!(config.http.bind, "localhost:4001");
     assert_eq!(config.http.advertised, "localhost:4001");
     assert_eq!(config.cluster.bind, "localhost:4002");
@@ -255,15 +258,21 @@ fn addresses_and_names_derive() {
     assert_eq!(config.store.name, "localhost:4002");
     assert_eq!(config.service.api_url, "http://localhost:4001");
     assert!(config.store.dir.is_absolute());
-    assert!(config.store.voter && config.http.atomic_requests && config.stop.steps_down && !config.stop.leaves);
+    assert!(
+        config.store.voter
+            && config.http.atomic_requests
+            && config.shutdown.transfers_leadership
+            && !config.shutdown.leaves_cluster
+    );
 
-    let config = accepted("-http-addr 0.0.0.0:1 -http-adv-addr a:1 -raft-addr 0.0.0.0:2 -raft-adv-addr b:2 d");
+    let config =
+        parse_valid_config("-http-addr 0.0.0.0:1 -http-adv-addr a:1 -raft-addr 0.0.0.0:2 -raft-adv-addr b:2 d");
     assert_eq!(config.http.advertised, "a:1");
     assert_eq!(config.store.address, "b:2");
     assert_eq!(config.store.name, "b:2");
-    assert_eq!(accepted("-node-id n1 d").store.name, "n1");
+    assert_eq!(parse_valid_config("-node-id n1 d").store.name, "n1");
 
-    let config = accepted("-http-addr :4001 -raft-addr :4002 d");
+    let config = parse_valid_config("-http-addr :4001 -raft-addr :4002 d");
     assert_eq!(
         (config.http.bind.as_str(), config.http.advertised.as_str()),
         ("0.0.0.0:4001", ":4001")
@@ -275,14 +284,14 @@ fn addresses_and_names_derive() {
 }
 
 #[test]
-fn tls_is_what_its_flags_say() {
-    let config = accepted("-http-cert= -node-no-verify=false d");
+fn tls_flags_map_to_tls_options() {
+    let config = parse_valid_config("-http-cert= -node-no-verify=false d");
     assert_eq!((config.http.tls, config.cluster.tls), (None, None));
-    assert_eq!(config.cluster.demand, Demand::DialledHost);
+    assert_eq!(config.cluster.peer_verification, ServerVerification::DialedHost);
 
-    let config = accepted("-http-cert c -http-key k -http-verify-client -http-verify-common-name n d");
+    let config = parse_valid_config("-http-cert c -http-key k -http-verify-client -http-verify-common-name n d");
     assert_eq!(config.service.api_url, "https://localhost:4001");
-    let expected = Options {
+    let expected = TlsOptions {
         cert: "c".into(),
         key: "k".into(),
         ca: None,
@@ -292,35 +301,40 @@ fn tls_is_what_its_flags_say() {
     assert_eq!(config.http.tls, Some(expected));
 
     let node = "-node-cert c -node-key k -node-ca-cert a -node-verify-server-name n";
-    let config = accepted(&format!("{node} d"));
-    assert_eq!(config.cluster.demand, Demand::Name("n".to_owned()));
+    let config = parse_valid_config(&format!("{node} d"));
+    assert_eq!(
+        config.cluster.peer_verification,
+        ServerVerification::Name("n".to_owned())
+    );
     assert_eq!(config.cluster.tls.and_then(|tls| tls.ca), Some("a".into()));
     assert_eq!(
-        accepted(&format!("{node} -node-no-verify d")).cluster.demand,
-        Demand::Nothing
+        parse_valid_config(&format!("{node} -node-no-verify d"))
+            .cluster
+            .peer_verification,
+        ServerVerification::Disabled
     );
 }
 
 #[test]
-fn timings_map_as_documented() {
-    let config = accepted("d").store;
+fn raft_timing_and_snapshot_flags_map_to_store_config() {
+    let config = parse_valid_config("d").store;
     let built_in = store::config::Config::new("d".into(), String::new(), String::new());
     assert_eq!(config.election_timeout, built_in.election_timeout);
     assert_eq!(config.heartbeat_interval, built_in.heartbeat_interval);
-    let config = accepted("-raft-heartbeat-timeout 1200ms d").store;
+    let config = parse_valid_config("-raft-heartbeat-timeout 1200ms d").store;
     assert_eq!(config.election_timeout, Duration::from_millis(1200));
     assert_eq!(config.heartbeat_interval, Duration::from_millis(300));
-    let config = accepted("-raft-heartbeat-timeout 1s -raft-commit-timeout 50ms d").store;
+    let config = parse_valid_config("-raft-heartbeat-timeout 1s -raft-commit-timeout 50ms d").store;
     assert_eq!(config.heartbeat_interval, Duration::from_millis(50));
-    assert_eq!(accepted("-raft-snap 0 d").store.snapshot_entries, 8192);
-    assert_eq!(accepted("-raft-snap 0x10 d").store.snapshot_entries, 16);
+    assert_eq!(parse_valid_config("-raft-snap 0 d").store.snapshot_entries, 8192);
+    assert_eq!(parse_valid_config("-raft-snap 0x10 d").store.snapshot_entries, 16);
 }
 
 #[test]
-fn flags_without_effect_are_remarked() {
-    assert!(accepted("d").remarks.is_empty());
-    let remarks = accepted("-raft-snap-int 1s -otlp-endpoint collector:4317 -otlp-insecure d").remarks;
-    assert_eq!(remarks.len(), 3);
-    assert!(remarks[2].contains("/metrics"), "{remarks:?}");
-    assert!(remarks.iter().all(|remark| remark.contains("has no effect: ")));
+fn ignored_flags_produce_warnings() {
+    assert!(parse_valid_config("d").warnings.is_empty());
+    let warnings = parse_valid_config("-raft-snap-int 1s -otlp-endpoint collector:4317 -otlp-insecure d").warnings;
+    assert_eq!(warnings.len(), 3);
+    assert!(warnings[2].contains("/metrics"), "{warnings:?}");
+    assert!(warnings.iter().all(|warning| warning.contains("has no effect: ")));
 }

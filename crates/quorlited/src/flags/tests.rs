@@ -1,30 +1,30 @@
-//! Tests of the grammar, row by row of the specification.
+//! Tests that flag parsing matches the syntax of Go's `flag` package.
 
-use super::{Kind, Misuse, Parsed, TABLE, Value, default_of, parse, usage};
+use super::{ALL_FLAGS, FlagError, FlagType, FlagValue, ParsedArgs, default_value, format_help_text, parse};
 
-fn words(text: &str) -> Vec<String> {
+fn split_args(text: &str) -> Vec<String> {
     text.split_whitespace().map(str::to_owned).collect()
 }
 
-fn parsed(text: &str) -> Parsed {
-    parse(words(text)).unwrap_or_else(|misuse| panic!("{text}: {misuse:?}"))
+fn parse_valid_args(text: &str) -> ParsedArgs {
+    parse(split_args(text)).unwrap_or_else(|error| panic!("{text}: {error:?}"))
 }
 
-fn misuse(text: &str) -> Misuse {
-    parse(words(text)).expect_err(text)
+fn parse_invalid_args(text: &str) -> FlagError {
+    parse(split_args(text)).expect_err(text)
 }
 
 #[test]
-fn one_dash_and_two_are_the_same() {
+fn single_and_double_dash_are_equivalent() {
     for text in ["-node-id=a d", "--node-id=a d", "-node-id a d", "--node-id a d"] {
-        let parsed = parsed(text);
+        let parsed = parse_valid_args(text);
         assert_eq!(parsed.text("node-id"), "a", "{text}");
         assert_eq!(parsed.positional, ["d"], "{text}");
     }
 }
 
 #[test]
-fn booleans_take_their_value_attached() {
+fn boolean_values_require_an_equals_sign() {
     for (text, value) in [
         ("-fk", true),
         ("-fk=1", true),
@@ -40,33 +40,33 @@ fn booleans_take_their_value_attached() {
         ("-fk=FALSE", false),
         ("-fk=False", false),
     ] {
-        assert_eq!(parsed(text).bool("fk"), value, "{text}");
+        assert_eq!(parse_valid_args(text).bool("fk"), value, "{text}");
     }
-    assert_eq!(parsed("-fk false DIR").positional, ["false", "DIR"]);
+    assert_eq!(parse_valid_args("-fk false DIR").positional, ["false", "DIR"]);
 }
 
 #[test]
-fn the_first_other_word_ends_the_flags() {
-    assert_eq!(parsed("DIR -version").positional, ["DIR", "-version"]);
-    assert_eq!(parsed("-- -fk").positional, ["-fk"]);
-    assert_eq!(parsed("-fk -- DIR").positional, ["DIR"]);
-    assert_eq!(parsed("- DIR").positional, ["-", "DIR"]);
+fn first_positional_argument_ends_flag_parsing() {
+    assert_eq!(parse_valid_args("DIR -version").positional, ["DIR", "-version"]);
+    assert_eq!(parse_valid_args("-- -fk").positional, ["-fk"]);
+    assert_eq!(parse_valid_args("-fk -- DIR").positional, ["DIR"]);
+    assert_eq!(parse_valid_args("- DIR").positional, ["-", "DIR"]);
 }
 
 #[test]
-fn the_last_of_a_repeated_flag_wins() {
-    assert_eq!(parsed("-raft-snap 1 -raft-snap=2 d").uint("raft-snap"), 2);
+fn repeated_flag_uses_the_last_value() {
+    assert_eq!(parse_valid_args("-raft-snap 1 -raft-snap=2 d").uint("raft-snap"), 2);
 }
 
 #[test]
-fn an_empty_text_is_not_given() {
-    let parsed = parsed("-node-id= -raft-addr= d");
-    assert!(parsed.given("node-id").is_none());
+fn empty_string_counts_as_unset() {
+    let parsed = parse_valid_args("-node-id= -raft-addr= d");
+    assert!(parsed.explicit_value("node-id").is_none());
     assert_eq!(parsed.text("raft-addr"), "localhost:4002");
 }
 
 #[test]
-fn integers_have_prefixes_and_separators() {
+fn integers_accept_radix_prefixes_and_underscores() {
     for (text, value) in [
         ("7", 7),
         ("-7", -7),
@@ -82,7 +82,7 @@ fn integers_have_prefixes_and_separators() {
         ("-9223372036854775808", i64::MIN),
     ] {
         assert_eq!(
-            parsed(&format!("-join-attempts={text} d")).int("join-attempts"),
+            parse_valid_args(&format!("-join-attempts={text} d")).int("join-attempts"),
             value,
             "{text}"
         );
@@ -100,25 +100,28 @@ fn integers_have_prefixes_and_separators() {
         ("99999999999999999999", "value out of range"),
     ] {
         assert_eq!(
-            misuse(&format!("-join-attempts={text} d")),
-            Misuse::Usage(format!("invalid value \"{text}\" for flag -join-attempts: {reason}"))
+            parse_invalid_args(&format!("-join-attempts={text} d")),
+            FlagError::Usage(format!("invalid value \"{text}\" for flag -join-attempts: {reason}"))
         );
     }
     assert_eq!(
-        misuse("-raft-snap -1 d"),
-        Misuse::Usage("invalid value \"-1\" for flag -raft-snap: parse error".to_owned())
+        parse_invalid_args("-raft-snap -1 d"),
+        FlagError::Usage("invalid value \"-1\" for flag -raft-snap: parse error".to_owned())
     );
 }
 
 #[test]
-fn durations_are_those_of_go() {
-    assert_eq!(parsed("-join-interval 1m30s d").ns("join-interval"), 90_000_000_000);
+fn durations_use_go_syntax() {
+    assert_eq!(
+        parse_valid_args("-join-interval 1m30s d").duration_ns("join-interval"),
+        90_000_000_000
+    );
     for text in ["5", "1d", "x"] {
         assert_eq!(
-            misuse(&format!("-join-interval {text} d")),
-            Misuse::Usage(format!(
+            parse_invalid_args(&format!("-join-interval {text} d")),
+            FlagError::Usage(format!(
                 "invalid value \"{text}\" for flag -join-interval: parse error\n\
-                 A duration has a unit, such as 10s, 500ms or 1h30m."
+                 A duration requires a unit, e.g. 10s, 500ms or 1h30m."
             ))
         );
     }
@@ -131,7 +134,7 @@ fn lists_are_split_and_not_trimmed() {
 }
 
 #[test]
-fn misuse_has_its_text() {
+fn usage_errors_have_exact_messages() {
     for (text, expected) in [
         ("-bogus", "flag provided but not defined: -bogus"),
         ("--bogus=1 d", "flag provided but not defined: -bogus"),
@@ -145,44 +148,48 @@ fn misuse_has_its_text() {
         ("-=1 d", "bad flag syntax: -=1"),
         ("-version -bogus", "flag provided but not defined: -bogus"),
     ] {
-        assert_eq!(misuse(text), Misuse::Usage(expected.to_owned()), "{text}");
+        assert_eq!(
+            parse_invalid_args(text),
+            FlagError::Usage(expected.to_owned()),
+            "{text}"
+        );
     }
 }
 
 #[test]
-fn help_ends_reading() {
+fn help_flag_stops_parsing() {
     for text in ["-h", "-help", "--help", "-h -bogus", "-fk -h"] {
-        assert_eq!(misuse(text), Misuse::Help, "{text}");
+        assert_eq!(parse_invalid_args(text), FlagError::Help, "{text}");
     }
 }
 
 #[test]
-fn every_default_parses_as_its_kind() {
-    for flag in TABLE {
-        let value = default_of(flag);
+fn every_default_matches_its_type() {
+    for flag in ALL_FLAGS {
+        let value = default_value(flag);
         let matches = matches!(
             (flag.kind, value),
-            (Kind::Bool, Value::Bool(_))
-                | (Kind::Text, Value::Text(_))
-                | (Kind::Int, Value::Int(_))
-                | (Kind::Uint, Value::Uint(_))
-                | (Kind::Duration, Value::Duration(_))
+            (FlagType::Bool, FlagValue::Bool(_))
+                | (FlagType::Text, FlagValue::Text(_))
+                | (FlagType::Int, FlagValue::Int(_))
+                | (FlagType::Uint, FlagValue::Uint(_))
+                | (FlagType::Duration, FlagValue::Duration(_))
         );
         assert!(matches, "-{}", flag.name);
     }
 }
 
 #[test]
-fn names_are_unique() {
-    let mut names: Vec<&str> = TABLE.iter().map(|flag| flag.name).collect();
+fn flag_names_are_unique() {
+    let mut names: Vec<&str> = ALL_FLAGS.iter().map(|flag| flag.name).collect();
     names.sort_unstable();
     let count = names.len();
     names.dedup();
     assert_eq!(names.len(), count);
 }
 
-/// The names of the specification's table, word for word.
-const SPECIFIED: &str = "version node-id http-addr http-adv-addr http-allow-origin auth http-cert http-key \
+/// Every flag that rqlite accepts.
+const RQLITE_FLAGS: &str = "version node-id http-addr http-adv-addr http-allow-origin auth http-cert http-key \
     http-ca-cert http-verify-client http-verify-common-name node-cert node-key node-ca-cert node-no-verify \
     node-verify-client node-verify-server-name node-verify-common-name raft-addr raft-adv-addr join join-attempts \
     join-interval join-as bootstrap-expect bootstrap-expect-timeout disco-mode disco-key disco-config raft-non-voter \
@@ -195,28 +202,27 @@ const SPECIFIED: &str = "version node-id http-addr http-adv-addr http-allow-orig
     cpu-profile mem-profile trace-profile otlp-metrics-interval";
 
 #[test]
-fn every_specified_flag_is_known() {
-    for name in words(SPECIFIED) {
-        assert!(TABLE.iter().any(|flag| flag.name == name), "-{name}");
+fn every_rqlite_flag_is_defined() {
+    for name in split_args(RQLITE_FLAGS) {
+        assert!(ALL_FLAGS.iter().any(|flag| flag.name == name), "-{name}");
     }
 }
 
 #[test]
 fn usage_lists_all_flags_with_defaults() {
-    let text = usage();
+    let text = format_help_text();
     let listed: Vec<&str> = text
         .lines()
         .filter_map(|line| line.strip_prefix("  -"))
         .map(|line| line.split(' ').next().unwrap())
         .collect();
-    assert_eq!(listed.len(), TABLE.len());
+    assert_eq!(listed.len(), ALL_FLAGS.len());
     assert!(text.contains("Usage: quorlited [flags] <data directory>\n"));
-    assert!(text.contains("  -http-addr string\n    \tHTTP API bind address (default \"localhost:4001\")\n"));
+    assert!(text.contains("  -http-addr string\n    \tHTTP API bind address (default: \"localhost:4001\")\n"));
     assert!(text.contains("  -raft-snap uint\n"));
-    assert!(
-        text.contains(
-            "  -fk\n    \tenforce foreign keys, in a cluster that this node forms; later: quorlite settings\n"
-        )
-    );
-    assert!(text.contains("(default 8192)"));
+    assert!(text.contains(
+        "  -fk\n    \tenforce foreign key constraints; applies only when this node creates a cluster \
+             (use quorlite settings afterward)\n"
+    ));
+    assert!(text.contains("(default: 8192)"));
 }

@@ -1,11 +1,11 @@
-//! Tests of the words of `quorlited backup`.
+//! Tests argument parsing for `quorlited backup`.
 
-use super::backup_words;
+use super::parse_backup_args;
 
 #[test]
-fn backup_is_the_first_word() {
-    let words = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
-    assert_eq!(backup_words(&words("backup")).unwrap(), [""; 0]);
-    assert!(backup_words(&words("-fk backup check")).is_none());
-    assert_eq!(backup_words(&words("backup check f")).unwrap(), words("check f"));
+fn backup_is_a_subcommand_only_as_the_first_argument() {
+    let args = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
+    assert_eq!(parse_backup_args(&args("backup")).unwrap(), [""; 0]);
+    assert!(parse_backup_args(&args("-fk backup check")).is_none());
+    assert_eq!(parse_backup_args(&args("backup check f")).unwrap(), args("check f"));
 }

@@ -1,87 +1,90 @@
-//! Clients that are kept out, pages of other web sites among them, and one that would keep out everybody else.
+//! Tests protection against cross-site requests, DNS rebinding and connection exhaustion.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use hyper::Method;
 
-use crate::server::{Addresses, Server, folder};
+use crate::server::{Addresses, TestServer, temp_data_dir};
 
 #[tokio::test]
-async fn a_page_of_another_site_cannot_write() {
-    let (_held, dir) = folder();
-    let server = Server::start(&dir, &[]).await;
+async fn cross_origin_write_is_rejected() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
     let text = ("content-type", "text/plain");
-    let foreign = &[text, ("origin", "http://other.example")];
-    let refused = server
-        .send(Method::POST, "/db/execute", foreign, "CREATE TABLE x(a)")
+    let cross_origin_headers = &[text, ("origin", "http://other.example")];
+    let rejected = server
+        .send(Method::POST, "/db/execute", cross_origin_headers, "CREATE TABLE x(a)")
         .await;
-    assert_eq!(refused.status, 403);
+    assert_eq!(rejected.status, 403);
     assert!(
-        refused.body.contains("-http-allow-origin http://other.example"),
+        rejected.body.contains("-http-allow-origin http://other.example"),
         "{}",
-        refused.body
+        rejected.body
     );
     let own = format!("http://{}", server.http);
     let own = &[text, ("origin", own.as_str())];
     let created = server.send(Method::POST, "/db/execute", own, "CREATE TABLE x(a)").await;
     assert_eq!(created.body, r#"{"results":[{}]}"#);
 
-    // The name of a site that resolves to this machine.
-    let answer = ask(&server, "/db/query?q=SELECT+1", "Host: other.example");
-    assert!(answer.starts_with("HTTP/1.1 403"), "{answer}");
-    assert!(answer.contains("-http-allow-origin"), "{answer}");
-    // A load balancer.
-    let answer = ask(&server, "/readyz", "Host: other.example");
-    assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    // DNS rebinding: an attacker's host name resolves to this machine.
+    let response = send_raw_get(&server, "/db/query?q=SELECT+1", "Host: other.example");
+    assert!(response.starts_with("HTTP/1.1 403"), "{response}");
+    assert!(response.contains("-http-allow-origin"), "{response}");
+    // Load balancer health checks may use any host name.
+    let response = send_raw_get(&server, "/readyz", "Host: other.example");
+    assert!(response.starts_with("HTTP/1.1 200"), "{response}");
 }
 
-/// Sends a GET with these headers and no others, and returns the whole answer.
-pub fn ask(server: &Server, target: &str, headers: &str) -> String {
+/// Sends a GET request with only `headers` and `Connection: close`, and returns the raw response.
+pub fn send_raw_get(server: &TestServer, target: &str, headers: &str) -> String {
     let mut socket = TcpStream::connect(&server.http).unwrap();
     let request = format!("GET {target} HTTP/1.1\r\n{headers}\r\nConnection: close\r\n\r\n");
     socket.write_all(request.as_bytes()).unwrap();
-    let mut answer = String::new();
-    socket.read_to_string(&mut answer).unwrap();
-    answer
+    let mut response = String::new();
+    socket.read_to_string(&mut response).unwrap();
+    response
 }
 
 #[tokio::test]
-async fn an_image_of_another_site_runs_no_sql() {
-    let (_held, dir) = folder();
-    let server = Server::start(&dir, &[]).await;
-    // The headers of Chromium for <img src="http://localhost:4001/db/query?q=…">.
+async fn cross_site_image_request_runs_no_sql() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
+    // The headers that Chromium sends for `<img src="http://localhost:4001/db/query?q=…">`.
     let image = format!(
         "Host: {}\r\nAccept: image/avif,image/webp,*/*;q=0.8\r\nSec-Fetch-Site: cross-site\r\nSec-Fetch-Mode: no-cors\r\n\
          Sec-Fetch-Dest: image\r\nReferer: http://other.example/\r\nAccept-Language: en-US,en;q=0.9",
         server.http
     );
     for target in ["/db/query?q=SELECT+1", "/db/backup", "/db/sql?q=SELECT+1"] {
-        let refused = ask(&server, target, &image);
-        assert!(refused.starts_with("HTTP/1.1 403"), "{refused}");
-        assert!(refused.contains("-http-allow-origin http://other.example"), "{refused}");
+        let rejected = send_raw_get(&server, target, &image);
+        assert!(rejected.starts_with("HTTP/1.1 403"), "{rejected}");
+        assert!(
+            rejected.contains("-http-allow-origin http://other.example"),
+            "{rejected}"
+        );
     }
     for target in ["/console/", "/status", "/nodes", "/metrics", "/readyz"] {
-        let linked = ask(&server, target, &image);
+        let linked = send_raw_get(&server, target, &image);
         assert!(linked.starts_with("HTTP/1.1 200"), "{linked}");
     }
 }
 
 #[tokio::test]
-async fn a_rebound_name_gets_nowhere_on_a_node_of_the_network() {
-    let (_held, dir) = folder();
+async fn dns_rebinding_is_rejected_on_a_public_address() {
+    let (_temp_dir, dir) = temp_data_dir();
     let addresses = Addresses::free();
-    let everywhere = addresses.http.replace("127.0.0.1", "0.0.0.0");
-    let words = ["-http-addr", &everywhere, "-http-adv-addr", "n1.example:4001"];
-    let server = Server::launch(&dir, &addresses, &words);
-    server.until_ready().await;
-    // A page sends neither Origin nor Sec-Fetch-Site to its own name over plain HTTP.
-    let answer_to = |headers: &str| ask(&server, "/db/query?q=SELECT+1", headers);
-    let refused = answer_to("Host: other.example\r\nAccept-Language: en");
-    assert!(refused.starts_with("HTTP/1.1 403"), "{refused}");
+    let wildcard_addr = addresses.http.replace("127.0.0.1", "0.0.0.0");
+    let args = ["-http-addr", &wildcard_addr, "-http-adv-addr", "n1.example:4001"];
+    let server = TestServer::spawn(&dir, &addresses, &args);
+    server.wait_ready().await;
+    // Over plain HTTP, a same-origin request has neither an Origin nor a Sec-Fetch-Site header.
+    let query_with = |headers: &str| send_raw_get(&server, "/db/query?q=SELECT+1", headers);
+    let rejected = query_with("Host: other.example\r\nAccept-Language: en");
+    assert!(rejected.starts_with("HTTP/1.1 403"), "{rejected}");
     assert!(
-        refused.contains("-http-allow-origin https://other.example"),
-        "{refused}"
+        rejected.contains("-http-allow-origin https://other.example"),
+        "{rejected}"
     );
     for headers in [
         "Host: n1.example\r\nAccept-Language: en",
@@ -89,19 +92,19 @@ async fn a_rebound_name_gets_nowhere_on_a_node_of_the_network() {
         "Host: other.example",
         "Host: other.example\r\nAccept-Language: *\r\nSec-Fetch-Mode: cors",
     ] {
-        let answered = answer_to(headers);
-        assert!(answered.starts_with("HTTP/1.1 200"), "{headers}: {answered}");
+        let response = query_with(headers);
+        assert!(response.starts_with("HTTP/1.1 200"), "{headers}: {response}");
     }
 }
 
 #[tokio::test]
-async fn a_site_that_is_allowed_can_write() {
-    let (_held, dir) = folder();
+async fn allowed_origin_can_write() {
+    let (_temp_dir, dir) = temp_data_dir();
     let sites = "https://app.example, http://other.example";
-    let server = Server::start(&dir, &["-http-allow-origin", sites]).await;
-    let foreign = &[("content-type", "text/plain"), ("origin", "http://other.example")];
+    let server = TestServer::start(&dir, &["-http-allow-origin", sites]).await;
+    let cross_origin_headers = &[("content-type", "text/plain"), ("origin", "http://other.example")];
     let created = server
-        .send(Method::POST, "/db/execute", foreign, "CREATE TABLE x(a)")
+        .send(Method::POST, "/db/execute", cross_origin_headers, "CREATE TABLE x(a)")
         .await;
     assert_eq!(created.body, r#"{"results":[{}]}"#);
     assert_eq!(
@@ -111,23 +114,23 @@ async fn a_site_that_is_allowed_can_write() {
 }
 
 #[tokio::test]
-async fn a_client_that_takes_all_connections_keeps_nobody_out() {
-    const BEGINNINGS: [&[u8]; 3] = [
+async fn connection_flood_does_not_lock_out_other_clients() {
+    const PARTIAL_REQUESTS: [&[u8]; 3] = [
         b"",
         b"GET /readyz HTTP/1.1\r\nHost: ",
         b"POST /db/execute HTTP/1.1\r\nHost: n\r\nContent-Length: 9\r\n\r\n[",
     ];
-    let (_held, dir) = folder();
-    // Half of the files are for connections.
-    let server = Server::start_after("ulimit -n 256", &[], &dir, &["-http-stall-timeout", "1s"]).await;
-    let mut held = Vec::new();
-    for beginning in BEGINNINGS.iter().cycle().take(300) {
+    let (_temp_dir, dir) = temp_data_dir();
+    // Half of the 256 file descriptors are available for HTTP connections, so 300 connections exceed the limit.
+    let server = TestServer::start_in_shell("ulimit -n 256", &[], &dir, &["-http-stall-timeout", "1s"]).await;
+    let mut sockets = Vec::new();
+    for partial in PARTIAL_REQUESTS.iter().cycle().take(300) {
         let mut socket = TcpStream::connect(&server.http).unwrap();
-        // It may have been refused.
-        socket.write_all(beginning).ok();
-        held.push(socket);
+        // The server may already have closed the connection.
+        socket.write_all(partial).ok();
+        sockets.push(socket);
     }
-    server.until_ready().await;
+    server.wait_ready().await;
     let created = server.post("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
     assert_eq!(created.body, r#"{"results":[{}]}"#);
 }

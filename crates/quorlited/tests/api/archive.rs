@@ -1,4 +1,5 @@
-//! The archive of real servers: a wrong write undone as the documentation says, and a cluster that lost all its disks.
+//! Tests point-in-time recovery with real servers in two scenarios: undoing an accidental write by following the
+//! documentation, and restoring after all disks are lost.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -8,58 +9,59 @@ use std::time::{Duration, Instant};
 
 use hyper::Method;
 
-use crate::cluster::Trio;
-use crate::server::{PATIENCE, Server, folder, run};
+use crate::cluster::TestCluster;
+use crate::server::{TEST_TIMEOUT, TestServer, run_quorlited, temp_data_dir};
 
-const DOCUMENT: &str = include_str!("../../../../docs/operations/point-in-time-recovery.md");
+const PITR_GUIDE: &str = include_str!("../../../../docs/operations/point-in-time-recovery.md");
 
-/// Writes the configuration of an archive in a folder beside it, with further members.
-fn configuration(held: &tempfile::TempDir, members: &str) -> PathBuf {
-    let path = held.path().join("backup.json");
-    let dir = held.path().join("bucket");
+/// Writes a backup configuration that stores the log archive in a local directory, and returns its path. `extra_fields`
+/// is inserted into the configuration's JSON object.
+fn write_archive_config(temp_dir: &tempfile::TempDir, extra_fields: &str) -> PathBuf {
+    let path = temp_dir.path().join("backup.json");
+    let dir = temp_dir.path().join("bucket");
     let text = format!(
-        r#"{{"type": "file", "interval": "1h", "continuous": true, "delay": "50ms", {members} "sub": {{"dir": "{}", "name": "main.sqlite"}}}}"#,
+        r#"{{"type": "file", "interval": "1h", "continuous": true, "delay": "50ms", {extra_fields} "sub": {{"dir": "{}", "name": "main.sqlite"}}}}"#,
         dir.display()
     );
     std::fs::write(&path, text).unwrap();
     path
 }
 
-/// Seconds by which the archive is behind.
-async fn age(server: &Server) -> f64 {
+/// Returns how far the log archive is behind, in seconds, or infinity if the node does not report that metric.
+async fn fetch_archive_lag_seconds(server: &TestServer) -> f64 {
     let page = server.get("/metrics").await.body;
     let line = page
         .lines()
         .find_map(|line| line.strip_prefix("quorlite_archive_age_seconds "));
-    line.map_or(f64::INFINITY, |age| age.parse().unwrap())
+    line.map_or(f64::INFINITY, |seconds| seconds.parse().unwrap())
 }
 
-/// Waits until all that was written by now can be restored.
-async fn archived(server: &Server) {
+/// Waits until everything written so far can be restored from the archive.
+async fn wait_until_archived(server: &TestServer) {
     let number = |value: &serde_json::Value| value.to_string().trim_matches('"').parse::<u64>().ok();
     let status = server.get("/status?key=store.raft").await.json();
     let written = number(&status["applied_index"]).unwrap();
     server
-        .until("/status?key=auto_backups.archive", |answer| {
-            let archive = answer.json();
-            !archive["whole_until"].is_null() && number(&archive["last_index"]) >= Some(written)
+        .wait_for("/status?key=auto_backups.archive", |response| {
+            let archive = response.json();
+            !archive["recoverable_until"].is_null() && number(&archive["last_index"]) >= Some(written)
         })
         .await;
 }
 
-/// The commands of a section, a block each.
-fn commands(section: &str) -> Vec<String> {
-    let (_, section) = DOCUMENT.split_once(section).unwrap();
+/// Returns the contents of the shell code blocks under the heading `section` in the point-in-time recovery guide.
+fn extract_doc_commands(section: &str) -> Vec<String> {
+    let (_, section) = PITR_GUIDE.split_once(section).unwrap();
     let section = section.split("\n##").next().unwrap();
     let lines = |block: &str| block.lines().map(|line| line.trim().to_owned() + "\n").collect();
     let blocks = section.split("```sh\n").skip(1);
     blocks.map(|block| lines(block.split("```").next().unwrap())).collect()
 }
 
-/// Runs commands of the documentation in `dir`, with other words in the place of some. They must succeed. Returns what
-/// they print.
-fn shell(dir: &Path, commands: &str, words: &[(&str, &str)]) -> String {
-    let script = words
+/// Runs commands from the documentation in `dir` after applying the given replacements. Asserts that they succeed, and
+/// returns their output.
+fn run_doc_commands(dir: &Path, commands: &str, replacements: &[(&str, &str)]) -> String {
+    let script = replacements
         .iter()
         .fold(commands.to_owned(), |text, (from, to)| text.replace(from, to));
     let output = Command::new("bash")
@@ -73,86 +75,86 @@ fn shell(dir: &Path, commands: &str, words: &[(&str, &str)]) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_delete_is_undone_as_the_documentation_says() {
-    let (held, dir) = folder();
-    let config = configuration(&held, "");
-    let node = Server::start(&dir, &["-auto-backup", config.to_str().unwrap()]).await;
-    node.say(
+async fn documented_procedure_recovers_from_an_accidental_delete() {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_archive_config(&temp_dir, "");
+    let node = TestServer::start(&dir, &["-auto-backup", config.to_str().unwrap()]).await;
+    node.post_text(
         "/db/execute",
         r#"["CREATE TABLE customers(id INTEGER PRIMARY KEY, name)", "CREATE TABLE others(v)"]"#,
     )
     .await;
     for _ in 0..20 {
-        node.say(
+        node.post_text(
             "/db/execute",
             r#"["INSERT INTO customers(name) VALUES(hex(randomblob(9)))"]"#,
         )
         .await;
     }
     let before = node.get("/quorlite/hash").await.json()["hash"].clone();
-    node.say("/db/execute", r#"["DELETE FROM customers"]"#).await;
-    archived(&node).await;
+    node.post_text("/db/execute", r#"["DELETE FROM customers"]"#).await;
+    wait_until_archived(&node).await;
 
-    let blocks = commands("## Recover from an accidental write");
+    let blocks = extract_doc_commands("## Recover from an accidental write");
     let binary = format!("{} ", env!("CARGO_BIN_EXE_quorlited"));
-    let found = shell(held.path(), &blocks[0], &[("quorlited ", &binary)]);
+    let found = run_doc_commands(temp_dir.path(), &blocks[0], &[("quorlited ", &binary)]);
     assert!(
         found.ends_with("  DELETE FROM customers\n") && found.lines().count() == 1,
         "{found}"
     );
-    let wrong: u64 = found.split_whitespace().next().unwrap().parse().unwrap();
+    let delete_index: u64 = found.split_whitespace().next().unwrap().parse().unwrap();
     let listed = node.get("/quorlite/archive?contains=delete").await.json();
     let entry = &listed["entries"][0];
     assert_eq!(
         (&entry["index"], &entry["text"]),
-        (&wrong.into(), &"DELETE FROM customers".into())
+        (&delete_index.into(), &"DELETE FROM customers".into())
     );
     assert_eq!(listed["entries"].as_array().map(Vec::len), Some(1), "{listed}");
-    let last = (wrong - 1).to_string();
-    let words = [("localhost:4001", node.http.as_str()), ("48212", &last)];
-    shell(held.path(), &blocks[1], &words);
+    let last = (delete_index - 1).to_string();
+    let replacements = [("localhost:4001", node.http.as_str()), ("48212", &last)];
+    run_doc_commands(temp_dir.path(), &blocks[1], &replacements);
     for commands in blocks[2].lines() {
-        shell(held.path(), commands, &words);
+        run_doc_commands(temp_dir.path(), commands, &replacements);
         assert_eq!(node.get("/quorlite/hash").await.json()["hash"], before, "{commands}");
     }
-    let refused = node.get("/db/backup?at=yesterday").await;
+    let rejected = node.get("/db/backup?at=yesterday").await;
     assert!(
-        refused.status == 400 && refused.body.contains("is no time"),
-        "{refused:?}"
+        rejected.status == 400 && rejected.body.contains("invalid timestamp"),
+        "{rejected:?}"
     );
 
     let (restore, start) = blocks[3].split_once('\n').unwrap();
-    let told = shell(held.path(), restore, &[("quorlited ", &binary), ("48212", &last)]);
-    assert!(told.contains(&format!("restored: entry {last} of ")), "{told}");
+    let output = run_doc_commands(temp_dir.path(), restore, &[("quorlited ", &binary), ("48212", &last)]);
+    assert!(output.contains(&format!("restored: entry {last} at ")), "{output}");
     assert_eq!(
         start.trim(),
         "quorlited -http-addr localhost:5001 -raft-addr localhost:5002 restored"
     );
-    let restored = Server::start(&held.path().join("restored"), &[]).await;
+    let restored = TestServer::start(&temp_dir.path().join("restored"), &[]).await;
     assert_eq!(restored.get("/quorlite/hash").await.json()["hash"], before);
 
-    let (code, _, error) = run(&["restore", "--from", config.to_str().unwrap(), dir.to_str().unwrap()]);
+    let (code, _, error) = run_quorlited(&["restore", "--from", config.to_str().unwrap(), dir.to_str().unwrap()]);
     assert!(code == Some(1) && error.contains("empty directory"), "{error}");
 }
 
 #[tokio::test]
-async fn alerts_and_the_dashboard_ask_for_metrics_that_there_are() {
-    let (held, dir) = folder();
-    let config = configuration(&held, "");
-    let node = Server::start(&dir, &["-auto-backup", config.to_str().unwrap()]).await;
-    // It is there once the archive has begun.
+async fn alerts_and_dashboard_use_only_existing_metrics() {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_archive_config(&temp_dir, "");
+    let node = TestServer::start(&dir, &["-auto-backup", config.to_str().unwrap()]).await;
+    // `quorlite_archive_age_seconds` appears only after archiving has started.
     let page = node
-        .until("/metrics", |answer| {
-            answer.body.contains("quorlite_archive_age_seconds")
+        .wait_for("/metrics", |response| {
+            response.body.contains("quorlite_archive_age_seconds")
         })
         .await;
     let is_letter = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
-    let asked = [
+    let definitions = [
         include_str!("../../../../deploy/grafana/alerts.yaml"),
         include_str!("../../../../deploy/grafana/dashboard.json"),
     ]
     .join("\n");
-    let names = asked.split(|letter| !is_letter(letter));
+    let names = definitions.split(|letter| !is_letter(letter));
     let metrics = |name: &&str| name.starts_with("quorlite_") || name.starts_with("process_");
     let mut count = 0;
     for name in names.filter(metrics) {
@@ -166,17 +168,21 @@ async fn alerts_and_the_dashboard_ask_for_metrics_that_there_are() {
     assert!(count > 30, "{count} metrics");
 }
 
-/// Writes one row after another, to each node in turn, until `stop`; counts in `written`, and answers when each was
-/// acknowledged.
-async fn insert(nodes: &[Server], written: &AtomicUsize, stop: &AtomicBool) -> BTreeMap<u64, Instant> {
+/// Inserts rows round-robin through all nodes until `stop` is set, counting them in `written`. Returns the time at
+/// which each row was acknowledged.
+async fn insert_until_stopped(
+    nodes: &[TestServer],
+    written: &AtomicUsize,
+    stop: &AtomicBool,
+) -> BTreeMap<u64, Instant> {
     let mut acknowledged = BTreeMap::new();
     for (id, node) in (1..).zip(nodes.iter().cycle()) {
         if stop.load(Ordering::Relaxed) {
             break;
         }
         let body = format!(r#"["INSERT INTO t VALUES({id})"]"#);
-        let answer = node.try_send(Method::POST, "/db/execute", &[], &body).await;
-        if answer.is_ok_and(|answer| answer.status == 200 && !answer.body.contains("error")) {
+        let response = node.try_send(Method::POST, "/db/execute", &[], &body).await;
+        if response.is_ok_and(|response| response.status == 200 && !response.body.contains("error")) {
             acknowledged.insert(id, Instant::now());
             written.fetch_add(1, Ordering::Relaxed);
         }
@@ -184,39 +190,40 @@ async fn insert(nodes: &[Server], written: &AtomicUsize, stop: &AtomicBool) -> B
     acknowledged
 }
 
-/// Waits until so many more rows are written.
-async fn more(written: &AtomicUsize, rows: usize) {
-    let (wanted, deadline) = (written.load(Ordering::Relaxed) + rows, Instant::now() + PATIENCE);
-    let mut pace = tokio::time::interval(Duration::from_millis(20));
+/// Waits until `rows` more rows have been written.
+async fn wait_for_rows(written: &AtomicUsize, rows: usize) {
+    let (wanted, deadline) = (written.load(Ordering::Relaxed) + rows, Instant::now() + TEST_TIMEOUT);
+    let mut ticker = tokio::time::interval(Duration::from_millis(20));
     while written.load(Ordering::Relaxed) < wanted {
         assert!(Instant::now() < deadline, "no writes");
-        pace.tick().await;
+        ticker.tick().await;
     }
 }
 
-/// The leader of what is left of a cluster, once there is one whose archive is up to date.
-async fn archiving<'n>(nodes: &[&'n Server]) -> &'n Server {
-    let deadline = Instant::now() + PATIENCE;
-    let mut pace = tokio::time::interval(Duration::from_millis(20));
+/// Waits until one of `nodes` reports that the log archive is less than a second behind, and returns that node. Only
+/// the leader archives.
+async fn wait_for_archiving_leader<'n>(nodes: &[&'n TestServer]) -> &'n TestServer {
+    let deadline = Instant::now() + TEST_TIMEOUT;
+    let mut ticker = tokio::time::interval(Duration::from_millis(20));
     loop {
         for node in nodes {
-            if age(node).await < 1.0 {
+            if fetch_archive_lag_seconds(node).await < 1.0 {
                 return node;
             }
         }
-        assert!(Instant::now() < deadline, "nobody archives:\n{}", nodes[0].log());
-        pace.tick().await;
+        assert!(Instant::now() < deadline, "no node is archiving:\n{}", nodes[0].log());
+        ticker.tick().await;
     }
 }
 
-/// Counts the files in a folder, and checks that all of them are encrypted.
-fn encrypted(folder: &Path) -> usize {
-    let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+/// Asserts that all files under `dir` are encrypted, and returns the number of files.
+fn count_encrypted_files(dir: &Path) -> usize {
+    let entries = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     let count = |path: PathBuf| match path.is_dir() {
-        true => encrypted(&path),
+        true => count_encrypted_files(&path),
         false => {
             let (bytes, mut head) = (std::fs::read(&path).unwrap(), &b"age-encryption.org/v1\n"[..]);
-            // Its writer may have been killed before the first bytes.
+            // The node may have been killed before it wrote the complete encryption header.
             if path.extension().is_some_and(|extension| extension == "unfinished") {
                 head = &head[..head.len().min(bytes.len())];
             }
@@ -227,64 +234,64 @@ fn encrypted(folder: &Path) -> usize {
     entries.map(count).sum()
 }
 
-/// A new cluster takes what `config` names at its first start, by itself: its content comes to `hash`.
-async fn begins_with(config: &Path, hash: &serde_json::Value) {
-    let (other, dir) = folder();
+/// Asserts that a new cluster automatically restores from `config` and ends up with the content hash `hash`.
+async fn assert_auto_restores(config: &Path, hash: &serde_json::Value) {
+    let (other, dir) = temp_data_dir();
     let path = other.path().join("restore.json");
     let restore = std::fs::read_to_string(config)
         .unwrap()
         .replace(r#""interval": "1h", "#, "")
         .replace(r#""delay": "50ms", "#, "");
     std::fs::write(&path, restore).unwrap();
-    let (code, told, error) = run(&["backup", "check", path.to_str().unwrap()]);
+    let (code, output, error) = run_quorlited(&["backup", "check", path.to_str().unwrap()]);
     assert!(
-        code == Some(0) && told.contains("has what was written from"),
-        "{told}{error}"
+        code == Some(0) && output.contains("contains writes from"),
+        "{output}{error}"
     );
-    let node = Server::start(&dir, &["-auto-restore", path.to_str().unwrap()]).await;
+    let node = TestServer::start(&dir, &["-auto-restore", path.to_str().unwrap()]).await;
     assert_eq!(node.get("/quorlite/hash").await.json()["hash"], *hash);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_that_loses_all_its_disks_under_load_comes_back_but_for_the_last_moment() {
-    let (held, dir) = folder();
-    let key = held.path().join("backup.key");
+async fn losing_all_disks_under_load_loses_only_unarchived_writes() {
+    let (temp_dir, dir) = temp_data_dir();
+    let key = temp_dir.path().join("backup.key");
     let key = key.to_str().unwrap();
-    let (code, told, _) = run(&["backup", "key", key]);
+    let (code, output, _) = run_quorlited(&["backup", "key", key]);
     assert!(
-        code == Some(0) && told.contains("Keep a copy of it elsewhere"),
-        "{told}"
+        code == Some(0) && output.contains("Store a copy in a safe place"),
+        "{output}"
     );
-    let config = configuration(&held, &format!(r#""key_file": "{key}","#));
-    let words = ["-auto-backup", config.to_str().unwrap()];
-    let trio = Trio::form_with(&words).await;
-    trio.nodes[0]
-        .say("/db/execute", r#"["CREATE TABLE t(id INTEGER PRIMARY KEY)"]"#)
+    let config = write_archive_config(&temp_dir, &format!(r#""key_file": "{key}","#));
+    let args = ["-auto-backup", config.to_str().unwrap()];
+    let cluster = TestCluster::form_with(&args).await;
+    cluster.nodes[0]
+        .post_text("/db/execute", r#"["CREATE TABLE t(id INTEGER PRIMARY KEY)"]"#)
         .await;
     let (written, stop) = (AtomicUsize::new(0), AtomicBool::new(false));
     let fail = async {
-        let nodes: Vec<&Server> = trio.nodes.iter().collect();
-        let leader = archiving(&nodes).await;
-        more(&written, 20).await;
-        leader.signal("KILL");
-        let left: Vec<&Server> = nodes.into_iter().filter(|node| node.http != leader.http).collect();
-        let next = archiving(&left).await;
-        more(&written, 20).await;
-        archived(next).await;
-        let asked = Instant::now();
-        let whole_until = asked - Duration::from_secs_f64(age(next).await);
-        left.iter().for_each(|node| node.signal("KILL"));
+        let nodes: Vec<&TestServer> = cluster.nodes.iter().collect();
+        let leader = wait_for_archiving_leader(&nodes).await;
+        wait_for_rows(&written, 20).await;
+        leader.send_signal("KILL");
+        let left: Vec<&TestServer> = nodes.into_iter().filter(|node| node.http != leader.http).collect();
+        let next = wait_for_archiving_leader(&left).await;
+        wait_for_rows(&written, 20).await;
+        wait_until_archived(next).await;
+        let now = Instant::now();
+        let archived_until = now - Duration::from_secs_f64(fetch_archive_lag_seconds(next).await);
+        left.iter().for_each(|node| node.send_signal("KILL"));
         stop.store(true, Ordering::Relaxed);
-        whole_until
+        archived_until
     };
-    let (acknowledged, whole_until) = tokio::join!(insert(&trio.nodes, &written, &stop), fail);
-    drop(trio);
+    let (acknowledged, archived_until) = tokio::join!(insert_until_stopped(&cluster.nodes, &written, &stop), fail);
+    drop(cluster);
 
     let restore = ["restore", "--from", config.to_str().unwrap()];
-    let (code, told, error) = run(&[&restore[..], &[dir.to_str().unwrap()]].concat());
-    assert!(code == Some(0) && told.contains("start it:"), "{told}{error}");
-    let node = Server::start(&dir, &[&["-node-id", "new"], &words[..]].concat()).await;
-    let rows = node.say("/db/query", r#"["SELECT id FROM t"]"#).await;
+    let (code, output, error) = run_quorlited(&[&restore[..], &[dir.to_str().unwrap()]].concat());
+    assert!(code == Some(0) && output.contains("start it:"), "{output}{error}");
+    let node = TestServer::start(&dir, &[&["-node-id", "new"], &args[..]].concat()).await;
+    let rows = node.post_text("/db/query", r#"["SELECT id FROM t"]"#).await;
     let rows: serde_json::Value = serde_json::from_str(&rows).unwrap();
     let rows: Vec<u64> = rows["results"][0]["values"]
         .as_array()
@@ -292,27 +299,27 @@ async fn a_cluster_that_loses_all_its_disks_under_load_comes_back_but_for_the_la
         .iter()
         .map(|row| row[0].as_u64().unwrap())
         .collect();
-    let mut promised = acknowledged.iter().filter(|(_, at)| **at < whole_until);
-    assert!(promised.clone().count() >= 40, "{acknowledged:?}");
+    let mut guaranteed = acknowledged.iter().filter(|(_, at)| **at < archived_until);
+    assert!(guaranteed.clone().count() >= 40, "{acknowledged:?}");
     assert!(
-        promised.all(|(id, _)| rows.contains(id)),
-        "{acknowledged:?} {whole_until:?} {rows:?}"
+        guaranteed.all(|(id, _)| rows.contains(id)),
+        "{acknowledged:?} {archived_until:?} {rows:?}"
     );
 
-    // It takes writes under its own name, archives them, and can be restored again.
+    // The restored node accepts writes under its own ID and archives them, and it can be restored again.
     let nodes = node.get("/nodes").await.json();
     assert!(nodes["new"]["reachable"] == true, "{nodes}");
-    node.say("/db/execute", r#"["INSERT INTO t VALUES(-1)"]"#).await;
+    node.post_text("/db/execute", r#"["INSERT INTO t VALUES(-1)"]"#).await;
     let content = node.get("/quorlite/hash").await.json()["hash"].clone();
     node.stop().await;
-    let again = held.path().join("again");
-    let (code, told, error) = run(&[&restore[..], &[again.to_str().unwrap()]].concat());
+    let again = temp_dir.path().join("again");
+    let (code, output, error) = run_quorlited(&[&restore[..], &[again.to_str().unwrap()]].concat());
     assert!(
-        code == Some(0) && told.contains(content.as_str().unwrap()),
-        "{content} {told}{error}"
+        code == Some(0) && output.contains(content.as_str().unwrap()),
+        "{content} {output}{error}"
     );
 
-    assert!(encrypted(&held.path().join("bucket")) > 2);
+    assert!(count_encrypted_files(&temp_dir.path().join("bucket")) > 2);
 
-    begins_with(&config, &content).await;
+    assert_auto_restores(&config, &content).await;
 }

@@ -1,4 +1,4 @@
-//! Tests change data capture against a real endpoint, the change feed and live queries.
+//! Tests CDC delivery to a local webhook, the change feed and live queries.
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
@@ -13,40 +13,40 @@ use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::cluster::Trio;
-use crate::server::{Addresses, Answer, PATIENCE, Server, folder};
+use crate::cluster::TestCluster;
+use crate::server::{Addresses, TEST_TIMEOUT, TestResponse, TestServer, temp_data_dir};
 
-const CREATE: &str = r#"["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)"]"#;
+const CREATE_TABLE: &str = r#"["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)"]"#;
 
-/// The behaviour of the endpoint for the next request.
+/// How the webhook handles the next request.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Mood {
-    Fine,
+enum WebhookMode {
+    Healthy,
     Failing,
     Hanging,
 }
 
-/// A webhook that keeps what it has accepted.
+/// A webhook endpoint that records the JSON documents that it accepts.
 #[derive(Clone)]
-struct Sink {
+struct TestWebhook {
     documents: Arc<Mutex<Vec<Value>>>,
-    mood: Arc<Mutex<Mood>>,
+    mode: Arc<Mutex<WebhookMode>>,
     url: String,
 }
 
-impl Sink {
-    async fn start(mood: Mood) -> Self {
+impl TestWebhook {
+    async fn start(mode: WebhookMode) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let sink = Self {
             documents: Arc::default(),
-            mood: Arc::new(Mutex::new(mood)),
+            mode: Arc::new(Mutex::new(mode)),
             url: format!("http://{}/ingest", listener.local_addr().unwrap()),
         };
         let serving = sink.clone();
         tokio::spawn(async move {
             while let Ok((socket, _)) = listener.accept().await {
                 let sink = serving.clone();
-                let service = service_fn(move |request| sink.clone().answer(request));
+                let service = service_fn(move |request| sink.clone().handle(request));
                 tokio::spawn(
                     hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(socket), service),
                 );
@@ -55,25 +55,25 @@ impl Sink {
         sink
     }
 
-    async fn answer(self, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
+    async fn handle(self, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
         assert_eq!(request.headers()["content-type"], "application/json");
         let body = request.into_body().collect().await.unwrap().to_bytes();
-        let mood = *self.mood.lock().unwrap();
+        let mode = *self.mode.lock().unwrap();
         let mut response = Response::new(Full::default());
-        match mood {
-            Mood::Fine => self
+        match mode {
+            WebhookMode::Healthy => self
                 .documents
                 .lock()
                 .unwrap()
                 .push(serde_json::from_slice(&body).unwrap()),
-            Mood::Failing => *response.status_mut() = hyper::StatusCode::INTERNAL_SERVER_ERROR,
-            Mood::Hanging => std::future::pending().await,
+            WebhookMode::Failing => *response.status_mut() = hyper::StatusCode::INTERNAL_SERVER_ERROR,
+            WebhookMode::Hanging => std::future::pending().await,
         }
         Ok(response)
     }
 
-    fn set(&self, mood: Mood) {
-        *self.mood.lock().unwrap() = mood;
+    fn set_mode(&self, mode: WebhookMode) {
+        *self.mode.lock().unwrap() = mode;
     }
 
     fn groups(&self) -> Vec<Value> {
@@ -84,22 +84,23 @@ impl Sink {
             .collect()
     }
 
-    /// Waits until `count` groups have arrived.
-    async fn until(&self, count: usize, server: &Server) -> Vec<Value> {
+    /// Waits until at least `count` change groups have arrived, and returns all groups. A group contains the row
+    /// changes of one write.
+    async fn wait_for_groups(&self, count: usize, server: &TestServer) -> Vec<Value> {
         let arrived = async {
-            let mut pace = tokio::time::interval(Duration::from_millis(10));
+            let mut ticker = tokio::time::interval(Duration::from_millis(10));
             while self.groups().len() < count {
-                pace.tick().await;
+                ticker.tick().await;
             }
         };
-        let arrived = tokio::time::timeout(PATIENCE, arrived).await;
+        let arrived = tokio::time::timeout(TEST_TIMEOUT, arrived).await;
         assert!(arrived.is_ok(), "only {:?} arrived:\n{}", self.groups(), server.log());
         self.groups()
     }
 }
 
-/// Writes a configuration that tries again soon.
-fn config(dir: &std::path::Path, sink: &Sink) -> String {
+/// Writes a CDC configuration with short retry delays, and returns its path.
+fn write_cdc_config(dir: &std::path::Path, sink: &TestWebhook) -> String {
     let path = dir.join("cdc.json");
     let config = json!({"endpoint": sink.url, "service_id": "eu-1", "transmit_min_backoff": "20ms",
         "transmit_timeout": "200ms", "max_batch_delay": "10ms", "high_watermark_interval": "100ms"});
@@ -108,15 +109,15 @@ fn config(dir: &std::path::Path, sink: &Sink) -> String {
 }
 
 #[tokio::test]
-async fn a_write_arrives_at_a_webhook() {
-    let sink = Sink::start(Mood::Fine).await;
-    let (_held, dir) = folder();
-    let server = Server::start(&dir, &["-cdc-config", &sink.url, "-node-id", "n1"]).await;
-    server.say("/db/execute", CREATE).await;
+async fn write_is_delivered_to_a_webhook() {
+    let sink = TestWebhook::start(WebhookMode::Healthy).await;
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-cdc-config", &sink.url, "-node-id", "n1"]).await;
+    server.post_text("/db/execute", CREATE_TABLE).await;
     let body = r#"[["INSERT INTO t(name) VALUES(?)", "x"], ["UPDATE t SET name='y'"], ["DELETE FROM t"]]"#;
-    let written = server.say("/db/execute?raft_index", body).await;
+    let written = server.post_text("/db/execute?raft_index", body).await;
     let index = serde_json::from_str::<Value>(&written).unwrap()["raft_index"].clone();
-    let groups = sink.until(1, &server).await;
+    let groups = sink.wait_for_groups(1, &server).await;
     let time = &groups[0]["commit_timestamp"];
     assert!(time.as_i64().unwrap() > 1_700_000_000_000, "{time}");
     let row = |name: &str| json!({"id": 1, "name": name});
@@ -127,29 +128,29 @@ async fn a_write_arrives_at_a_webhook() {
     ]});
     assert_eq!(groups, [expected]);
     assert_eq!(sink.documents.lock().unwrap()[0]["node_id"], "n1");
-    let status = server.until("/status", |answer| answer.json()["cdc"]["highwater_mark"] == index);
+    let status = server.wait_for("/status", |response| response.json()["cdc"]["highwater_mark"] == index);
     let status = status.await.json();
     assert_eq!(status["cdc"]["fifo"], json!({"has_next": false, "length": 0}));
     assert_eq!(status["store"]["cdc"], json!({"enabled": true, "registered": true}));
 }
 
 #[tokio::test]
-async fn a_write_arrives_on_standard_output() {
-    let (held, dir) = folder();
-    let out = held.path().join("out");
-    let first = format!("exec >'{}'", out.display());
-    let server = Server::start_after(&first, &[], &dir, &["-cdc-config", "stdout"]).await;
-    server.say("/db/execute", CREATE).await;
+async fn write_is_delivered_to_stdout() {
+    let (temp_dir, dir) = temp_data_dir();
+    let out = temp_dir.path().join("out");
+    let setup = format!("exec >'{}'", out.display());
+    let server = TestServer::start_in_shell(&setup, &[], &dir, &["-cdc-config", "stdout"]).await;
+    server.post_text("/db/execute", CREATE_TABLE).await;
     server
-        .say("/db/execute", r#"["INSERT INTO t(name) VALUES('x')"]"#)
+        .post_text("/db/execute", r#"["INSERT INTO t(name) VALUES('x')"]"#)
         .await;
     let found = |text: String| text.lines().find(|line| line.starts_with('{')).map(str::to_owned);
-    let mut pace = tokio::time::interval(Duration::from_millis(10));
-    let line = tokio::time::timeout(PATIENCE, async {
+    let mut ticker = tokio::time::interval(Duration::from_millis(10));
+    let line = tokio::time::timeout(TEST_TIMEOUT, async {
         loop {
             match found(std::fs::read_to_string(&out).unwrap()) {
                 Some(line) => return line,
-                None => pace.tick().await,
+                None => ticker.tick().await,
             };
         }
     });
@@ -161,40 +162,42 @@ async fn a_write_arrives_on_standard_output() {
 }
 
 #[tokio::test]
-async fn everything_arrives_in_order_after_failures_and_a_crash() {
-    let sink = Sink::start(Mood::Failing).await;
-    let (held, dir) = folder();
-    let config = config(held.path(), &sink);
-    let mut server = Server::start(&dir, &["-cdc-config", &config]).await;
-    server.say("/db/execute", CREATE).await;
+async fn delivery_is_complete_and_ordered_after_failures_and_a_crash() {
+    let sink = TestWebhook::start(WebhookMode::Failing).await;
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_cdc_config(temp_dir.path(), &sink);
+    let mut server = TestServer::start(&dir, &["-cdc-config", &config]).await;
+    server.post_text("/db/execute", CREATE_TABLE).await;
     let mut indexes = Vec::new();
     for round in 0..30 {
         let body = format!(r#"["INSERT INTO t(name) VALUES('{round}')"]"#);
-        let written: Value = serde_json::from_str(&server.say("/db/execute?raft_index", &body).await).unwrap();
+        let written: Value = serde_json::from_str(&server.post_text("/db/execute?raft_index", &body).await).unwrap();
         indexes.push(written["raft_index"].clone());
         match round {
-            5 => sink.set(Mood::Hanging),
-            10 => sink.set(Mood::Fine),
-            15 => sink.set(Mood::Failing),
+            5 => sink.set_mode(WebhookMode::Hanging),
+            10 => sink.set_mode(WebhookMode::Healthy),
+            15 => sink.set_mode(WebhookMode::Failing),
             20 => {
-                server.signal("KILL");
-                server.exit().await;
-                server = Server::start(&dir, &["-cdc-config", &config]).await;
+                server.send_signal("KILL");
+                server.wait_for_exit().await;
+                server = TestServer::start(&dir, &["-cdc-config", &config]).await;
             }
             _ => {}
         }
     }
-    sink.set(Mood::Fine);
-    sink.until(30, &server).await;
+    sink.set_mode(WebhookMode::Healthy);
+    sink.wait_for_groups(30, &server).await;
     server
-        .until("/status?key=cdc.highwater_mark", |answer| answer.json() == indexes[29])
+        .wait_for("/status?key=cdc.highwater_mark", |response| {
+            response.json() == indexes[29]
+        })
         .await;
-    assert_eq!(first_arrivals(&sink), indexes);
+    assert_eq!(delivered_indexes(&sink), indexes);
 }
 
-/// Returns the indexes of the writes that have arrived, each of one row. A write may come again: then it has an index that
-/// came before.
-fn first_arrivals(sink: &Sink) -> Vec<Value> {
+/// Returns the log indexes of the single-row writes that the webhook has received. Redeliveries are skipped; they are
+/// recognized by an index that is not higher than the last one seen.
+fn delivered_indexes(sink: &TestWebhook) -> Vec<Value> {
     let mut seen = Vec::new();
     for group in sink.groups() {
         assert_eq!(group["events"].as_array().unwrap().len(), 1);
@@ -206,12 +209,12 @@ fn first_arrivals(sink: &Sink) -> Vec<Value> {
     seen
 }
 
-/// Inserts rows, and returns their indexes.
-async fn insert(server: &Server, count: usize) -> Vec<Value> {
+/// Inserts rows one at a time, and returns their log indexes.
+async fn insert_rows(server: &TestServer, count: usize) -> Vec<Value> {
     let mut indexes = Vec::new();
     for _ in 0..count {
         let body = r#"["INSERT INTO t(name) VALUES('x')"]"#;
-        let written: Value = serde_json::from_str(&server.say("/db/execute?raft_index", body).await).unwrap();
+        let written: Value = serde_json::from_str(&server.post_text("/db/execute?raft_index", body).await).unwrap();
         assert!(written["raft_index"].is_u64(), "{written}");
         indexes.push(written["raft_index"].clone());
     }
@@ -219,24 +222,24 @@ async fn insert(server: &Server, count: usize) -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn the_next_leader_sends_what_the_last_one_could_not() {
-    let sink = Sink::start(Mood::Fine).await;
-    let (held, _) = folder();
-    let config = config(held.path(), &sink);
-    let trio = Trio::form_with(&["-cdc-config", &config]).await;
-    let [first, second, third] = &trio.nodes[..] else {
+async fn new_leader_delivers_pending_changes() {
+    let sink = TestWebhook::start(WebhookMode::Healthy).await;
+    let (temp_dir, _) = temp_data_dir();
+    let config = write_cdc_config(temp_dir.path(), &sink);
+    let cluster = TestCluster::form_with(&["-cdc-config", &config]).await;
+    let [first, second, third] = &cluster.nodes[..] else {
         panic!("three nodes")
     };
-    second.say("/db/execute", CREATE).await;
-    let mut indexes = insert(second, 10).await;
-    let groups = sink.until(10, first).await;
-    for node in &trio.nodes {
-        // Also those that have not sent it.
-        let is_last = |answer: &Answer| answer.json() == indexes[9];
-        node.until("/status?key=cdc.highwater_mark", is_last).await;
+    second.post_text("/db/execute", CREATE_TABLE).await;
+    let mut indexes = insert_rows(second, 10).await;
+    let groups = sink.wait_for_groups(10, first).await;
+    for node in &cluster.nodes {
+        // Followers also learn the high-water mark, which is the index of the last delivered entry.
+        let is_last = |response: &TestResponse| response.json() == indexes[9];
+        node.wait_for("/status?key=cdc.highwater_mark", is_last).await;
     }
-    // Each write comes once, from the leader alone.
-    assert_eq!((groups.len(), first_arrivals(&sink)), (10, indexes.clone()));
+    // Only the leader delivers, so each write arrives once.
+    assert_eq!((groups.len(), delivered_indexes(&sink)), (10, indexes.clone()));
     assert!(
         sink.documents
             .lock()
@@ -245,29 +248,29 @@ async fn the_next_leader_sends_what_the_last_one_could_not() {
             .all(|document| document["node_id"] == "n1")
     );
 
-    sink.set(Mood::Failing);
-    indexes.extend(insert(second, 5).await);
-    first.signal("KILL");
-    let leads = |answer: &Answer| ["n2", "n3"].iter().any(|name| answer.json()["node_id"] == *name);
-    third.until("/status?key=store.leader", leads).await;
-    sink.set(Mood::Hanging);
-    indexes.extend(insert(third, 5).await);
-    sink.set(Mood::Fine);
-    let is_last = |answer: &Answer| answer.json() == indexes[19];
+    sink.set_mode(WebhookMode::Failing);
+    indexes.extend(insert_rows(second, 5).await);
+    first.send_signal("KILL");
+    let has_new_leader = |response: &TestResponse| ["n2", "n3"].iter().any(|name| response.json()["node_id"] == *name);
+    third.wait_for("/status?key=store.leader", has_new_leader).await;
+    sink.set_mode(WebhookMode::Hanging);
+    indexes.extend(insert_rows(third, 5).await);
+    sink.set_mode(WebhookMode::Healthy);
+    let is_last = |response: &TestResponse| response.json() == indexes[19];
     for node in [second, third] {
-        node.until("/status?key=cdc.highwater_mark", is_last).await;
+        node.wait_for("/status?key=cdc.highwater_mark", is_last).await;
     }
-    assert_eq!(first_arrivals(&sink), indexes);
+    assert_eq!(delivered_indexes(&sink), indexes);
 }
 
 /// Reads a stream of JSON lines.
-struct Lines {
+struct JsonLineStream {
     body: Incoming,
     rest: Vec<u8>,
 }
 
-impl Lines {
-    async fn open(server: &Server, target: &str) -> Self {
+impl JsonLineStream {
+    async fn open(server: &TestServer, target: &str) -> Self {
         let socket = TcpStream::connect(&server.http).await.unwrap();
         let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(socket))
             .await
@@ -278,7 +281,7 @@ impl Lines {
             .body(Empty::<Bytes>::new());
         let response = sender.send_request(request.unwrap()).await.unwrap();
         assert_eq!(response.status(), 200, "{target}");
-        // The connection ends with its last sender.
+        // Keep the sender alive, because dropping it closes the connection.
         tokio::spawn(async move {
             std::future::pending::<()>().await;
             drop(sender);
@@ -299,7 +302,7 @@ impl Lines {
                 }
                 continue;
             }
-            let frame = tokio::time::timeout(PATIENCE, self.body.frame()).await.unwrap();
+            let frame = tokio::time::timeout(TEST_TIMEOUT, self.body.frame()).await.unwrap();
             let frame = frame.unwrap().unwrap();
             self.rest.extend_from_slice(&frame.into_data().unwrap());
         }
@@ -307,20 +310,20 @@ impl Lines {
 }
 
 #[tokio::test]
-async fn the_change_feed_resumes_from_any_entry() {
-    let (_held, dir) = folder();
-    let server = Server::start(&dir, &[]).await;
-    let mut feed = Lines::open(&server, "/db/changes").await;
+async fn change_feed_resumes_from_a_given_log_index() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
+    let mut feed = JsonLineStream::open(&server, "/db/changes").await;
     let from = feed.next().await["through"].as_u64().unwrap();
-    server.say("/db/execute", CREATE).await;
+    server.post_text("/db/execute", CREATE_TABLE).await;
     let schema = feed.next().await;
     assert_eq!(schema["sql"], "CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)");
     assert!(schema["schema"].as_u64().unwrap() > from);
     server
-        .say("/db/execute", r#"["INSERT INTO t(name) VALUES('x')"]"#)
+        .post_text("/db/execute", r#"["INSERT INTO t(name) VALUES('x')"]"#)
         .await;
     server
-        .say("/db/execute", r#"["CREATE TABLE u(a)", "INSERT INTO u VALUES(1)"]"#)
+        .post_text("/db/execute", r#"["CREATE TABLE u(a)", "INSERT INTO u VALUES(1)"]"#)
         .await;
     let (first, second, third) = (feed.next().await, feed.next().await, feed.next().await);
     assert_eq!(first["events"][0]["after"], json!({"id": 1, "name": "x"}));
@@ -329,7 +332,7 @@ async fn the_change_feed_resumes_from_any_entry() {
         (&json!(1), &json!("CREATE TABLE u(a)"))
     );
     assert_eq!((&third["part"], &third["last"]), (&json!(2), &json!(true)));
-    let mut again = Lines::open(
+    let mut again = JsonLineStream::open(
         &server,
         &format!("/db/changes?from={}&tables=U&values=false", first["index"]),
     )
@@ -340,69 +343,72 @@ async fn the_change_feed_resumes_from_any_entry() {
         again.next().await["events"],
         json!([{"op": "INSERT", "table": "u", "new_row_id": 1}])
     );
-    // The client has followed another cluster.
-    let refused = server.get("/db/changes?from=1000000").await;
-    assert_eq!(refused.status, 409);
-    assert!(refused.body.contains("begin again from a backup"), "{}", refused.body);
-    // A node that stops ends its streams, and is not held up by them.
+    // An index beyond the end of the log is rejected, because the client must have obtained it from another cluster.
+    let rejected = server.get("/db/changes?from=1000000").await;
+    assert_eq!(rejected.status, 409);
+    assert!(rejected.body.contains("start again from a backup"), "{}", rejected.body);
+    // Open streams are closed at shutdown and do not delay it.
     server.stop().await;
 }
 
-/// Returns the most memory that the node has had so far.
-fn peak_mib(server: &Server) -> u64 {
+/// Returns the node's peak resident memory.
+fn peak_memory_mib(server: &TestServer) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", server.process_id())).unwrap();
     let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
     kib.trim_end_matches("kB").trim().parse::<u64>().unwrap() >> 10
 }
 
 #[tokio::test]
-async fn a_long_row_is_not_copied_for_those_who_do_not_read_it() {
-    let (_held, dir) = folder();
-    let server = Server::start(&dir, &[]).await;
-    server.say("/db/execute", CREATE).await;
+async fn large_row_is_not_copied_for_consumers_that_skip_values() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
+    server.post_text("/db/execute", CREATE_TABLE).await;
     let insert = r#"["INSERT INTO t(name) VALUES(zeroblob(60000000))"]"#;
-    server.say("/db/execute", insert).await;
-    let without_capture = peak_mib(&server);
-    let mut feed = Lines::open(&server, "/db/changes?values=false").await;
-    let mut live = Lines::open(&server, "/db/subscribe?q=SELECT+max(id)+FROM+t").await;
+    server.post_text("/db/execute", insert).await;
+    let without_capture = peak_memory_mib(&server);
+    let mut feed = JsonLineStream::open(&server, "/db/changes?values=false").await;
+    let mut live = JsonLineStream::open(&server, "/db/subscribe?q=SELECT+max(id)+FROM+t").await;
     feed.next().await;
     assert_eq!(live.next().await["rows"], json!([[1]]));
-    server.say("/db/execute", insert).await;
+    server.post_text("/db/execute", insert).await;
     assert_eq!(feed.next().await["events"][0]["new_row_id"], 2);
     assert_eq!(live.next().await["added"], json!([[2]]));
-    // SQLite itself makes one copy for its hook.
-    let with_capture = peak_mib(&server);
+    // SQLite itself makes one copy of the row for the preupdate hook.
+    let with_capture = peak_memory_mib(&server);
     assert!(with_capture < without_capture + 100, "{with_capture} {without_capture}");
 }
 
 #[tokio::test]
-async fn changes_that_are_too_large_for_the_memory_wait_and_say_so() {
-    let (_held, dir) = folder();
-    let sink = Sink::start(Mood::Fine).await;
-    let config = config(dir.parent().unwrap(), &sink);
-    let server = Server::start(&dir, &["-cdc-config", &config]).await;
-    let mut feed = Lines::open(&server, "/db/changes?tables=wide").await;
+async fn changes_that_exceed_memory_pause_delivery_with_an_error() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let sink = TestWebhook::start(WebhookMode::Healthy).await;
+    let config = write_cdc_config(dir.parent().unwrap(), &sink);
+    let server = TestServer::start(&dir, &["-cdc-config", &config]).await;
+    let mut feed = JsonLineStream::open(&server, "/db/changes?tables=wide").await;
     let from = feed.next().await["through"].clone();
-    // Each row repeats the name of its column: 600 GB of JSON.
+    // In JSON, each `<` is escaped as six bytes, so the column name takes 6 MB. Each of the 100,000 rows repeats the
+    // name, which adds up to 600 GB.
     let create = format!("CREATE TABLE wide(\"{}\")", "<".repeat(1_000_000));
     let rows = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<100000) INSERT INTO wide SELECT i FROM n";
-    server.say("/db/execute", CREATE).await;
-    let before = insert(&server, 1).await;
+    server.post_text("/db/execute", CREATE_TABLE).await;
+    let before = insert_rows(&server, 1).await;
     for sql in [&create, rows] {
-        server.say("/db/execute", &json!([sql]).to_string()).await;
+        server.post_text("/db/execute", &json!([sql]).to_string()).await;
     }
-    let after = insert(&server, 1).await;
+    let after = insert_rows(&server, 1).await;
 
-    let refusal = "more memory than this node has left for reads";
+    let rejection = "exceed this node's available read memory";
     assert!(feed.next().await["schema"].is_u64() && feed.next().await["schema"].is_u64());
     let ended = feed.next().await;
-    assert!(ended["error"].as_str().unwrap().contains(refusal), "{ended}");
+    assert!(ended["error"].as_str().unwrap().contains(rejection), "{ended}");
     let status = "/status?key=cdc.last_error";
-    server.until(status, |answer| answer.body.contains(refusal)).await;
-    assert_eq!(first_arrivals(&sink), before);
+    server
+        .wait_for(status, |response| response.body.contains(rejection))
+        .await;
+    assert_eq!(delivered_indexes(&sink), before);
 
     for (selection, events) in [("values=false", 100_002), ("tables=t", 2)] {
-        let mut feed = Lines::open(&server, &format!("/db/changes?from={from}&{selection}")).await;
+        let mut feed = JsonLineStream::open(&server, &format!("/db/changes?from={from}&{selection}")).await;
         let mut count = 0;
         loop {
             let message = feed.next().await;
@@ -416,74 +422,76 @@ async fn changes_that_are_too_large_for_the_memory_wait_and_say_so() {
 }
 
 #[tokio::test]
-async fn a_browser_comes_again_when_there_is_no_leader() {
-    let (_held, dir) = folder();
+async fn event_stream_tells_the_browser_to_reconnect_when_there_is_no_leader() {
+    let (_temp_dir, dir) = temp_data_dir();
     let addresses = Addresses::free();
     let waits = ["-bootstrap-expect", "3", "-join", &addresses.raft];
-    let server = Server::launch(&dir, &addresses, &waits);
-    server.until("/readyz?noleader", |answer| answer.status == 200).await;
+    let server = TestServer::spawn(&dir, &addresses, &waits);
+    server
+        .wait_for("/readyz?noleader", |response| response.status == 200)
+        .await;
     let target = "/db/changes?timeout=50ms";
-    // It would take any other status for final.
-    let answer = server
+    // A browser's `EventSource` stops reconnecting after any status other than 200.
+    let response = server
         .send(Method::GET, target, &[("accept", "text/event-stream")], "")
         .await;
-    assert_eq!((answer.status, answer.body.as_str()), (200, "retry: 1000\n\n"));
+    assert_eq!((response.status, response.body.as_str()), (200, "retry: 1000\n\n"));
     assert_eq!(server.get(target).await.status, 503);
 }
 
 #[tokio::test]
-async fn a_live_query_tells_what_changes() {
-    let (_held, dir) = folder();
-    let server = Server::start(&dir, &[]).await;
-    server.say("/db/execute", CREATE).await;
+async fn live_query_reports_added_changed_and_removed_rows() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
+    server.post_text("/db/execute", CREATE_TABLE).await;
     server
-        .say(
+        .post_text(
             "/db/execute",
             r#"["INSERT INTO t(name) VALUES('a'),('b')", "CREATE TABLE u(a)"]"#,
         )
         .await;
     let target = "/db/subscribe?key=id&q=SELECT%20id,name%20FROM%20t%20WHERE%20name%3C%27x%27";
-    let mut live = Lines::open(&server, target).await;
+    let mut live = JsonLineStream::open(&server, target).await;
     let whole = live.next().await;
     assert_eq!(whole["columns"], json!(["id", "name"]));
     assert_eq!(whole["rows"], json!([[1, "a"], [2, "b"]]));
-    // Neither another table nor a row outside of the result is a message.
-    server.say("/db/execute", r#"["INSERT INTO u VALUES(1)"]"#).await;
+    // Changes to other tables, or to rows outside the result, produce no message.
+    server.post_text("/db/execute", r#"["INSERT INTO u VALUES(1)"]"#).await;
     server
-        .say("/db/execute", r#"["INSERT INTO t(name) VALUES('z')"]"#)
+        .post_text("/db/execute", r#"["INSERT INTO t(name) VALUES('z')"]"#)
         .await;
     let body =
         r#"["INSERT INTO t(name) VALUES('c')", "UPDATE t SET name='bb' WHERE id=2", "DELETE FROM t WHERE id=1"]"#;
-    let written: Value = serde_json::from_str(&server.say("/db/execute?raft_index", body).await).unwrap();
+    let written: Value = serde_json::from_str(&server.post_text("/db/execute?raft_index", body).await).unwrap();
     assert_eq!(
         live.next().await,
         json!({"index": written["raft_index"], "added": [[4, "c"]], "changed": [[2, "bb"]], "removed": [[1, "a"]]})
     );
-    let refused = server.get("/db/subscribe?q=SELECT%20missing").await;
-    assert!(refused.body.contains("no such column: missing"), "{}", refused.body);
+    let rejected = server.get("/db/subscribe?q=SELECT%20missing").await;
+    assert!(rejected.body.contains("no such column: missing"), "{}", rejected.body);
 }
 
 #[tokio::test]
-async fn a_subscription_that_cannot_be_meant_is_refused() {
-    let (_held, dir) = folder();
-    let server = Server::start(&dir, &[]).await;
+async fn invalid_subscription_is_rejected() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
     for (query, error) in [
-        ("q=SELECT+1+AS+id&key=nope", "key names nope"),
-        ("q=SELECT+1%3BSELECT+2", "has one query"),
+        ("q=SELECT+1+AS+id&key=nope", "key column nope"),
+        ("q=SELECT+1%3BSELECT+2", "requires exactly one query"),
     ] {
-        let refused = server.get(&format!("/db/subscribe?{query}")).await;
-        assert!(refused.body.contains(error), "{}", refused.body);
+        let rejected = server.get(&format!("/db/subscribe?{query}")).await;
+        assert!(rejected.body.contains(error), "{}", rejected.body);
     }
 }
 
 #[tokio::test]
-async fn a_read_names_the_entry_after_which_its_consumer_goes_on() {
-    let trio = Trio::form().await;
-    let follower = &trio.nodes[1];
-    follower.say("/db/execute", CREATE).await;
-    let indexes = insert(follower, 2).await;
+async fn query_returns_the_index_from_which_to_resume_the_change_feed() {
+    let cluster = TestCluster::form().await;
+    let follower = &cluster.nodes[1];
+    follower.post_text("/db/execute", CREATE_TABLE).await;
+    let indexes = insert_rows(follower, 2).await;
     for level in ["weak", "linearizable"] {
-        let target = format!("/db/query?shown_index&level={level}&q=SELECT+count(*)+FROM+t");
+        let target = format!("/db/query?visible_index&level={level}&q=SELECT+count(*)+FROM+t");
         let read = follower.get(&target).await.json();
         assert_eq!(
             read["results"],
@@ -494,56 +502,56 @@ async fn a_read_names_the_entry_after_which_its_consumer_goes_on() {
 }
 
 #[tokio::test]
-async fn nobody_waits_in_vain_once_capture_is_switched_off() {
-    let sink = Sink::start(Mood::Fine).await;
-    let (_held, dir) = folder();
+async fn disabled_capture_is_reenabled_by_cdc_and_ends_live_queries() {
+    let sink = TestWebhook::start(WebhookMode::Healthy).await;
+    let (_temp_dir, dir) = temp_data_dir();
     let off = r#"{"changes":false}"#;
-    let sending = Server::start(&dir, &["-cdc-config", &sink.url]).await;
-    sending.say("/db/execute", CREATE).await;
-    insert(&sending, 1).await;
-    sink.until(1, &sending).await;
-    sending.say("/quorlite/settings", off).await;
-    // The configuration asks for it again.
-    let is_on = |answer: &Answer| answer.json()["changes"] == true;
-    sending.until("/quorlite/settings", is_on).await;
+    let sending = TestServer::start(&dir, &["-cdc-config", &sink.url]).await;
+    sending.post_text("/db/execute", CREATE_TABLE).await;
+    insert_rows(&sending, 1).await;
+    sink.wait_for_groups(1, &sending).await;
+    sending.post_text("/quorlite/settings", off).await;
+    // A node with `-cdc-config` re-enables change capture automatically.
+    let is_on = |response: &TestResponse| response.json()["changes"] == true;
+    sending.wait_for("/quorlite/settings", is_on).await;
 
-    let (_held, dir) = folder();
-    let server = Server::start(&dir, &[]).await;
-    let mut live = Lines::open(&server, "/db/subscribe?q=SELECT+1").await;
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
+    let mut live = JsonLineStream::open(&server, "/db/subscribe?q=SELECT+1").await;
     live.next().await;
-    let mut pace = tokio::time::interval(Duration::from_millis(100));
+    let mut ticker = tokio::time::interval(Duration::from_millis(100));
     let switching = async {
         loop {
-            // The wish of the subscription may switch it on once more.
-            server.say("/quorlite/settings", off).await;
-            pace.tick().await;
+            // The live query may re-enable change capture, so keep disabling the setting.
+            server.post_text("/quorlite/settings", off).await;
+            ticker.tick().await;
         }
     };
     let last = tokio::select! {
         last = live.next() => last,
         never = switching => never,
     };
-    assert!(last["error"].as_str().unwrap().contains("switched off"), "{last}");
+    assert!(last["error"].as_str().unwrap().contains("was disabled"), "{last}");
 }
 
 #[tokio::test]
-async fn changes_go_when_they_are_too_old_or_too_many() {
+async fn changes_expire_by_age_and_size() {
     for flag in ["-changes-age-max=200ms", "-changes-bytes-max=400"] {
-        let (_held, dir) = folder();
-        let server = Server::start(&dir, &[flag]).await;
-        server.say("/db/execute", CREATE).await;
-        server.say("/quorlite/settings", r#"{"changes":true}"#).await;
-        let indexes = insert(&server, 20).await;
+        let (_temp_dir, dir) = temp_data_dir();
+        let server = TestServer::start(&dir, &[flag]).await;
+        server.post_text("/db/execute", CREATE_TABLE).await;
+        server.post_text("/quorlite/settings", r#"{"changes":true}"#).await;
+        let indexes = insert_rows(&server, 20).await;
         let target = format!("/db/changes?from={}", indexes[0]);
         let gone = async {
             loop {
-                let mut feed = Lines::open(&server, &target).await;
+                let mut feed = JsonLineStream::open(&server, &target).await;
                 feed.next().await;
                 if feed.next().await.get("gap").is_some() {
                     return;
                 }
             }
         };
-        assert!(tokio::time::timeout(PATIENCE, gone).await.is_ok(), "{flag}");
+        assert!(tokio::time::timeout(TEST_TIMEOUT, gone).await.is_ok(), "{flag}");
     }
 }

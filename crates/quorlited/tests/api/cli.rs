@@ -1,12 +1,12 @@
-//! The command line, as a shell sees it.
+//! End-to-end tests of the server's command line and startup errors.
 
 use std::path::Path;
 
-use crate::server::{Addresses, Server, folder, run};
+use crate::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 
 #[test]
-fn outcomes_of_parsing() {
-    for (words, code, text) in [
+fn usage_errors_have_the_expected_exit_code_and_message() {
+    for (args, code, text) in [
         (&[][..], 1, "data directory path argument is missing"),
         (&["-fk"], 1, "fatal: data directory path is required\n"),
         (&["-fk", " "], 1, "fatal: data directory path is required\n"),
@@ -37,84 +37,84 @@ fn outcomes_of_parsing() {
         (
             &["-join", "http://host1:4001", "d"],
             1,
-            "fatal: -join takes inter-node addresses, host:port, and not URLs such as http://host1:4001",
+            "fatal: -join takes Raft addresses (host:port), not URLs such as http://host1:4001",
         ),
-        (&["check"], 2, "check needs a data directory"),
+        (&["check"], 2, "check requires a data directory"),
     ] {
-        let (exit, out, err) = run(words);
-        assert_eq!(exit, Some(code), "{words:?}: {err}");
-        assert!(err.contains(text), "{words:?}: {err}");
+        let (exit, out, err) = run_quorlited(args);
+        assert_eq!(exit, Some(code), "{args:?}: {err}");
+        assert!(err.contains(text), "{args:?}: {err}");
         assert_eq!(out, "");
-        if code == 2 && words != ["check"] {
+        if code == 2 && args != ["check"] {
             assert_eq!(err.lines().count(), 2, "{err}");
-            assert!(err.ends_with("quorlited -h lists all flags.\n"), "{err}");
+            assert!(err.ends_with("Run quorlited -h to list all flags.\n"), "{err}");
         }
     }
 }
 
 #[test]
-fn help_is_what_was_asked_for() {
-    for words in [&["-h"][..], &["-help"], &["--help"], &["-h", "-bogus"], &["help"]] {
-        let (exit, out, err) = run(words);
-        assert_eq!((exit, err.as_str()), (Some(0), ""), "{words:?}");
+fn help_and_version_subcommands_print_to_stdout() {
+    for args in [&["-h"][..], &["-help"], &["--help"], &["-h", "-bogus"], &["help"]] {
+        let (exit, out, err) = run_quorlited(args);
+        assert_eq!((exit, err.as_str()), (Some(0), ""), "{args:?}");
         assert!(out.contains("Usage: quorlited [flags] <data directory>\n"), "{out}");
         assert!(out.find("Examples:") < out.find("-node-id"), "{out}");
     }
-    let (exit, out, _) = run(&["version"]);
+    let (exit, out, _) = run_quorlited(&["version"]);
     assert_eq!(exit, Some(0));
     assert!(out.starts_with(&format!("quorlited {}", service::VERSION)), "{out}");
 }
 
 #[tokio::test]
-async fn a_first_start_beside_other_files_says_so() {
-    let (held, _) = folder();
-    let dir = held.path().join("project");
+async fn first_start_in_a_non_empty_directory_is_logged() {
+    let (temp_dir, _) = temp_data_dir();
+    let dir = temp_dir.path().join("project");
     std::fs::create_dir(&dir).unwrap();
     for name in ["README", "main.py"] {
         std::fs::write(dir.join(name), "mine").unwrap();
     }
-    let remark = "new node in a directory that holds other files";
-    let first = Server::start(&dir, &[]).await;
+    let message = "creating a new node in a non-empty directory";
+    let first = TestServer::start(&dir, &[]).await;
     let log = first.log();
     assert!(
         log.lines()
-            .any(|line| line.contains(remark) && line.contains("others=2")),
+            .any(|line| line.contains(message) && line.contains("others=2")),
         "{log}"
     );
     first.stop().await;
-    let second = Server::start(&dir, &[]).await;
-    assert!(!second.log().contains(remark), "{}", second.log());
+    let second = TestServer::start(&dir, &[]).await;
+    assert!(!second.log().contains(message), "{}", second.log());
     second.stop().await;
 }
 
 #[tokio::test]
-async fn a_node_that_was_told_to_stop_says_so_before_it_goes() {
-    let (_held, dir) = folder();
-    let mut server = Server::start(&dir, &["-stop-delay=30s"]).await;
-    server.signal("TERM");
-    let answer = server.until("/readyz", |answer| answer.status == 503).await;
-    assert!(answer.body.ends_with("node is stopping"), "{}", answer.body);
+async fn readyz_fails_during_the_stop_delay() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let mut server = TestServer::start(&dir, &["-stop-delay=30s"]).await;
+    server.send_signal("TERM");
+    let response = server.wait_for("/readyz", |response| response.status == 503).await;
+    assert!(response.body.ends_with("node is stopping"), "{}", response.body);
     assert_eq!(server.get("/readyz?noleader").await.status, 200);
     assert_eq!(
-        server.say("/db/execute", "[\"CREATE TABLE t(x)\"]").await,
+        server.post_text("/db/execute", "[\"CREATE TABLE t(x)\"]").await,
         "{\"results\":[{}]}"
     );
-    server.signal("KILL");
-    server.exit().await;
+    server.send_signal("KILL");
+    server.wait_for_exit().await;
 }
 
 #[test]
-fn the_version_is_one_line_on_standard_error() {
-    let (exit, out, err) = run(&["-version"]);
+fn version_flag_prints_one_line_to_stderr() {
+    let (exit, out, err) = run_quorlited(&["-version"]);
     assert_eq!((exit, out.as_str()), (Some(0), ""));
-    let words: Vec<&str> = err.trim_end().split(' ').collect();
-    assert_eq!(words[..2], ["quorlited", service::VERSION]);
-    assert!(words[5].starts_with("sqlite3."), "{err}");
+    let args: Vec<&str> = err.trim_end().split(' ').collect();
+    assert_eq!(args[..2], ["quorlited", service::VERSION]);
+    assert!(args[5].starts_with("sqlite3."), "{err}");
     assert_eq!(err.lines().count(), 1);
 }
 
 #[tokio::test]
-async fn a_port_in_use_ends_the_second() {
+async fn port_in_use_fails_startup() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let free = Addresses::free();
     for (addresses, flag) in [
@@ -133,10 +133,10 @@ async fn a_port_in_use_ends_the_second() {
             "-raft-addr",
         ),
     ] {
-        let (_held, dir) = folder();
-        let mut server = Server::launch(&dir, &addresses, &[]);
-        assert_eq!(server.exit().await.code(), Some(1));
-        assert!(!dir.exists(), "nothing is written before the ports are there");
+        let (_temp_dir, dir) = temp_data_dir();
+        let mut server = TestServer::spawn(&dir, &addresses, &[]);
+        assert_eq!(server.wait_for_exit().await.code(), Some(1));
+        assert!(!dir.exists(), "nothing should be written before the ports are bound");
         let text = format!("({flag}): Address already in use");
         assert!(server.log().contains(&text), "{}", server.log());
         assert_eq!(server.log().matches("in use").count(), 1, "{}", server.log());
@@ -144,38 +144,38 @@ async fn a_port_in_use_ends_the_second() {
 }
 
 #[tokio::test]
-async fn two_processes_on_one_directory() {
-    let (_held, dir) = folder();
-    let first = Server::start(&dir, &[]).await;
-    let mut second = Server::launch(&dir, &Addresses::free(), &[]);
-    assert_eq!(second.exit().await.code(), Some(1));
+async fn second_process_on_a_data_directory_fails() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let first = TestServer::start(&dir, &[]).await;
+    let mut second = TestServer::spawn(&dir, &Addresses::free(), &[]);
+    assert_eq!(second.wait_for_exit().await.code(), Some(1));
     assert!(second.log().contains("is used by another process"), "{}", second.log());
     assert_eq!(first.get("/readyz").await.status, 200);
     first.stop().await;
 }
 
 #[tokio::test]
-async fn directories_that_cannot_be_used() {
-    let (held, _) = folder();
-    let file = held.path().join("file");
+async fn unusable_data_directory_fails_startup() {
+    let (temp_dir, _) = temp_data_dir();
+    let file = temp_dir.path().join("file");
     std::fs::write(&file, "no directory").unwrap();
-    let foreign = held.path().join("foreign");
+    let foreign = temp_dir.path().join("foreign");
     std::fs::create_dir(&foreign).unwrap();
     std::fs::write(foreign.join("raft.db"), "another's").unwrap();
     for (dir, text) in [(file.join("below"), "create data directory"), (foreign, "raft.db")] {
-        let mut server = Server::launch(&dir, &Addresses::free(), &[]);
-        assert_eq!(server.exit().await.code(), Some(1), "{dir:?}");
+        let mut server = TestServer::spawn(&dir, &Addresses::free(), &[]);
+        assert_eq!(server.wait_for_exit().await.code(), Some(1), "{dir:?}");
         assert!(server.log().contains(text), "{}", server.log());
         assert!(server.log().contains("fatal: "), "{}", server.log());
     }
 }
 
 #[tokio::test]
-async fn names_that_are_no_utf8_do_no_harm() {
-    let (held, _) = folder();
-    let place = format!("\"$(printf '{}/d\\351')\"", held.path().display());
-    let first = format!("mkdir {place}; cd {place}; set -- -node-id \"$(printf 'n\\351')\" \"$@\"");
-    let server = Server::start_after(&first, &[], Path::new("data"), &[]).await;
+async fn non_utf8_paths_and_arguments_are_tolerated() {
+    let (temp_dir, _) = temp_data_dir();
+    let place = format!("\"$(printf '{}/d\\351')\"", temp_dir.path().display());
+    let setup = format!("mkdir {place}; cd {place}; set -- -node-id \"$(printf 'n\\351')\" \"$@\"");
+    let server = TestServer::start_in_shell(&setup, &[], Path::new("data"), &[]).await;
     assert_eq!(server.get("/status?key=extensions.names").await.body, "[]");
     assert!(server.get("/debug/vars?key=cmdline").await.body.contains("n\u{fffd}"));
     server.stop().await;

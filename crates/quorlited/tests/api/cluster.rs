@@ -1,92 +1,93 @@
-//! Three nodes: joining, forwarding, handing over, leaving.
+//! Tests three-node clusters: joining, request forwarding, leadership transfer and node removal.
 
 use hyper::Method;
 use serde_json::Value;
 use tokio_rustls::TlsConnector;
 
-use crate::server::{Addresses, PATIENCE, Server, folder};
+use crate::server::{Addresses, TEST_TIMEOUT, TestServer, temp_data_dir};
 
-pub struct Trio {
-    held: Vec<tempfile::TempDir>,
+pub struct TestCluster {
+    temp_dirs: Vec<tempfile::TempDir>,
     tls: Option<TlsConnector>,
-    pub nodes: Vec<Server>,
+    pub nodes: Vec<TestServer>,
 }
 
-impl Trio {
-    /// The first forms a cluster, the others join it.
+impl TestCluster {
+    /// Starts one node as a new cluster, and joins two more to it.
     pub async fn form() -> Self {
         Self::form_with(&[]).await
     }
 
-    /// The same, each started with `words`.
-    pub async fn form_with(words: &[&str]) -> Self {
-        Self::form_through(None, words).await
+    /// Like [`Self::form`], but passes the extra arguments `args` to every node.
+    pub async fn form_with(args: &[&str]) -> Self {
+        Self::form_with_tls(None, args).await
     }
 
-    /// The same, asked through TLS if there is any.
-    pub async fn form_through(tls: Option<TlsConnector>, words: &[&str]) -> Self {
-        let mut trio = Self {
-            held: Vec::new(),
+    /// Like [`Self::form_with`], using `tls` for HTTP requests if it is given.
+    pub async fn form_with_tls(tls: Option<TlsConnector>, args: &[&str]) -> Self {
+        let mut cluster = Self {
+            temp_dirs: Vec::new(),
             tls,
             nodes: Vec::new(),
         };
         for name in ["n1", "n2", "n3"] {
-            let node = match trio.nodes.first() {
-                None => trio.add(name, words),
+            let node = match cluster.nodes.first() {
+                None => cluster.spawn_node(name, args),
                 Some(first) => {
                     let raft = first.raft.clone();
-                    trio.add(name, &[words, &["-join", &raft]].concat())
+                    cluster.spawn_node(name, &[args, &["-join", &raft]].concat())
                 }
             };
-            node.until_ready().await;
-            trio.nodes.push(node);
+            node.wait_ready().await;
+            cluster.nodes.push(node);
         }
-        trio.nodes[0]
-            .until("/status?key=store.nodes", |answer| {
-                let nodes = answer.json();
+        cluster.nodes[0]
+            .wait_for("/status?key=store.nodes", |response| {
+                let nodes = response.json();
                 nodes
                     .as_array()
                     .is_some_and(|nodes| nodes.len() == 3 && nodes.iter().all(|node| node.get("catching_up").is_none()))
             })
             .await;
-        trio
+        cluster
     }
 
-    fn add(&mut self, name: &str, words: &[&str]) -> Server {
-        let (held, dir) = folder();
-        self.held.push(held);
-        Server::launch(&dir, &Addresses::free(), &[&["-node-id", name], words].concat()).with_tls(self.tls.clone())
-    }
-}
-
-impl Trio {
-    /// The data directory of the node that was added as the `nth`, from 0.
-    pub fn dir(&self, nth: usize) -> std::path::PathBuf {
-        self.held[nth].path().join("data")
+    fn spawn_node(&mut self, name: &str, args: &[&str]) -> TestServer {
+        let (temp_dir, dir) = temp_data_dir();
+        self.temp_dirs.push(temp_dir);
+        TestServer::spawn(&dir, &Addresses::free(), &[&["-node-id", name], args].concat()).with_tls(self.tls.clone())
     }
 }
 
-async fn id_of_leader(server: &Server) -> String {
-    let answer = server
-        .until("/status?key=store.leader", |answer| {
-            answer.json()["node_id"].as_str().is_some_and(|name| !name.is_empty())
+impl TestCluster {
+    /// Returns the data directory of the node at `position` in the order of creation, counting from 0.
+    pub fn dir(&self, position: usize) -> std::path::PathBuf {
+        self.temp_dirs[position].path().join("data")
+    }
+}
+
+async fn wait_for_leader_id(server: &TestServer) -> String {
+    let response = server
+        .wait_for("/status?key=store.leader", |response| {
+            response.json()["node_id"].as_str().is_some_and(|name| !name.is_empty())
         })
         .await;
-    answer.json()["node_id"].as_str().unwrap().to_owned()
+    response.json()["node_id"].as_str().unwrap().to_owned()
 }
 
 #[tokio::test]
-async fn three_nodes_answer_alike() {
-    assert_alike(&Trio::form().await, "http").await;
+async fn all_nodes_return_the_same_responses() {
+    assert_same_responses(&TestCluster::form().await, "http").await;
 }
 
-/// Checks that each of three nodes answers what the others do.
-pub async fn assert_alike(trio: &Trio, scheme: &str) {
-    let [first, second, third] = &trio.nodes[..] else {
+/// Runs writes and reads through different nodes, and asserts that the responses do not depend on which node receives
+/// the request. `scheme` is the URL scheme that redirects must use.
+pub async fn assert_same_responses(cluster: &TestCluster, scheme: &str) {
+    let [first, second, third] = &cluster.nodes[..] else {
         panic!("three nodes")
     };
     let created = second
-        .say("/db/execute", r#"["CREATE TABLE t (a INTEGER PRIMARY KEY, b)"]"#)
+        .post_text("/db/execute", r#"["CREATE TABLE t (a INTEGER PRIMARY KEY, b)"]"#)
         .await;
     assert_eq!(created, r#"{"results":[{}]}"#);
     let written = third
@@ -103,11 +104,11 @@ pub async fn assert_alike(trio: &Trio, scheme: &str) {
     let index = written.header("x-quorlite-index").unwrap();
 
     let read = r#"["SELECT * FROM t", "SELECT * FROM nowhere"]"#;
-    let expected = first.say("/db/query?pretty", read).await;
+    let expected = first.post_text("/db/query?pretty", read).await;
     for node in [second, third] {
         for level in ["weak", "linearizable", "strong"] {
-            let answer = node.post(&format!("/db/query?pretty&level={level}"), read).await;
-            assert_eq!(answer.body, expected, "{level}");
+            let response = node.post(&format!("/db/query?pretty&level={level}"), read).await;
+            assert_eq!(response.body, expected, "{level}");
         }
         let own = node
             .post(&format!("/db/query?pretty&level=none&min_index={index}"), read)
@@ -115,11 +116,14 @@ pub async fn assert_alike(trio: &Trio, scheme: &str) {
         assert_eq!(own.body, expected);
         assert_eq!(own.header("x-rqlite-served-by"), Some(node.http.as_str()));
     }
-    assert_same_content(&trio.nodes).await;
+    assert_same_content(&cluster.nodes).await;
 
     let big = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<50000) SELECT i FROM n";
-    let answer = second.post("/db/query", &format!("[\"{big}\"]")).await;
-    assert_eq!(answer.json()["results"][0]["values"].as_array().unwrap().len(), 50_000);
+    let response = second.post("/db/query", &format!("[\"{big}\"]")).await;
+    assert_eq!(
+        response.json()["results"][0]["values"].as_array().unwrap().len(),
+        50_000
+    );
 
     let redirected = second.post("/db/execute?redirect", r#"["DELETE FROM t"]"#).await;
     assert_eq!(redirected.status, 301);
@@ -127,148 +131,155 @@ pub async fn assert_alike(trio: &Trio, scheme: &str) {
     assert_eq!(redirected.header("location"), Some(location.as_str()));
 }
 
-/// At one index on every node, with one hash.
-pub async fn assert_same_content(nodes: &[Server]) {
+/// Waits until all nodes report the same applied index and content hash.
+pub async fn assert_same_content(nodes: &[TestServer]) {
     let expected = nodes[0].get("/quorlite/hash").await.json();
     for node in nodes {
-        node.until("/quorlite/hash", |answer| answer.json() == expected).await;
+        node.wait_for("/quorlite/hash", |response| response.json() == expected)
+            .await;
     }
 }
 
 #[tokio::test]
-async fn leadership_is_handed_over_on_request_and_at_sigterm() {
-    let mut trio = Trio::form().await;
-    assert_eq!(id_of_leader(&trio.nodes[1]).await, "n1");
+async fn leadership_is_transferred_on_request_and_on_sigterm() {
+    let mut cluster = TestCluster::form().await;
+    assert_eq!(wait_for_leader_id(&cluster.nodes[1]).await, "n1");
     let json = &[("content-type", "application/json")];
-    let stepped = trio.nodes[1]
+    let stepped = cluster.nodes[1]
         .send(Method::POST, "/leader?wait=true", json, r#"{"id":"n3"}"#)
         .await;
     assert_eq!((stepped.status, stepped.body.as_str()), (200, ""));
-    for node in &trio.nodes {
-        node.until("/leader", |answer| answer.status == 200 && answer.json()["id"] == "n3")
-            .await;
+    for node in &cluster.nodes {
+        node.wait_for("/leader", |response| {
+            response.status == 200 && response.json()["id"] == "n3"
+        })
+        .await;
     }
-    let third = trio.nodes.remove(2);
+    let third = cluster.nodes.remove(2);
     third.stop().await;
-    let leader: Value = trio.nodes[0]
-        .until("/leader", |answer| answer.status == 200)
+    let leader: Value = cluster.nodes[0]
+        .wait_for("/leader", |response| response.status == 200)
         .await
         .json();
     assert_ne!(leader["id"], "n3");
-    let answer = trio.nodes[0]
-        .say("/db/execute", r#"["CREATE TABLE after_it (a)"]"#)
+    let response = cluster.nodes[0]
+        .post_text("/db/execute", r#"["CREATE TABLE after_it (a)"]"#)
         .await;
-    assert_eq!(answer, r#"{"results":[{}]}"#);
+    assert_eq!(response, r#"{"results":[{}]}"#);
 }
 
 #[tokio::test]
-async fn reads_wait_for_the_next_leader() {
-    let mut trio = Trio::form().await;
-    let asking = trio.nodes.split_off(1);
+async fn reads_after_a_leader_crash_wait_for_the_next_leader() {
+    let mut cluster = TestCluster::form().await;
+    let followers = cluster.nodes.split_off(1);
     let query = "/db/query?level=linearizable";
-    // Each follower has a connection to the leader by now.
-    for node in &asking {
-        node.say(query, r#"["SELECT 1"]"#).await;
+    // Make each follower open a connection to the leader.
+    for node in &followers {
+        node.post_text(query, r#"["SELECT 1"]"#).await;
     }
-    trio.nodes[0].signal("KILL");
-    trio.nodes[0].exit().await;
-    for node in &asking {
-        let answer = node.say(query, r#"["SELECT 7"]"#).await;
-        assert!(answer.contains("[[7]]"), "{answer}");
+    cluster.nodes[0].send_signal("KILL");
+    cluster.nodes[0].wait_for_exit().await;
+    for node in &followers {
+        let response = node.post_text(query, r#"["SELECT 7"]"#).await;
+        assert!(response.contains("[[7]]"), "{response}");
     }
 }
 
 #[tokio::test]
-async fn the_log_says_who_is_missing_and_calls_nodes_by_name() {
-    let mut trio = Trio::form().await;
-    let mut gone = trio.nodes.split_off(1);
+async fn quorum_loss_is_logged_with_the_ids_of_unreachable_nodes() {
+    let mut cluster = TestCluster::form().await;
+    let mut gone = cluster.nodes.split_off(1);
     let [second, third] = &gone[..] else {
         panic!("two nodes")
     };
     let lost = format!(
-        "until 2 of 3 voters answer; these do: n1 at {}; these do not: n2 at {}, n3 at {}",
-        trio.nodes[0].raft, second.raft, third.raft
+        "until 2 of 3 voters are reachable; reachable: n1 at {}; unreachable: n2 at {}, n3 at {}",
+        cluster.nodes[0].raft, second.raft, third.raft
     );
     let at = Addresses {
         http: second.http.clone(),
         raft: second.raft.clone(),
     };
     for node in &mut gone {
-        node.signal("KILL");
-        node.exit().await;
+        node.send_signal("KILL");
+        node.wait_for_exit().await;
     }
-    let read = trio.nodes[0].get("/db/query?level=linearizable&q=SELECT%201").await;
+    let read = cluster.nodes[0].get("/db/query?level=linearizable&q=SELECT%201").await;
     assert_eq!(read.status, 503, "{}", read.body);
     assert!(!read.body.contains(['{', '[', '"']), "{}", read.body);
-    trio.nodes[0].until_logged(&lost).await;
-    let ready = trio.nodes[0].get("/readyz").await;
+    cluster.nodes[0].wait_for_log(&lost).await;
+    let ready = cluster.nodes[0].get("/readyz").await;
     assert!(ready.status == 503 && ready.body.contains(&lost), "{}", ready.body);
-    let back = Server::launch(&trio.dir(1), &at, &["-node-id", "n2"]);
-    trio.nodes[0].until_logged("there is a leader again").await;
-    for log in [trio.nodes[0].log(), back.log(), gone[0].log(), gone[1].log()] {
-        assert!(log.matches("majority is lost").count() <= 1, "{log}");
-        let is_number = |word: &str| word.len() == 16 && word.chars().all(|letter| letter.is_ascii_hexdigit());
-        let mut words = log.split(|letter: char| !letter.is_ascii_alphanumeric());
-        let internal = words.find(|word| is_number(word) || ["Some", "None", "NodeId"].contains(word));
+    let back = TestServer::spawn(&cluster.dir(1), &at, &["-node-id", "n2"]);
+    cluster.nodes[0].wait_for_log("leader is available again").await;
+    for log in [cluster.nodes[0].log(), back.log(), gone[0].log(), gone[1].log()] {
+        assert!(log.matches("quorum lost").count() <= 1, "{log}");
+        let is_number = |token: &str| token.len() == 16 && token.chars().all(|letter| letter.is_ascii_hexdigit());
+        let mut tokens = log.split(|letter: char| !letter.is_ascii_alphanumeric());
+        let internal = tokens.find(|token| is_number(token) || ["Some", "None", "NodeId"].contains(token));
         assert_eq!(internal, None, "{log}");
     }
 }
 
 #[tokio::test]
-async fn a_node_that_was_removed_says_so_and_how_to_bring_it_back() {
-    let mut trio = Trio::form().await;
-    let mut third = trio.nodes.pop().unwrap();
-    third.signal("KILL");
-    third.exit().await;
-    let removed = trio.nodes[0].send(Method::DELETE, "/remove", &[], r#"{"id":"n3"}"#);
+async fn removed_node_explains_how_to_rejoin() {
+    let mut cluster = TestCluster::form().await;
+    let mut third = cluster.nodes.pop().unwrap();
+    third.send_signal("KILL");
+    third.wait_for_exit().await;
+    let removed = cluster.nodes[0].send(Method::DELETE, "/remove", &[], r#"{"id":"n3"}"#);
     assert_eq!(removed.await.status, 200);
     let at = Addresses {
         http: third.http.clone(),
         raft: third.raft.clone(),
     };
-    let back = Server::launch(&trio.dir(2), &at, &["-node-id", "n3"]);
-    let advice = format!("start it again with -join {}", trio.nodes[0].raft);
-    back.until_logged(&advice).await;
+    let back = TestServer::spawn(&cluster.dir(2), &at, &["-node-id", "n3"]);
+    let advice = format!("restart it with -join {}", cluster.nodes[0].raft);
+    back.wait_for_log(&advice).await;
     let ready = back.get("/readyz").await;
     assert!(ready.status == 503 && ready.body.contains(&advice), "{}", ready.body);
     back.stop().await;
-    let back = Server::launch(&trio.dir(2), &at, &["-node-id", "n3", "-join", &trio.nodes[0].raft]);
-    back.until_ready().await;
+    let back = TestServer::spawn(
+        &cluster.dir(2),
+        &at,
+        &["-node-id", "n3", "-join", &cluster.nodes[0].raft],
+    );
+    back.wait_ready().await;
 }
 
 #[tokio::test]
-async fn nodes_leave_by_request_and_by_themselves() {
-    let mut trio = Trio::form().await;
-    let removed = trio.nodes[1]
+async fn nodes_are_removed_on_request_and_at_shutdown() {
+    let mut cluster = TestCluster::form().await;
+    let removed = cluster.nodes[1]
         .send(Method::DELETE, "/remove", &[], r#"{"id":"n3"}"#)
         .await;
     assert_eq!((removed.status, removed.body.as_str()), (200, ""));
-    let names = |answer: &crate::server::Answer| -> Vec<String> {
-        answer.json().as_object().unwrap().keys().cloned().collect()
+    let names = |response: &crate::server::TestResponse| -> Vec<String> {
+        response.json().as_object().unwrap().keys().cloned().collect()
     };
-    trio.nodes[0]
-        .until("/nodes", |answer| names(answer) == ["n1", "n2"])
+    cluster.nodes[0]
+        .wait_for("/nodes", |response| names(response) == ["n1", "n2"])
         .await;
-    trio.nodes.truncate(2);
+    cluster.nodes.truncate(2);
 
-    let raft = trio.nodes[0].raft.clone();
-    let leaver = trio.add("n4", &["-join", &raft, "-raft-cluster-remove-shutdown"]);
-    leaver.until_ready().await;
-    trio.nodes[0]
-        .until("/nodes", |answer| names(answer) == ["n1", "n2", "n4"])
+    let raft = cluster.nodes[0].raft.clone();
+    let leaver = cluster.spawn_node("n4", &["-join", &raft, "-raft-cluster-remove-shutdown"]);
+    leaver.wait_ready().await;
+    cluster.nodes[0]
+        .wait_for("/nodes", |response| names(response) == ["n1", "n2", "n4"])
         .await;
     leaver.stop().await;
-    trio.nodes[0]
-        .until("/nodes", |answer| names(answer) == ["n1", "n2"])
+    cluster.nodes[0]
+        .wait_for("/nodes", |response| names(response) == ["n1", "n2"])
         .await;
 }
 
 #[tokio::test]
-async fn a_read_replica_reads_and_does_not_vote() {
-    let mut trio = Trio::form().await;
-    let raft = trio.nodes[0].raft.clone();
-    let replica = trio.add("r1", &["-join", &raft, "-raft-non-voter"]);
-    replica.until_ready().await;
+async fn read_replica_serves_reads_and_does_not_vote() {
+    let mut cluster = TestCluster::form().await;
+    let raft = cluster.nodes[0].raft.clone();
+    let replica = cluster.spawn_node("r1", &["-join", &raft, "-raft-non-voter"]);
+    replica.wait_ready().await;
     let written = replica
         .post("/db/execute", r#"["CREATE TABLE t (a)","INSERT INTO t VALUES(1)"]"#)
         .await;
@@ -281,7 +292,7 @@ async fn a_read_replica_reads_and_does_not_vote() {
         .await;
     assert_eq!(read.header("x-rqlite-served-by"), Some(replica.http.as_str()));
     assert!(read.body.ends_with(r#""values":[[1]]}]}"#), "{}", read.body);
-    let nodes = trio.nodes[1].get("/nodes?ver=2&nonvoters").await.json();
+    let nodes = cluster.nodes[1].get("/nodes?ver=2&nonvoters").await.json();
     let listed: Vec<(&str, bool)> = nodes["nodes"]
         .as_array()
         .unwrap()
@@ -289,72 +300,75 @@ async fn a_read_replica_reads_and_does_not_vote() {
         .map(|node| (node["id"].as_str().unwrap(), node["voter"].as_bool().unwrap()))
         .collect();
     assert_eq!(listed, [("n1", true), ("n2", true), ("n3", true), ("r1", false)]);
-    assert!(trio.nodes[1].get("/nodes").await.json().get("r1").is_none());
+    assert!(cluster.nodes[1].get("/nodes").await.json().get("r1").is_none());
 }
 
 #[tokio::test]
-async fn three_nodes_form_a_cluster_together() {
+async fn three_nodes_bootstrap_a_cluster() {
     let addresses: Vec<Addresses> = (0..3).map(|_| Addresses::free()).collect();
     let join: Vec<&str> = addresses.iter().map(|addresses| addresses.raft.as_str()).collect();
     let join = join.join(",");
-    let mut held = Vec::new();
+    let mut temp_dirs = Vec::new();
     let mut nodes = Vec::new();
     for addresses in &addresses {
-        let (folder, dir) = folder();
-        held.push(folder);
-        let words = ["-bootstrap-expect", "3", "-join", join.as_str()];
-        nodes.push(Server::launch(&dir, addresses, &words));
+        let (temp_dir, dir) = temp_data_dir();
+        temp_dirs.push(temp_dir);
+        let args = ["-bootstrap-expect", "3", "-join", join.as_str()];
+        nodes.push(TestServer::spawn(&dir, addresses, &args));
     }
     for node in &nodes {
-        let ready = tokio::time::timeout(PATIENCE / 2, node.until_ready()).await;
-        let logs: Vec<String> = nodes.iter().map(Server::log).collect();
+        let ready = tokio::time::timeout(TEST_TIMEOUT / 2, node.wait_ready()).await;
+        let logs: Vec<String> = nodes.iter().map(TestServer::log).collect();
         assert!(ready.is_ok(), "{}", logs.join("\n"));
-        let members = node.until("/nodes", |answer| {
-            answer.json().as_object().is_some_and(|nodes| nodes.len() == 3)
+        let members = node.wait_for("/nodes", |response| {
+            response.json().as_object().is_some_and(|nodes| nodes.len() == 3)
         });
         members.await;
     }
-    let answer = nodes[2].say("/db/execute", r#"["CREATE TABLE t (a)"]"#).await;
-    assert_eq!(answer, r#"{"results":[{}]}"#);
+    let response = nodes[2].post_text("/db/execute", r#"["CREATE TABLE t (a)"]"#).await;
+    assert_eq!(response, r#"{"results":[{}]}"#);
 }
 
 #[tokio::test]
-async fn a_node_that_was_started_alone_says_that_it_forms_no_cluster_with_others() {
-    let (_held, dir) = folder();
-    Server::start(&dir, &[]).await.stop().await;
+async fn existing_single_node_logs_that_it_will_not_bootstrap() {
+    let (_temp_dir, dir) = temp_data_dir();
+    TestServer::start(&dir, &[]).await.stop().await;
     let other = Addresses::free();
-    let words = ["-bootstrap-expect=3", "-join", other.raft.as_str()];
-    let node = Server::start(&dir, &words).await;
-    node.until_logged("this node is a cluster of its own").await;
+    let args = ["-bootstrap-expect=3", "-join", other.raft.as_str()];
+    let node = TestServer::start(&dir, &args).await;
+    node.wait_for_log("this node is a single-node cluster").await;
     node.stop().await;
 }
 
 #[tokio::test]
-async fn a_node_that_cannot_join_ends_and_answers_meanwhile() {
-    let (_held, dir) = folder();
-    let nobody = Addresses::free();
-    let words = [
+async fn node_serves_http_while_joining_and_exits_if_the_join_fails() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let unreachable = Addresses::free();
+    let args = [
         "-join",
-        nobody.raft.as_str(),
+        unreachable.raft.as_str(),
         "-join-attempts",
         "2",
         "-join-interval",
         "300ms",
     ];
-    let mut server = Server::launch(&dir, &Addresses::free(), &words);
-    server.until("/readyz?noleader", |answer| answer.status == 200).await;
-    assert_eq!(server.exit().await.code(), Some(1));
+    let mut server = TestServer::spawn(&dir, &Addresses::free(), &args);
+    server
+        .wait_for("/readyz?noleader", |response| response.status == 200)
+        .await;
+    assert_eq!(server.wait_for_exit().await.code(), Some(1));
 }
 
-/// Takes hours, within its steps.
-const HOSTILE: &str = "[\"INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) \
+/// A write that runs for hours without exceeding its limit on SQLite VM steps, because each step is slow.
+const ENDLESS_WRITE: &str = "[\"INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) \
                        SELECT sum(length(printf('%.900000c', 'x') || x)) FROM c\"]";
 
-/// The answer to `/status?key=store.raft` of a node that has applied one entry for a second or more.
-fn runs_long(answer: &crate::server::Answer) -> bool {
-    let raft = answer.json();
-    let since = raft["applying_for"].as_str().unwrap_or_default();
-    // Not "900ms".
+/// Returns whether a `/status?key=store.raft` response shows that the node has spent at least a second applying the
+/// current entry.
+fn is_applying_slowly(response: &crate::server::TestResponse) -> bool {
+    let raft = response.json();
+    let since = raft["apply_duration"].as_str().unwrap_or_default();
+    // A duration below one second, such as "900ms", fails to parse here and so returns false.
     since
         .trim_end_matches('s')
         .parse::<f64>()
@@ -362,85 +376,93 @@ fn runs_long(answer: &crate::server::Answer) -> bool {
 }
 
 #[tokio::test]
-async fn a_write_that_runs_for_hours_holds_up_no_stop() {
-    let (_held, dir) = folder();
-    let words = ["-drain-timeout=0s"];
-    let mut server = Server::start(&dir, &words).await;
-    server.say("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
-    let applying = server.until("/status?key=store.raft", runs_long);
+async fn long_running_write_does_not_block_shutdown() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let args = ["-drain-timeout=0s"];
+    let mut server = TestServer::start(&dir, &args).await;
+    server.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let applying = server.wait_for("/status?key=store.raft", is_applying_slowly);
     tokio::select! {
-        answer = server.post("/db/execute", HOSTILE) => panic!("it ended: {}", answer.body),
+        response = server.post("/db/execute", ENDLESS_WRITE) => panic!("the write finished: {}", response.body),
         _ = applying => {}
     }
-    server.signal("TERM");
-    assert_eq!(server.exit().await.code(), Some(0), "{}", server.log());
-    // The next start has it again, before the node is open or after.
-    let mut again = Server::launch(&dir, &Addresses::free(), &words);
-    again.until_logged("database opened").await;
-    again.signal("TERM");
-    again.exit().await;
+    server.send_signal("TERM");
+    assert_eq!(server.wait_for_exit().await.code(), Some(0), "{}", server.log());
+    // The next startup applies the entry again, either while the store opens or afterward. SIGTERM must work in both
+    // cases.
+    let mut again = TestServer::spawn(&dir, &Addresses::free(), &args);
+    again.wait_for_log("database opened").await;
+    again.send_signal("TERM");
+    again.wait_for_exit().await;
 }
 
 #[tokio::test]
-async fn an_operator_gets_past_an_entry_that_runs() {
-    let trio = Trio::form().await;
-    let [first, second, third] = &trio.nodes[..] else {
+async fn operator_can_skip_an_entry_that_is_still_being_applied() {
+    let cluster = TestCluster::form().await;
+    let [first, second, third] = &cluster.nodes[..] else {
         panic!("three nodes")
     };
-    first.say("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    first.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
     let operate = async {
         let mut raft = Value::Null;
         for node in [first, second, third] {
-            raft = node.until("/status?key=store.raft", runs_long).await.json();
+            raft = node.wait_for("/status?key=store.raft", is_applying_slowly).await.json();
         }
         let index = raft["applying_index"].as_u64().unwrap();
         let skipped = second.post(&format!("/quorlite/skip?index={index}"), "").await;
         assert_eq!(skipped.status, 200, "{}", skipped.body);
         assert_eq!(skipped.json()["skipped"], index);
     };
-    let (answer, ()) = tokio::join!(first.post("/db/execute", HOSTILE), operate);
-    assert!(answer.body.contains("since it held up all others"), "{}", answer.body);
+    let (response, ()) = tokio::join!(first.post("/db/execute", ENDLESS_WRITE), operate);
+    assert!(
+        response.body.contains("because it was blocking all later entries"),
+        "{}",
+        response.body
+    );
     for node in [first, second, third] {
-        let written = node.say("/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await;
+        let written = node.post_text("/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await;
         assert!(!written.contains("error"), "{written}");
     }
 }
 
 #[tokio::test]
-async fn a_node_that_is_back_names_its_leader_once_it_serves() {
-    let mut trio = Trio::form().await;
-    trio.nodes[0].say("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
-    let mut third = trio.nodes.pop().unwrap();
-    third.signal("KILL");
-    third.exit().await;
+async fn restarted_node_is_ready_once_it_reports_a_leader() {
+    let mut cluster = TestCluster::form().await;
+    cluster.nodes[0]
+        .post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#)
+        .await;
+    let mut third = cluster.nodes.pop().unwrap();
+    third.send_signal("KILL");
+    third.wait_for_exit().await;
     let at = Addresses {
         http: third.http.clone(),
         raft: third.raft.clone(),
     };
-    let back = Server::launch(&trio.dir(2), &at, &["-node-id", "n3"]);
-    id_of_leader(&back).await;
+    let back = TestServer::spawn(&cluster.dir(2), &at, &["-node-id", "n3"]);
+    wait_for_leader_id(&back).await;
     let ready = back.get("/readyz").await;
     assert_eq!(ready.status, 200, "{}", ready.body);
 }
 
 #[tokio::test]
-async fn a_read_that_the_leader_does_not_answer_has_no_effect_to_speak_of() {
-    // Nobody else is elected meanwhile.
-    let trio = Trio::form_with(&["-raft-heartbeat-timeout", "3s"]).await;
-    let [leader, reading, writing] = &trio.nodes[..] else {
+async fn forwarding_timeout_is_an_unknown_outcome_only_for_writes() {
+    // The long timeout prevents an election during the test.
+    let cluster = TestCluster::form_with(&["-raft-heartbeat-timeout", "3s"]).await;
+    let [leader, reading, writing] = &cluster.nodes[..] else {
         panic!("three nodes")
     };
-    // Each has a connection to the leader by now, and gives it up once it has waited in vain there.
+    // Make each follower open a connection to the leader before the leader is paused. Two followers are needed, because
+    // a follower drops its connection after a request times out.
     for follower in [reading, writing] {
-        follower.say("/db/query", r#"["SELECT 1"]"#).await;
+        follower.post_text("/db/query", r#"["SELECT 1"]"#).await;
     }
-    leader.signal("STOP");
+    leader.send_signal("STOP");
     let read = reading.post("/db/query?timeout=300ms", r#"["SELECT 1"]"#).await;
     let write = writing
         .post("/db/execute?timeout=300ms", r#"["CREATE TABLE t(a)"]"#)
         .await;
-    leader.signal("CONT");
-    assert!(read.body.contains("no answer from leader"), "{}", read.body);
+    leader.send_signal("CONT");
+    assert!(read.body.contains("no response from leader"), "{}", read.body);
     assert!(
         !read.body.contains("effect") && !read.body.contains("outcome_unknown"),
         "{}",
@@ -450,41 +472,41 @@ async fn a_read_that_the_leader_does_not_answer_has_no_effect_to_speak_of() {
 }
 
 #[tokio::test]
-async fn a_leader_that_is_removed_stops_raft_if_it_is_told_to() {
-    let trio = Trio::form_with(&["-raft-remove-shutdown"]).await;
-    let name = id_of_leader(&trio.nodes[0]).await;
-    let place = ["n1", "n2", "n3"].iter().position(|known| *known == name).unwrap();
-    let other = &trio.nodes[(place + 1) % 3];
+async fn removed_leader_stops_raft_when_remove_shutdown_flag_is_set() {
+    let cluster = TestCluster::form_with(&["-raft-remove-shutdown"]).await;
+    let name = wait_for_leader_id(&cluster.nodes[0]).await;
+    let position = ["n1", "n2", "n3"].iter().position(|known| *known == name).unwrap();
+    let other = &cluster.nodes[(position + 1) % 3];
     let removed = other
         .send(Method::DELETE, "/remove", &[], &format!(r#"{{"id":"{name}"}}"#))
         .await;
     assert_eq!(removed.status, 200, "{}", removed.body);
-    let state = trio.nodes[place].until("/status?key=store.raft.state", |answer| {
-        answer.body.contains("Shutdown")
+    let state = cluster.nodes[position].wait_for("/status?key=store.raft.state", |response| {
+        response.body.contains("Shutdown")
     });
     state.await;
-    let written = other.say("/db/execute", r#"["CREATE TABLE t (a)"]"#).await;
+    let written = other.post_text("/db/execute", r#"["CREATE TABLE t (a)"]"#).await;
     assert_eq!(written, r#"{"results":[{}]}"#);
 }
 
 #[tokio::test]
-async fn all_nodes_are_vacuumed_and_analyzed_on_a_schedule() {
-    let (_held, dir) = folder();
-    let node = Server::start(&dir, &["-auto-vacuum-int=2s", "-auto-optimize-int=2s"]).await;
+async fn database_is_vacuumed_and_analyzed_on_a_schedule() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start(&dir, &["-auto-vacuum-int=2s", "-auto-optimize-int=2s"]).await;
     let insert = "INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<2000) SELECT hex(randomblob(200)) FROM n";
     let written = node
-        .say(
+        .post_text(
             "/db/execute",
             &format!(r#"["CREATE TABLE t (a)","CREATE INDEX i ON t (a)","{insert}","DELETE FROM t WHERE rowid > 10"]"#),
         )
         .await;
     assert!(!written.contains("error"), "{written}");
-    node.until("/db/query?q=PRAGMA%20freelist_count", |answer| {
-        answer.body.contains("[[0]]")
+    node.wait_for("/db/query?q=PRAGMA%20freelist_count", |response| {
+        response.body.contains("[[0]]")
     })
     .await;
-    node.until("/db/query?q=SELECT%20stat%20FROM%20sqlite_stat1", |answer| {
-        answer.body.contains("10 1")
+    node.wait_for("/db/query?q=SELECT%20stat%20FROM%20sqlite_stat1", |response| {
+        response.body.contains("10 1")
     })
     .await;
     assert!(dir.join("vacuumed").exists() && dir.join("analyzed").exists());

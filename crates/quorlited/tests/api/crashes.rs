@@ -1,4 +1,5 @@
-//! A committed write that crashes SQLite on each node that applies it: nodes come back, hold it, and there is a way out.
+//! Tests a committed write that crashes every node that applies it. After restarting, the nodes must stop applying the
+//! log at that entry, and let an operator retry or skip the entry.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,12 +7,13 @@ use std::time::{Duration, Instant};
 
 use hyper::Method;
 
-use crate::cluster::Trio;
-use crate::extensions::compile;
-use crate::server::{Addresses, PATIENCE, Server, folder};
+use crate::cluster::TestCluster;
+use crate::extensions::compile_extension;
+use crate::server::{Addresses, TEST_TIMEOUT, TestServer, temp_data_dir};
 
-/// `crash()` ends the process as long as a file is there: until somebody mends the library, so to speak.
-const SOURCE: &str = r#"
+/// The C source of an extension whose `crash()` function aborts the process while a marker file exists. Deleting the
+/// file simulates fixing the bug.
+const EXTENSION_SOURCE: &str = r#"
 #include <stdlib.h>
 #include <unistd.h>
 #include <sqlite3ext.h>
@@ -25,199 +27,221 @@ int sqlite3_crash_init(sqlite3 *db, char **error, const sqlite3_api_routines *ap
   return sqlite3_create_function(db, "crash", 0, SQLITE_UTF8 | SQLITE_DETERMINISTIC, 0, crash, 0, 0);
 }"#;
 
-const CRASH: &str = r#"["INSERT INTO t VALUES(crash())"]"#;
-const ROWS: &str = r#"["SELECT n FROM t"]"#;
+const CRASHING_WRITE: &str = r#"["INSERT INTO t VALUES(crash())"]"#;
+const SELECT_ROWS: &str = r#"["SELECT n FROM t"]"#;
 
-/// Interval between two looks at a node.
-const PACE: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The library, and the file that makes it crash.
-struct Library {
-    folder: tempfile::TempDir,
+/// The compiled extension and its marker file.
+struct CrashingExtension {
+    dir: tempfile::TempDir,
     fault: PathBuf,
 }
 
-impl Library {
+impl CrashingExtension {
     fn new() -> Self {
-        let (folder, elsewhere) = (tempfile::tempdir().unwrap(), std::env::temp_dir());
-        let fault = elsewhere.join(format!("{}-fault", folder.path().file_name().unwrap().display()));
-        compile(
-            folder.path(),
+        let (dir, elsewhere) = (tempfile::tempdir().unwrap(), std::env::temp_dir());
+        let fault = elsewhere.join(format!("{}-fault", dir.path().file_name().unwrap().display()));
+        compile_extension(
+            dir.path(),
             "crash",
-            &SOURCE.replace("FAULT", &fault.display().to_string()),
+            &EXTENSION_SOURCE.replace("FAULT", &fault.display().to_string()),
         );
         fs::write(&fault, "").unwrap();
-        Self { folder, fault }
+        Self { dir, fault }
     }
 
-    fn words(&self) -> [&str; 2] {
-        ["-extensions-path", self.folder.path().to_str().unwrap()]
+    fn args(&self) -> [&str; 2] {
+        ["-extensions-path", self.dir.path().to_str().unwrap()]
     }
 
-    fn mend(&self) {
+    fn stop_crashing(&self) {
         fs::remove_file(&self.fault).unwrap();
     }
 }
 
-impl Drop for Library {
+impl Drop for CrashingExtension {
     fn drop(&mut self) {
-        // It may be mended.
+        // `stop_crashing` may already have deleted the file.
         fs::remove_file(&self.fault).ok();
     }
 }
 
-fn addresses(server: &Server) -> Addresses {
+fn addresses_of(server: &TestServer) -> Addresses {
     Addresses {
         http: server.http.clone(),
         raft: server.raft.clone(),
     }
 }
 
-/// Starts each node again that has ended, until all hold the same entry; answers it.
-async fn until_held(nodes: &mut [Server], dirs: &[PathBuf], words: &[&str]) -> u64 {
-    let deadline = Instant::now() + PATIENCE;
-    let mut pace = tokio::time::interval(PACE);
+/// Restarts crashed nodes until all of them are blocked at the same entry, and returns its index.
+async fn wait_until_blocked(nodes: &mut [TestServer], dirs: &[PathBuf], args: &[&str]) -> u64 {
+    let deadline = Instant::now() + TEST_TIMEOUT;
+    let mut ticker = tokio::time::interval(POLL_INTERVAL);
     loop {
-        pace.tick().await;
-        let mut held = Vec::new();
-        for (nth, node) in nodes.iter_mut().enumerate() {
-            if node.has_ended() {
-                let name = format!("n{}", nth + 1);
-                *node = Server::launch(&dirs[nth], &addresses(node), &[&["-node-id", &name], words].concat());
+        ticker.tick().await;
+        let mut blocked = Vec::new();
+        for (position, node) in nodes.iter_mut().enumerate() {
+            if node.has_exited() {
+                let name = format!("n{}", position + 1);
+                *node = TestServer::spawn(
+                    &dirs[position],
+                    &addresses_of(node),
+                    &[&["-node-id", &name], args].concat(),
+                );
             }
-            let asked = node.try_send(Method::GET, "/status?key=store.raft.held_index", &[], "");
-            let index = asked.await.ok().and_then(|answer| answer.body.trim().parse().ok());
-            held.push(index.unwrap_or(0));
+            let request = node.try_send(Method::GET, "/status?key=store.raft.blocked_index", &[], "");
+            let index = request
+                .await
+                .ok()
+                .and_then(|response| response.body.trim().parse().ok());
+            blocked.push(index.unwrap_or(0));
         }
-        if held[0] > 0 && held.iter().all(|index| *index == held[0]) {
-            return held[0];
+        if blocked[0] > 0 && blocked.iter().all(|index| *index == blocked[0]) {
+            return blocked[0];
         }
-        assert!(Instant::now() < deadline, "held: {held:?}\n{}", nodes[0].log());
+        assert!(
+            Instant::now() < deadline,
+            "blocked indexes: {blocked:?}\n{}",
+            nodes[0].log()
+        );
     }
 }
 
-async fn crash(nodes: &mut [Server]) {
+async fn send_crashing_write(nodes: &mut [TestServer]) {
     let json = [("content-type", "application/json")];
-    let answer = nodes[0]
-        .try_send(Method::POST, "/db/execute?timeout=1s", &json, CRASH)
+    let response = nodes[0]
+        .try_send(Method::POST, "/db/execute?timeout=1s", &json, CRASHING_WRITE)
         .await;
     assert!(
-        answer
+        response
             .as_ref()
-            .is_ok_and(|answer| answer.body.contains("outcome_unknown"))
-            || answer.is_err(),
-        "{answer:?}"
+            .is_ok_and(|response| response.body.contains("outcome_unknown"))
+            || response.is_err(),
+        "{response:?}"
     );
 }
 
-fn own(dir: &Path) -> [PathBuf; 1] {
+fn single_node_dirs(dir: &Path) -> [PathBuf; 1] {
     [dir.to_owned()]
 }
 
 #[tokio::test]
-async fn a_lone_node_comes_back_and_holds_the_write_that_crashes_it() {
-    let library = Library::new();
-    let words = library.words();
-    let (_held, dir) = folder();
-    let dirs = own(&dir);
-    let server = Server::start(&dir, &[&["-node-id", "n1"], &words[..]].concat()).await;
+async fn single_node_restarts_and_blocks_at_a_crashing_write() {
+    let library = CrashingExtension::new();
+    let args = library.args();
+    let (_temp_dir, dir) = temp_data_dir();
+    let dirs = single_node_dirs(&dir);
+    let server = TestServer::start(&dir, &[&["-node-id", "n1"], &args[..]].concat()).await;
     server
-        .say("/db/execute", r#"["CREATE TABLE t(n)", "INSERT INTO t VALUES(1)"]"#)
+        .post_text("/db/execute", r#"["CREATE TABLE t(n)", "INSERT INTO t VALUES(1)"]"#)
         .await;
     let mut nodes = [server];
-    crash(&mut nodes).await;
-    let index = until_held(&mut nodes, &dirs, &words).await;
+    send_crashing_write(&mut nodes).await;
+    let index = wait_until_blocked(&mut nodes, &dirs, &args).await;
 
     let ready = nodes[0]
-        .until("/readyz", |answer| answer.body.contains("is held"))
+        .wait_for("/readyz", |response| response.body.contains("is blocked"))
         .await;
     assert_eq!(ready.status, 503);
-    for way in ["retry", "skip"] {
+    for action in ["retry", "skip"] {
         assert!(
-            ready.body.contains(&format!("/quorlite/{way}?index={index}")),
+            ready.body.contains(&format!("/quorlite/{action}?index={index}")),
             "{}",
             ready.body
         );
     }
     let metrics = nodes[0].get("/metrics").await.body;
     assert!(
-        metrics.contains(&format!("quorlite_held_entry_index {index}\n")),
+        metrics.contains(&format!("quorlite_blocked_entry_index {index}\n")),
         "{metrics}"
     );
     assert!(
-        nodes[0].log().contains("this entry ends the process"),
+        nodes[0].log().contains("applying it crashes the process"),
         "{}",
         nodes[0].log()
     );
-    let rows = nodes[0].say("/db/query?level=none", ROWS).await;
+    let rows = nodes[0].post_text("/db/query?level=none", SELECT_ROWS).await;
     assert!(rows.contains("[[1]]"), "{rows}");
-    let refused = nodes[0].say("/db/execute", r#"["INSERT INTO t VALUES(2)"]"#).await;
-    assert!(refused.contains("not_appended"), "{refused}");
+    let rejected = nodes[0]
+        .post_text("/db/execute", r#"["INSERT INTO t VALUES(2)"]"#)
+        .await;
+    assert!(rejected.contains("not_appended"), "{rejected}");
 
-    nodes[0].signal("KILL");
-    nodes[0].exit().await;
-    assert_eq!(until_held(&mut nodes, &dirs, &words).await, index);
+    nodes[0].send_signal("KILL");
+    nodes[0].wait_for_exit().await;
+    assert_eq!(wait_until_blocked(&mut nodes, &dirs, &args).await, index);
     let retried = nodes[0].post(&format!("/quorlite/retry?index={index}"), "").await;
     assert_eq!(retried.status, 200, "{}", retried.body);
-    nodes[0].exit().await;
-    assert_eq!(until_held(&mut nodes, &dirs, &words).await, index);
+    nodes[0].wait_for_exit().await;
+    assert_eq!(wait_until_blocked(&mut nodes, &dirs, &args).await, index);
     let skipped = nodes[0].post(&format!("/quorlite/skip?index={index}"), "").await;
     assert_eq!(skipped.status, 200, "{}", skipped.body);
-    nodes[0].until_ready().await;
+    nodes[0].wait_ready().await;
 
-    crash(&mut nodes).await;
-    let index = until_held(&mut nodes, &dirs, &words).await;
-    library.mend();
+    send_crashing_write(&mut nodes).await;
+    let index = wait_until_blocked(&mut nodes, &dirs, &args).await;
+    library.stop_crashing();
     nodes[0].post(&format!("/quorlite/retry?index={index}"), "").await;
-    nodes[0].until_ready().await;
-    nodes[0].signal("KILL");
-    nodes[0].exit().await;
+    nodes[0].wait_ready().await;
+    nodes[0].send_signal("KILL");
+    nodes[0].wait_for_exit().await;
     let [node] = nodes;
-    let node = Server::launch(&dir, &addresses(&node), &[&["-node-id", "n1"], &words[..]].concat());
-    node.until_ready().await;
-    let rows = node.say("/db/query", ROWS).await;
+    let node = TestServer::spawn(&dir, &addresses_of(&node), &[&["-node-id", "n1"], &args[..]].concat());
+    node.wait_ready().await;
+    let rows = node.post_text("/db/query", SELECT_ROWS).await;
     assert!(rows.contains("[[1],[7]]"), "{rows}");
     node.stop().await;
 }
 
 #[tokio::test]
-async fn a_cluster_comes_back_from_a_write_that_crashes_all_nodes() {
-    let library = Library::new();
-    let words = library.words();
-    let mut trio = Trio::form_with(&words).await;
-    let dirs: Vec<PathBuf> = (0..3).map(|nth| trio.dir(nth)).collect();
-    trio.nodes[0]
-        .say("/db/execute", r#"["CREATE TABLE t(n)", "INSERT INTO t VALUES(1)"]"#)
+async fn cluster_recovers_from_a_write_that_crashes_all_nodes() {
+    let library = CrashingExtension::new();
+    let args = library.args();
+    let mut cluster = TestCluster::form_with(&args).await;
+    let dirs: Vec<PathBuf> = (0..3).map(|position| cluster.dir(position)).collect();
+    cluster.nodes[0]
+        .post_text("/db/execute", r#"["CREATE TABLE t(n)", "INSERT INTO t VALUES(1)"]"#)
         .await;
-    crash(&mut trio.nodes).await;
-    let index = until_held(&mut trio.nodes, &dirs, &words).await;
-    // All voters answer that they have not applied it.
-    trio.nodes[0].until("/leader", |answer| answer.status == 200).await;
-    let refused = trio.nodes[1].say("/db/execute", r#"["INSERT INTO t VALUES(2)"]"#).await;
-    assert!(refused.contains("not_appended"), "{refused}");
-    let skipped = trio.nodes[1].post(&format!("/quorlite/skip?index={index}"), "").await;
+    send_crashing_write(&mut cluster.nodes).await;
+    let index = wait_until_blocked(&mut cluster.nodes, &dirs, &args).await;
+    // Wait for a leader. The leader can skip the entry once all voters report that they have not applied the entry.
+    cluster.nodes[0]
+        .wait_for("/leader", |response| response.status == 200)
+        .await;
+    let rejected = cluster.nodes[1]
+        .post_text("/db/execute", r#"["INSERT INTO t VALUES(2)"]"#)
+        .await;
+    assert!(rejected.contains("not_appended"), "{rejected}");
+    let skipped = cluster.nodes[1]
+        .post(&format!("/quorlite/skip?index={index}"), "")
+        .await;
     assert_eq!(skipped.status, 200, "{}", skipped.body);
-    for node in &trio.nodes {
-        node.until_ready().await;
+    for node in &cluster.nodes {
+        node.wait_ready().await;
     }
 
-    crash(&mut trio.nodes).await;
-    let index = until_held(&mut trio.nodes, &dirs, &words).await;
-    library.mend();
-    // One tries, and the others get its database.
-    let retried = trio.nodes[2].post(&format!("/quorlite/retry?index={index}"), "").await;
+    send_crashing_write(&mut cluster.nodes).await;
+    let index = wait_until_blocked(&mut cluster.nodes, &dirs, &args).await;
+    library.stop_crashing();
+    // One node retries the entry, and the other two resync their databases from that node.
+    let retried = cluster.nodes[2]
+        .post(&format!("/quorlite/retry?index={index}"), "")
+        .await;
     assert_eq!(retried.status, 200, "{}", retried.body);
-    for node in &trio.nodes {
-        node.until_ready().await;
+    for node in &cluster.nodes {
+        node.wait_ready().await;
     }
-    for node in &trio.nodes[..2] {
-        let reseeds = node.get("/status?key=store.divergence.reseeds").await;
-        assert_eq!(reseeds.body.trim(), "1", "{}", node.log());
+    for node in &cluster.nodes[..2] {
+        let resyncs = node.get("/status?key=store.divergence.resyncs").await;
+        assert_eq!(resyncs.body.trim(), "1", "{}", node.log());
     }
-    let written = trio.nodes[0].say("/db/execute", r#"["INSERT INTO t VALUES(3)"]"#).await;
+    let written = cluster.nodes[0]
+        .post_text("/db/execute", r#"["INSERT INTO t VALUES(3)"]"#)
+        .await;
     assert!(!written.contains("error"), "{written}");
-    for node in &trio.nodes {
-        let rows = node.say("/db/query?level=linearizable", ROWS).await;
+    for node in &cluster.nodes {
+        let rows = node.post_text("/db/query?level=linearizable", SELECT_ROWS).await;
         assert!(rows.contains("[[1],[7],[3]]"), "{rows}");
     }
 }

@@ -1,49 +1,52 @@
-//! Nodes that find each other: the same command line for the first start, every restart, and growth.
+//! Tests node discovery. The same command line must work for a node's first start, for restarts and for adding nodes.
 
 mod name_server;
 mod stores;
 
 use std::path::PathBuf;
 
+use crate::peer_authentication::write_users_file;
 use crate::ports::free_port;
-use crate::server::{Addresses, Server, folder};
-use crate::strangers::users;
+use crate::server::{Addresses, TestServer, temp_data_dir};
 use name_server::NameServer;
-use stores::Store;
+use stores::FakeKvStore;
 
-/// A node that can be started again.
+/// The directory, addresses and arguments of a node, so that it can be restarted.
 struct Machine {
-    _held: tempfile::TempDir,
+    _temp_dir: tempfile::TempDir,
     dir: PathBuf,
     addresses: Addresses,
-    words: Vec<String>,
+    args: Vec<String>,
 }
 
 impl Machine {
-    fn new(name: &str, addresses: Addresses, words: &[&str]) -> Self {
-        let (held, dir) = folder();
-        let words = [&["-node-id", name], words].concat();
+    fn new(name: &str, addresses: Addresses, args: &[&str]) -> Self {
+        let (temp_dir, dir) = temp_data_dir();
+        let args = [&["-node-id", name], args].concat();
         Self {
-            _held: held,
+            _temp_dir: temp_dir,
             dir,
             addresses,
-            words: words.into_iter().map(str::to_owned).collect(),
+            args: args.into_iter().map(str::to_owned).collect(),
         }
     }
 
-    fn start(&self) -> Server {
-        let words: Vec<&str> = self.words.iter().map(String::as_str).collect();
-        Server::launch(&self.dir, &self.addresses, &words)
+    fn start(&self) -> TestServer {
+        let args: Vec<&str> = self.args.iter().map(String::as_str).collect();
+        TestServer::spawn(&self.dir, &self.addresses, &args)
     }
 }
 
-/// Waits until all are ready and know each other, and answers the id of their cluster.
-async fn cluster_of(nodes: &[Server]) -> String {
+/// Waits until all nodes are ready and members of the same cluster, and returns the cluster ID.
+async fn wait_for_cluster(nodes: &[TestServer]) -> String {
     let mut ids = Vec::new();
     for node in nodes {
-        node.until_ready().await;
-        node.until("/status?key=store.nodes", |answer| {
-            answer.json().as_array().is_some_and(|known| known.len() == nodes.len())
+        node.wait_ready().await;
+        node.wait_for("/status?key=store.nodes", |response| {
+            response
+                .json()
+                .as_array()
+                .is_some_and(|known| known.len() == nodes.len())
         })
         .await;
         ids.push(node.get("/status?key=store.cluster_id").await.body);
@@ -53,35 +56,36 @@ async fn cluster_of(nodes: &[Server]) -> String {
     ids.remove(0)
 }
 
-/// Three start at once, one starts again, then all, then a fourth comes; `grow` lets the others know of it.
-async fn live(machines: [Machine; 4], grow: impl FnOnce()) {
+/// Starts three nodes concurrently, restarts one, restarts all three, and then adds a fourth. `grow` is called before
+/// the fourth node starts, to make that node discoverable (e.g. by adding a DNS record).
+async fn run_cluster_lifecycle(machines: [Machine; 4], grow: impl FnOnce()) {
     let [first, second, third, fourth] = &machines;
     let mut nodes = Vec::from([first, second, third].map(Machine::start));
-    let id = cluster_of(&nodes).await;
+    let id = wait_for_cluster(&nodes).await;
     let written = nodes[0]
-        .say("/db/execute", r#"["CREATE TABLE t (a)","INSERT INTO t VALUES(7)"]"#)
+        .post_text("/db/execute", r#"["CREATE TABLE t (a)","INSERT INTO t VALUES(7)"]"#)
         .await;
     assert!(written.contains("last_insert_id"), "{written}");
 
     nodes.remove(1).stop().await;
     nodes.insert(1, second.start());
-    assert_eq!(cluster_of(&nodes).await, id);
+    assert_eq!(wait_for_cluster(&nodes).await, id);
 
     drop(nodes);
     let mut nodes = Vec::from([third, first, second].map(Machine::start));
-    assert_eq!(cluster_of(&nodes).await, id);
+    assert_eq!(wait_for_cluster(&nodes).await, id);
 
     grow();
     nodes.push(fourth.start());
-    assert_eq!(cluster_of(&nodes).await, id);
+    assert_eq!(wait_for_cluster(&nodes).await, id);
     let read = nodes[3]
-        .say("/db/query?level=linearizable", r#"["SELECT a FROM t"]"#)
+        .post_text("/db/query?level=linearizable", r#"["SELECT a FROM t"]"#)
         .await;
     assert!(read.contains(r#""values":[[7]]"#), "{read}");
 }
 
-/// Four addresses with one port, as machines have them.
-fn same_port() -> [Addresses; 4] {
+/// Returns four loopback addresses that share one Raft port, like separate machines.
+fn addresses_with_same_raft_port() -> [Addresses; 4] {
     loop {
         let port = free_port();
         let others: Vec<_> = (2..=4)
@@ -97,164 +101,170 @@ fn same_port() -> [Addresses; 4] {
 }
 
 #[tokio::test]
-async fn a_cluster_forms_and_grows_by_the_addresses_of_a_name() {
+async fn cluster_forms_and_grows_with_dns() {
     let names = NameServer::start().await;
-    names.set_addresses("nodes.test", &["127.0.0.1", "127.0.0.2", "127.0.0.3"]);
+    names.set_a_records("nodes.test", &["127.0.0.1", "127.0.0.2", "127.0.0.3"]);
     let config = format!(r#"{{"name":"nodes.test","server":"{}"}}"#, names.address);
-    let words = ["-disco-mode=dns", "-disco-config", &config, "-bootstrap-expect=3"];
+    let args = ["-disco-mode=dns", "-disco-config", &config, "-bootstrap-expect=3"];
     let mut number = 0;
-    let machines = same_port().map(|addresses| {
+    let machines = addresses_with_same_raft_port().map(|addresses| {
         number += 1;
-        Machine::new(&format!("n{number}"), addresses, &words)
+        Machine::new(&format!("n{number}"), addresses, &args)
     });
     let all = ["127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"];
-    live(machines, || names.set_addresses("nodes.test", &all)).await;
+    run_cluster_lifecycle(machines, || names.set_a_records("nodes.test", &all)).await;
 }
 
 #[tokio::test]
-async fn a_cluster_forms_and_grows_by_the_records_of_a_service() {
+async fn cluster_forms_and_grows_with_dns_srv() {
     let names = NameServer::start().await;
-    names.set_addresses("here.test", &["127.0.0.1"]);
+    names.set_a_records("here.test", &["127.0.0.1"]);
     let addresses = [(); 4].map(|()| Addresses::free());
     let ports: Vec<u16> = addresses
         .iter()
         .map(|addresses| addresses.raft.rsplit(':').next().unwrap().parse().unwrap())
         .collect();
-    names.set_services("_raft._tcp.nodes.test", "here.test", &ports[..3]);
+    names.set_srv_records("_raft._tcp.nodes.test", "here.test", &ports[..3]);
     let config = format!(
         r#"{{"name":"nodes.test","service":"raft","server":"{}"}}"#,
         names.address
     );
-    // As the chart for Kubernetes has them: with users.
-    let held = tempfile::tempdir().unwrap();
-    let users = users(&held);
-    let words = ["-disco-mode=dns-srv", "-disco-config", &config, "-bootstrap-expect=3"];
-    let words = [&users.each_ref().map(String::as_str)[..], &words].concat();
+    // Enable authentication, as the Helm chart does.
+    let temp_dir = tempfile::tempdir().unwrap();
+    let users = write_users_file(&temp_dir);
+    let args = ["-disco-mode=dns-srv", "-disco-config", &config, "-bootstrap-expect=3"];
+    let args = [&users.each_ref().map(String::as_str)[..], &args].concat();
     let mut number = 0;
     let machines = addresses.map(|addresses| {
         number += 1;
-        Machine::new(&format!("n{number}"), addresses, &words)
+        Machine::new(&format!("n{number}"), addresses, &args)
     });
-    live(machines, || {
-        names.set_services("_raft._tcp.nodes.test", "here.test", &ports)
+    run_cluster_lifecycle(machines, || {
+        names.set_srv_records("_raft._tcp.nodes.test", "here.test", &ports)
     })
     .await;
 }
 
 #[tokio::test]
-async fn a_cluster_forms_and_grows_by_a_key_in_consul() {
-    let store = Store::start().await;
-    // A variable that every process has.
+async fn cluster_forms_and_grows_with_consul() {
+    let store = FakeKvStore::start().await;
+    // Test environment variable expansion with a variable that is always set.
     let config = format!(r#"{{"address":"{}","token":"$PATH"}}"#, store.address);
-    let held = tempfile::tempdir().unwrap();
-    let users = users(&held);
-    let words = ["-disco-mode=consul-kv", "-disco-key=test", "-disco-config", &config];
-    let words = [&users.each_ref().map(String::as_str)[..], &words].concat();
-    live(machines(&words), || ()).await;
-    let (key, value) = store.only();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let users = write_users_file(&temp_dir);
+    let args = ["-disco-mode=consul-kv", "-disco-key=test", "-disco-config", &config];
+    let args = [&users.each_ref().map(String::as_str)[..], &args].concat();
+    run_cluster_lifecycle(make_four_machines(&args), || ()).await;
+    let (key, value) = store.only_entry();
     assert_eq!(key, "test/leader");
     assert!(value["addr"].is_string() && value["api_addr"].is_string(), "{value}");
 }
 
 #[tokio::test]
-async fn a_cluster_forms_and_grows_by_a_key_in_etcd() {
-    let store = Store::start().await;
-    // The first server is down.
+async fn cluster_forms_and_grows_with_etcd() {
+    let store = FakeKvStore::start().await;
+    // Nothing listens on the first etcd endpoint, so the nodes must fall back to the second.
     let config = format!(
         r#"{{"endpoints":["{}","{}"],"username":"quorlite","password":"secret"}}"#,
         Addresses::free().http,
         store.address
     );
-    let words = ["-disco-mode=etcd-kv", "-disco-key=test", "-disco-config", &config];
-    live(machines(&words), || ()).await;
-    let (key, value) = store.only();
+    let args = ["-disco-mode=etcd-kv", "-disco-key=test", "-disco-config", &config];
+    run_cluster_lifecycle(make_four_machines(&args), || ()).await;
+    let (key, value) = store.only_entry();
     assert_eq!(key, "/test/leader");
     assert!(value["addr"].is_string() && value["api_addr"].is_string(), "{value}");
 }
 
-fn machines(words: &[&str]) -> [Machine; 4] {
-    ["n1", "n2", "n3", "n4"].map(|name| Machine::new(name, Addresses::free(), words))
+fn make_four_machines(args: &[&str]) -> [Machine; 4] {
+    ["n1", "n2", "n3", "n4"].map(|name| Machine::new(name, Addresses::free(), args))
 }
 
-/// A leader that comes back with an empty directory must not take itself for its cluster.
+/// A leader that restarts with an empty data directory finds its own stale address in etcd. The node must ignore that
+/// address and rejoin the existing cluster.
 #[tokio::test]
-async fn a_leader_without_its_data_joins_the_others_again() {
-    let store = Store::start().await;
+async fn wiped_leader_rejoins_its_cluster() {
+    let store = FakeKvStore::start().await;
     let config = format!(r#"{{"endpoints":["{}"]}}"#, store.address);
-    let words = ["-disco-mode=etcd-kv", "-disco-config", &config];
-    let machines = machines(&words);
-    let mut nodes: Vec<Server> = machines[..3].iter().map(Machine::start).collect();
-    let id = cluster_of(&nodes).await;
-    let leader = nodes[0].until("/leader", |answer| answer.status == 200).await.json();
-    let nth = machines[..3]
+    let args = ["-disco-mode=etcd-kv", "-disco-config", &config];
+    let machines = make_four_machines(&args);
+    let mut nodes: Vec<TestServer> = machines[..3].iter().map(Machine::start).collect();
+    let id = wait_for_cluster(&nodes).await;
+    let leader = nodes[0]
+        .wait_for("/leader", |response| response.status == 200)
+        .await
+        .json();
+    let position = machines[..3]
         .iter()
-        .position(|machine| leader["id"] == machine.words[1])
+        .position(|machine| leader["id"] == machine.args[1])
         .unwrap();
-    drop(nodes.remove(nth));
-    std::fs::remove_dir_all(&machines[nth].dir).unwrap();
-    nodes.insert(nth, machines[nth].start());
-    assert_eq!(cluster_of(&nodes).await, id);
+    drop(nodes.remove(position));
+    std::fs::remove_dir_all(&machines[position].dir).unwrap();
+    nodes.insert(position, machines[position].start());
+    assert_eq!(wait_for_cluster(&nodes).await, id);
 }
 
 #[tokio::test]
-async fn a_node_says_that_its_name_leads_to_another_cluster() {
+async fn node_warns_when_dns_points_to_another_cluster() {
     let names = NameServer::start().await;
-    names.set_addresses("nodes.test", &["127.0.0.1", "127.0.0.2"]);
-    let [first, second, ..] = same_port();
+    names.set_a_records("nodes.test", &["127.0.0.1", "127.0.0.2"]);
+    let [first, second, ..] = addresses_with_same_raft_port();
     let other = second.raft.clone();
     let foreign = Machine::new("other", second, &[]).start();
-    foreign.until_ready().await;
+    foreign.wait_ready().await;
     let mut machine = Machine::new("n1", first, &[]);
     let node = machine.start();
-    node.until_ready().await;
+    node.wait_ready().await;
     node.stop().await;
     let config = format!(r#"{{"name":"nodes.test","server":"{}"}}"#, names.address);
-    let words = ["-disco-mode=dns", "-disco-config", &config, "-bootstrap-expect=2"];
-    machine.words.extend(words.map(str::to_owned));
+    let args = ["-disco-mode=dns", "-disco-config", &config, "-bootstrap-expect=2"];
+    machine.args.extend(args.map(str::to_owned));
     let node = machine.start();
-    node.until_ready().await;
-    let expected = format!("nodes of other clusters, which this node does not join: {other} (cluster ");
-    node.until_logged(&expected).await;
-    // A moment after the log, since the next look-up clears it first.
-    node.until("/status?key=disco", |answer| answer.body.contains(&expected))
+    node.wait_ready().await;
+    let expected = format!("ignoring addresses that belong to other clusters: {other} (cluster ");
+    node.wait_for_log(&expected).await;
+    // Poll the status instead of reading it once, because each DNS lookup clears the warning before setting it again.
+    node.wait_for("/status?key=disco", |response| response.body.contains(&expected))
         .await;
 }
 
 #[tokio::test]
-async fn two_clusters_with_one_key_are_told_so() {
-    let store = Store::start().await;
+async fn clusters_that_share_a_discovery_key_log_a_warning() {
+    let store = FakeKvStore::start().await;
     let config = format!(r#"{{"endpoints":["{}"]}}"#, store.address);
-    let words = ["-disco-mode=etcd-kv", "-disco-config", &config];
-    // Each was a cluster of its own before.
+    let args = ["-disco-mode=etcd-kv", "-disco-config", &config];
+    // Each node first forms its own cluster.
     let nodes = ["n1", "n2"].map(async |name| {
         let mut machine = Machine::new(name, Addresses::free(), &[]);
         let node = machine.start();
-        node.until_ready().await;
+        node.wait_ready().await;
         node.stop().await;
-        machine.words.extend(words.map(str::to_owned));
+        machine.args.extend(args.map(str::to_owned));
         let node = machine.start();
-        node.until_ready().await;
+        node.wait_ready().await;
         (machine, node)
     });
     let [(_first, first), (_second, second)] = {
         let [first, second] = nodes;
         [first.await, second.await]
     };
-    let told = "another cluster uses the same key";
-    tokio::join!(second.until_logged(told), first.until_logged(told));
+    let warning = "another cluster uses the same discovery key";
+    tokio::join!(second.wait_for_log(warning), first.wait_for_log(warning));
 }
 
 #[tokio::test]
-async fn a_waiting_node_says_for_whom_and_why() {
+async fn bootstrapping_node_reports_which_nodes_are_missing() {
     let names = NameServer::start().await;
-    names.set_addresses("nodes.test", &["127.0.0.1", "127.0.0.2"]);
-    let [addresses, ..] = same_port();
+    names.set_a_records("nodes.test", &["127.0.0.1", "127.0.0.2"]);
+    let [addresses, ..] = addresses_with_same_raft_port();
     let other = addresses.raft.replace("127.0.0.1", "127.0.0.2");
     let config = format!(r#"{{"name":"nodes.test","server":"{}"}}"#, names.address);
-    let words = ["-disco-mode=dns", "-disco-config", &config, "-bootstrap-expect=2"];
-    let node = Machine::new("n1", addresses, &words).start();
-    let expected = format!("1 of 2 nodes announced themselves (n1); no answer from {other}");
-    let ready = node.until("/readyz", |answer| answer.body.contains("waiting")).await;
+    let args = ["-disco-mode=dns", "-disco-config", &config, "-bootstrap-expect=2"];
+    let node = Machine::new("n1", addresses, &args).start();
+    let expected = format!("1 of 2 nodes announced themselves (n1); no response from {other}");
+    let ready = node
+        .wait_for("/readyz", |response| response.body.contains("waiting"))
+        .await;
     assert_eq!(
         (ready.status, ready.body),
         (

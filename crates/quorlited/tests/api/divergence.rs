@@ -1,92 +1,94 @@
-//! A database whose pages are damaged on disk: found by comparison, quarantined, re-seeded.
+//! Tests that a consistency check detects a corrupt database page, and that the node is quarantined and resynced.
 
 use std::path::Path;
 
-use crate::cluster::{Trio, assert_same_content};
-use crate::server::{Addresses, Server};
+use crate::cluster::{TestCluster, assert_same_content};
+use crate::server::{Addresses, TestServer};
 
-/// Stands once in the database, and nowhere else.
-const NEEDLE: &[u8] = b"a needle that is longer than chance";
+/// A byte string that occurs exactly once in the database, so that the test can find a page to corrupt.
+const MARKER: &[u8] = b"a needle that is longer than chance";
 
-const FILLER: &str = r#"["INSERT INTO filler VALUES(randomblob(20000))"]"#;
+const FILLER_WRITE: &str = r#"["INSERT INTO filler VALUES(randomblob(20000))"]"#;
 
-fn place(file: &Path) -> Option<usize> {
+fn find_marker(file: &Path) -> Option<usize> {
     let bytes = std::fs::read(file).unwrap_or_default();
-    bytes.windows(NEEDLE.len()).position(|window| window == NEEDLE)
+    bytes.windows(MARKER.len()).position(|window| window == MARKER)
 }
 
-/// Writes until the needle is in the database's file, and its WAL has been started over and holds it no more.
-async fn until_copied(writer: &Server, database: &Path) {
+/// Sends filler writes until the marker has been checkpointed into the database file and no longer appears in the WAL.
+async fn write_until_marker_is_checkpointed(writer: &TestServer, database: &Path) {
     let wal = database.with_extension("sqlite-wal");
     for _ in 0..2000 {
-        if place(database).is_some() && place(&wal).is_none() {
+        if find_marker(database).is_some() && find_marker(&wal).is_none() {
             return;
         }
-        let written = writer.say("/db/execute", FILLER).await;
+        let written = writer.post_text("/db/execute", FILLER_WRITE).await;
         assert!(!written.contains("error"), "{written}");
     }
-    panic!("{} never holds what was written", database.display());
+    panic!("the marker was never checkpointed into {}", database.display());
 }
 
-fn flip(database: &Path) {
+fn flip_bit_in_marker(database: &Path) {
     let mut bytes = std::fs::read(database).unwrap();
-    let at = place(database).unwrap();
+    let at = find_marker(database).unwrap();
     bytes[at] ^= 1;
     std::fs::write(database, bytes).unwrap();
 }
 
 #[tokio::test]
-async fn a_page_that_was_damaged_on_disk_is_found_and_the_node_is_reseeded() {
-    let words = ["-raft-snap-wal-size", "65536"];
-    let mut trio = Trio::form_with(&words).await;
-    let first = &trio.nodes[0];
+async fn corrupt_page_is_detected_and_the_node_resyncs() {
+    let args = ["-raft-snap-wal-size", "65536"];
+    let mut cluster = TestCluster::form_with(&args).await;
+    let first = &cluster.nodes[0];
     first
-        .say("/db/execute", r#"["CREATE TABLE t(a)","CREATE TABLE filler(a)"]"#)
+        .post_text("/db/execute", r#"["CREATE TABLE t(a)","CREATE TABLE filler(a)"]"#)
         .await;
-    let needle = String::from_utf8_lossy(NEEDLE).into_owned();
+    let needle = String::from_utf8_lossy(MARKER).into_owned();
     first
-        .say("/db/execute", &format!("[[\"INSERT INTO t VALUES(?)\",\"{needle}\"]]"))
+        .post_text("/db/execute", &format!("[[\"INSERT INTO t VALUES(?)\",\"{needle}\"]]"))
         .await;
-    let database = trio.dir(2).join("db/1/db.sqlite");
-    until_copied(first, &database).await;
+    let database = cluster.dir(2).join("db/1/db.sqlite");
+    write_until_marker_is_checkpointed(first, &database).await;
 
-    let third = trio.nodes.pop().unwrap();
+    let third = cluster.nodes.pop().unwrap();
     let addresses = Addresses {
         http: third.http.clone(),
         raft: third.raft.clone(),
     };
     third.stop().await;
-    flip(&database);
-    let third = Server::launch(&trio.dir(2), &addresses, &[&["-node-id", "n3"], &words[..]].concat());
-    third.until_ready().await;
-    // Nobody knows yet: pages carry no checksum.
+    flip_bit_in_marker(&database);
+    let third = TestServer::spawn(&cluster.dir(2), &addresses, &[&["-node-id", "n3"], &args[..]].concat());
+    third.wait_ready().await;
+    // The corruption is not detected yet, because pages have no checksums.
     let read = "/db/query?level=none&q=SELECT+a+FROM+t";
     assert!(!third.get(read).await.body.contains(&needle));
 
-    let asked = third.post("/quorlite/verify", "").await;
-    assert_eq!(asked.status, 200, "{}", asked.body);
-    let index = asked.json()["index"].as_u64().unwrap();
-    let told = third
-        .until("/status?key=store.divergence", |answer| {
-            answer.json()["reseeds"] == 1 && answer.json()["quarantined"] == false
+    let verify = third.post("/quorlite/verify", "").await;
+    assert_eq!(verify.status, 200, "{}", verify.body);
+    let index = verify.json()["index"].as_u64().unwrap();
+    let status = third
+        .wait_for("/status?key=store.divergence", |response| {
+            response.json()["resyncs"] == 1 && response.json()["quarantined"] == false
         })
         .await
         .json();
-    let reason = told["last_quarantine"].as_str().unwrap();
+    let reason = status["last_quarantine"].as_str().unwrap();
     assert!(
-        reason.starts_with(&format!("the content at index {index} differs from that of a majority")),
+        reason.starts_with(&format!("the content hash at index {index} differs from the majority")),
         "{reason}"
     );
-    third.until(read, |answer| answer.body.contains(&needle)).await;
-    third.until_ready().await;
-    for node in &trio.nodes {
-        let alarmed = node.until("/status?key=store.divergence", |answer| answer.json()["alarms"] != 0);
-        let told = alarmed.await.json();
-        assert!(told["last_alarm"].as_str().unwrap().contains("n3"), "{told}");
-        assert_eq!(told["quarantines"], 0);
-        assert!(node.log().contains("replicas differ"), "{}", node.log());
+    third.wait_for(read, |response| response.body.contains(&needle)).await;
+    third.wait_ready().await;
+    for node in &cluster.nodes {
+        let alarmed = node.wait_for("/status?key=store.divergence", |response| {
+            response.json()["alarms"] != 0
+        });
+        let status = alarmed.await.json();
+        assert!(status["last_alarm"].as_str().unwrap().contains("n3"), "{status}");
+        assert_eq!(status["quarantines"], 0);
+        assert!(node.log().contains("replicas have diverged"), "{}", node.log());
     }
-    trio.nodes.push(third);
-    assert_same_content(&trio.nodes).await;
-    assert!(!trio.dir(2).join("quarantine").exists());
+    cluster.nodes.push(third);
+    assert_same_content(&cluster.nodes).await;
+    assert!(!cluster.dir(2).join("quarantine").exists());
 }

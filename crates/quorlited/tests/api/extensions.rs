@@ -1,4 +1,4 @@
-//! Extensions of SQLite on real servers: those that are built in, and libraries that are compiled here.
+//! Tests SQLite extensions on real servers: the built-in extensions, and shared libraries that the tests compile.
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -9,21 +9,32 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use zip::write::SimpleFileOptions;
 
-use crate::cluster::{Trio, assert_same_content};
-use crate::headers::headers;
-use crate::server::{Addresses, Server, folder, run};
+use crate::cluster::{TestCluster, assert_same_content};
+use crate::headers::sqlite_header_dir;
+use crate::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 
-const BUILT_IN: [&str; 2] = ["-extensions", "vec,regexp,uuid,percentile"];
+const EXTENSION_FLAGS: [&str; 2] = ["-extensions", "vec,regexp,uuid,percentile"];
 
-/// The three nearest to one vector, nearest first.
-const NEAREST: &str = r#"["SELECT name FROM place WHERE at MATCH '[0.9, 0.1]' AND k = 3 ORDER BY distance"]"#;
-const NEIGHBOURS: &str = r#""values":[["east"],["north"],["south"]]"#;
+/// A query that finds the three nearest neighbors of a vector, nearest first.
+const NEIGHBORS_QUERY: &str = r#"["SELECT name FROM place WHERE at MATCH '[0.9, 0.1]' AND k = 3 ORDER BY distance"]"#;
+const EXPECTED_NEIGHBORS: &str = r#""values":[["east"],["north"],["south"]]"#;
+
+async fn assert_dump_supports_vector_search(source: &TestServer) {
+    let dump = source.download("/db/backup?fmt=sql").await;
+    let (_temp_dir, dir) = temp_data_dir();
+    let single_node = TestServer::start(&dir, &EXTENSION_FLAGS).await;
+    let loaded = single_node.post_bytes("/db/load", dump).await;
+    assert!(loaded.0 == 200 && !loaded.1.contains("error"), "{}", loaded.1);
+    let found = single_node.post_text("/db/query", NEIGHBORS_QUERY).await;
+    assert!(found.contains(EXPECTED_NEIGHBORS), "{found}");
+    single_node.stop().await;
+}
 
 #[tokio::test]
-async fn neighbours_are_found_on_every_node() {
-    let mut trio = Trio::form_with(&BUILT_IN).await;
-    let written = trio.nodes[1]
-        .say(
+async fn vector_search_works_on_every_node() {
+    let mut cluster = TestCluster::form_with(&EXTENSION_FLAGS).await;
+    let written = cluster.nodes[1]
+        .post_text(
             "/db/execute",
             r#"["CREATE VIRTUAL TABLE place USING vec0(name text, at float[2])",
                 "INSERT INTO place(name, at) VALUES('east', '[1, 0]'), ('north', '[0, 1]'), ('west', '[-1, 0]')",
@@ -33,95 +44,95 @@ async fn neighbours_are_found_on_every_node() {
         )
         .await;
     assert!(!written.contains("error"), "{written}");
-    let refused = trio.nodes[2]
-        .say("/db/execute", r#"["INSERT INTO t(name) VALUES('7')"]"#)
+    let rejected = cluster.nodes[2]
+        .post_text("/db/execute", r#"["INSERT INTO t(name) VALUES('7')"]"#)
         .await;
-    assert!(refused.contains("CHECK constraint failed"), "{refused}");
-    for node in &trio.nodes {
-        node.until("/status?key=extensions.names", |answer| {
-            answer.body == r#"["regexp","uuid","vec"]"#
+    assert!(rejected.contains("CHECK constraint failed"), "{rejected}");
+    for node in &cluster.nodes {
+        node.wait_for("/status?key=extensions.names", |response| {
+            response.body == r#"["regexp","uuid","vec"]"#
         })
         .await;
         for level in ["weak", "linearizable"] {
-            let found = node.say(&format!("/db/query?level={level}"), NEAREST).await;
-            assert!(found.contains(NEIGHBOURS), "{found}");
+            let found = node
+                .post_text(&format!("/db/query?level={level}"), NEIGHBORS_QUERY)
+                .await;
+            assert!(found.contains(EXPECTED_NEIGHBORS), "{found}");
         }
     }
-    assert_same_content(&trio.nodes).await;
+    assert_same_content(&cluster.nodes).await;
 
-    let dump = trio.nodes[0].fetch("/db/backup?fmt=sql").await;
-    let (_held, dir) = folder();
-    let lone = Server::start(&dir, &BUILT_IN).await;
-    let loaded = lone.post_bytes("/db/load", dump).await;
-    assert!(loaded.0 == 200 && !loaded.1.contains("error"), "{}", loaded.1);
-    let found = lone.say("/db/query", NEAREST).await;
-    assert!(found.contains(NEIGHBOURS), "{found}");
-    lone.stop().await;
+    assert_dump_supports_vector_search(&cluster.nodes[0]).await;
 
-    let third = trio.nodes.pop().unwrap();
+    let third = cluster.nodes.pop().unwrap();
     let at = Addresses {
         http: third.http.clone(),
         raft: third.raft.clone(),
     };
     third.stop().await;
-    let third = Server::launch(&trio.dir(2), &at, &[&["-node-id", "n3"], &BUILT_IN[..]].concat());
-    third.until_ready().await;
-    let found = third.say("/db/query?level=none", NEAREST).await;
-    assert!(found.contains(NEIGHBOURS), "{found}");
-    trio.nodes.push(third);
+    let third = TestServer::spawn(
+        &cluster.dir(2),
+        &at,
+        &[&["-node-id", "n3"], &EXTENSION_FLAGS[..]].concat(),
+    );
+    third.wait_ready().await;
+    let found = third.post_text("/db/query?level=none", NEIGHBORS_QUERY).await;
+    assert!(found.contains(EXPECTED_NEIGHBORS), "{found}");
+    cluster.nodes.push(third);
 
-    // The joiner gets the database itself.
-    trio.nodes[0].say("/snapshot?trailing_logs=0", "").await;
-    let raft = trio.nodes[0].raft.clone();
-    let (_held, dir) = folder();
-    let words = ["-node-id", "n4", "-join", &raft];
-    let joiner = Server::launch(&dir, &Addresses::free(), &[&words[..], &BUILT_IN[..]].concat());
-    joiner.until_ready().await;
-    let found = joiner.say("/db/query?level=linearizable", NEAREST).await;
-    assert!(found.contains(NEIGHBOURS), "{found}");
-    trio.nodes.push(joiner);
-    assert_same_content(&trio.nodes).await;
+    // Compact the log, so that the joining node receives a snapshot.
+    cluster.nodes[0].post_text("/snapshot?trailing_logs=0", "").await;
+    let raft = cluster.nodes[0].raft.clone();
+    let (_temp_dir, dir) = temp_data_dir();
+    let args = ["-node-id", "n4", "-join", &raft];
+    let joiner = TestServer::spawn(&dir, &Addresses::free(), &[&args[..], &EXTENSION_FLAGS[..]].concat());
+    joiner.wait_ready().await;
+    let found = joiner.post_text("/db/query?level=linearizable", NEIGHBORS_QUERY).await;
+    assert!(found.contains(EXPECTED_NEIGHBORS), "{found}");
+    cluster.nodes.push(joiner);
+    assert_same_content(&cluster.nodes).await;
 
-    let (_held, dir) = folder();
-    let words = ["-node-id", "n5", "-join", &raft, "-join-attempts", "1"];
-    let mut other = Server::launch(&dir, &Addresses::free(), &words);
+    let (_temp_dir, dir) = temp_data_dir();
+    let args = ["-node-id", "n5", "-join", &raft, "-join-attempts", "1"];
+    let mut other = TestServer::spawn(&dir, &Addresses::free(), &args);
     other
-        .until_logged("the cluster uses regexp, uuid, vec, the joining node was started with no extensions")
+        .wait_for_log("the cluster uses regexp, uuid, vec, but the joining node was started with no extensions")
         .await;
-    assert_eq!(other.exit().await.code(), Some(1));
+    assert_eq!(other.wait_for_exit().await.code(), Some(1));
 }
 
 #[tokio::test]
-async fn a_lone_node_is_started_with_other_extensions() {
-    let (_held, dir) = folder();
-    let server = Server::start(&dir, &[]).await;
-    let asked = r#"["SELECT vec_length('[1, 2]') AS n"]"#;
-    server.say("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+async fn single_node_can_restart_with_different_extensions() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
+    let query = r#"["SELECT vec_length('[1, 2]') AS n"]"#;
+    server.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
     assert!(
         server
-            .say("/db/query", asked)
+            .post_text("/db/query", query)
             .await
             .contains("no such function: vec_length")
     );
     server.stop().await;
-    let server = Server::start(&dir, &BUILT_IN).await;
-    let found = server.say("/db/query", asked).await;
+    let server = TestServer::start(&dir, &EXTENSION_FLAGS).await;
+    let found = server.post_text("/db/query", query).await;
     assert!(found.contains("[[2]]"), "{found}");
     server.stop().await;
 }
 
 #[test]
-fn an_unknown_extension_is_refused_by_name() {
-    let (code, _, said) = run(&["-extensions", "vector", "data"]);
+fn unknown_extension_is_rejected_by_name() {
+    let (code, _, output) = run_quorlited(&["-extensions", "vector", "data"]);
     assert_eq!(code, Some(1));
     assert!(
-        said.contains("there is no built-in extension \"vector\", but percentile, regexp, uuid, vec"),
-        "{said}"
+        output.contains("unknown built-in extension \"vector\"; choose from percentile, regexp, uuid, vec"),
+        "{output}"
     );
 }
 
-/// `dice()` says that it may answer anything; `crash()` does not say that it ends the process.
-const DICE: &str = r#"
+/// The C source of an extension with two functions: `dice()` is declared nondeterministic, and `crash()` aborts the
+/// process.
+const DICE_EXTENSION_SOURCE: &str = r#"
 #include <stdlib.h>
 #include <sqlite3ext.h>
 SQLITE_EXTENSION_INIT1
@@ -133,28 +144,29 @@ int sqlite3_dice_init(sqlite3 *db, char **error, const sqlite3_api_routines *api
   return sqlite3_create_function(db, "crash", 0, SQLITE_UTF8 | SQLITE_DETERMINISTIC, 0, crash, 0, 0);
 }"#;
 
-/// Compiles `source` as `folder/name.so`.
-pub fn compile(folder: &Path, name: &str, source: &str) -> PathBuf {
-    let (text, library) = (folder.join(format!(".{name}.c")), folder.join(format!("{name}.so")));
+/// Compiles `source` to `dir/name.so`.
+pub fn compile_extension(dir: &Path, name: &str, source: &str) -> PathBuf {
+    let (text, library) = (dir.join(format!(".{name}.c")), dir.join(format!("{name}.so")));
     fs::write(&text, source).unwrap();
     let mut command = Command::new("cc");
-    command.args(["-O2", "-fPIC", "-shared", "-I"]).arg(headers());
+    command.args(["-O2", "-fPIC", "-shared", "-I"]).arg(sqlite_header_dir());
     let done = command.arg("-o").arg(&library).arg(&text).status().unwrap();
     assert!(done.success());
     library
 }
 
-fn twice(folder: &Path) -> PathBuf {
+/// Compiles the example from docs/guides/extensions.md, which defines the SQL function `twice()`, to `dir/twice.so`.
+fn compile_example_extension(dir: &Path) -> PathBuf {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/guides/extensions.md");
     let page = fs::read_to_string(page).unwrap();
     let (_, source) = page.split_once("```c\n").unwrap();
-    compile(folder, "twice", source.split_once("```").unwrap().0)
+    compile_extension(dir, "twice", source.split_once("```").unwrap().0)
 }
 
 #[tokio::test]
-async fn libraries_come_from_every_kind_of_path() {
+async fn libraries_load_from_files_directories_and_archives() {
     let libraries = tempfile::tempdir().unwrap();
-    let library = twice(libraries.path());
+    let library = compile_example_extension(libraries.path());
     fs::create_dir(libraries.path().join("below")).unwrap();
     let bytes = fs::read(&library).unwrap();
 
@@ -169,26 +181,31 @@ async fn libraries_come_from_every_kind_of_path() {
     archive.append_path_with_name(&library, "twice.so").unwrap();
     archive.into_inner().unwrap().finish().unwrap();
 
-    let (_held, dir) = folder();
-    let asked = r#"["SELECT twice(21) AS n"]"#;
+    let (_temp_dir, dir) = temp_data_dir();
+    let query = r#"["SELECT twice(21) AS n"]"#;
     for path in [libraries.path(), &library, &zipped, &packed] {
-        let server = Server::start(&dir, &["-extensions-path", path.to_str().unwrap()]).await;
-        let found = server.say("/db/query", asked).await;
+        let server = TestServer::start(&dir, &["-extensions-path", path.to_str().unwrap()]).await;
+        let found = server.post_text("/db/query", query).await;
         assert!(found.contains("[[42]]"), "{}: {found}", path.display());
-        let told = server.get("/status?key=extensions").await.json();
-        assert_eq!(told["names"], serde_json::json!(["twice.so"]));
-        assert_eq!(told["dir"].as_str(), dir.join("extensions").to_str());
+        let output = server.get("/status?key=extensions").await.json();
+        assert_eq!(output["names"], serde_json::json!(["twice.so"]));
+        assert_eq!(output["dir"].as_str(), dir.join("extensions").to_str());
         let used = server.get("/status?key=store.sqlite3.extensions").await.body;
         assert_eq!(used, r#"["twice.so"]"#);
         server.stop().await;
     }
-    let server = Server::start(&dir, &[]).await;
-    assert!(server.say("/db/query", asked).await.contains("no such function: twice"));
+    let server = TestServer::start(&dir, &[]).await;
+    assert!(
+        server
+            .post_text("/db/query", query)
+            .await
+            .contains("no such function: twice")
+    );
     server.stop().await;
 }
 
 #[tokio::test]
-async fn what_cannot_be_loaded_is_refused_with_the_reason() {
+async fn invalid_library_fails_startup_with_the_reason() {
     let files = tempfile::tempdir().unwrap();
     let plain = files.path().join("plain.so");
     fs::write(&plain, "no library").unwrap();
@@ -197,114 +214,118 @@ async fn what_cannot_be_loaded_is_refused_with_the_reason() {
     archive.start_file("below/x.so", SimpleFileOptions::default()).unwrap();
     archive.finish().unwrap();
     for (path, reason) in [
-        (&plain, "plain.so: load extension: "),
+        (&plain, "plain.so: could not load extension: "),
         (
             &nested,
-            "nested.zip: below/x.so in it lies in a folder: an archive holds libraries, and no folders",
+            "nested.zip: archive entry below/x.so is inside a directory; \
+             all libraries must be at the top level of the archive",
         ),
     ] {
-        let (_held, dir) = folder();
-        let mut server = Server::launch(&dir, &Addresses::free(), &["-extensions-path", path.to_str().unwrap()]);
-        assert_eq!(server.exit().await.code(), Some(1));
-        server.until_logged(reason).await;
+        let (_temp_dir, dir) = temp_data_dir();
+        let mut server = TestServer::spawn(&dir, &Addresses::free(), &["-extensions-path", path.to_str().unwrap()]);
+        assert_eq!(server.wait_for_exit().await.code(), Some(1));
+        server.wait_for_log(reason).await;
     }
 }
 
 #[tokio::test]
-async fn a_library_is_loaded_wherever_a_database_is_opened() {
+async fn extension_works_after_backup_load_snapshot_and_boot_import() {
     let libraries = tempfile::tempdir().unwrap();
-    twice(libraries.path());
-    let words = ["-extensions-path", libraries.path().to_str().unwrap()];
-    let mut trio = Trio::form_with(&words).await;
-    // SQLite's check computes the index, and so needs the function.
-    let made = r#"["CREATE TABLE t(n)", "CREATE INDEX i ON t(twice(n))", "INSERT INTO t VALUES(1), (20)"]"#;
-    let made = trio.nodes[1].say("/db/execute", made).await;
-    assert!(!made.contains("error"), "{made}");
-    let backup = trio.nodes[2].fetch("/db/backup").await;
-    let loaded = trio.nodes[0].post_bytes("/db/load", backup.clone()).await;
+    compile_example_extension(libraries.path());
+    let args = ["-extensions-path", libraries.path().to_str().unwrap()];
+    let mut cluster = TestCluster::form_with(&args).await;
+    // SQLite's integrity check evaluates the index expression, so it needs the function.
+    let created = r#"["CREATE TABLE t(n)", "CREATE INDEX i ON t(twice(n))", "INSERT INTO t VALUES(1), (20)"]"#;
+    let created = cluster.nodes[1].post_text("/db/execute", created).await;
+    assert!(!created.contains("error"), "{created}");
+    let backup = cluster.nodes[2].download("/db/backup").await;
+    let loaded = cluster.nodes[0].post_bytes("/db/load", backup.clone()).await;
     assert_eq!(loaded.0, 200, "{}", loaded.1);
-    let asked = r#"["SELECT n FROM t WHERE twice(n) = 40"]"#;
-    for node in &trio.nodes {
-        let found = node.say("/db/query?level=linearizable", asked).await;
+    let query = r#"["SELECT n FROM t WHERE twice(n) = 40"]"#;
+    for node in &cluster.nodes {
+        let found = node.post_text("/db/query?level=linearizable", query).await;
         assert!(found.contains("[[20]]"), "{found}");
     }
-    trio.nodes[0].say("/snapshot?trailing_logs=0", "").await;
-    let (_held, dir) = folder();
-    let raft = trio.nodes[0].raft.clone();
-    let joiner = Server::launch(
+    cluster.nodes[0].post_text("/snapshot?trailing_logs=0", "").await;
+    let (_temp_dir, dir) = temp_data_dir();
+    let raft = cluster.nodes[0].raft.clone();
+    let joiner = TestServer::spawn(
         &dir,
         &Addresses::free(),
-        &[&words[..], &["-node-id", "n4", "-join", &raft]].concat(),
+        &[&args[..], &["-node-id", "n4", "-join", &raft]].concat(),
     );
-    joiner.until_ready().await;
-    let found = joiner.say("/db/query?level=linearizable", asked).await;
+    joiner.wait_ready().await;
+    let found = joiner.post_text("/db/query?level=linearizable", query).await;
     assert!(found.contains("[[20]]"), "{found}");
-    trio.nodes.push(joiner);
-    assert_same_content(&trio.nodes).await;
+    cluster.nodes.push(joiner);
+    assert_same_content(&cluster.nodes).await;
 
-    let (_held, dir) = folder();
-    let lone = Server::start(&dir, &words).await;
-    let booted = lone.post_bytes("/boot", backup).await;
+    let (_temp_dir, dir) = temp_data_dir();
+    let single_node = TestServer::start(&dir, &args).await;
+    let booted = single_node.post_bytes("/boot", backup).await;
     assert_eq!(booted.0, 200, "{}", booted.1);
-    let found = lone.say("/db/query", asked).await;
+    let found = single_node.post_text("/db/query", query).await;
     assert!(found.contains("[[20]]"), "{found}");
-    lone.stop().await;
+    single_node.stop().await;
 }
 
 #[tokio::test]
-async fn a_write_that_crashes_its_library_is_passed_over() {
+async fn write_that_crashes_an_extension_can_be_skipped() {
     let libraries = tempfile::tempdir().unwrap();
-    compile(libraries.path(), "dice", DICE);
-    let words = ["-extensions-path", libraries.path().to_str().unwrap()];
-    let (_held, dir) = folder();
-    let server = Server::start(&dir, &words).await;
-    let rolled = server.say("/db/query", r#"["SELECT dice() AS n"]"#).await;
+    compile_extension(libraries.path(), "dice", DICE_EXTENSION_SOURCE);
+    let args = ["-extensions-path", libraries.path().to_str().unwrap()];
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &args).await;
+    let rolled = server.post_text("/db/query", r#"["SELECT dice() AS n"]"#).await;
     assert!(rolled.contains("[[4]]"), "{rolled}");
-    let refused = server
-        .say(
+    let rejected = server
+        .post_text(
             "/db/execute",
             r#"["CREATE TABLE t(n)", "INSERT INTO t VALUES(dice())"]"#,
         )
         .await;
-    let way_out = "dice() may answer otherwise on each node: ask for its value in a query, and write that";
-    assert!(refused.contains(way_out), "{refused}");
+    let hint = "dice() is not deterministic and cannot be used in a write; \
+                compute its value in a query and write the result";
+    assert!(rejected.contains(hint), "{rejected}");
     server
-        .say("/db/execute", r#"["CREATE TABLE t(n)", "INSERT INTO t VALUES(1)"]"#)
+        .post_text("/db/execute", r#"["CREATE TABLE t(n)", "INSERT INTO t VALUES(1)"]"#)
         .await;
 
     let body = r#"["INSERT INTO t VALUES(crash())"]"#;
     let headers = [("content-type", "application/json")];
     let mut server = server;
-    let answer = server
+    let response = server
         .try_send(hyper::Method::POST, "/db/execute", &headers, body)
         .await;
-    assert!(answer.is_err(), "{answer:?}");
-    assert_eq!(server.exit().await.code(), None);
-    let mut again = Server::launch(&dir, &Addresses::free(), &words);
-    assert_eq!(again.exit().await.code(), None);
+    assert!(response.is_err(), "{response:?}");
+    assert_eq!(server.wait_for_exit().await.code(), None);
+    let mut again = TestServer::spawn(&dir, &Addresses::free(), &args);
+    assert_eq!(again.wait_for_exit().await.code(), None);
 
-    // As docs/guides/extensions.md says.
+    // Follow the procedure in docs/guides/extensions.md.
     fs::rename(dir.join("extensions"), dir.join("set-aside")).unwrap();
-    let waiting = Server::launch(&dir, &Addresses::free(), &[]);
+    let waiting = TestServer::spawn(&dir, &Addresses::free(), &[]);
     let ready = waiting
-        .until("/readyz", |answer| {
-            answer
+        .wait_for("/readyz", |response| {
+            response
                 .body
-                .contains("this node lacks extensions that the cluster uses: dice.so")
+                .contains("this node is missing extensions that the cluster uses: dice.so")
         })
         .await;
     let (_, rest) = ready.body.split_once("entry ").unwrap();
     let index: u64 = rest.split(' ').next().unwrap().parse().unwrap();
-    let rows = waiting.say("/db/query?level=none", r#"["SELECT n FROM t"]"#).await;
+    let rows = waiting
+        .post_text("/db/query?level=none", r#"["SELECT n FROM t"]"#)
+        .await;
     assert!(rows.contains("[[1]]"), "{rows}");
     let skipped = waiting.post(&format!("/quorlite/skip?index={index}"), "").await;
     assert_eq!(skipped.status, 200, "{}", skipped.body);
-    waiting.until_ready().await;
+    waiting.wait_ready().await;
     waiting.stop().await;
-    let server = Server::start(&dir, &words).await;
-    let written = server.say("/db/execute", r#"["INSERT INTO t VALUES(2)"]"#).await;
+    let server = TestServer::start(&dir, &args).await;
+    let written = server.post_text("/db/execute", r#"["INSERT INTO t VALUES(2)"]"#).await;
     assert!(!written.contains("error"), "{written}");
-    let rows = server.say("/db/query", r#"["SELECT n FROM t"]"#).await;
+    let rows = server.post_text("/db/query", r#"["SELECT n FROM t"]"#).await;
     assert!(rows.contains("[[1],[2]]"), "{rows}");
     server.stop().await;
 }

@@ -1,36 +1,36 @@
-//! The real binary, from outside: its command line, one node, three nodes.
+//! End-to-end tests of the `quorlited` binary: its command line, single nodes and three-node clusters.
 
 #![allow(clippy::unwrap_used, reason = "a test's failure is a panic")]
 
 mod access;
 mod archive;
-mod backups;
+mod auto_backup;
+mod auto_restore;
+mod backup_and_load;
 mod changes;
 mod check;
 mod cli;
 mod cluster;
-mod copies;
+mod copied_directories;
+mod corrupt_files;
 mod crashes;
-mod damaged_files;
 mod discovery;
 mod divergence;
-mod encryption;
+mod docker_entrypoint;
 mod extensions;
 mod headers;
 mod hostile;
-mod image;
+mod monitoring;
 mod node;
+mod peer_authentication;
 #[path = "../../../../testing/ports.rs"]
 mod ports;
 mod reads;
 mod recovery;
 mod reference;
-mod restores;
+mod resource_exhaustion;
 mod server;
-mod shortage;
-mod sockets;
-mod strangers;
+mod tls;
 mod transactions;
 mod users;
-mod watched;
-mod whole;
+mod websockets;

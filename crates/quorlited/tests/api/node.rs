@@ -1,31 +1,34 @@
-//! Tests one node with the examples of the specification, against SQLite itself.
+//! Tests the HTTP API of a single node.
 
 use hyper::Method;
 
-use crate::server::{Addresses, PATIENCE, Server, folder};
+use crate::server::{Addresses, TEST_TIMEOUT, TestServer, temp_data_dir};
 
-const CREATE: &str = r#"["CREATE TABLE pet (id INTEGER PRIMARY KEY, nick TEXT, weight REAL, pic BLOB)"]"#;
+const CREATE_PET_TABLE: &str = r#"["CREATE TABLE pet (id INTEGER PRIMARY KEY, nick TEXT, weight REAL, pic BLOB)"]"#;
 
-async fn with_pets() -> (tempfile::TempDir, Server) {
-    let (held, dir) = folder();
-    let server = Server::start(&dir, &[]).await;
-    assert_eq!(server.say("/db/execute", CREATE).await, r#"{"results":[{}]}"#);
-    (held, server)
+async fn start_with_pet_table() -> (tempfile::TempDir, TestServer) {
+    let (temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
+    assert_eq!(
+        server.post_text("/db/execute", CREATE_PET_TABLE).await,
+        r#"{"results":[{}]}"#
+    );
+    (temp_dir, server)
 }
 
 #[tokio::test]
-async fn writes_and_reads() {
-    let (_held, server) = with_pets().await;
+async fn written_rows_are_returned_with_columns_and_types() {
+    let (_temp_dir, server) = start_with_pet_table().await;
     let body = r#"[["INSERT INTO pet(nick, weight) VALUES(?, ?)", "Momo", 4.25],
         ["INSERT INTO pet(nick, weight) VALUES(:n, :w)", {"n": "Rex", "w": null}],
         ["UPDATE pet SET pic=? WHERE nick=?", [137,80,78,71], "Rex"]]"#;
     assert_eq!(
-        server.say("/db/execute", body).await,
+        server.post_text("/db/execute", body).await,
         r#"{"results":[{"last_insert_id":1,"rows_affected":1},{"last_insert_id":2,"rows_affected":1},{"last_insert_id":2,"rows_affected":1}]}"#
     );
     let all = r#"["SELECT * FROM pet", "SELECT id, nick FROM pet WHERE 0", "SELECT * FROM pets"]"#;
     assert_eq!(
-        server.say("/db/query", all).await,
+        server.post_text("/db/query", all).await,
         concat!(
             r#"{"results":[{"columns":["id","nick","weight","pic"],"types":["integer","text","real","blob"],"#,
             r#""values":[[1,"Momo",4.25,null],[2,"Rex",null,"iVBORw=="]]},"#,
@@ -47,12 +50,12 @@ async fn writes_and_reads() {
             r#"["integer","text","text","integer","","integer"]"#,
         ),
     ] {
-        let answer = server.say("/db/query", &format!("[\"{sql}\"]")).await;
-        assert!(answer.contains(&format!("\"types\":{types}")), "{sql}: {answer}");
+        let response = server.post_text("/db/query", &format!("[\"{sql}\"]")).await;
+        assert!(response.contains(&format!("\"types\":{types}")), "{sql}: {response}");
     }
     assert_eq!(
         server
-            .say(
+            .post_text(
                 "/db/query?qualify_columns",
                 r#"["SELECT p.nick, 1 FROM pet AS p WHERE id=1"]"#
             )
@@ -62,15 +65,15 @@ async fn writes_and_reads() {
 }
 
 #[tokio::test]
-async fn writes_through_reads_fail() {
-    let (_held, server) = with_pets().await;
+async fn query_endpoint_rejects_writes() {
+    let (_temp_dir, server) = start_with_pet_table().await;
     for sql in [
         "INSERT INTO pet(nick) VALUES('x')",
         "DROP TABLE pet",
         "CREATE TEMP TABLE x(a)",
     ] {
         assert_eq!(
-            server.say("/db/query", &format!("[\"{sql}\"]")).await,
+            server.post_text("/db/query", &format!("[\"{sql}\"]")).await,
             r#"{"results":[{"error":"attempt to change database via query operation"}]}"#,
             "{sql}"
         );
@@ -78,8 +81,8 @@ async fn writes_through_reads_fail() {
 }
 
 #[tokio::test]
-async fn atomic_and_not() {
-    let (_held, server) = with_pets().await;
+async fn write_requests_are_atomic_unless_atomic_is_false() {
+    let (_temp_dir, server) = start_with_pet_table().await;
     let body = r#"[["INSERT INTO pet(id,nick) VALUES(1,'a')"],["INSERT INTO pet(id,nick) VALUES(1,'b')"],["INSERT INTO pet(id,nick) VALUES(2,'c')"]]"#;
     let stopped =
         r#"{"results":[{"last_insert_id":1,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id"}]}"#;
@@ -89,41 +92,44 @@ async fn atomic_and_not() {
         "/db/execute?transaction",
         "/db/execute?atomic=false&transaction",
     ] {
-        assert_eq!(server.say(target, body).await, stopped, "{target}");
-        assert!(server.say("/db/query", count).await.ends_with("[[0]]}]}"), "{target}");
+        assert_eq!(server.post_text(target, body).await, stopped, "{target}");
+        assert!(
+            server.post_text("/db/query", count).await.ends_with("[[0]]}]}"),
+            "{target}"
+        );
     }
     assert_eq!(
-        server.say("/db/execute?atomic=false", body).await,
+        server.post_text("/db/execute?atomic=false", body).await,
         r#"{"results":[{"last_insert_id":1,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id"},{"last_insert_id":2,"rows_affected":1}]}"#
     );
-    assert!(server.say("/db/query", count).await.ends_with("[[2]]}]}"));
+    assert!(server.post_text("/db/query", count).await.ends_with("[[2]]}]}"));
 }
 
 #[tokio::test]
-async fn a_server_that_is_not_atomic_by_default() {
-    let (_held, dir) = folder();
-    let server = Server::start(&dir, &["-atomic-requests=false"]).await;
-    server.say("/db/execute", CREATE).await;
+async fn atomic_requests_can_be_disabled_by_flag() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-atomic-requests=false"]).await;
+    server.post_text("/db/execute", CREATE_PET_TABLE).await;
     let body = r#"["INSERT INTO pet(id) VALUES(1)","INSERT INTO pet(id) VALUES(1)","INSERT INTO pet(id) VALUES(2)"]"#;
-    let answer: serde_json::Value = serde_json::from_str(&server.say("/db/execute", body).await).unwrap();
-    assert_eq!(answer["results"].as_array().unwrap().len(), 3);
+    let response: serde_json::Value = serde_json::from_str(&server.post_text("/db/execute", body).await).unwrap();
+    assert_eq!(response["results"].as_array().unwrap().len(), 3);
 }
 
 #[tokio::test]
-async fn mixed_requests() {
-    let (_held, server) = with_pets().await;
+async fn request_endpoint_mixes_reads_and_writes() {
+    let (_temp_dir, server) = start_with_pet_table().await;
     let body = r#"[["INSERT INTO pet(nick) VALUES(?)","Kiki"],["SELECT nick FROM pet"],["SELECT * FROM nowhere"]]"#;
     assert_eq!(
-        server.say("/db/request?associative&atomic=false", body).await,
+        server.post_text("/db/request?associative&atomic=false", body).await,
         r#"{"results":[{"last_insert_id":1,"rows_affected":1,"rows":null},{"types":{"nick":"text"},"rows":[{"nick":"Kiki"}]},{"error":"no such table: nowhere"}]}"#
     );
     assert_eq!(
-        server.say("/db/request", r#"["SELECT nick FROM pet"]"#).await,
+        server.post_text("/db/request", r#"["SELECT nick FROM pet"]"#).await,
         r#"{"results":[{"columns":["nick"],"types":["text"],"values":[["Kiki"]]}]}"#
     );
     assert_eq!(
         server
-            .say(
+            .post_text(
                 "/db/execute",
                 r#"["INSERT INTO pet(nick) VALUES('Zoe') RETURNING id, nick"]"#
             )
@@ -133,8 +139,8 @@ async fn mixed_requests() {
 }
 
 #[tokio::test]
-async fn every_level_sees_what_was_acknowledged() {
-    let (_held, server) = with_pets().await;
+async fn every_consistency_level_sees_acknowledged_writes() {
+    let (_temp_dir, server) = start_with_pet_table().await;
     for (count, level) in (1..).zip(["none", "weak", "linearizable", "strong", "auto"]) {
         let written = server
             .post("/db/execute?raft_index", r#"["INSERT INTO pet(nick) VALUES('x')"]"#)
@@ -142,25 +148,25 @@ async fn every_level_sees_what_was_acknowledged() {
         let index = written.header("x-quorlite-index").unwrap();
         assert_eq!(written.json()["raft_index"].to_string(), index);
         let target = format!("/db/query?level={level}&min_index={index}&timeout=5s");
-        let answer = server.say(&target, r#"["SELECT count(*) FROM pet"]"#).await;
-        assert!(answer.ends_with(&format!("[[{count}]]}}]}}")), "{level}: {answer}");
+        let response = server.post_text(&target, r#"["SELECT count(*) FROM pet"]"#).await;
+        assert!(response.ends_with(&format!("[[{count}]]}}]}}")), "{level}: {response}");
     }
 }
 
 #[tokio::test]
-async fn values_come_back_as_they_went() {
-    let (_held, server) = with_pets().await;
+async fn values_are_rendered_according_to_their_column_types() {
+    let (_temp_dir, server) = start_with_pet_table().await;
     server
-        .say(
+        .post_text(
             "/db/execute",
             r#"["CREATE TABLE v (a, d date, b boolean, i integer, r real)"]"#,
         )
         .await;
     let body = r#"[["INSERT INTO v VALUES(?,?,?,?,?)", "x'00ff'", "2031-05-06", 1, 9223372036854775807, 3.0],
         ["INSERT INTO v VALUES(?,?,?,?,?)", "<&>", "next tuesday", false, -9223372036854775808, 1e-7]]"#;
-    server.say("/db/execute", body).await;
+    server.post_text("/db/execute", body).await;
     assert_eq!(
-        server.say("/db/query?blob_array", r#"["SELECT * FROM v"]"#).await,
+        server.post_text("/db/query?blob_array", r#"["SELECT * FROM v"]"#).await,
         concat!(
             r#"{"results":[{"columns":["a","d","b","i","r"],"types":["text","date","boolean","integer","real"],"#,
             r#""values":[["\u0000\ufffd","2031-05-06T00:00:00Z",true,9223372036854775807,3],"#,
@@ -175,12 +181,15 @@ async fn values_come_back_as_they_went() {
 }
 
 #[tokio::test]
-async fn results_stream() {
-    let (_held, server) = with_pets().await;
+async fn large_results_are_streamed() {
+    let (_temp_dir, server) = start_with_pet_table().await;
     let sql = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<200000) SELECT i, 'text' FROM n";
-    let answer = server.post("/db/query", &format!("[\"{sql}\"]")).await;
-    assert_eq!(answer.json()["results"][0]["values"].as_array().unwrap().len(), 200_000);
-    assert_eq!(answer.header("transfer-encoding"), Some("chunked"));
+    let response = server.post("/db/query", &format!("[\"{sql}\"]")).await;
+    assert_eq!(
+        response.json()["results"][0]["values"].as_array().unwrap().len(),
+        200_000
+    );
+    assert_eq!(response.header("transfer-encoding"), Some("chunked"));
     let timeout = server
         .post(
             "/db/query?db_timeout=1ms",
@@ -191,8 +200,8 @@ async fn results_stream() {
 }
 
 #[tokio::test]
-async fn bad_input_is_told_and_harmless() {
-    let (_held, server) = with_pets().await;
+async fn invalid_input_returns_an_error_and_has_no_effect() {
+    let (_temp_dir, server) = start_with_pet_table().await;
     let deep = "[".repeat(100_000);
     for (body, status, text) in [
         ("", 400, "invalid JSON body: "),
@@ -203,12 +212,12 @@ async fn bad_input_is_told_and_harmless() {
         (
             "[[\"SELECT ?\",{\"a\":{}}]]",
             400,
-            "unsupported type map[string]interface {}: parameters stand beside",
+            "unsupported type map[string]interface {}: list the parameters directly after",
         ),
     ] {
-        let answer = server.post("/db/execute", body).await;
-        assert_eq!(answer.status, status);
-        assert!(answer.body.starts_with(text), "{}", answer.body);
+        let response = server.post("/db/execute", body).await;
+        assert_eq!(response.status, status);
+        assert!(response.body.starts_with(text), "{}", response.body);
     }
     for sql in [
         "PRAGMA journal_mode=DELETE",
@@ -217,30 +226,32 @@ async fn bad_input_is_told_and_harmless() {
     ] {
         for target in ["/db/execute", "/db/query", "/db/request"] {
             assert_eq!(
-                server.say(target, &format!("[\"{sql}\"]")).await,
+                server.post_text(target, &format!("[\"{sql}\"]")).await,
                 r#"{"results":[],"error":"disallowed pragma"}"#
             );
         }
     }
     for sql in ["BEGIN", "COMMIT", "SAVEPOINT a", "ATTACH 'x' AS y"] {
         for target in ["/db/execute", "/db/query", "/db/request"] {
-            let answer = server.post(target, &format!("[\"{sql}\"]")).await.json();
+            let response = server.post(target, &format!("[\"{sql}\"]")).await.json();
             assert!(
-                answer["results"][0]["error"].is_string() || answer["error"].is_string(),
-                "{target} {sql}: {answer}"
+                response["results"][0]["error"].is_string() || response["error"].is_string(),
+                "{target} {sql}: {response}"
             );
         }
     }
     assert_eq!(server.get("/readyz").await.status, 200);
     assert_eq!(
-        server.say("/db/execute", r#"["INSERT INTO pet(id) VALUES(5)"]"#).await,
+        server
+            .post_text("/db/execute", r#"["INSERT INTO pet(id) VALUES(5)"]"#)
+            .await,
         r#"{"results":[{"last_insert_id":5,"rows_affected":1}]}"#
     );
 }
 
 #[tokio::test]
-async fn a_key_makes_a_retry_harmless() {
-    let (_held, server) = with_pets().await;
+async fn idempotency_key_makes_a_retry_safe() {
+    let (_temp_dir, server) = start_with_pet_table().await;
     let key = &[("idempotency-key", "order-7")];
     let body = r#"[["INSERT INTO pet(nick) VALUES(?)", "once"]]"#;
     let first = server.send(Method::POST, "/db/execute", key, body).await;
@@ -252,85 +263,85 @@ async fn a_key_makes_a_retry_harmless() {
     assert_eq!(other.status, 422, "{}", other.body);
     assert!(
         server
-            .say("/db/query", r#"["SELECT count(*) FROM pet"]"#)
+            .post_text("/db/query", r#"["SELECT count(*) FROM pet"]"#)
             .await
             .ends_with("[[1]]}]}")
     );
 }
 
 #[tokio::test]
-async fn sigterm_ends_it_cleanly_and_nothing_is_lost() {
+async fn no_data_is_lost_after_sigterm_sigint_or_sigkill() {
     for signal in ["TERM", "INT", "KILL"] {
-        let (_held, dir) = folder();
-        let mut server = Server::start(&dir, &["-node-id", "n1"]).await;
-        server.say("/db/execute", CREATE).await;
+        let (_temp_dir, dir) = temp_data_dir();
+        let mut server = TestServer::start(&dir, &["-node-id", "n1"]).await;
+        server.post_text("/db/execute", CREATE_PET_TABLE).await;
         server
-            .say("/db/execute", r#"["INSERT INTO pet(nick) VALUES('kept')"]"#)
+            .post_text("/db/execute", r#"["INSERT INTO pet(nick) VALUES('kept')"]"#)
             .await;
         let hash = server.get("/quorlite/hash").await.json()["hash"].clone();
-        server.signal(signal);
-        let status = server.exit().await;
+        server.send_signal(signal);
+        let status = server.wait_for_exit().await;
         assert_eq!(status.code(), (signal != "KILL").then_some(0), "{signal}");
         let addresses = Addresses {
             http: server.http.clone(),
             raft: server.raft.clone(),
         };
-        let server = Server::launch(&dir, &addresses, &["-node-id", "n1"]);
-        server.until_ready().await;
+        let server = TestServer::spawn(&dir, &addresses, &["-node-id", "n1"]);
+        server.wait_ready().await;
         assert_eq!(server.get("/quorlite/hash").await.json()["hash"], hash, "{signal}");
-        let answer = server.say("/db/query", r#"["SELECT nick FROM pet"]"#).await;
-        assert!(answer.contains("kept"), "{signal}: {answer}");
+        let response = server.post_text("/db/query", r#"["SELECT nick FROM pet"]"#).await;
+        assert!(response.contains("kept"), "{signal}: {response}");
     }
 }
 
 #[tokio::test]
-async fn the_service_manager_is_told_when_the_node_serves_and_when_it_stops() {
-    let (held, dir) = folder();
-    let socket = held.path().join("notify");
-    let manager = std::os::unix::net::UnixDatagram::bind(&socket).unwrap();
-    manager.set_read_timeout(Some(PATIENCE)).unwrap();
-    let heard = || {
+async fn systemd_is_notified_of_readiness_and_shutdown() {
+    let (temp_dir, dir) = temp_data_dir();
+    let socket = temp_dir.path().join("notify");
+    let systemd_socket = std::os::unix::net::UnixDatagram::bind(&socket).unwrap();
+    systemd_socket.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
+    let receive = || {
         let mut text = [0; 64];
-        let length = manager.recv(&mut text).unwrap();
+        let length = systemd_socket.recv(&mut text).unwrap();
         String::from_utf8_lossy(&text[..length]).into_owned()
     };
-    let first = format!("export NOTIFY_SOCKET='{}'", socket.display());
-    let mut server = Server::start_after(&first, &[], &dir, &[]).await;
-    assert_eq!(heard(), "READY=1");
-    server.signal("TERM");
-    assert_eq!(heard(), "STOPPING=1");
-    assert_eq!(server.exit().await.code(), Some(0));
+    let setup = format!("export NOTIFY_SOCKET='{}'", socket.display());
+    let mut server = TestServer::start_in_shell(&setup, &[], &dir, &[]).await;
+    assert_eq!(receive(), "READY=1");
+    server.send_signal("TERM");
+    assert_eq!(receive(), "STOPPING=1");
+    assert_eq!(server.wait_for_exit().await.code(), Some(0));
 }
 
 #[tokio::test]
-async fn queued_writes_leave_before_the_node_does() {
-    let (_held, dir) = folder();
-    let words = ["-node-id", "n1", "-write-queue-timeout", "1h"];
-    let mut server = Server::start(&dir, &words).await;
-    server.say("/db/execute", CREATE).await;
+async fn queued_writes_are_drained_at_shutdown() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let args = ["-node-id", "n1", "-write-queue-timeout", "1h"];
+    let mut server = TestServer::start(&dir, &args).await;
+    server.post_text("/db/execute", CREATE_PET_TABLE).await;
     for _ in 0..3 {
-        let answer = server
-            .say("/db/execute?queue", r#"["INSERT INTO pet(nick) VALUES('queued')"]"#)
+        let response = server
+            .post_text("/db/execute?queue", r#"["INSERT INTO pet(nick) VALUES('queued')"]"#)
             .await;
-        assert!(answer.contains("sequence_number"), "{answer}");
+        assert!(response.contains("sequence_number"), "{response}");
     }
-    server.signal("TERM");
-    assert_eq!(server.exit().await.code(), Some(0));
+    server.send_signal("TERM");
+    assert_eq!(server.wait_for_exit().await.code(), Some(0));
     let addresses = Addresses {
         http: server.http.clone(),
         raft: server.raft.clone(),
     };
-    let server = Server::launch(&dir, &addresses, &words);
-    server.until_ready().await;
-    let answer = server
-        .say("/db/query", r#"["SELECT count(*) FROM pet WHERE nick='queued'"]"#)
+    let server = TestServer::spawn(&dir, &addresses, &args);
+    server.wait_ready().await;
+    let response = server
+        .post_text("/db/query", r#"["SELECT count(*) FROM pet WHERE nick='queued'"]"#)
         .await;
-    assert!(answer.contains("[[3]]"), "{answer}");
+    assert!(response.contains("[[3]]"), "{response}");
 }
 
 #[tokio::test]
-async fn snapshots_on_request() {
-    let (_held, server) = with_pets().await;
+async fn snapshot_endpoint_takes_a_snapshot_only_after_changes() {
+    let (_temp_dir, server) = start_with_pet_table().await;
     assert_eq!(server.post("/snapshot", "").await.status, 200);
     assert_eq!(server.post("/snapshot", "").await.status, 204);
     let status = server.get("/status?key=store.snapshot_store.snapshots").await;

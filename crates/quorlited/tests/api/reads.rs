@@ -1,128 +1,140 @@
-//! Reads beside writes and beside each other: what was acknowledged is seen, and nobody waits for a long query.
+//! Tests concurrent reads and writes: reads see acknowledged writes, and long queries do not block other requests.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::server::{PATIENCE, Server, folder};
+use crate::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
 
-/// Long queries at once: more than a small machine has threads for requests, or than read connections rest.
-const LONG_QUERIES: usize = 6;
+/// Number of concurrent long queries. It exceeds both the number of worker threads on a small machine and the number of
+/// idle read connections.
+const LONG_QUERY_COUNT: usize = 6;
 
-/// Point reads that must come through beside them.
-const POINT_READS: i64 = 20;
+/// Number of point reads that must complete while the long queries run.
+const POINT_READ_COUNT: i64 = 20;
 
-/// Counts to its parameter: brief when that is small, and never done when it is large.
-fn count_to(limit: u64) -> String {
+/// Returns a query that counts to `limit`. The query is fast for a small limit, and effectively never finishes for a
+/// large limit.
+fn counting_query(limit: u64) -> String {
     format!(
         r#"[["WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<?) SELECT max(i) AS i FROM n",{limit}]]"#
     )
 }
 
-fn number(answer: &str) -> i64 {
-    let value: serde_json::Value = serde_json::from_str(answer).unwrap_or_else(|error| panic!("{error}: {answer}"));
+fn parse_first_integer(response: &str) -> i64 {
+    let value: serde_json::Value = serde_json::from_str(response).unwrap_or_else(|error| panic!("{error}: {response}"));
     value["results"][0]["values"][0][0]
         .as_i64()
-        .unwrap_or_else(|| panic!("no number: {answer}"))
+        .unwrap_or_else(|| panic!("no number: {response}"))
 }
 
-async fn start() -> (tempfile::TempDir, Arc<Server>) {
-    let (held, dir) = folder();
-    let server = Arc::new(Server::start(&dir, &[]).await);
-    let made = server
-        .say(
+async fn start_with_counter_table() -> (tempfile::TempDir, Arc<TestServer>) {
+    let (temp_dir, dir) = temp_data_dir();
+    let server = Arc::new(TestServer::start(&dir, &[]).await);
+    let created = server
+        .post_text(
             "/db/execute",
             r#"["CREATE TABLE n(k INTEGER PRIMARY KEY, v INTEGER)", "INSERT INTO n VALUES(1,0)"]"#,
         )
         .await;
-    assert!(!made.contains("error"), "{made}");
-    (held, server)
+    assert!(!created.contains("error"), "{created}");
+    (temp_dir, server)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn point_reads_go_on_while_queries_that_were_brief_run_for_ever() {
-    let (_held, server) = start().await;
+async fn point_reads_are_not_blocked_when_a_previously_fast_query_becomes_slow() {
+    let (_temp_dir, server) = start_with_counter_table().await;
     for _ in 0..4 {
-        assert_eq!(number(&server.say("/db/query", &count_to(5)).await), 5);
         assert_eq!(
-            number(&server.say("/db/query", r#"[["SELECT v FROM n WHERE k=?",1]]"#).await),
+            parse_first_integer(&server.post_text("/db/query", &counting_query(5)).await),
+            5
+        );
+        assert_eq!(
+            parse_first_integer(
+                &server
+                    .post_text("/db/query", r#"[["SELECT v FROM n WHERE k=?",1]]"#)
+                    .await
+            ),
             0
         );
     }
-    let long: Vec<_> = (0..LONG_QUERIES)
+    let long: Vec<_> = (0..LONG_QUERY_COUNT)
         .map(|_| {
             let server = Arc::clone(&server);
-            tokio::spawn(async move { server.say("/db/query", &count_to(u64::MAX >> 1)).await })
+            tokio::spawn(async move { server.post_text("/db/query", &counting_query(u64::MAX >> 1)).await })
         })
         .collect();
     let short = async {
-        for count in 1..=POINT_READS {
+        for count in 1..=POINT_READ_COUNT {
             let read = server
-                .say("/db/query?level=none", r#"[["SELECT v FROM n WHERE k=?",1]]"#)
+                .post_text("/db/query?level=none", r#"[["SELECT v FROM n WHERE k=?",1]]"#)
                 .await;
-            assert_eq!(number(&read), count - 1);
-            let written = server.say("/db/execute", r#"["UPDATE n SET v=v+1"]"#).await;
+            assert_eq!(parse_first_integer(&read), count - 1);
+            let written = server.post_text("/db/execute", r#"["UPDATE n SET v=v+1"]"#).await;
             assert!(written.contains("rows_affected"), "{written}");
         }
     };
-    tokio::time::timeout(PATIENCE, short).await.expect("point reads wait");
+    tokio::time::timeout(TEST_TIMEOUT, short)
+        .await
+        .expect("point reads should not be blocked");
     for query in long {
-        assert!(!query.is_finished(), "a long query ended by itself");
+        assert!(!query.is_finished(), "a long query finished unexpectedly");
         query.abort();
     }
 }
 
-/// Long queries at once that would keep every processor from the writes for seconds.
-const CROWD: usize = 200;
+/// Number of concurrent long queries. Without time slicing, this many would starve writes of CPU for seconds.
+const MANY_LONG_QUERIES_COUNT: usize = 200;
 
-/// Ninety-nine of a hundred writes must be answered in this time beside them. It is some tens of milliseconds on a machine
-/// with nothing else to do, where they would take seconds without turns.
+/// The limit on p99 write latency while [`MANY_LONG_QUERIES_COUNT`] long queries run. An otherwise idle machine
+/// achieves tens of milliseconds. Without time slicing, writes would take seconds.
 const WRITE_P99_MAX: Duration = Duration::from_secs(3);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn writes_and_short_reads_go_on_while_a_crowd_of_queries_runs_for_ever() {
+async fn writes_and_short_reads_proceed_during_many_long_queries() {
     const WRITES: usize = 100;
-    let (_held, server) = start().await;
-    let crowd: Vec<_> = (0..CROWD)
+    let (_temp_dir, server) = start_with_counter_table().await;
+    let queries: Vec<_> = (0..MANY_LONG_QUERIES_COUNT)
         .map(|_| {
             let server = Arc::clone(&server);
-            tokio::spawn(async move { server.say("/db/query", &count_to(u64::MAX >> 1)).await })
+            tokio::spawn(async move { server.post_text("/db/query", &counting_query(u64::MAX >> 1)).await })
         })
         .collect();
     server
-        .until("/quorlite/queries", |answer| {
-            answer.body.matches("\"id\"").count() == CROWD
+        .wait_for("/quorlite/queries", |response| {
+            response.body.matches("\"id\"").count() == MANY_LONG_QUERIES_COUNT
         })
         .await;
     let mut times = Vec::new();
     for count in 1..=WRITES {
-        let began = Instant::now();
-        let written = server.say("/db/execute", r#"["UPDATE n SET v=v+1"]"#).await;
-        times.push(began.elapsed());
+        let started = Instant::now();
+        let written = server.post_text("/db/execute", r#"["UPDATE n SET v=v+1"]"#).await;
+        times.push(started.elapsed());
         assert!(written.contains("rows_affected"), "{written}");
         if count % 10 == 0 {
-            // A text that is new each time: it has to wait for its turn.
+            // The SQL text is new each time, so the server does not yet know that the query is fast. The query
+            // therefore has to wait for a time slice.
             let read = server
-                .say("/db/query", &format!(r#"["SELECT v, {count} FROM n"]"#))
+                .post_text("/db/query", &format!(r#"["SELECT v, {count} FROM n"]"#))
                 .await;
-            assert_eq!(number(&read), i64::try_from(count).unwrap());
+            assert_eq!(parse_first_integer(&read), i64::try_from(count).unwrap());
         }
     }
     assert!(
-        crowd.iter().all(|query| !query.is_finished()),
-        "a long query ended by itself"
+        queries.iter().all(|query| !query.is_finished()),
+        "a long query finished unexpectedly"
     );
-    crowd.iter().for_each(tokio::task::JoinHandle::abort);
+    queries.iter().for_each(tokio::task::JoinHandle::abort);
     times.sort();
     println!("writes: median {:?}, p99 {:?}", times[WRITES / 2], times[WRITES - 2]);
     assert!(times[WRITES - 2] < WRITE_P99_MAX, "{times:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_read_that_comes_after_an_acknowledgement_sees_the_write() {
+async fn read_after_acknowledgment_sees_the_write() {
     const WRITES: i64 = 100;
     const READERS: usize = 3;
-    let (_held, server) = start().await;
+    let (_temp_dir, server) = start_with_counter_table().await;
     let (acknowledged, is_over) = (Arc::new(AtomicI64::new(0)), Arc::new(AtomicBool::new(false)));
     let readers: Vec<_> = ["none", "weak", "linearizable"]
         .into_iter()
@@ -135,7 +147,8 @@ async fn a_read_that_comes_after_an_acknowledgement_sees_the_write() {
                 while !is_over.load(Ordering::Acquire) {
                     let least = acknowledged.load(Ordering::Acquire);
                     let target = format!("/db/query?level={level}");
-                    let seen = number(&server.say(&target, r#"[["SELECT v FROM n WHERE k=?",1]]"#).await);
+                    let seen =
+                        parse_first_integer(&server.post_text(&target, r#"[["SELECT v FROM n WHERE k=?",1]]"#).await);
                     assert!(
                         seen >= least,
                         "level {level}: {seen} was read after {least} was acknowledged"
@@ -148,7 +161,7 @@ async fn a_read_that_comes_after_an_acknowledgement_sees_the_write() {
         .collect();
     for value in 1..=WRITES {
         let written = server
-            .say("/db/execute", &format!(r#"[["UPDATE n SET v=?",{value}]]"#))
+            .post_text("/db/execute", &format!(r#"[["UPDATE n SET v=?",{value}]]"#))
             .await;
         assert!(written.contains("rows_affected"), "{written}");
         acknowledged.store(value, Ordering::Release);

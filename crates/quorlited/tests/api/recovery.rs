@@ -1,21 +1,20 @@
-//! Clusters that lose nodes for good: one that goes on alone, and one that removes the dead by itself.
+//! Tests permanent node loss: recovery from quorum loss, and automatic removal of unreachable nodes.
 
 use std::process::{Command, Stdio};
 
-use crate::cluster::Trio;
-use crate::server::{Addresses, Server, folder, run};
-use crate::strangers::users;
+use crate::cluster::TestCluster;
+use crate::peer_authentication::write_users_file;
+use crate::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 
 #[tokio::test]
-async fn the_last_node_goes_on_alone_and_the_others_come_back_empty() {
-    let mut trio = Trio::form().await;
-    let first = &trio.nodes[0];
-    let written = first
-        .say("/db/execute", r#"["CREATE TABLE t (a)","INSERT INTO t VALUES(7)"]"#)
-        .await;
+async fn sole_survivor_is_recovered_and_others_rejoin_with_empty_directories() {
+    let mut cluster = TestCluster::form().await;
+    let first = &cluster.nodes[0];
+    let statements = r#"["CREATE TABLE t (a)","INSERT INTO t VALUES(7)"]"#;
+    let written = first.post_text("/db/execute", statements).await;
     assert!(written.contains("last_insert_id"), "{written}");
     let old = first.get("/status?key=store.cluster_id").await.body;
-    let addresses: Vec<Addresses> = trio
+    let addresses: Vec<Addresses> = cluster
         .nodes
         .iter()
         .map(|node| Addresses {
@@ -23,161 +22,186 @@ async fn the_last_node_goes_on_alone_and_the_others_come_back_empty() {
             raft: node.raft.clone(),
         })
         .collect();
-    let dir = trio.dir(0);
-    let words = ["recover", "--only-me", dir.to_str().unwrap()];
-    let (code, _, refused) = run(&words);
+    let dir = cluster.dir(0);
+    let args = ["recover", "--single-node", dir.to_str().unwrap()];
+    let (code, _, rejected) = run_quorlited(&args);
     assert!(
-        code == Some(1) && refused.contains("nothing was changed"),
-        "while it runs: {refused}"
+        code == Some(1) && rejected.contains("nothing was changed"),
+        "while the node is running: {rejected}"
     );
-    trio.nodes.clear();
+    cluster.nodes.clear();
 
-    // Nobody answers the question.
-    let asked = Command::new(env!("CARGO_BIN_EXE_quorlited"))
-        .args(words)
+    // Standard input is empty, so the prompt is not confirmed.
+    let unconfirmed = Command::new(env!("CARGO_BIN_EXE_quorlited"))
+        .args(args)
         .stdin(Stdio::null())
         .output()
         .unwrap();
-    let told = String::from_utf8(asked.stdout).unwrap();
+    let output = String::from_utf8(unconfirmed.stdout).unwrap();
     assert!(
-        !asked.status.success() && told.contains(&format!("n2 at {}", addresses[1].raft)),
-        "{told}"
+        !unconfirmed.status.success() && output.contains(&format!("n2 at {}", addresses[1].raft)),
+        "{output}"
     );
-    let (code, told, error) = run(&["recover", "--yes", "--only-me", dir.to_str().unwrap()]);
-    assert_eq!(code, Some(0), "{told}{error}");
+    let (code, output, error) = run_quorlited(&["recover", "--yes", "--single-node", dir.to_str().unwrap()]);
+    assert_eq!(code, Some(0), "{output}{error}");
 
-    // As before: most nodes are started with -join. Nobody answers there any more.
+    // In practice, an operator restarts the node with its original `-join` flag, whose addresses are now unreachable.
     let others = format!("{},{}", addresses[1].raft, addresses[2].raft);
     let as_before = ["-node-id", "n1", "-join", &others];
-    let alone = Server::launch(&dir, &addresses[0], &as_before);
-    alone.until_ready().await;
-    alone.until_logged("joins no other node").await;
-    let read = alone.say("/db/query?level=strong", r#"["SELECT a FROM t"]"#).await;
+    let survivor = TestServer::spawn(&dir, &addresses[0], &as_before);
+    survivor.wait_ready().await;
+    survivor.wait_for_log("not joining other nodes").await;
+    let read = survivor
+        .post_text("/db/query?level=strong", r#"["SELECT a FROM t"]"#)
+        .await;
     assert!(read.contains(r#""values":[[7]]"#), "{read}");
-    let id = alone.get("/status?key=store.cluster_id").await.body;
+    let id = survivor.get("/status?key=store.cluster_id").await.body;
     assert_ne!(id, old);
-    let counted = alone.get("/debug/vars?key=store").await.json()["store"].take();
+    let counters = survivor.get("/debug/vars?key=store").await.json()["store"].take();
     assert_eq!(
-        [&counted["num_recoveries"], &counted["num_restores_start_skipped"]],
+        [&counters["num_recoveries"], &counters["num_restores_start_skipped"]],
         [1, 1]
     );
     assert!(dir.join("raft/peers.info").exists() && !dir.join("raft/peers.json").exists());
 
-    // One that was given up comes back with its data, and is refused; then with an empty directory.
-    let mut returned = Server::launch(
-        &trio.dir(1),
+    // A removed node is rejected when it returns with its old data. It can rejoin with an empty directory.
+    let mut returned = TestServer::spawn(
+        &cluster.dir(1),
         &addresses[1],
         &["-node-id", "n2", "-join", &addresses[0].raft, "-join-attempts", "1"],
     );
-    assert_eq!(returned.exit().await.code(), Some(1), "{}", returned.log());
+    assert_eq!(returned.wait_for_exit().await.code(), Some(1), "{}", returned.log());
     assert!(!returned.log().contains("empty"), "{}", returned.log());
-    // While it runs, the one that goes on is started once more.
-    let returned = Server::launch(&trio.dir(1), &addresses[1], &["-node-id", "n2"]);
-    returned.until("/readyz?noleader", |answer| answer.status == 200).await;
-    alone.stop().await;
-    let alone = Server::launch(&dir, &addresses[0], &as_before);
-    alone.until_ready().await;
+    // Restart the recovered node while the removed node is running.
+    let returned = TestServer::spawn(&cluster.dir(1), &addresses[1], &["-node-id", "n2"]);
+    returned
+        .wait_for("/readyz?noleader", |response| response.status == 200)
+        .await;
+    survivor.stop().await;
+    let survivor = TestServer::spawn(&dir, &addresses[0], &as_before);
+    survivor.wait_ready().await;
     drop(returned);
-    let (_held, empty) = folder();
-    let joined = Server::launch(&empty, &addresses[1], &["-node-id", "n2", "-join", &addresses[0].raft]);
-    joined.until_ready().await;
+    let (_temp_dir, empty) = temp_data_dir();
+    let joined = TestServer::spawn(&empty, &addresses[1], &["-node-id", "n2", "-join", &addresses[0].raft]);
+    joined.wait_ready().await;
     assert_eq!(joined.get("/status?key=store.cluster_id").await.body, id);
 }
 
 #[tokio::test]
-async fn a_lone_node_with_data_joins_no_other_cluster_and_is_not_told_to_delete_them() {
-    let (_held, dir) = folder();
+async fn single_node_with_data_cannot_join_another_cluster() {
+    let (_temp_dir, dir) = temp_data_dir();
     let addresses = Addresses::free();
-    Server::launch(&dir, &addresses, &[]).until_ready().await;
-    let (_held_too, foreign) = folder();
-    let other = Server::start(&foreign, &[]).await;
-    let mut refused = Server::launch(&dir, &addresses, &["-join", &other.raft]);
-    assert_eq!(refused.exit().await.code(), Some(1));
-    let told = refused.log();
+    TestServer::spawn(&dir, &addresses, &[]).wait_ready().await;
+    let (_other_temp_dir, foreign) = temp_data_dir();
+    let other = TestServer::start(&foreign, &[]).await;
+    let mut rejected = TestServer::spawn(&dir, &addresses, &["-join", &other.raft]);
+    assert_eq!(rejected.wait_for_exit().await.code(), Some(1));
+    let output = rejected.log();
     assert!(
-        told.contains("this node holds data of its own: start it without -join to use them"),
-        "{told}"
+        output.contains("this node already has its own data")
+            && output.contains("start without -join to use the existing data"),
+        "{output}"
     );
-    Server::launch(&dir, &addresses, &[]).until_ready().await;
+    TestServer::spawn(&dir, &addresses, &[]).wait_ready().await;
 }
 
 #[tokio::test]
-async fn all_nodes_go_on_at_other_addresses() {
-    let mut trio = Trio::form().await;
-    let written = trio.nodes[0]
-        .say("/db/execute", r#"["CREATE TABLE t (a)","INSERT INTO t VALUES(7)"]"#)
+async fn peers_file_moves_all_nodes_to_new_addresses() {
+    let mut cluster = TestCluster::form().await;
+    let written = cluster.nodes[0]
+        .post_text("/db/execute", r#"["CREATE TABLE t (a)","INSERT INTO t VALUES(7)"]"#)
         .await;
     assert!(written.contains("last_insert_id"), "{written}");
-    trio.nodes.clear();
+    cluster.nodes.clear();
     let addresses = [(); 3].map(|()| Addresses::free());
     let names = ["n1", "n2", "n3"];
     let member = |(name, at): (&str, &Addresses)| format!(r#"{{"id": "{name}", "address": "{}"}}"#, at.raft);
     let members: Vec<String> = names.into_iter().zip(&addresses).map(member).collect();
-    let nodes: Vec<Server> = (0..3)
-        .map(|nth| {
-            let dir = trio.dir(nth);
+    let nodes: Vec<TestServer> = (0..3)
+        .map(|position| {
+            let dir = cluster.dir(position);
             std::fs::write(dir.join("raft/peers.json"), format!("[{}]", members.join(", "))).unwrap();
-            Server::launch(&dir, &addresses[nth], &["-node-id", names[nth]])
+            TestServer::spawn(&dir, &addresses[position], &["-node-id", names[position]])
         })
         .collect();
     for node in &nodes {
-        node.until_ready().await;
-        let read = node.say("/db/query?level=linearizable", r#"["SELECT a FROM t"]"#).await;
+        node.wait_ready().await;
+        let read = node
+            .post_text("/db/query?level=linearizable", r#"["SELECT a FROM t"]"#)
+            .await;
         assert!(read.contains(r#""values":[[7]]"#), "{read}");
     }
 }
 
 #[tokio::test]
-async fn a_dead_voter_is_reaped_but_never_the_last_but_one() {
-    let mut trio = Trio::form_with(&["-raft-reap-node-timeout", "4s"]).await;
-    drop(trio.nodes.pop());
+async fn unreachable_voter_is_removed_after_the_reap_timeout() {
+    let mut cluster = TestCluster::form_with(&["-raft-reap-node-timeout", "4s"]).await;
+    drop(cluster.nodes.pop());
     let left = |count: usize| {
-        move |answer: &crate::server::Answer| answer.json().as_array().is_some_and(|nodes| nodes.len() == count)
+        move |response: &crate::server::TestResponse| {
+            response.json().as_array().is_some_and(|nodes| nodes.len() == count)
+        }
     };
-    trio.nodes[0].until("/status?key=store.nodes", left(2)).await;
-    trio.nodes[1].until("/status?key=store.nodes", left(2)).await;
-    let counted =
-        async |node: &Server| node.get("/debug/vars?key=store").await.json()["store"]["nodes_reaped_ok"].clone();
-    let reaped = [counted(&trio.nodes[0]).await, counted(&trio.nodes[1]).await];
+    cluster.nodes[0].wait_for("/status?key=store.nodes", left(2)).await;
+    cluster.nodes[1].wait_for("/status?key=store.nodes", left(2)).await;
+    let counters =
+        async |node: &TestServer| node.get("/debug/vars?key=store").await.json()["store"]["nodes_reaped_ok"].clone();
+    let reaped = [counters(&cluster.nodes[0]).await, counters(&cluster.nodes[1]).await];
     assert!(reaped.contains(&1.into()), "{reaped:?}");
-    assert_eq!(trio.nodes[0].get("/status?key=store.reap_timeout").await.json(), "4s");
+    assert_eq!(
+        cluster.nodes[0].get("/status?key=store.reap_timeout").await.json(),
+        "4s"
+    );
 }
 
 #[tokio::test]
-async fn a_member_goes_on_although_the_node_that_it_has_joined_is_gone() {
-    let mut trio = Trio::form().await;
+async fn existing_member_can_restart_while_its_join_target_is_down() {
+    let mut cluster = TestCluster::form().await;
     for place in [0, 2] {
-        trio.nodes[place].signal("KILL");
-        trio.nodes[place].exit().await;
+        cluster.nodes[place].send_signal("KILL");
+        cluster.nodes[place].wait_for_exit().await;
     }
     let at = Addresses {
-        http: trio.nodes[2].http.clone(),
-        raft: trio.nodes[2].raft.clone(),
+        http: cluster.nodes[2].http.clone(),
+        raft: cluster.nodes[2].raft.clone(),
     };
-    let back = Server::launch(&trio.dir(2), &at, &["-node-id", "n3", "-join", &trio.nodes[0].raft]);
-    back.until_logged("it goes on, although it could not join").await;
-    let written = back.say("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let back = TestServer::spawn(
+        &cluster.dir(2),
+        &at,
+        &["-node-id", "n3", "-join", &cluster.nodes[0].raft],
+    );
+    back.wait_for_log("could not join through these addresses; continuing")
+        .await;
+    let written = back.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
     assert!(!written.contains("error"), "{written}");
 }
 
 #[tokio::test]
-async fn a_cluster_with_users_is_recovered_and_keeps_its_secret() {
-    let (held, empty) = folder();
-    let users = users(&held);
-    let guarded = users.each_ref().map(String::as_str);
-    let mut trio = Trio::form_with(&guarded).await;
-    let (gone, dir) = (trio.nodes[0].raft.clone(), trio.dir(1));
+async fn recovered_cluster_with_authentication_keeps_its_secret() {
+    let (temp_dir, empty) = temp_data_dir();
+    let users = write_users_file(&temp_dir);
+    let auth_args = users.each_ref().map(String::as_str);
+    let mut cluster = TestCluster::form_with(&auth_args).await;
+    let (gone, dir) = (cluster.nodes[0].raft.clone(), cluster.dir(1));
     let at = Addresses {
-        http: trio.nodes[1].http.clone(),
-        raft: trio.nodes[1].raft.clone(),
+        http: cluster.nodes[1].http.clone(),
+        raft: cluster.nodes[1].raft.clone(),
     };
     let secret = std::fs::read(dir.join("secret")).unwrap();
-    trio.nodes.clear();
-    let (code, told, error) = run(&["recover", "--yes", "--only-me", dir.to_str().unwrap()]);
-    assert_eq!(code, Some(0), "{told}{error}");
-    let alone = Server::launch(&dir, &at, &[&guarded[..], &["-node-id", "n2", "-join", &gone]].concat());
-    alone.until_ready().await;
-    let _joined = Server::start(&empty, &[&guarded[..], &["-node-id", "n4", "-join", &at.raft]].concat()).await;
+    cluster.nodes.clear();
+    let (code, output, error) = run_quorlited(&["recover", "--yes", "--single-node", dir.to_str().unwrap()]);
+    assert_eq!(code, Some(0), "{output}{error}");
+    let survivor = TestServer::spawn(
+        &dir,
+        &at,
+        &[&auth_args[..], &["-node-id", "n2", "-join", &gone]].concat(),
+    );
+    survivor.wait_ready().await;
+    let _joined = TestServer::start(
+        &empty,
+        &[&auth_args[..], &["-node-id", "n4", "-join", &at.raft]].concat(),
+    )
+    .await;
     for dir in [dir, empty] {
         assert_eq!(std::fs::read(dir.join("secret")).unwrap(), secret);
     }

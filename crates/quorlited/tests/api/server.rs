@@ -1,4 +1,4 @@
-//! A server process on free ports, and a client for it.
+//! Test helpers that run a server process on free ports and send HTTP requests to it.
 
 use std::fs::{DirEntry, read_dir, read_to_string};
 use std::io::{BufRead, BufReader};
@@ -20,14 +20,13 @@ use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::ports::free_port;
 
-/// Longest time that anything may take before a test fails.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout for every wait in these tests.
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Interval between two checks of a condition.
-const PACE: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// A process; killed when dropped.
-pub struct Server {
+/// A server process, which is killed when dropped.
+pub struct TestServer {
     child: Child,
     log: Arc<Mutex<String>>,
     reader: Option<std::thread::JoinHandle<()>>,
@@ -36,7 +35,7 @@ pub struct Server {
     pub raft: String,
 }
 
-/// Two addresses that were free a moment ago.
+/// An HTTP address and a Raft address.
 pub struct Addresses {
     pub http: String,
     pub raft: String,
@@ -52,15 +51,15 @@ impl Addresses {
     }
 }
 
-/// An answer, read to its end.
+/// A complete HTTP response.
 #[derive(Debug)]
-pub struct Answer {
+pub struct TestResponse {
     pub status: u16,
     pub headers: HeaderMap,
     pub body: String,
 }
 
-impl Answer {
+impl TestResponse {
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name).map(|value| value.to_str().unwrap())
     }
@@ -70,52 +69,53 @@ impl Answer {
     }
 }
 
-/// Runs the binary to its end.
-pub fn run(words: &[&str]) -> (Option<i32>, String, String) {
+/// Runs `quorlited` to completion, and returns its exit code, standard output and standard error.
+pub fn run_quorlited(args: &[&str]) -> (Option<i32>, String, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_quorlited"))
-        .args(words)
+        .args(args)
         .output()
         .unwrap();
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
     (output.status.code(), text(output.stdout), text(output.stderr))
 }
 
-impl Server {
-    /// Starts one on free ports, and waits until it is ready.
-    pub async fn start(dir: &Path, words: &[&str]) -> Self {
-        let server = Self::launch(dir, &Addresses::free(), words);
-        server.until_ready().await;
+impl TestServer {
+    /// Starts a server on free ports and waits until it is ready.
+    pub async fn start(dir: &Path, args: &[&str]) -> Self {
+        let server = Self::spawn(dir, &Addresses::free(), args);
+        server.wait_ready().await;
         server
     }
 
-    /// Starts one without waiting.
-    pub fn launch(dir: &Path, addresses: &Addresses, words: &[&str]) -> Self {
-        Self::launch_by(Command::new(env!("CARGO_BIN_EXE_quorlited")), dir, addresses, words)
+    /// Starts a server without waiting for it to become ready.
+    pub fn spawn(dir: &Path, addresses: &Addresses, args: &[&str]) -> Self {
+        Self::spawn_command(Command::new(env!("CARGO_BIN_EXE_quorlited")), dir, addresses, args)
     }
 
-    /// Starts one in a shell that has done `first`, by `wrapper`, and waits until it is ready.
-    pub async fn start_after(first: &str, wrapper: &[&str], dir: &Path, words: &[&str]) -> Self {
-        let server = Self::launch_after(first, wrapper, dir, words);
-        server.until_ready().await;
+    /// Runs the shell commands `setup`, starts a server in the same shell, and waits until the server is ready. If
+    /// `wrapper` is not empty, it is a command such as `unshare -m` that runs the shell.
+    pub async fn start_in_shell(setup: &str, wrapper: &[&str], dir: &Path, args: &[&str]) -> Self {
+        let server = Self::spawn_in_shell(setup, wrapper, dir, args);
+        server.wait_ready().await;
         server
     }
 
-    /// The same without waiting.
-    pub fn launch_after(first: &str, wrapper: &[&str], dir: &Path, words: &[&str]) -> Self {
+    /// Like [`Self::start_in_shell`], but does not wait.
+    pub fn spawn_in_shell(setup: &str, wrapper: &[&str], dir: &Path, args: &[&str]) -> Self {
         let shell = [wrapper, &["sh", "-ec"]].concat();
         let mut command = Command::new(shell[0]);
         command
             .args(&shell[1..])
-            .arg(format!("{first}; exec \"$0\" \"$@\""))
+            .arg(format!("{setup}; exec \"$0\" \"$@\""))
             .arg(env!("CARGO_BIN_EXE_quorlited"));
-        Self::launch_by(command, dir, &Addresses::free(), words)
+        Self::spawn_command(command, dir, &Addresses::free(), args)
     }
 
     pub fn process_id(&self) -> u32 {
         self.child.id()
     }
 
-    fn launch_by(mut command: Command, dir: &Path, addresses: &Addresses, words: &[&str]) -> Self {
+    fn spawn_command(mut command: Command, dir: &Path, addresses: &Addresses, args: &[&str]) -> Self {
         let mut child = command
             .args([
                 "-http-addr",
@@ -124,7 +124,7 @@ impl Server {
                 &addresses.raft,
                 "-stop-delay=0s",
             ])
-            .args(words)
+            .args(args)
             .arg(dir)
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
@@ -132,12 +132,12 @@ impl Server {
             .unwrap();
         let log = Arc::new(Mutex::new(String::new()));
         let lines = BufReader::new(child.stderr.take().unwrap()).lines();
-        let kept = Arc::clone(&log);
+        let log_buffer = Arc::clone(&log);
         let reader = std::thread::spawn(move || {
             for line in lines.map_while(Result::ok) {
-                let mut kept = kept.lock().unwrap();
-                kept.push_str(&line);
-                kept.push('\n');
+                let mut log_buffer = log_buffer.lock().unwrap();
+                log_buffer.push_str(&line);
+                log_buffer.push('\n');
             }
         });
         Self {
@@ -150,143 +150,142 @@ impl Server {
         }
     }
 
-    /// The same, asked through TLS if there is any.
+    /// Sets the TLS connector for requests to this server. `None` selects plain HTTP.
     pub fn with_tls(mut self, tls: Option<TlsConnector>) -> Self {
         self.tls = tls;
         self
     }
 
-    /// Returns all that the server has logged so far.
+    /// Returns everything that the server has logged so far.
     pub fn log(&self) -> String {
         self.log.lock().unwrap().clone()
     }
 
-    /// Waits until it has logged `text`.
-    pub async fn until_logged(&self, text: &str) {
-        let deadline = Instant::now() + PATIENCE;
-        let mut pace = tokio::time::interval(PACE);
+    /// Waits until the log contains `text`.
+    pub async fn wait_for_log(&self, text: &str) {
+        let deadline = Instant::now() + TEST_TIMEOUT;
+        let mut ticker = tokio::time::interval(POLL_INTERVAL);
         while !self.log().contains(text) {
             assert!(Instant::now() < deadline, "never logged {text}:\n{}", self.log());
-            pace.tick().await;
+            ticker.tick().await;
         }
     }
 
-    pub fn signal(&self, name: &str) {
+    pub fn send_signal(&self, name: &str) {
         let status = Command::new("kill")
             .args([&format!("-{name}"), &self.child.id().to_string()])
             .status();
         assert!(status.unwrap().success());
-        // Each thread stops by itself, and some may go on for a moment.
+        // SIGSTOP stops threads one by one, so wait until all of them have stopped.
         let threads = format!("/proc/{}/task", self.child.id());
-        let runs =
+        let is_running =
             |thread: DirEntry| read_to_string(thread.path().join("stat")).is_ok_and(|stat| !stat.contains(") T "));
-        let deadline = Instant::now() + PATIENCE;
-        while name == "STOP" && read_dir(&threads).unwrap().flatten().any(runs) {
-            assert!(Instant::now() < deadline, "it does not stop");
+        let deadline = Instant::now() + TEST_TIMEOUT;
+        while name == "STOP" && read_dir(&threads).unwrap().flatten().any(is_running) {
+            assert!(Instant::now() < deadline, "process did not stop");
             std::thread::yield_now();
         }
     }
 
-    /// Waits for its end.
-    pub async fn exit(&mut self) -> ExitStatus {
-        let deadline = Instant::now() + PATIENCE;
-        let mut pace = tokio::time::interval(PACE);
+    /// Waits for the process to exit.
+    pub async fn wait_for_exit(&mut self) -> ExitStatus {
+        let deadline = Instant::now() + TEST_TIMEOUT;
+        let mut ticker = tokio::time::interval(POLL_INTERVAL);
         loop {
             if let Some(status) = self.child.try_wait().unwrap() {
-                // Its last words have been written; they only have to arrive.
+                // Wait until the reader thread has collected the rest of the process's log.
                 self.reader.take().map(std::thread::JoinHandle::join);
                 return status;
             }
             assert!(Instant::now() < deadline, "still running:\n{}", self.log());
-            pace.tick().await;
+            ticker.tick().await;
         }
     }
 
-    /// Whether it has ended.
-    pub fn has_ended(&mut self) -> bool {
+    pub fn has_exited(&mut self) -> bool {
         self.child.try_wait().unwrap().is_some()
     }
 
-    /// SIGTERM, and a clean end.
+    /// Sends SIGTERM and asserts that the server exits successfully.
     pub async fn stop(mut self) {
-        self.signal("TERM");
-        let status = self.exit().await;
+        self.send_signal("TERM");
+        let status = self.wait_for_exit().await;
         assert!(status.success(), "{status}\n{}", self.log());
     }
 
-    pub async fn until_ready(&self) {
-        self.until("/readyz", |answer| answer.status == 200).await;
+    pub async fn wait_ready(&self) {
+        self.wait_for("/readyz", |response| response.status == 200).await;
     }
 
-    /// Asks until the answer is as it should be.
-    pub async fn until(&self, target: &str, is_so: impl Fn(&Answer) -> bool) -> Answer {
-        let deadline = Instant::now() + PATIENCE;
-        let mut pace = tokio::time::interval(PACE);
+    /// Polls `target` until the response satisfies `predicate`.
+    pub async fn wait_for(&self, target: &str, predicate: impl Fn(&TestResponse) -> bool) -> TestResponse {
+        let deadline = Instant::now() + TEST_TIMEOUT;
+        let mut ticker = tokio::time::interval(POLL_INTERVAL);
         let mut last = None;
         while Instant::now() < deadline {
             match self.try_send(Method::GET, target, &[], "").await {
-                Ok(answer) if is_so(&answer) => return answer,
-                Ok(answer) => last = Some(answer),
+                Ok(response) if predicate(&response) => return response,
+                Ok(response) => last = Some(response),
                 Err(_) => {}
             }
-            pace.tick().await;
+            ticker.tick().await;
         }
-        panic!("{target} never came to it: {last:?}\n{}", self.log());
+        panic!("timed out waiting for {target}: {last:?}\n{}", self.log());
     }
 
-    pub async fn get(&self, target: &str) -> Answer {
+    pub async fn get(&self, target: &str) -> TestResponse {
         self.send(Method::GET, target, &[], "").await
     }
 
-    pub async fn post(&self, target: &str, body: &str) -> Answer {
+    pub async fn post(&self, target: &str, body: &str) -> TestResponse {
         self.send(Method::POST, target, &[], body).await
     }
 
-    /// The body of a POST.
-    pub async fn say(&self, target: &str, body: &str) -> String {
+    /// Sends a POST request and returns the response body.
+    pub async fn post_text(&self, target: &str, body: &str) -> String {
         self.post(target, body).await.body
     }
 
-    /// Returns the answer to a GET as bytes. The request must succeed.
-    pub async fn fetch(&self, target: &str) -> Bytes {
-        let answer = self.exchange(Method::GET, target, &[], Bytes::new()).await;
-        let (status, _, body) = answer.unwrap_or_else(|error| panic!("{target}: {error}\n{}", self.log()));
+    /// Sends a GET request, asserts that it succeeds, and returns the body as bytes.
+    pub async fn download(&self, target: &str) -> Bytes {
+        let response = self.send_request_bytes(Method::GET, target, &[], Bytes::new()).await;
+        let (status, _, body) = response.unwrap_or_else(|error| panic!("{target}: {error}\n{}", self.log()));
         assert_eq!(status, 200, "{target}");
         body
     }
 
-    /// Posts bytes.
+    /// Sends a POST request with a binary body, and returns the status and the response body.
     pub async fn post_bytes(&self, target: &str, body: Bytes) -> (u16, String) {
-        let answer = self.exchange(Method::POST, target, &[], body).await;
-        let (status, _, body) = answer.unwrap_or_else(|error| panic!("{target}: {error}\n{}", self.log()));
+        let response = self.send_request_bytes(Method::POST, target, &[], body).await;
+        let (status, _, body) = response.unwrap_or_else(|error| panic!("{target}: {error}\n{}", self.log()));
         (status, String::from_utf8(body.to_vec()).unwrap())
     }
 
-    pub async fn send(&self, method: Method, target: &str, headers: &[(&str, &str)], body: &str) -> Answer {
+    pub async fn send(&self, method: Method, target: &str, headers: &[(&str, &str)], body: &str) -> TestResponse {
         match self.try_send(method, target, headers, body).await {
-            Ok(answer) => answer,
+            Ok(response) => response,
             Err(error) => panic!("{target}: {error}\n{}", self.log()),
         }
     }
 
-    /// Sends a request, and answers why there was no answer.
+    /// Sends a request, and returns an error instead of panicking if there is no response.
     pub async fn try_send(
         &self,
         method: Method,
         target: &str,
         headers: &[(&str, &str)],
         body: &str,
-    ) -> Result<Answer, Box<dyn std::error::Error>> {
+    ) -> Result<TestResponse, Box<dyn std::error::Error>> {
         let body = Bytes::copy_from_slice(body.as_bytes());
-        let (status, headers, body) = self.exchange(method, target, headers, body).await?;
-        Ok(Answer {
+        let (status, headers, body) = self.send_request_bytes(method, target, headers, body).await?;
+        Ok(TestResponse {
             status,
             headers,
             body: String::from_utf8(body.to_vec())?,
         })
     }
 
-    async fn exchange(
+    async fn send_request_bytes(
         &self,
         method: Method,
         target: &str,
@@ -297,9 +296,9 @@ impl Server {
         let mut sender = match &self.tls {
             Some(tls) => {
                 let host = self.http.split(':').next().unwrap_or_default().to_owned();
-                speak(tls.connect(ServerName::try_from(host)?, socket).await?).await?
+                open_http_connection(tls.connect(ServerName::try_from(host)?, socket).await?).await?
             }
-            None => speak(socket).await?,
+            None => open_http_connection(socket).await?,
         };
         let mut request = Request::builder().method(method).uri(target).header("host", &self.http);
         for (name, value) in headers {
@@ -312,8 +311,8 @@ impl Server {
     }
 }
 
-/// An HTTP connection over `stream`.
-async fn speak<S>(stream: S) -> hyper::Result<SendRequest<Full<Bytes>>>
+/// Opens an HTTP connection over `stream`.
+async fn open_http_connection<S>(stream: S) -> hyper::Result<SendRequest<Full<Bytes>>>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
@@ -322,17 +321,18 @@ where
     Ok(sender)
 }
 
-impl Drop for Server {
+impl Drop for TestServer {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may already have exited.
         self.child.kill().ok();
         self.child.wait().ok();
     }
 }
 
-/// A folder of its own, for as long as it is kept.
-pub fn folder() -> (tempfile::TempDir, PathBuf) {
-    let held = tempfile::tempdir().unwrap();
-    let dir = held.path().join("data");
-    (held, dir)
+/// Returns a temporary directory, and the path of a data directory inside it that does not exist yet. Dropping the
+/// `TempDir` deletes both.
+pub fn temp_data_dir() -> (tempfile::TempDir, PathBuf) {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let dir = temp_dir.path().join("data");
+    (temp_dir, dir)
 }

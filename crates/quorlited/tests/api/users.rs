@@ -1,4 +1,4 @@
-//! Users (`-auth`): real processes that let some in.
+//! Tests authentication and authorization (`-auth`) with real servers.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -9,10 +9,10 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::Method;
 use tempfile::TempDir;
 
-use crate::server::{Addresses, Answer, Server, folder, run};
+use crate::server::{Addresses, TestResponse, TestServer, run_quorlited, temp_data_dir};
 
-/// The users of these tests. Everybody may ask how a node is, and nodes join as `ada`, `replica` or `copy`.
-const USERS: &str = r#"[
+/// The test users. Any client may read a node's status, and nodes join as `ada`, `replica` or `copy`.
+const USERS_JSON: &str = r#"[
     {"username":"ada","password":"s3cret","perms":["all"]},
     {"username":"robo","password":"hunter3","perms":["query","execute"]},
     {"username":"reader","password":"r","perms":["query"]},
@@ -20,91 +20,95 @@ const USERS: &str = r#"[
     {"username":"copy","password":"y","perms":["join-read-only"]},
     {"username":"*","perms":["status","ready"]}]"#;
 
-const CREATE: &str = r#"["CREATE TABLE IF NOT EXISTS t (a)"]"#;
+const CREATE_TABLE: &str = r#"["CREATE TABLE IF NOT EXISTS t (a)"]"#;
 
-/// Nodes whose users are known, by a file each.
-struct World {
-    held: TempDir,
-    folders: Vec<TempDir>,
+/// Starts nodes that each have their own users file.
+struct AuthFixture {
+    temp_dir: TempDir,
+    temp_dirs: Vec<TempDir>,
 }
 
-impl World {
+impl AuthFixture {
     fn new() -> Self {
         Self {
-            held: tempfile::tempdir().unwrap(),
-            folders: Vec::new(),
+            temp_dir: tempfile::tempdir().unwrap(),
+            temp_dirs: Vec::new(),
         }
     }
 
-    fn file(&self, name: &str, text: &str) -> PathBuf {
-        let path = self.held.path().join(name);
+    fn write_file(&self, name: &str, text: &str) -> PathBuf {
+        let path = self.temp_dir.path().join(name);
         std::fs::write(&path, text).unwrap();
         path
     }
 
-    fn launch(&mut self, name: &str, users: &str, words: &[&str]) -> Server {
-        let file = self.file(name, users);
-        let (held, dir) = folder();
-        self.folders.push(held);
+    fn spawn(&mut self, name: &str, users: &str, args: &[&str]) -> TestServer {
+        let file = self.write_file(name, users);
+        let (temp_dir, dir) = temp_data_dir();
+        self.temp_dirs.push(temp_dir);
         let own = ["-node-id", name, "-auth", file.to_str().unwrap()];
-        Server::launch(&dir, &Addresses::free(), &[&own, words].concat())
+        TestServer::spawn(&dir, &Addresses::free(), &[&own, args].concat())
     }
 
-    async fn start(&mut self, name: &str, users: &str, words: &[&str]) -> Server {
-        let server = self.launch(name, users, words);
-        server.until_ready().await;
+    async fn start(&mut self, name: &str, users: &str, args: &[&str]) -> TestServer {
+        let server = self.spawn(name, users, args);
+        server.wait_ready().await;
         server
     }
 }
 
-async fn post(server: &Server, user: &str, target: &str, body: &str) -> Answer {
-    let shown = format!("Basic {}", STANDARD.encode(user));
+async fn post_as_user(server: &TestServer, user: &str, target: &str, body: &str) -> TestResponse {
+    let authorization = format!("Basic {}", STANDARD.encode(user));
     server
-        .send(Method::POST, target, &[("authorization", &shown)], body)
+        .send(Method::POST, target, &[("authorization", &authorization)], body)
         .await
 }
 
 #[tokio::test]
-async fn joining_needs_a_user_who_may() {
-    let mut world = World::new();
-    let leader = world.start("n1", USERS, &[]).await;
+async fn joining_requires_permission() {
+    let mut fixture = AuthFixture::new();
+    let leader = fixture.start("n1", USERS_JSON, &[]).await;
     let join = ["-join", leader.raft.as_str(), "-join-attempts", "1"];
-    for (name, words) in [
+    for (name, args) in [
         ("anonymous", &[][..]),
         ("unknown", &["-join-as", "eve"]),
         ("voter", &["-join-as", "replica"]),
         ("reader", &["-join-as", "reader", "-raft-non-voter"]),
     ] {
-        let mut refused = world.launch(name, USERS, &[&join, words].concat());
-        assert_eq!(refused.exit().await.code(), Some(1), "{name}");
-        assert!(refused.log().contains("-join-as"), "{}", refused.log());
+        let mut rejected = fixture.spawn(name, USERS_JSON, &[&join, args].concat());
+        assert_eq!(rejected.wait_for_exit().await.code(), Some(1), "{name}");
+        assert!(rejected.log().contains("-join-as"), "{}", rejected.log());
     }
-    let _replica = world
+    let _replica = fixture
         .start(
             "r1",
-            USERS,
+            USERS_JSON,
             &[&join[..], &["-join-as", "replica", "-raft-non-voter"]].concat(),
         )
         .await;
-    let _copy = world
+    let _copy = fixture
         .start(
             "r2",
-            USERS,
+            USERS_JSON,
             &[&join[..], &["-join-as", "copy", "-raft-non-voter"]].concat(),
         )
         .await;
     let leaves = ["-join-as", "ada", "-raft-cluster-remove-shutdown"];
-    let voter = world.start("n2", USERS, &[&join[..], &leaves].concat()).await;
-    let count = |answer: &Answer| answer.json().as_object().map_or(0, serde_json::Map::len);
-    leader.until("/nodes?nonvoters", |answer| count(answer) == 4).await;
+    let voter = fixture.start("n2", USERS_JSON, &[&join[..], &leaves].concat()).await;
+    let count = |response: &TestResponse| response.json().as_object().map_or(0, serde_json::Map::len);
+    leader
+        .wait_for("/nodes?nonvoters", |response| count(response) == 4)
+        .await;
     voter.stop().await;
-    leader.until("/nodes?nonvoters", |answer| count(answer) == 3).await;
+    leader
+        .wait_for("/nodes?nonvoters", |response| count(response) == 3)
+        .await;
 }
 
 #[tokio::test]
-async fn nodes_form_a_cluster_as_a_user_who_may() {
-    let mut world = World::new();
-    let file = world.file("users", USERS);
+async fn nodes_bootstrap_as_an_authorized_user() {
+    let mut fixture = AuthFixture::new();
+    let file = fixture.write_file("users", USERS_JSON);
     let addresses = [Addresses::free(), Addresses::free()];
     let join = addresses
         .iter()
@@ -112,42 +116,56 @@ async fn nodes_form_a_cluster_as_a_user_who_may() {
         .collect::<Vec<_>>()
         .join(",");
     let nodes = addresses.each_ref().map(|addresses| {
-        let (held, dir) = folder();
-        world.folders.push(held);
+        let (temp_dir, dir) = temp_data_dir();
+        fixture.temp_dirs.push(temp_dir);
         let auth = ["-auth", file.to_str().unwrap(), "-join-as", "ada"];
-        Server::launch(
+        TestServer::spawn(
             &dir,
             addresses,
             &[&auth[..], &["-bootstrap-expect", "2", "-join", &join]].concat(),
         )
     });
     for node in &nodes {
-        node.until_ready().await;
+        node.wait_ready().await;
     }
 }
 
 #[tokio::test]
-async fn the_leader_decides_about_a_forwarded_request() {
-    let mut world = World::new();
-    let leader = world.start("n1", USERS, &[]).await;
-    // Its own file lets `reader` do everything, and does not know `robo`.
-    let others = USERS
+async fn leader_authorizes_forwarded_requests() {
+    let mut fixture = AuthFixture::new();
+    let leader = fixture.start("n1", USERS_JSON, &[]).await;
+    // The follower's file grants `reader` all permissions, and does not contain `robo`.
+    let others = USERS_JSON
         .replace(r#""perms":["query"]"#, r#""perms":["all"]"#)
         .replace("robo", "nobody");
     let join = ["-join", leader.raft.as_str(), "-join-as", "ada"];
-    let follower = world.start("n2", &others, &join).await;
+    let follower = fixture.start("n2", &others, &join).await;
 
     assert_eq!(
-        post(&leader, "robo:hunter3", "/db/execute", CREATE).await.body,
+        post_as_user(&leader, "robo:hunter3", "/db/execute", CREATE_TABLE)
+            .await
+            .body,
         r#"{"results":[{}]}"#
     );
     assert_eq!(
-        post(&follower, "ada:s3cret", "/db/execute", CREATE).await.body,
+        post_as_user(&follower, "ada:s3cret", "/db/execute", CREATE_TABLE)
+            .await
+            .body,
         r#"{"results":[{}]}"#
     );
     for (method, target, body, text) in [
-        (Method::POST, "/db/execute", CREATE, "remote Execute not authorized\n"),
-        (Method::POST, "/db/request", CREATE, "remote Request not authorized\n"),
+        (
+            Method::POST,
+            "/db/execute",
+            CREATE_TABLE,
+            "remote Execute not authorized\n",
+        ),
+        (
+            Method::POST,
+            "/db/request",
+            CREATE_TABLE,
+            "remote Request not authorized\n",
+        ),
         (
             Method::POST,
             "/db/load",
@@ -163,46 +181,48 @@ async fn the_leader_decides_about_a_forwarded_request() {
         (Method::POST, "/leader", "", "remote stepdown not authorized\n"),
         (Method::POST, "/quorlite/verify", "", "remote verify not authorized\n"),
     ] {
-        let shown = format!("Basic {}", STANDARD.encode("reader:r"));
-        let refused = follower.send(method, target, &[("authorization", &shown)], body).await;
-        assert_eq!((refused.status, refused.body.as_str()), (401, text), "{target}");
+        let authorization = format!("Basic {}", STANDARD.encode("reader:r"));
+        let rejected = follower
+            .send(method, target, &[("authorization", &authorization)], body)
+            .await;
+        assert_eq!((rejected.status, rejected.body.as_str()), (401, text), "{target}");
     }
-    let read = post(&follower, "reader:r", "/db/query", r#"["SELECT count(*) FROM t"]"#).await;
+    let read = post_as_user(&follower, "reader:r", "/db/query", r#"["SELECT count(*) FROM t"]"#).await;
     assert!(read.body.ends_with("[[0]]}]}"), "{}", read.body);
-    let unknown = post(&follower, "robo:hunter3", "/db/execute", CREATE).await;
+    let unknown = post_as_user(&follower, "robo:hunter3", "/db/execute", CREATE_TABLE).await;
     assert_eq!((unknown.status, unknown.body.as_str()), (401, ""));
 
-    // What was queued is its client's until it is written.
+    // A queued write is authorized as the user who sent it, even though it is executed later.
     let insert = r#"["INSERT INTO t VALUES(1)"]"#;
-    let (queued, refused) = tokio::join!(
-        post(&follower, "ada:s3cret", "/db/execute?queue&wait", insert),
-        post(&follower, "reader:r", "/db/execute?queue&wait", insert),
+    let (queued, rejected) = tokio::join!(
+        post_as_user(&follower, "ada:s3cret", "/db/execute?queue&wait", insert),
+        post_as_user(&follower, "reader:r", "/db/execute?queue&wait", insert),
     );
     assert!(queued.header("x-quorlite-index").is_some(), "{}", queued.body);
     assert!(
-        refused.body.contains("remote Execute not authorized"),
+        rejected.body.contains("remote Execute not authorized"),
         "{}",
-        refused.body
+        rejected.body
     );
-    let read = post(&follower, "reader:r", "/db/query", r#"["SELECT count(*) FROM t"]"#).await;
+    let read = post_as_user(&follower, "reader:r", "/db/query", r#"["SELECT count(*) FROM t"]"#).await;
     assert!(read.body.ends_with("[[1]]}]}"), "{}", read.body);
 }
 
 #[tokio::test]
-async fn only_nodes_that_know_the_secret_get_in() {
-    let mut world = World::new();
-    let secret = world.file("secret-file", "correct horse battery staple\n");
-    let other = world.file("other-file", "correct horse battery stapler\n");
-    let short = world.file("short-file", "horse");
-    let guarded = ["-cluster-secret-file", secret.to_str().unwrap()];
-    let leader = world.start("n1", USERS, &guarded).await;
+async fn joining_requires_the_pre_shared_secret() {
+    let mut fixture = AuthFixture::new();
+    let secret = fixture.write_file("secret-file", "correct horse battery staple\n");
+    let other = fixture.write_file("other-file", "correct horse battery stapler\n");
+    let short = fixture.write_file("short-file", "horse");
+    let secret_args = ["-cluster-secret-file", secret.to_str().unwrap()];
+    let leader = fixture.start("n1", USERS_JSON, &secret_args).await;
     let join = ["-join", leader.raft.as_str(), "-join-as", "ada", "-join-attempts", "1"];
-    for (name, words, text) in [
+    for (name, args, text) in [
         ("open", &[][..], "only one of the two nodes has a -cluster-secret-file"),
         (
             "other",
             &["-cluster-secret-file", other.to_str().unwrap()],
-            "does not know the secret",
+            "secret does not match",
         ),
         (
             "short",
@@ -210,32 +230,39 @@ async fn only_nodes_that_know_the_secret_get_in() {
             "at least 16 characters",
         ),
     ] {
-        let mut refused = world.launch(name, USERS, &[&join, words].concat());
-        assert_eq!(refused.exit().await.code(), Some(1), "{name}");
-        let log = refused.log();
+        let mut rejected = fixture.spawn(name, USERS_JSON, &[&join, args].concat());
+        assert_eq!(rejected.wait_for_exit().await.code(), Some(1), "{name}");
+        let log = rejected.log();
         assert!(log.contains(text), "{name}: {log}");
     }
-    let follower = world.start("n2", USERS, &[&join[..], &guarded].concat()).await;
+    let follower = fixture
+        .start("n2", USERS_JSON, &[&join[..], &secret_args].concat())
+        .await;
     assert_eq!(
-        post(&follower, "ada:s3cret", "/db/execute", CREATE).await.body,
+        post_as_user(&follower, "ada:s3cret", "/db/execute", CREATE_TABLE)
+            .await
+            .body,
         r#"{"results":[{}]}"#
     );
 }
 
 #[test]
-fn a_file_that_cannot_be_used_ends_the_start() {
-    let world = World::new();
-    let file = world.file("users", r#"[{"username":"ada","password":"s3cret","perms":"all"}]"#);
-    let mistyped = world.file("mistyped", r#"[{"username":"ada","passwrd":"s3cret","perms":["all"]}]"#);
+fn invalid_users_file_fails_startup() {
+    let fixture = AuthFixture::new();
+    let file = fixture.write_file("users", r#"[{"username":"ada","password":"s3cret","perms":"all"}]"#);
+    let mistyped = fixture.write_file("mistyped", r#"[{"username":"ada","passwrd":"s3cret","perms":["all"]}]"#);
     for (path, text) in [
-        ("/nowhere/users", "read the users of /nowhere/users: No such file"),
-        (file.to_str().unwrap(), "is no list of users"),
+        (
+            "/nowhere/users",
+            "could not read users file /nowhere/users: No such file",
+        ),
+        (file.to_str().unwrap(), "invalid users file"),
         (
             mistyped.to_str().unwrap(),
-            "has the member \"passwrd\": write \"password\"",
+            "has unknown field \"passwrd\"; did you mean \"password\"?",
         ),
     ] {
-        let (exit, _, err) = run(&[
+        let (exit, _, err) = run_quorlited(&[
             "-auth",
             path,
             "-http-addr",
@@ -250,10 +277,11 @@ fn a_file_that_cannot_be_used_ends_the_start() {
 }
 
 #[tokio::test]
-async fn a_reader_neither_writes_by_a_transaction_nor_keeps_writers_from_theirs() {
-    let mut world = World::new();
-    let server = world.start("n1", USERS, &["-txn-max-open", "2"]).await;
-    let begin = async |user, mode| post(&server, user, "/db/transaction", &format!(r#"{{"mode":"{mode}"}}"#)).await;
+async fn read_only_user_cannot_use_or_starve_write_transactions() {
+    let mut fixture = AuthFixture::new();
+    let server = fixture.start("n1", USERS_JSON, &["-txn-max-open", "2"]).await;
+    let begin =
+        async |user, mode| post_as_user(&server, user, "/db/transaction", &format!(r#"{{"mode":"{mode}"}}"#)).await;
     let reading = begin("reader:r", "read").await.json();
     assert_eq!(begin("reader:r", "read").await.status, 503);
     let writing = begin("robo:hunter3", "write").await.json();
@@ -276,9 +304,9 @@ async fn a_reader_neither_writes_by_a_transaction_nor_keeps_writers_from_theirs(
 }
 
 #[tokio::test]
-async fn users_come_and_go_without_a_restart() {
-    let mut world = World::new();
-    let server = world.start("n1", USERS, &[]).await;
+async fn users_file_is_reloaded_without_a_restart() {
+    let mut fixture = AuthFixture::new();
+    let server = fixture.start("n1", USERS_JSON, &[]).await;
     let status = server.get("/status?key=http.auth").await;
     assert_eq!(status.body, "\"enabled\"");
     assert_eq!(status.header("www-authenticate"), Some("Basic realm=\"rqlite\""));
@@ -288,26 +316,39 @@ async fn users_come_and_go_without_a_restart() {
     );
     assert_eq!(status.header("access-control-allow-credentials"), Some("true"));
 
-    let hash = quorlited("password", "n3w one\n");
-    let made = quorlited("token", "");
-    let word = |name: &str| {
-        let mut lines = made.lines().filter_map(|line| line.split_once(' '));
+    let hash = run_subcommand("password", "n3w one\n");
+    let created = run_subcommand("token", "");
+    let field = |name: &str| {
+        let mut lines = created.lines().filter_map(|line| line.split_once(' '));
         lines.find(|(found, _)| *found == name).unwrap().1.trim().to_owned()
     };
     let text = format!(
         r#"[{{"username":"eve","password_hash":"{hash}","perms":["all"]}},
             {{"username":"cron","token_hash":"{}","expires":"2999-12-31","perms":["execute"]}},
             {{"username":"*","perms":["ready"]}}]"#,
-        word("token_hash")
+        field("token_hash")
     );
-    world.file("n1", &text);
-    server.until("/status", |answer| answer.status == 401).await;
-    assert_eq!(post(&server, "ada:s3cret", "/db/execute", CREATE).await.status, 401);
-    assert_eq!(post(&server, "eve:n3w one", "/db/execute", CREATE).await.status, 200);
-    let bearer = format!("Bearer {}", word("token"));
+    fixture.write_file("n1", &text);
+    server.wait_for("/status", |response| response.status == 401).await;
+    assert_eq!(
+        post_as_user(&server, "ada:s3cret", "/db/execute", CREATE_TABLE)
+            .await
+            .status,
+        401
+    );
+    assert_eq!(
+        post_as_user(&server, "eve:n3w one", "/db/execute", CREATE_TABLE)
+            .await
+            .status,
+        200
+    );
+    let bearer = format!("Bearer {}", field("token"));
     let bearer = &[("authorization", bearer.as_str())];
     assert_eq!(
-        server.send(Method::POST, "/db/execute", bearer, CREATE).await.status,
+        server
+            .send(Method::POST, "/db/execute", bearer, CREATE_TABLE)
+            .await
+            .status,
         200
     );
     assert_eq!(
@@ -317,80 +358,91 @@ async fn users_come_and_go_without_a_restart() {
             .status,
         401
     );
-    // A file with an error changes nothing, and an alarm says so.
-    let refused = "quorlite_users_file_refused";
-    let shown = format!("Basic {}", STANDARD.encode("eve:n3w one"));
-    let shown = &[("authorization", shown.as_str())];
-    world.file("n1", &text.replace("expires", "expiry"));
-    let told = "write \"expires\"";
-    server.until("/readyz", |_| server.log().contains(told)).await;
-    let metrics = server.send(Method::GET, "/metrics", shown, "").await;
-    assert!(metrics.body.contains(&format!("{refused} 1")), "{}", metrics.body);
-    assert_eq!(post(&server, "eve:n3w one", "/db/execute", CREATE).await.status, 200);
+    // An invalid file is ignored, and a metric reports the problem.
+    let metric = "quorlite_users_file_invalid";
+    let authorization = format!("Basic {}", STANDARD.encode("eve:n3w one"));
+    let authorization = &[("authorization", authorization.as_str())];
+    fixture.write_file("n1", &text.replace("expires", "expiry"));
+    let hint = "did you mean \"expires\"";
+    server.wait_for("/readyz", |_| server.log().contains(hint)).await;
+    let metrics = server.send(Method::GET, "/metrics", authorization, "").await;
+    assert!(metrics.body.contains(&format!("{metric} 1")), "{}", metrics.body);
+    assert_eq!(
+        post_as_user(&server, "eve:n3w one", "/db/execute", CREATE_TABLE)
+            .await
+            .status,
+        200
+    );
     let log = server.log();
     assert!(!log.contains("s3cret") && !log.contains(&hash), "{log}");
 }
 
 #[tokio::test]
-async fn a_user_queries_his_tables_and_what_is_done_is_noted() {
-    let mut world = World::new();
+async fn table_permissions_are_enforced_and_actions_are_audited() {
+    let mut fixture = AuthFixture::new();
     let users = r#"[{"username":"ada","password":"s3cret","perms":["all"]},
         {"username":"reports","password":"r","perms":["query"],"tables":["pet"]},
         {"username":"*","perms":["ready"]}]"#;
-    let log = world.held.path().join("audit");
-    let leader = world.start("n1", users, &["-audit-log", log.to_str().unwrap()]).await;
+    let log = fixture.temp_dir.path().join("audit");
+    let leader = fixture.start("n1", users, &["-audit-log", log.to_str().unwrap()]).await;
     let join = ["-join", leader.raft.as_str(), "-join-as", "ada"];
-    let follower = world.start("n2", users, &join).await;
+    let follower = fixture.start("n2", users, &join).await;
     let schema = r#"["CREATE TABLE pet (a)","CREATE TABLE secret (a)","INSERT INTO pet VALUES(7)"]"#;
-    assert_eq!(post(&leader, "ada:s3cret", "/db/execute", schema).await.status, 200);
+    assert_eq!(
+        post_as_user(&leader, "ada:s3cret", "/db/execute", schema).await.status,
+        200
+    );
     for node in [&leader, &follower] {
         for level in ["weak", "linearizable"] {
             let target = format!("/db/query?level={level}");
-            // Somebody else has asked the same before.
+            // Run the query as another user first, to check that caching does not bypass authorization.
             for user in ["ada:s3cret", "reports:r"] {
-                let read = post(node, user, &target, r#"["SELECT a FROM pet"]"#).await;
+                let read = post_as_user(node, user, &target, r#"["SELECT a FROM pet"]"#).await;
                 assert!(read.body.ends_with("[[7]]}]}"), "{}", read.body);
             }
             assert_eq!(
-                post(node, "ada:s3cret", &target, r#"["SELECT a FROM secret"]"#)
+                post_as_user(node, "ada:s3cret", &target, r#"["SELECT a FROM secret"]"#)
                     .await
                     .status,
                 200
             );
-            let refused = post(node, "reports:r", &target, r#"["SELECT a FROM secret"]"#).await;
+            let rejected = post_as_user(node, "reports:r", &target, r#"["SELECT a FROM secret"]"#).await;
             let expected = r#"{"results":[{"error":"not authorized to read table secret"}]}"#;
-            assert_eq!(refused.body, expected);
+            assert_eq!(rejected.body, expected);
         }
     }
-    let shown = format!("Basic {}", STANDARD.encode("ada:s3cret"));
-    let shown = &[("authorization", shown.as_str())];
+    let authorization = format!("Basic {}", STANDARD.encode("ada:s3cret"));
+    let authorization = &[("authorization", authorization.as_str())];
     assert_eq!(
         leader
-            .send(Method::DELETE, "/remove", shown, r#"{"id":"n2"}"#)
+            .send(Method::DELETE, "/remove", authorization, r#"{"id":"n2"}"#)
             .await
             .status,
         200
     );
-    assert_eq!(post(&leader, "ada:wrong", "/db/execute", schema).await.status, 401);
-    let noted = std::fs::read_to_string(&log).unwrap();
+    assert_eq!(
+        post_as_user(&leader, "ada:wrong", "/db/execute", schema).await.status,
+        401
+    );
+    let audit = std::fs::read_to_string(&log).unwrap();
     for (user, action, outcome) in [
         ("ada", format!("join node n2 at {}", follower.raft), "done"),
         ("ada", "remove node n2".to_owned(), "done"),
-        ("ada", "log in".to_owned(), "refused"),
+        ("ada", "login".to_owned(), "denied"),
     ] {
-        let is_noted = noted.lines().any(|line| {
+        let is_recorded = audit.lines().any(|line| {
             let line: serde_json::Value = serde_json::from_str(line).unwrap();
             line["user"] == user && line["action"] == action.as_str() && line["outcome"] == outcome
         });
-        assert!(is_noted, "{action}: {noted}");
+        assert!(is_recorded, "{action}: {audit}");
     }
-    assert!(!noted.contains("s3cret") && !noted.contains("wrong"), "{noted}");
+    assert!(!audit.contains("s3cret") && !audit.contains("wrong"), "{audit}");
 }
 
-/// Runs a subcommand that prints one text.
-pub fn quorlited(word: &str, input: &str) -> String {
+/// Runs a subcommand with the given standard input, and returns its output.
+pub fn run_subcommand(arg: &str, input: &str) -> String {
     let mut child = Command::new(env!("CARGO_BIN_EXE_quorlited"))
-        .arg(word)
+        .arg(arg)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()

@@ -1,15 +1,15 @@
-//! Runs the commands of the documentation as they are printed.
+//! Runs the commands in the documentation exactly as they are printed.
 //!
-//! A page is one session of a shell, in a folder, a network and a set of processes of its own: its addresses are free, and nothing
-//! of it stays. What the session needs beyond the page stands in the page's source, where readers do not see it:
+//! Each page runs as one shell session with its own directory and its own network and PID namespaces, so its ports are
+//! always free and no processes outlive it. HTML comments in the page, which readers do not see, control the session:
 //!
-//! | source | means |
+//! | Markdown | Meaning |
 //! | --- | --- |
-//! | `<!-- run`, lines, `-->` | commands that the page needs and does not show, such as `node 1` of `session.sh` |
-//! | `<!-- where s/N/7/ -->` above commands | what sed(1) changes in them, after the shell has put its variables into it |
-//! | `<!-- run the commands of this table -->` above a table | what begins with `curl` between ticks |
-//! | a block without a language, right below commands | what they print, line breaks aside; `…` stands for anything |
-//! | `sh,ignore`, below `<!-- not run: … -->` | commands that cannot run here, and why |
+//! | `<!-- run`, lines, `-->` | hidden setup commands, such as `node 1` from `session.sh` |
+//! | `<!-- where s/N/7/ -->` above commands | a sed(1) script for the commands; shell variables in it are expanded |
+//! | `<!-- run the commands of this table -->` above a table | runs each code span that starts with `curl` |
+//! | a block without a language, directly below commands | expected output; ignores line breaks, `…` matches anything |
+//! | `sh,ignore`, below `<!-- not run: … -->` | commands that cannot run in a test, and the reason |
 
 #![allow(clippy::unwrap_used, reason = "a test's failure is a panic")]
 
@@ -21,13 +21,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use source::parts;
+use source::parse_blocks;
 
-/// Longest time that a page may take, in seconds.
-const PATIENCE: &str = "120";
+/// Timeout for one page, in seconds.
+const TIMEOUT_SECS: &str = "120";
 
-/// The script that each session begins with.
-const SESSION: &str = include_str!("session.sh");
+/// Shell code that runs before the commands of every page.
+const SESSION_PRELUDE: &str = include_str!("session.sh");
 
 macro_rules! pages {
     ($($name:ident $path:literal)*) => {
@@ -36,7 +36,7 @@ macro_rules! pages {
 
         $(#[test]
         fn $name() {
-            run($path);
+            run_workload($path);
         })*
     };
 }
@@ -71,45 +71,45 @@ pages! {
     http_api "docs/reference/http-api.md"
 }
 
-fn root() -> PathBuf {
+fn repository_root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// Runs a page, and fails at the first block that fails or prints something else.
-fn run(page: &str) {
-    let parts = parts(&fs::read_to_string(root().join(page)).unwrap()).unwrap();
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(page.replace('/', "-"));
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(folder.join("home")).unwrap();
-    let mut script = SESSION.to_owned();
-    for (number, part) in parts.iter().enumerate() {
-        script += &format!("exec >$PAGE/{number}.txt\n{}", part.script());
+/// Runs a page, and panics at the first block that fails or prints unexpected output.
+fn run_workload(page: &str) {
+    let blocks = parse_blocks(&fs::read_to_string(repository_root().join(page)).unwrap()).unwrap();
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(page.replace('/', "-"));
+    let _ = fs::remove_dir_all(&dir);
+    fs::create_dir_all(dir.join("home")).unwrap();
+    let mut script = SESSION_PRELUDE.to_owned();
+    for (number, block) in blocks.iter().enumerate() {
+        script += &format!("exec >$PAGE/{number}.txt\n{}", block.script());
     }
-    let output = session(&folder, &script);
-    let printed = |number: usize| fs::read_to_string(folder.join(format!("{number}.txt"))).ok();
-    let last = (0..parts.len()).rev().find(|number| printed(*number).is_some());
+    let output = run_shell_session(&dir, &script);
+    let printed = |number: usize| fs::read_to_string(dir.join(format!("{number}.txt"))).ok();
+    let last = (0..blocks.len()).rev().find(|number| printed(*number).is_some());
     assert!(
         output.status.success(),
         "{page}: {}\n{}\n{}{}",
         output.status,
-        last.map_or("(before the first block)", |number| &parts[number].commands),
+        last.map_or("(before the first block)", |number| &blocks[number].commands),
         last.and_then(printed).unwrap_or_default(),
         String::from_utf8_lossy(&output.stderr),
     );
-    for (number, part) in parts.iter().enumerate() {
+    for (number, block) in blocks.iter().enumerate() {
         let printed = printed(number).unwrap();
-        let prints = part.prints.as_deref().unwrap_or_default();
+        let expected = block.expected_output.as_deref().unwrap_or_default();
         assert!(
-            part.has_printed(&printed),
-            "{page}:\n{}\nprinted  {printed}\nnot      {prints}",
-            part.commands
+            block.matches_output(&printed),
+            "{page}:\n{}\nprinted  {printed}\nnot      {expected}",
+            block.commands
         );
     }
-    fs::remove_dir_all(&folder).unwrap();
+    fs::remove_dir_all(&dir).unwrap();
 }
 
-/// Runs a shell by itself: when it ends, the kernel ends what it has started.
-fn session(folder: &Path, script: &str) -> std::process::Output {
+/// Runs a script in new Linux namespaces. When the shell exits, the kernel kills every process that the script started.
+fn run_shell_session(dir: &Path, script: &str) -> std::process::Output {
     let programs = Path::new(env!("CARGO_BIN_EXE_quorlited")).parent().unwrap();
     let shell = programs.join("quorlite");
     assert!(
@@ -121,7 +121,7 @@ fn session(folder: &Path, script: &str) -> std::process::Output {
     Command::new("timeout")
         .args([
             "--signal=KILL",
-            PATIENCE,
+            TIMEOUT_SECS,
             "unshare",
             "--user",
             "--map-root-user",
@@ -130,27 +130,27 @@ fn session(folder: &Path, script: &str) -> std::process::Output {
             "--pid",
         ])
         .args(["--fork", "--kill-child", "--mount-proc", "bash", "-c", script])
-        .current_dir(folder.join("home"))
+        .current_dir(dir.join("home"))
         .env("PATH", path)
-        .env("HOME", folder.join("home"))
-        .env("PAGE", folder)
-        // A C compiler looks for headers there.
-        .env("CPATH", headers::headers())
-        .env("ROOT", root())
+        .env("HOME", dir.join("home"))
+        .env("PAGE", dir)
+        // Lets the C compiler find SQLite's headers.
+        .env("CPATH", headers::sqlite_header_dir())
+        .env("ROOT", repository_root())
         .output()
         .unwrap()
 }
 
 #[test]
 fn every_page_with_commands_has_a_test() {
-    let sections = fs::read_dir(root().join("docs")).unwrap();
+    let sections = fs::read_dir(repository_root().join("docs")).unwrap();
     let sections = sections.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir());
     for entry in sections.flat_map(|section| fs::read_dir(section).unwrap()) {
         let path = entry.unwrap().path();
-        let page = path.strip_prefix(root()).unwrap().to_str().unwrap();
+        let page = path.strip_prefix(repository_root()).unwrap().to_str().unwrap();
         if page.ends_with(".md") && !PAGES.contains(&page) {
-            let parts = parts(&fs::read_to_string(&path).unwrap()).unwrap();
-            assert!(parts.is_empty(), "{page} has commands: add it to the list above");
+            let blocks = parse_blocks(&fs::read_to_string(&path).unwrap()).unwrap();
+            assert!(blocks.is_empty(), "{page} has commands: add it to the list above");
         }
     }
 }

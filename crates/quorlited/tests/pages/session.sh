@@ -1,4 +1,5 @@
-# Each page begins with this: machines by several names, all of them here, and servers that go on while the page does.
+# Runs before the commands of each documentation page. Maps the example host names to loopback addresses, and defines
+# wrappers that keep servers running in the background while the page continues.
 set -eu
 ip link set lo up
 for number in 1 2 3 9; do
@@ -8,15 +9,15 @@ echo "127.0.0.1 localhost old db.example.com" >>"$PAGE/hosts"
 mount --bind "$PAGE/hosts" /etc/hosts
 mkdir -p "$PAGE/bin"
 PATH=$PAGE/bin:$PATH
-# Errors are told, progress is not.
+# Show curl's errors but not its progress meter.
 printf 'silent\nshow-error\n' >~/.curlrc
 
-# Whether a server is ready, or does not say that to everybody: is_up URL
+# is_up URL: succeeds if the server is ready, or if it requires authentication for the readiness check.
 is_up() {
   case $(curl --silent --insecure --output /dev/null --write-out '%{http_code}' "$1" 2>/dev/null) in 200 | 401) ;; *) false ;; esac
 }
 
-# Waits until all of these are up: await URL…
+# await URL…: waits until all of the servers are up.
 await() {
   local url
   for url in "$@"; do
@@ -24,7 +25,8 @@ await() {
   done
 }
 
-# Runs a program beside the page until another one takes its address, and waits for it: serve ADDRESS URL name words…
+# serve ADDRESS URL COMMAND…: runs COMMAND in the background and waits until URL is up. First kills any process that was
+# started for the same address.
 serve() {
   local address=$1 url=$2 process
   shift 2
@@ -46,16 +48,16 @@ serve() {
 }
 
 quorlited() {
-  local word before= address=localhost:4001 scheme=http query=
+  local arg previous= address=localhost:4001 scheme=http query=
   case $1 in check | backup | restore | recover | cert | password | token) command quorlited "$@"; return ;; esac
-  for word in "$@"; do
-    case $before in -http-addr) address=$word ;; esac
-    case $word in
+  for arg in "$@"; do
+    case $previous in -http-addr) address=$arg ;; esac
+    case $arg in
       -http-cert) scheme=https ;;
-      # It waits for others, which the page starts later.
+      # The node has no leader until the page starts the other nodes.
       -bootstrap-expect) query='?noleader' ;;
     esac
-    before=$word
+    previous=$arg
   done
   serve "$address" "$scheme://$address/readyz$query" quorlited "$@"
 }
@@ -70,20 +72,20 @@ quorlite() {
   esac
 }
 
-# Starts three nodes that are a cluster, on the ports 4001, 4011 and 4021, and those above.
+# Starts a three-node cluster with HTTP ports 4001, 4011 and 4021, and Raft ports 4002, 4012 and 4022.
 three_nodes() {
   quorlited -node-id n1 "$@" data1
   quorlited -node-id n2 -http-addr localhost:4011 -raft-addr localhost:4012 -join localhost:4002 "$@" data2
   quorlited -node-id n3 -http-addr localhost:4021 -raft-addr localhost:4022 -join localhost:4002 "$@" data3
 }
 
-# Writes a table that several pages use.
+# Creates the example table that several pages use.
 pets() {
   curl --silent --fail "${1-localhost:4001}/db/execute" --output /dev/null --data \
     '["CREATE TABLE pet(id INTEGER PRIMARY KEY, nick TEXT, weight REAL)", "INSERT INTO pet(nick, weight) VALUES(\"Momo\", 4.25), (\"Rex\", 9)"]'
 }
 
-# Stands in for Cargo, because the test has already built the programs. Like Cargo, `cargo run` puts only the server into
+# Replaces Cargo, because the test has already built the programs. Like Cargo, `cargo run` puts only the server into
 # target/release, and `cargo build` adds the shell. scripts/readme-tour runs the same pages with the real Cargo.
 cargo() {
   mkdir -p target/release

@@ -1,100 +1,104 @@
-//! Finds the commands in the source of a page, and what they print.
+//! Extracts the shell commands and their expected output from a Markdown page.
 
-/// Commands of one block.
+/// The commands of one code block.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Part {
+pub struct CommandBlock {
     pub commands: String,
-    /// The output of the commands, if the page tells.
-    pub prints: Option<String>,
-    /// The changes that sed(1) makes in the commands before they run.
-    changes: Option<String>,
+    /// The expected output, if the page shows it.
+    pub expected_output: Option<String>,
+    /// A sed(1) script that is applied to the commands before they run.
+    sed_script: Option<String>,
 }
 
-impl Part {
-    /// Returns the script that the session runs.
+impl CommandBlock {
+    /// Returns the shell script for this block.
     pub fn script(&self) -> String {
-        match &self.changes {
-            Some(changes) => format!(
-                "eval \"$(sed \"{changes}\" <<'END OF BLOCK'\n{}END OF BLOCK\n)\"\n",
+        match &self.sed_script {
+            Some(sed_script) => format!(
+                "eval \"$(sed \"{sed_script}\" <<'END OF BLOCK'\n{}END OF BLOCK\n)\"\n",
                 self.commands
             ),
             None => self.commands.clone(),
         }
     }
 
-    /// Whether it printed what the page tells, or the page tells nothing.
-    pub fn has_printed(&self, text: &str) -> bool {
-        self.prints.as_deref().is_none_or(|prints| {
-            let [prints, text] = [prints, text].map(|text| text.replace('\n', ""));
-            matches(&prints, &text)
+    /// Returns whether `text` matches the expected output. Any output matches if the page shows none.
+    pub fn matches_output(&self, text: &str) -> bool {
+        self.expected_output.as_deref().is_none_or(|expected_output| {
+            let [expected_output, text] = [expected_output, text].map(|text| text.replace('\n', ""));
+            matches_pattern(&expected_output, &text)
         })
     }
 }
 
-const HIDDEN: &str = "<!-- run";
-const TABLE: &str = "<!-- run the commands of this table -->";
-const REASON: &str = "<!-- not run: ";
-const CHANGES: &str = "<!-- where ";
+const HIDDEN_COMMANDS_MARKER: &str = "<!-- run";
+const TABLE_MARKER: &str = "<!-- run the commands of this table -->";
+const NOT_RUN_MARKER: &str = "<!-- not run: ";
+const SED_SCRIPT_MARKER: &str = "<!-- where ";
 
-/// Reads a page line by line.
 #[derive(Default)]
-struct Reader {
-    parts: Vec<Part>,
-    /// The last line of text above the next block, which may say something about that block.
-    note: String,
-    /// Whether nothing but empty lines stands between here and the end of a block with commands.
-    follows: bool,
+struct PageParser {
+    blocks: Vec<CommandBlock>,
+    /// The last line of text before the next code block, which may be a directive for that block.
+    previous_line: String,
+    /// Whether only blank lines have been seen since the end of a command block.
+    follows_commands: bool,
 }
 
-/// The commands of a page, in order; those that cannot run say why.
-pub fn parts(page: &str) -> Result<Vec<Part>, String> {
-    let mut reader = Reader::default();
+/// Returns the command blocks of a page in order. Fails if a skipped block does not give a reason.
+pub fn parse_blocks(page: &str) -> Result<Vec<CommandBlock>, String> {
+    let mut parser = PageParser::default();
     let mut lines = page.lines().map(str::trim_start);
     while let Some(line) = lines.next() {
-        if line == HIDDEN {
-            let commands = until(&mut lines, "-->");
-            reader.parts.push(Part {
+        if line == HIDDEN_COMMANDS_MARKER {
+            let commands = take_until(&mut lines, "-->");
+            parser.blocks.push(CommandBlock {
                 commands,
-                ..Part::default()
+                ..CommandBlock::default()
             });
-        } else if line == TABLE {
-            let commands = until(&mut lines, "").split('`').filter_map(in_line).collect();
-            reader.parts.push(Part {
+        } else if line == TABLE_MARKER {
+            let commands = take_until(&mut lines, "")
+                .split('`')
+                .filter_map(curl_command_with_fail_flag)
+                .collect();
+            parser.blocks.push(CommandBlock {
                 commands,
-                ..Part::default()
+                ..CommandBlock::default()
             });
         } else if let Some(language) = line.strip_prefix("```") {
-            let text = until(&mut lines, "```");
-            reader.block(language, text)?;
-            reader.note.clear();
+            let text = take_until(&mut lines, "```");
+            parser.add_code_block(language, text)?;
+            parser.previous_line.clear();
         } else if !line.is_empty() {
-            line.clone_into(&mut reader.note);
-            reader.follows = false;
+            line.clone_into(&mut parser.previous_line);
+            parser.follows_commands = false;
         }
     }
-    Ok(reader.parts)
+    Ok(parser.blocks)
 }
 
-impl Reader {
-    fn block(&mut self, language: &str, text: String) -> Result<(), String> {
-        let follows = std::mem::take(&mut self.follows);
+impl PageParser {
+    fn add_code_block(&mut self, language: &str, text: String) -> Result<(), String> {
+        let follows_commands = std::mem::take(&mut self.follows_commands);
         match language {
             "sh" => {
-                let changes = self.note.strip_prefix(CHANGES);
-                self.parts.push(Part {
+                let sed_script = self.previous_line.strip_prefix(SED_SCRIPT_MARKER);
+                self.blocks.push(CommandBlock {
                     commands: text,
-                    changes: changes.and_then(|text| text.strip_suffix(" -->")).map(str::to_owned),
-                    ..Part::default()
+                    sed_script: sed_script.and_then(|text| text.strip_suffix(" -->")).map(str::to_owned),
+                    ..CommandBlock::default()
                 });
-                self.follows = true;
+                self.follows_commands = true;
             }
-            "" if follows => {
-                if let Some(part) = self.parts.last_mut() {
-                    part.prints = Some(text);
+            "" if follows_commands => {
+                if let Some(part) = self.blocks.last_mut() {
+                    part.expected_output = Some(text);
                 }
             }
-            "sh,ignore" if !self.note.starts_with(REASON) => {
-                return Err(format!("nothing above says why this is not run:\n{text}"));
+            "sh,ignore" if !self.previous_line.starts_with(NOT_RUN_MARKER) => {
+                return Err(format!(
+                    "ignored block needs a `not run` comment that explains why:\n{text}"
+                ));
             }
             _ => {}
         }
@@ -102,42 +106,43 @@ impl Reader {
     }
 }
 
-/// A command among text. It must succeed.
-fn in_line(text: &str) -> Option<String> {
-    let words = text.strip_prefix("curl ")?;
-    Some(format!("curl --fail {words}\n"))
+/// Adds `--fail` to an inline `curl` command, so that an HTTP error status fails the test. Returns `None` for other
+/// text.
+fn curl_command_with_fail_flag(text: &str) -> Option<String> {
+    let args = text.strip_prefix("curl ")?;
+    Some(format!("curl --fail {args}\n"))
 }
 
-/// The lines before `end`.
-fn until<'a>(lines: &mut impl Iterator<Item = &'a str>, end: &str) -> String {
+/// Returns the lines before the first line that equals `end`, and consumes that line too.
+fn take_until<'a>(lines: &mut impl Iterator<Item = &'a str>, end: &str) -> String {
     lines
         .take_while(|line| *line != end)
         .flat_map(|line| [line, "\n"])
         .collect()
 }
 
-/// Whether `text` is `pattern` with something for each `…`.
-fn matches(pattern: &str, text: &str) -> bool {
-    let mut pieces = pattern.split('…');
-    let Some(mut rest) = text.strip_prefix(pieces.next().unwrap_or_default()) else {
+/// Returns whether `text` matches `pattern`, in which `…` is a wildcard.
+fn matches_pattern(pattern: &str, text: &str) -> bool {
+    let mut fragments = pattern.split('…');
+    let Some(mut rest) = text.strip_prefix(fragments.next().unwrap_or_default()) else {
         return false;
     };
-    let mut pieces = pieces.peekable();
-    if pieces.peek().is_none() {
+    let mut fragments = fragments.peekable();
+    if fragments.peek().is_none() {
         return rest.is_empty();
     }
-    while let Some(piece) = pieces.next() {
-        if pieces.peek().is_none() {
-            return rest.ends_with(piece);
+    while let Some(fragment) = fragments.next() {
+        if fragments.peek().is_none() {
+            return rest.ends_with(fragment);
         }
-        let Some(at) = rest.find(piece) else { return false };
-        rest = &rest[at + piece.len()..];
+        let Some(at) = rest.find(fragment) else { return false };
+        rest = &rest[at + fragment.len()..];
     }
     true
 }
 
 #[test]
-fn a_pattern_matches_what_it_describes() {
+fn ellipsis_matches_any_text() {
     for (pattern, text, is_match) in [
         ("abc", "abc", true),
         ("abc", "abcd", false),
@@ -147,18 +152,18 @@ fn a_pattern_matches_what_it_describes() {
         ("a…b…d", "aXYd", false),
         ("…", "", true),
     ] {
-        assert_eq!(matches(pattern, text), is_match, "{pattern} {text}");
+        assert_eq!(matches_pattern(pattern, text), is_match, "{pattern} {text}");
     }
 }
 
 #[test]
-fn commands_are_found_with_what_they_print() {
+fn extracts_commands_and_expected_output() {
     let page = "<!-- run\nnode 1\n-->\nText\n  ```sh\n  a\n  ```\n\n```\nb\n```\n```\nno output\n```\n\
         <!-- not run: why -->\n```sh,ignore\nc\n```\n<!-- where s/N/7/ -->\n```sh\nd N\n```\n";
-    let parts = parts(page).unwrap();
+    let parts = parse_blocks(page).unwrap();
     let found: Vec<_> = parts
         .iter()
-        .map(|part| (part.script(), part.prints.as_deref()))
+        .map(|part| (part.script(), part.expected_output.as_deref()))
         .collect();
     let expected = [
         ("node 1\n", None),
@@ -168,16 +173,22 @@ fn commands_are_found_with_what_they_print() {
             None,
         ),
     ];
-    assert_eq!(found, expected.map(|(script, prints)| (script.to_owned(), prints)));
+    assert_eq!(
+        found,
+        expected.map(|(script, expected_output)| (script.to_owned(), expected_output))
+    );
 }
 
 #[test]
-fn commands_of_a_table_must_succeed() {
+fn curl_commands_in_a_table_get_the_fail_flag() {
     let page = "<!-- run the commands of this table -->\n| a | `curl x` or `b` |\n| c | `curl y` |\n\n`curl z`\n";
-    assert_eq!(parts(page).unwrap()[0].script(), "curl --fail x\ncurl --fail y\n");
+    assert_eq!(
+        parse_blocks(page).unwrap()[0].script(),
+        "curl --fail x\ncurl --fail y\n"
+    );
 }
 
 #[test]
-fn what_is_not_run_needs_a_reason() {
-    assert!(parts("```sh,ignore\nc\n```\n").unwrap_err().contains("why"));
+fn ignored_block_requires_a_reason() {
+    assert!(parse_blocks("```sh,ignore\nc\n```\n").unwrap_err().contains("why"));
 }

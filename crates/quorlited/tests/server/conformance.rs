@@ -1,10 +1,10 @@
-//! `tests/conformance/`, asked of a lone node and of a follower of three.
+//! Runs the scripts in `tests/conformance/` against a single node, a follower in a three-node cluster, and nodes
+//! without a leader.
 //!
-//! What a row expects comes from the specification, never from what the server happens to answer: a row that fails
-//! is a fault of the server, or a row that misreads the specification. `cargo xtask tidy` tells which of its sections have
-//! no row.
+//! Expected responses come from the API specification, never from the server's current behavior. A failing case
+//! therefore indicates either a server bug or a misreading of the specification.
 //!
-//! `CONFORMANCE=results` asks only the files whose name holds that text.
+//! `CONFORMANCE=results` runs only the scripts whose name contains `results`.
 
 mod pattern;
 mod script;
@@ -15,42 +15,43 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 
-use crate::nodes::{Cluster, Node};
+use crate::nodes::{NodeProcess, ProcessCluster};
 use crate::wire::{self, Request, Response};
-use pattern::{Names, Pattern};
-use script::{Exchange, Row, Script, Setting};
+use pattern::{Pattern, Placeholders};
+use script::{Exchange, Scenario, Script, TestCase};
 
-/// Number of times that a read is asked: a reader runs a text that it knows in another place than one that is new.
-const READS: usize = 3;
+/// How many times each query is sent. The server uses one code path for a new statement and another for a statement
+/// that it has executed before, and both must be tested.
+const QUERY_REPEATS: usize = 3;
 
 #[test]
-fn a_lone_node_answers_as_specified() {
-    run(Setting::One).unwrap();
+fn single_node_conforms() {
+    run_scenario(Scenario::SingleNode).unwrap();
 }
 
 #[test]
-fn a_follower_answers_as_specified() {
-    run(Setting::Follower).unwrap();
+fn follower_conforms() {
+    run_scenario(Scenario::Follower).unwrap();
 }
 
 #[test]
-fn a_node_without_a_leader_answers_as_specified() {
-    run(Setting::Leaderless).unwrap();
+fn leaderless_follower_conforms() {
+    run_scenario(Scenario::Leaderless).unwrap();
 }
 
 #[test]
-fn a_leader_without_a_majority_answers_as_specified() {
-    run(Setting::Deposed).unwrap();
+fn leader_without_quorum_conforms() {
+    run_scenario(Scenario::LeaderWithoutQuorum).unwrap();
 }
 
-fn folder() -> PathBuf {
+fn script_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/conformance")
 }
 
-/// Name and rows of each file, by name.
-fn scripts() -> Result<Vec<(String, Script)>> {
+/// Returns the name and contents of every script, sorted by name.
+fn load_scripts() -> Result<Vec<(String, Script)>> {
     let mut found = Vec::new();
-    for entry in std::fs::read_dir(folder())? {
+    for entry in std::fs::read_dir(script_dir())? {
         let path = entry?.path();
         if path.extension().is_some_and(|extension| extension == "txt") {
             let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
@@ -59,134 +60,139 @@ fn scripts() -> Result<Vec<(String, Script)>> {
         }
     }
     found.sort_by(|(left, _), (right, _)| left.cmp(right));
-    anyhow::ensure!(!found.is_empty(), "no script in {}", folder().display());
+    anyhow::ensure!(!found.is_empty(), "no script in {}", script_dir().display());
     Ok(found)
 }
 
-fn run(setting: Setting) -> Result<()> {
-    let wanted = std::env::var("CONFORMANCE").unwrap_or_default();
-    let mut asked = 0;
-    let mut faults = Vec::new();
-    for (name, script) in scripts()?.iter().filter(|(name, _)| name.contains(&wanted)) {
-        let rows: Vec<&Row> = script.rows.iter().filter(|row| row.holds_in(setting)).collect();
-        if rows.is_empty() {
+fn run_scenario(scenario: Scenario) -> Result<()> {
+    let filter = std::env::var("CONFORMANCE").unwrap_or_default();
+    let mut case_count = 0;
+    let mut failures = Vec::new();
+    for (name, script) in load_scripts()?.iter().filter(|(name, _)| name.contains(&filter)) {
+        let cases: Vec<&TestCase> = script.cases.iter().filter(|case| case.runs_in(scenario)).collect();
+        if cases.is_empty() {
             continue;
         }
-        let cluster = start(setting, &script.flags).with_context(|| name.clone())?;
-        for row in &rows {
-            if let Err(fault) = ask(&cluster, setting, row) {
-                faults.push(format!(
-                    "{name}.txt:{} §{} {}\n{fault:#}\n",
-                    row.line, row.section, row.title
-                ));
+        let cluster = start_cluster(scenario, &script.flags).with_context(|| name.clone())?;
+        for case in &cases {
+            if let Err(failure) = run_case(&cluster, scenario, case) {
+                failures.push(format!("{name}.txt:{} {}\n{failure:#}\n", case.line, case.title));
             }
         }
-        asked += rows.len();
+        case_count += cases.len();
     }
-    anyhow::ensure!(asked > 0 || !wanted.is_empty(), "no row was asked");
+    anyhow::ensure!(case_count > 0 || !filter.is_empty(), "no test case was run");
     anyhow::ensure!(
-        faults.is_empty(),
-        "{} of {asked} rows fail\n\n{}",
-        faults.len(),
-        faults.join("\n")
+        failures.is_empty(),
+        "{} of {case_count} cases failed\n\n{}",
+        failures.len(),
+        failures.join("\n")
     );
     Ok(())
 }
 
-fn start(setting: Setting, flags: &[String]) -> Result<Cluster> {
-    match setting {
-        Setting::One => Cluster::start(1, flags),
-        Setting::Follower => Cluster::start(3, flags),
-        Setting::Leaderless => {
-            let mut cluster = Cluster::start(3, flags)?;
-            cluster.lose_majority(|cluster| cluster.follower())?;
+fn start_cluster(scenario: Scenario, flags: &[String]) -> Result<ProcessCluster> {
+    match scenario {
+        Scenario::SingleNode => ProcessCluster::start(1, flags),
+        Scenario::Follower => ProcessCluster::start(3, flags),
+        Scenario::Leaderless => {
+            let mut cluster = ProcessCluster::start(3, flags)?;
+            cluster.kill_all_nodes_except(|cluster| cluster.wait_for_follower())?;
             Ok(cluster)
         }
-        Setting::Deposed => {
-            let mut cluster = Cluster::start(3, flags)?;
-            cluster.lose_majority(|cluster| cluster.leader())?;
+        Scenario::LeaderWithoutQuorum => {
+            let mut cluster = ProcessCluster::start(3, flags)?;
+            cluster.kill_all_nodes_except(|cluster| cluster.wait_for_leader())?;
             Ok(cluster)
         }
     }
 }
 
-/// Asks everything in `row`; the first answer that differs is the fault.
-fn ask(cluster: &Cluster, setting: Setting, row: &Row) -> Result<()> {
-    let (here, leader) = match setting {
-        Setting::One | Setting::Leaderless | Setting::Deposed => (&cluster.nodes()[0], &cluster.nodes()[0]),
-        Setting::Follower => (cluster.follower()?, cluster.leader()?),
+/// Sends each request of a test case, and fails at the first unexpected response.
+fn run_case(cluster: &ProcessCluster, scenario: Scenario, case: &TestCase) -> Result<()> {
+    let (here, leader) = match scenario {
+        Scenario::SingleNode | Scenario::Leaderless | Scenario::LeaderWithoutQuorum => {
+            (&cluster.nodes()[0], &cluster.nodes()[0])
+        }
+        Scenario::Follower => (cluster.wait_for_follower()?, cluster.wait_for_leader()?),
     };
-    if row.applied {
+    if case.waits_for_apply {
         cluster.wait_applied(here)?;
     }
-    let names = names(cluster, here, leader);
-    for exchange in &row.exchanges {
-        let body = pattern::fill(&exchange.body, &names)?;
-        let target = String::from_utf8(pattern::fill(&exchange.target, &names)?)?;
+    let names = build_placeholders(cluster, here, leader);
+    for exchange in &case.exchanges {
+        let body = pattern::substitute(&exchange.body, &names)?;
+        let target = String::from_utf8(pattern::substitute(&exchange.target, &names)?)?;
         let request = Request {
             method: &exchange.method,
             target: &target,
             headers: exchange.headers.clone(),
             body,
         };
-        let times = if target.starts_with("/db/query") { READS } else { 1 };
+        let times = if target.starts_with("/db/query") {
+            QUERY_REPEATS
+        } else {
+            1
+        };
         for _ in 0..times {
-            let response = wire::ask(&here.http, &request)?;
-            check(exchange, &response, &names).with_context(|| format!("> {} {}", exchange.method, exchange.target))?;
+            let response = wire::send(&here.http, &request)?;
+            check_response_matches(exchange, &response, &names)
+                .with_context(|| format!("> {} {}", exchange.method, exchange.target))?;
         }
     }
     Ok(())
 }
 
-/// `here` is the node that is asked, `peer` one that is neither here nor the leader; and each by its own name.
-fn names(cluster: &Cluster, here: &Node, leader: &Node) -> Names {
-    let mut names = Names::new();
+/// Returns the placeholder values. `here` is the node under test, and `peer` is a node that is neither `here` nor the
+/// leader. Each node is also available under its ID.
+fn build_placeholders(cluster: &ProcessCluster, here: &NodeProcess, leader: &NodeProcess) -> Placeholders {
+    let mut names = Placeholders::new();
     for node in cluster.nodes() {
-        name(&mut names, &node.id, node);
+        add_node_placeholders(&mut names, &node.id, node);
         names.insert(format!("{}.leads", node.id), (node.id == leader.id).to_string());
         if node.id != here.id && node.id != leader.id {
-            name(&mut names, "peer", node);
+            add_node_placeholders(&mut names, "peer", node);
         }
     }
-    name(&mut names, "here", here);
-    name(&mut names, "leader", leader);
-    // Who answers an operation that needs the leader, as X-RQLITE-SERVED-BY tells it (§1.3).
+    add_node_placeholders(&mut names, "here", here);
+    add_node_placeholders(&mut names, "leader", leader);
+    // The expected X-RQLITE-SERVED-BY header for an operation that runs on the leader.
     let served_by = if here.id == leader.id { &here.http } else { &leader.raft };
     names.insert("leader.served-by".to_owned(), served_by.clone());
     names
 }
 
-fn name(names: &mut Names, word: &str, node: &Node) {
-    names.insert(format!("{word}.id"), node.id.clone());
-    names.insert(format!("{word}.http"), node.http.clone());
-    names.insert(format!("{word}.raft"), node.raft.clone());
+fn add_node_placeholders(names: &mut Placeholders, prefix: &str, node: &NodeProcess) {
+    names.insert(format!("{prefix}.id"), node.id.clone());
+    names.insert(format!("{prefix}.http"), node.http.clone());
+    names.insert(format!("{prefix}.raft"), node.raft.clone());
 }
 
-fn check(exchange: &Exchange, response: &Response, names: &Names) -> Result<()> {
-    let wanted = &exchange.answer;
-    let said = || String::from_utf8_lossy(&response.body).into_owned();
+fn check_response_matches(exchange: &Exchange, response: &Response, names: &Placeholders) -> Result<()> {
+    let expected = &exchange.expected;
+    let body_text = || String::from_utf8_lossy(&response.body).into_owned();
     anyhow::ensure!(
-        wanted.status == response.status,
-        "status {} not {}: {}",
+        expected.status == response.status,
+        "got status {}, expected {}: {}",
         response.status,
-        wanted.status,
-        said()
+        expected.status,
+        body_text()
     );
-    for (name, value) in &wanted.headers {
+    for (name, value) in &expected.headers {
         let found = response.header(name);
-        let fits = match (value, found) {
+        let is_match = match (value, found) {
             (Some(value), Some(found)) => Pattern::parse(value, names)?.matches(found.as_bytes()),
             (None, None) => true,
             (Some(_), None) | (None, Some(_)) => false,
         };
-        anyhow::ensure!(fits, "header {name}: got {found:?}, not {value:?}");
+        anyhow::ensure!(is_match, "header {name}: got {found:?}, expected {value:?}");
     }
-    let body = Pattern::parse(&wanted.body, names)?;
+    let body = Pattern::parse(&expected.body, names)?;
     anyhow::ensure!(
         body.matches(&response.body),
         "  wanted {}\n  got    {}",
-        wanted.body,
-        said()
+        expected.body,
+        body_text()
     );
     Ok(())
 }

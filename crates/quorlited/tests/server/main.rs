@@ -1,6 +1,4 @@
-//! The server at its door: the built binary, asked over HTTP.
-//!
-//! Owns the processes that it starts. Never looks inside the server.
+//! Black-box tests that start the `quorlited` binary and talk to it over HTTP.
 
 mod conformance;
 mod nodes;

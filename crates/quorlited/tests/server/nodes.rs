@@ -1,6 +1,5 @@
-//! Nodes as processes of the built binary, each with a directory and ports of its own.
-//!
-//! What is started here ends with its owner.
+//! Runs nodes as `quorlited` processes, each with its own directory and ports. A process is killed when its handle is
+//! dropped.
 
 use std::fs::File;
 use std::path::Path;
@@ -15,41 +14,40 @@ use tempfile::TempDir;
 use crate::ports::free_port;
 use crate::wire;
 
-/// Longer than any start or election here takes, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The timeout for every wait. It is longer than any startup or election should take, even on a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Between two looks at something that is awaited.
-const PAUSE: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A server process.
-pub struct Node {
-    /// The node's name in the cluster.
+pub struct NodeProcess {
+    /// The node ID.
     pub id: String,
     /// `host:port` of its HTTP API.
     pub http: String,
-    /// `host:port` for other nodes.
+    /// `host:port` of its inter-node port.
     pub raft: String,
     process: Child,
 }
 
-/// Nodes that know each other.
-pub struct Cluster {
-    nodes: Vec<Node>,
-    // Removed after the nodes: fields are dropped in order.
-    folder: TempDir,
+/// A cluster of server processes.
+pub struct ProcessCluster {
+    nodes: Vec<NodeProcess>,
+    // Declared after `nodes`, so that the directory is deleted after the processes are killed.
+    root: TempDir,
 }
 
-impl Drop for Node {
+impl Drop for NodeProcess {
     fn drop(&mut self) {
-        // A process that is already gone is as good as one that ends now.
+        // Ignore errors: the process may already have exited.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-impl Node {
-    fn start(folder: &Path, id: &str, [http, raft]: [String; 2], flags: &[String]) -> Result<Self> {
-        let home = folder.join(id);
+impl NodeProcess {
+    fn start(root: &Path, id: &str, [http, raft]: [String; 2], flags: &[String]) -> Result<Self> {
+        let home = root.join(id);
         std::fs::create_dir(&home)?;
         let process = Command::new(env!("CARGO_BIN_EXE_quorlited"))
             .args(["-node-id", id, "-http-addr", &http, "-raft-addr", &raft])
@@ -68,42 +66,41 @@ impl Node {
         })
     }
 
-    fn wait_ready(&mut self, folder: &Path) -> Result<()> {
-        let deadline = Instant::now() + PATIENCE;
+    fn wait_ready(&mut self, root: &Path) -> Result<()> {
+        let deadline = Instant::now() + TIMEOUT;
         loop {
-            if wire::get(&self.http, "/readyz").is_ok_and(|answer| answer.status == 200) {
+            if wire::get(&self.http, "/readyz").is_ok_and(|response| response.status == 200) {
                 return Ok(());
             }
-            let said = || std::fs::read_to_string(folder.join(&self.id).join("stderr")).unwrap_or_default();
+            let stderr = || std::fs::read_to_string(root.join(&self.id).join("stderr")).unwrap_or_default();
             if let Some(status) = self.process.try_wait()? {
-                bail!("{} ended with {status}: {}", self.id, said());
+                bail!("{} exited with {status}: {}", self.id, stderr());
             }
-            ensure!(Instant::now() < deadline, "{} is not ready: {}", self.id, said());
-            thread::park_timeout(PAUSE);
+            ensure!(Instant::now() < deadline, "{} is not ready: {}", self.id, stderr());
+            thread::park_timeout(POLL_INTERVAL);
         }
     }
 
-    /// A sub-tree of `/status`.
-    pub fn status(&self, key: &str) -> Result<Value> {
-        let answer = wire::get(&self.http, &format!("/status?key={key}"))?;
-        serde_json::from_slice(&answer.body).with_context(|| format!("{key} of /status"))
+    /// Returns one subtree of `/status`.
+    pub fn fetch_status(&self, key: &str) -> Result<Value> {
+        let response = wire::get(&self.http, &format!("/status?key={key}"))?;
+        serde_json::from_slice(&response.body).with_context(|| format!("{key} of /status"))
     }
 
     fn is_leader(&self) -> Result<bool> {
-        Ok(self.status("store.raft.state")? == "Leader")
+        Ok(self.fetch_status("store.raft.state")? == "Leader")
     }
 }
 
-impl Cluster {
-    /// Starts `size` nodes with `flags` and waits until each is ready.
-    ///
-    /// # Errors
-    ///
-    /// A node that ends or does not become ready; the text holds what it said.
+impl ProcessCluster {
+    /// Starts `size` nodes with `flags` and waits until all are ready. On failure, the error includes the node's log.
     pub fn start(size: usize, flags: &[String]) -> Result<Self> {
-        let folder = tempfile::tempdir()?;
+        let root = tempfile::tempdir()?;
         let ports: Vec<u16> = (0..2 * size).map(|_| free_port()).collect();
-        let addrs: Vec<[String; 2]> = ports.chunks(2).map(|pair| [addr(pair[0]), addr(pair[1])]).collect();
+        let addrs: Vec<[String; 2]> = ports
+            .chunks(2)
+            .map(|pair| [loopback_address(pair[0]), loopback_address(pair[1])])
+            .collect();
         let mut flags = flags.to_vec();
         if size > 1 {
             let join = addrs
@@ -120,82 +117,83 @@ impl Cluster {
         }
         let mut cluster = Self {
             nodes: Vec::new(),
-            folder,
+            root,
         };
         for (at, pair) in addrs.into_iter().enumerate() {
-            let node = Node::start(cluster.folder.path(), &format!("n{}", at + 1), pair, &flags)?;
+            let node = NodeProcess::start(cluster.root.path(), &format!("n{}", at + 1), pair, &flags)?;
             cluster.nodes.push(node);
         }
         for node in &mut cluster.nodes {
-            node.wait_ready(cluster.folder.path())?;
+            node.wait_ready(cluster.root.path())?;
         }
         Ok(cluster)
     }
 
-    /// The node that calls itself leader.
-    pub fn leader(&self) -> Result<&Node> {
+    /// Waits for a node to report that it is the leader.
+    pub fn wait_for_leader(&self) -> Result<&NodeProcess> {
         wait_for("leader", || {
             let leader = self.nodes.iter().find(|node| node.is_leader().unwrap_or(false));
             Ok(leader)
         })
     }
 
-    /// The first node that is no leader, once it and the leader agree on that; the leader itself when it is alone.
-    pub fn follower(&self) -> Result<&Node> {
+    /// Waits until the first follower and the leader agree on who the leader is, and returns that follower. In a
+    /// single-node cluster, returns the leader.
+    pub fn wait_for_follower(&self) -> Result<&NodeProcess> {
         wait_for("follower of the leader", || {
-            let leader = self.leader()?;
+            let leader = self.wait_for_leader()?;
             let follower = self.nodes.iter().find(|node| node.id != leader.id).unwrap_or(leader);
-            let names =
-                |node: &Node| Ok::<_, anyhow::Error>(node.status("store.leader.node_id")? == leader.id.as_str());
-            Ok((names(leader)? && names(follower)?).then_some(follower))
+            let knows_leader = |node: &NodeProcess| {
+                Ok::<_, anyhow::Error>(node.fetch_status("store.leader.node_id")? == leader.id.as_str())
+            };
+            Ok((knows_leader(leader)? && knows_leader(follower)?).then_some(follower))
         })
     }
 
-    /// Kills all nodes but the one that is chosen, and waits until that one has noticed.
-    ///
-    /// # Errors
-    ///
-    /// The survivor keeps believing in a leader.
-    pub fn lose_majority(&mut self, choose: impl Fn(&Self) -> Result<&Node>) -> Result<()> {
+    /// Kills every node except the one selected by `choose`, and waits until the survivor reports that it has no
+    /// leader.
+    pub fn kill_all_nodes_except(&mut self, choose: impl Fn(&Self) -> Result<&NodeProcess>) -> Result<()> {
         let survivor = choose(self)?.id.clone();
         self.nodes.retain(|node| node.id == survivor);
         let survivor = &self.nodes[0];
         wait_for("survivor without a leader", || {
-            let answer = wire::get(&survivor.http, "/leader")?;
-            Ok((answer.status == 503).then_some(()))
+            let response = wire::get(&survivor.http, "/leader")?;
+            Ok((response.status == 503).then_some(()))
         })
     }
 
-    /// Every node, in the order of their names.
-    pub fn nodes(&self) -> &[Node] {
+    /// Returns all nodes, ordered by ID.
+    pub fn nodes(&self) -> &[NodeProcess] {
         &self.nodes
     }
 
-    /// Waits until `node` has applied what the leader has applied by now.
-    pub fn wait_applied(&self, node: &Node) -> Result<()> {
-        let wanted = applied(self.leader()?)?;
-        wait_for("applied index", || Ok((applied(node)? >= wanted).then_some(())))
+    /// Waits until `node` reaches the leader's current applied index.
+    pub fn wait_applied(&self, node: &NodeProcess) -> Result<()> {
+        let wanted = fetch_applied_index(self.wait_for_leader()?)?;
+        wait_for("applied index", || {
+            Ok((fetch_applied_index(node)? >= wanted).then_some(()))
+        })
     }
 }
 
-fn applied(node: &Node) -> Result<u64> {
-    node.status("store.raft.applied_index")?
+fn fetch_applied_index(node: &NodeProcess) -> Result<u64> {
+    node.fetch_status("store.raft.applied_index")?
         .as_u64()
-        .context("an applied index that is no number")
+        .context("applied index is not a number")
 }
 
-/// Looks again and again until `look` finds something.
-fn wait_for<T>(what: &str, mut look: impl FnMut() -> Result<Option<T>>) -> Result<T> {
-    let deadline = Instant::now() + PATIENCE;
+/// Calls `poll` until it returns a value or the timeout expires.
+fn wait_for<T>(what: &str, mut poll: impl FnMut() -> Result<Option<T>>) -> Result<T> {
+    let deadline = Instant::now() + TIMEOUT;
     loop {
-        if let Some(found) = look()? {
+        if let Some(found) = poll()? {
             return Ok(found);
         }
-        ensure!(Instant::now() < deadline, "no {what} within {PATIENCE:?}");
-        thread::park_timeout(PAUSE);
+        ensure!(Instant::now() < deadline, "no {what} within {TIMEOUT:?}");
+        thread::park_timeout(POLL_INTERVAL);
     }
 }
 
-fn addr(port: u16) -> String {
+fn loopback_address(port: u16) -> String {
     format!("127.0.0.1:{port}")
 }

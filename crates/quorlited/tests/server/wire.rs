@@ -1,6 +1,5 @@
-//! Carries out one HTTP/1.1 exchange, byte for byte: what a request carries is exactly what was given.
-//!
-//! Never follows a redirect, never retries, never normalises a path.
+//! A minimal HTTP/1.1 client that sends exactly the bytes it is given. It never follows redirects, retries or
+//! normalizes paths.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -8,35 +7,34 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 
-/// No answer of this suite takes longer.
-const PATIENCE: Duration = Duration::from_secs(60);
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The request to send.
 #[derive(Debug, Default)]
 pub struct Request<'a> {
-    /// GET, POST, …
+    /// The HTTP method, e.g. `GET`.
     pub method: &'a str,
-    /// Path and query, raw.
+    /// The path and query string, exactly as they are sent.
     pub target: &'a str,
-    /// Sent as given, before `Host`, `Content-Length` and `Connection`.
+    /// Headers that are sent unchanged, before `Host`, `Content-Length` and `Connection`.
     pub headers: Vec<(String, String)>,
     /// The body.
     pub body: Vec<u8>,
 }
 
-/// The response that came back.
+/// A complete HTTP response.
 #[derive(Debug)]
 pub struct Response {
-    /// The status.
+    /// The status code.
     pub status: u16,
-    /// Names as sent, in order.
+    /// The headers, in the order and case in which they were received.
     pub headers: Vec<(String, String)>,
-    /// The body without its chunks.
+    /// The body, with any chunked encoding removed.
     pub body: Vec<u8>,
 }
 
 impl Response {
-    /// The first header of that name, whatever its case.
+    /// Returns the first header with this name, ignoring case.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers
             .iter()
@@ -45,13 +43,9 @@ impl Response {
     }
 }
 
-/// A GET without a body.
-///
-/// # Errors
-///
-/// As [`ask`].
+/// Sends a GET request.
 pub fn get(addr: &str, target: &str) -> Result<Response> {
-    ask(
+    send(
         addr,
         &Request {
             method: "GET",
@@ -61,14 +55,10 @@ pub fn get(addr: &str, target: &str) -> Result<Response> {
     )
 }
 
-/// Sends `request` to `addr` on a connection of its own and reads the answer to its end.
-///
-/// # Errors
-///
-/// No connection, no answer within a minute, or one that is not HTTP.
-pub fn ask(addr: &str, request: &Request<'_>) -> Result<Response> {
+/// Sends `request` to `addr` on a new connection and reads the complete response.
+pub fn send(addr: &str, request: &Request<'_>) -> Result<Response> {
     let mut stream = TcpStream::connect(addr).with_context(|| format!("connect to {addr}"))?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(READ_TIMEOUT))?;
     let mut head = format!("{} {} HTTP/1.1\r\n", request.method, request.target);
     for (name, value) in &request.headers {
         head += &format!("{name}: {value}\r\n");
@@ -79,17 +69,17 @@ pub fn ask(addr: &str, request: &Request<'_>) -> Result<Response> {
     );
     stream.write_all(head.as_bytes())?;
     stream.write_all(&request.body)?;
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).context("read the answer")?;
-    parse(&answer, request.method == "HEAD")
+    let mut raw = Vec::new();
+    stream.read_to_end(&mut raw).context("could not read the response")?;
+    parse_response(&raw, request.method == "HEAD")
 }
 
-fn parse(answer: &[u8], is_bare: bool) -> Result<Response> {
-    let end = answer
+fn parse_response(raw: &[u8], is_head: bool) -> Result<Response> {
+    let end = raw
         .windows(4)
         .position(|window| window == b"\r\n\r\n")
-        .context("an answer without an end of headers")?;
-    let head = std::str::from_utf8(&answer[..end]).context("headers that are no text")?;
+        .context("response headers are not terminated")?;
+    let head = std::str::from_utf8(&raw[..end]).context("headers are not valid UTF-8")?;
     let mut lines = head.split("\r\n");
     let status = lines
         .next()
@@ -107,36 +97,36 @@ fn parse(answer: &[u8], is_bare: bool) -> Result<Response> {
         headers,
         body: Vec::new(),
     };
-    let rest = &answer[end + 4..];
+    let rest = &raw[end + 4..];
     response.body = match response.header("Transfer-Encoding") {
-        _ if is_bare => rest.to_vec(),
-        Some("chunked") => unchunk(rest)?,
+        _ if is_head => rest.to_vec(),
+        Some("chunked") => decode_chunked(rest)?,
         _ => rest.to_vec(),
     };
-    if let (false, Some(length)) = (is_bare, response.header("Content-Length")) {
+    if let (false, Some(length)) = (is_head, response.header("Content-Length")) {
         ensure!(
             length == response.body.len().to_string(),
-            "{length} bytes promised, {} sent",
+            "Content-Length is {length}, but the body has {} bytes",
             response.body.len()
         );
     }
     Ok(response)
 }
 
-fn unchunk(mut rest: &[u8]) -> Result<Vec<u8>> {
+fn decode_chunked(mut rest: &[u8]) -> Result<Vec<u8>> {
     let mut body = Vec::new();
     loop {
         let at = rest
             .windows(2)
             .position(|window| window == b"\r\n")
             .context("the body ends before its last chunk")?;
-        let size = std::str::from_utf8(&rest[..at]).context("a chunk size that is no text")?;
-        let size = usize::from_str_radix(size, 16).context("a chunk size that is no number")?;
-        let chunk = rest.get(at + 2..at + 2 + size).context("a chunk that is cut short")?;
+        let size = std::str::from_utf8(&rest[..at]).context("chunk size is not valid UTF-8")?;
+        let size = usize::from_str_radix(size, 16).context("chunk size is not a number")?;
+        let chunk = rest.get(at + 2..at + 2 + size).context("truncated chunk")?;
         if size == 0 {
             return Ok(body);
         }
         body.extend(chunk);
-        rest = rest.get(at + 2 + size + 2..).context("a chunk without its end")?;
+        rest = rest.get(at + 2 + size + 2..).context("unterminated chunk")?;
     }
 }

@@ -1,7 +1,7 @@
-//! Runs owners and readers against a server that loses answers, and that runs requests again much later.
+//! Runs owners and standbys against a fake cluster that drops responses and replays requests much later.
 //!
-//! Owners are replaced at random while they go on: none of them may change anything afterwards. After each takeover, the new
-//! owner must have every commit that was acknowledged.
+//! Owners are replaced at random but keep running, and a former owner must not be able to change anything. After each
+//! takeover, the new owner must have every acknowledged commit.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -13,16 +13,16 @@ use rusqlite::types::{Value as SqlValue, ValueRef};
 use rusqlite::{Connection, params_from_iter};
 use serde_json::{Value, json};
 
-use super::{Loss, Owner, fold, read_application, register, take_over};
-use crate::cluster::{Access, Cluster, Failure};
-use crate::copy::{Copy, CopyError};
+use super::{Owner, OwnerError, compact_if_due, read_application, register_application, take_over};
+use crate::cluster::{ClusterAccess, ClusterClient, ClusterError};
+use crate::copy::{CopyError, LocalCopy};
 
-/// Pages are small, so that many changes meet in one.
+/// A small page size, so that many changes hit the same page.
 const PAGE_BYTES: usize = 512;
 
-struct Chance(u64);
+struct Rng(u64);
 
-impl Chance {
+impl Rng {
     fn below(&mut self, limit: u64) -> u64 {
         self.0 = self
             .0
@@ -32,17 +32,17 @@ impl Chance {
     }
 }
 
-/// A server with one connection to a database in memory.
-struct Server {
+/// A fake cluster backed by an in-memory database.
+struct FakeCluster {
     connection: Connection,
-    chance: Chance,
-    /// Requests that will arrive once more.
-    late: Vec<(bool, Value)>,
+    rng: Rng,
+    /// Requests that will be replayed later.
+    delayed: Vec<(bool, Value)>,
     is_faulty: bool,
 }
 
-impl Server {
-    fn run(&mut self, is_write: bool, statements: &Value) -> Value {
+impl FakeCluster {
+    fn run_transaction(&mut self, is_write: bool, statements: &Value) -> Value {
         let transaction = self.connection.transaction().unwrap();
         let mut results = Vec::new();
         for statement in statements.as_array().unwrap() {
@@ -55,28 +55,28 @@ impl Server {
         json!({ "results": results })
     }
 
-    /// Answers a request, or not.
-    fn answer(&mut self, is_write: bool, statements: Value) -> Option<Value> {
-        if self.is_faulty && !self.late.is_empty() && self.chance.below(4) == 0 {
-            let chosen = self.chance.below(self.late.len() as u64) as usize;
-            let (is_write, statements) = self.late.swap_remove(chosen);
-            self.run(is_write, &statements);
+    /// Handles a request. Returns `None` to simulate a lost request or response.
+    fn handle_request(&mut self, is_write: bool, statements: Value) -> Option<Value> {
+        if self.is_faulty && !self.delayed.is_empty() && self.rng.below(4) == 0 {
+            let chosen = self.rng.below(self.delayed.len() as u64) as usize;
+            let (is_write, statements) = self.delayed.swap_remove(chosen);
+            self.run_transaction(is_write, &statements);
         }
-        let fate = if self.is_faulty { self.chance.below(10) } else { 9 };
-        if fate < 3 && is_write {
-            self.late.push((is_write, statements.clone()));
+        let roll = if self.is_faulty { self.rng.below(10) } else { 9 };
+        if roll < 3 && is_write {
+            self.delayed.push((is_write, statements.clone()));
         }
-        if fate == 0 {
+        if roll == 0 {
             return None;
         }
-        let answer = self.run(is_write, &statements);
-        (fate != 1).then_some(answer)
+        let response = self.run_transaction(is_write, &statements);
+        (roll != 1).then_some(response)
     }
 }
 
 fn run_statement(connection: &Connection, is_write: bool, statement: &Value) -> rusqlite::Result<Value> {
-    let words = statement.as_array().unwrap();
-    let parameters = words[1..].iter().map(|value| match value {
+    let sql_and_parameters = statement.as_array().unwrap();
+    let parameters = sql_and_parameters[1..].iter().map(|value| match value {
         Value::Null => SqlValue::Null,
         Value::Number(number) => SqlValue::Integer(number.as_i64().unwrap()),
         Value::String(text) => match text.strip_prefix("x'") {
@@ -89,7 +89,7 @@ fn run_statement(connection: &Connection, is_write: bool, statement: &Value) -> 
         },
         other => panic!("unexpected parameter {other}"),
     });
-    let sql = words[0].as_str().unwrap();
+    let sql = sql_and_parameters[0].as_str().unwrap();
     if is_write {
         let rows = connection.prepare_cached(sql)?.execute(params_from_iter(parameters))?;
         return Ok(json!({"rows_affected": rows, "last_insert_id": connection.last_insert_rowid()}));
@@ -111,21 +111,21 @@ fn run_statement(connection: &Connection, is_write: bool, statement: &Value) -> 
     Ok(json!({ "values": values }))
 }
 
-/// Serves HTTP until the test ends.
-fn serve(server: &Arc<Mutex<Server>>) -> String {
+/// Serves the fake cluster over HTTP until the test ends, and returns its URL.
+fn start_http_server(server: &Arc<Mutex<FakeCluster>>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
     let server = Arc::clone(server);
     std::thread::spawn(move || {
         for stream in listener.incoming() {
             let server = Arc::clone(&server);
-            std::thread::spawn(move || answer_all(&stream.unwrap(), &server));
+            std::thread::spawn(move || serve_connection(&stream.unwrap(), &server));
         }
     });
     url
 }
 
-fn answer_all(stream: &TcpStream, server: &Mutex<Server>) -> Option<()> {
+fn serve_connection(stream: &TcpStream, server: &Mutex<FakeCluster>) -> Option<()> {
     let mut reader = BufReader::new(stream);
     loop {
         let mut head = String::new();
@@ -142,13 +142,13 @@ fn answer_all(stream: &TcpStream, server: &Mutex<Server>) -> Option<()> {
         let mut body = vec![0; length.unwrap_or_default()];
         reader.read_exact(&mut body).ok()?;
         let statements = serde_json::from_slice(&body).unwrap_or_default();
-        let answer = server
+        let response = server
             .lock()
             .unwrap()
-            .answer(head.starts_with("POST /db/execute"), statements)?;
-        let answer = answer.to_string();
-        let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", answer.len());
-        (&*stream).write_all((head + &answer).as_bytes()).ok()?;
+            .handle_request(head.starts_with("POST /db/execute"), statements)?;
+        let response = response.to_string();
+        let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", response.len());
+        (&*stream).write_all((head + &response).as_bytes()).ok()?;
     }
 }
 
@@ -156,178 +156,184 @@ fn answer_all(stream: &TcpStream, server: &Mutex<Server>) -> Option<()> {
     deprecated,
     reason = "rustls prefers a provider with post-quantum keys, which takes a C build of minutes"
 )]
-fn access(url: String) -> Arc<Access> {
+fn make_cluster_access(url: String) -> Arc<ClusterAccess> {
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let open = || {
+    let create_client = || {
         let client = reqwest::Client::builder().no_proxy().tls_certs_only([]);
         client.build().map_err(|error| error.to_string())
     };
-    Arc::new(Access {
+    Arc::new(ClusterAccess {
         nodes: Mutex::new(vec![url]),
         user: None,
-        open: Box::new(open),
+        create_client: Box::new(create_client),
     })
 }
 
-/// An owner, as the test knows it.
-struct Running {
+/// An owner, and the content that the test expects the owner's file to have.
+struct TestOwner {
     owner: Arc<Mutex<Owner>>,
     file: i64,
-    /// Content of its file: after the last commit, and after one whose outcome is not known.
+    /// The file's content after the last acknowledged commit.
     content: Vec<u8>,
 }
 
-/// Returns the content of the only file.
-fn content(copy: &Copy) -> Vec<u8> {
-    copy.trim().unwrap();
-    let live = copy.live();
+/// Returns the content of `a.db`, the only file in `copy`.
+fn read_file_content(copy: &LocalCopy) -> Vec<u8> {
+    copy.truncate_files().unwrap();
+    let live = copy.latest_files();
     assert!(live.len() <= 1);
     live.get("a.db")
-        .map_or_else(Vec::new, |id| std::fs::read(copy.location(*id)).unwrap())
+        .map_or_else(Vec::new, |id| std::fs::read(copy.local_path(*id)).unwrap())
 }
 
-fn fetch(cluster: &Cluster, app: i64, folder: &Path) -> Copy {
+fn fetch_copy_with_retry(cluster: &ClusterClient, app: i64, dir: &Path) -> LocalCopy {
     loop {
-        match Copy::fetch(cluster, app, folder) {
+        match LocalCopy::fetch(cluster, app, dir) {
             Ok(copy) => return copy,
-            Err(CopyError::TooOld | CopyError::Cluster(Failure::Unknown(_))) => {}
+            Err(CopyError::Stale | CopyError::Cluster(ClusterError::Unknown(_))) => {}
             Err(error) => panic!("{error}"),
         }
     }
 }
 
-fn begin(access: &Arc<Access>, app: i64, chance: &mut Chance, folder: &Path) -> Running {
-    let cluster = Cluster::new(access).unwrap();
-    let epoch = chance.below(1 << 30) as i64 + 1;
+fn become_owner(access: &Arc<ClusterAccess>, app: i64, rng: &mut Rng, dir: &Path) -> TestOwner {
+    let cluster = ClusterClient::new(access).unwrap();
+    let epoch = rng.below(1 << 30) as i64 + 1;
     loop {
         match read_application(&cluster, app) {
             Ok(seen) if seen.epoch == epoch => break,
             Ok(seen) => drop(take_over(&cluster, &seen, epoch, &json!({}))),
-            Err(Failure::Unknown(_)) => {}
+            Err(ClusterError::Unknown(_)) => {}
             Err(error) => panic!("{error}"),
         }
     }
-    let copy = fetch(&cluster, app, &folder.join(epoch.to_string()));
-    let (content, file) = (content(&copy), copy.live().get("a.db").copied());
+    let copy = fetch_copy_with_retry(&cluster, app, &dir.join(epoch.to_string()));
+    let (content, file) = (read_file_content(&copy), copy.latest_files().get("a.db").copied());
     let mut owner = Owner::new(cluster, app, epoch, copy);
     let file = file.unwrap_or_else(|| owner.create_file("a.db", PAGE_BYTES as u32, 0o600).unwrap());
-    Running {
+    TestOwner {
         owner: Arc::new(Mutex::new(owner)),
         file,
         content,
     }
 }
 
-/// Changes some pages. Returns the content afterwards, and whether the commit was acknowledged.
-fn commit(running: &Running, chance: &mut Chance) -> (Vec<u8>, Result<(), Loss>) {
+/// Commits random changes to the owner's file. Returns the file's new content and the result of the commit.
+fn commit_random_change(running: &TestOwner, rng: &mut Rng) -> (Vec<u8>, Result<(), OwnerError>) {
     let mut new = running.content.clone();
     let pages = (new.len() / PAGE_BYTES) as u64;
-    let pages = (pages + chance.below(4)).saturating_sub(chance.below(3)).clamp(1, 12) as usize;
+    let pages = (pages + rng.below(4)).saturating_sub(rng.below(3)).clamp(1, 12) as usize;
     new.resize(pages * PAGE_BYTES, 0);
-    for _ in 0..=chance.below(3) {
-        let at = chance.below(new.len() as u64) as usize;
-        new[at] = chance.below(256) as u8;
+    for _ in 0..=rng.below(3) {
+        let at = rng.below(new.len() as u64) as usize;
+        new[at] = rng.below(256) as u8;
     }
     let mut owner = running.owner.lock().unwrap();
-    let mut transaction = owner.begin();
-    let stored = transaction.open(running.file, Some(new.len() as u64)).and_then(|()| {
-        for (number, page) in new.chunks(PAGE_BYTES).enumerate() {
-            transaction.put(number as u32, page)?;
-        }
-        transaction.finish()
-    });
+    let mut transaction = owner.begin_commit();
+    let stored = transaction
+        .begin_file(running.file, Some(new.len() as u64))
+        .and_then(|()| {
+            for (number, page) in new.chunks(PAGE_BYTES).enumerate() {
+                transaction.put_page(number as u32, page)?;
+            }
+            transaction.finish()
+        });
     drop(owner);
     (new, stored)
 }
 
-fn run(seed: u64) {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Arc::new(Mutex::new(Server {
+fn run_random_scenario(seed: u64) {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Arc::new(Mutex::new(FakeCluster {
         connection: Connection::open_in_memory().unwrap(),
-        chance: Chance(seed),
-        late: Vec::new(),
+        rng: Rng(seed),
+        delayed: Vec::new(),
         is_faulty: true,
     }));
-    let access = access(serve(&server));
-    let cluster = Cluster::new(&access).unwrap();
-    let app = register(&cluster, "a").unwrap();
-    let mut chance = Chance(seed + 1_000_000);
-    let mut current = begin(&access, app, &mut chance, folder.path());
-    let mut former: Vec<Running> = Vec::new();
+    let access = make_cluster_access(start_http_server(&server));
+    let cluster = ClusterClient::new(&access).unwrap();
+    let app = register_application(&cluster, "a").unwrap();
+    let mut rng = Rng(seed + 1_000_000);
+    let mut current = become_owner(&access, app, &mut rng, dir.path());
+    let mut former: Vec<TestOwner> = Vec::new();
     for step in 0..60 {
-        match chance.below(20) {
+        match rng.below(20) {
             0..=11 => {
-                let (content, stored) = commit(&current, &mut chance);
-                stored.unwrap_or_else(|loss| panic!("seed {seed}, step {step}: {loss}"));
+                let (content, stored) = commit_random_change(&current, &mut rng);
+                stored.unwrap_or_else(|error| panic!("seed {seed}, step {step}: {error}"));
                 current.content = content;
             }
             12..=14 => {
-                current.owner.lock().unwrap().commits = super::COMMITS_PER_FOLD;
-                fold(&cluster, &current.owner, |owner| owner).unwrap();
+                current.owner.lock().unwrap().commits_since_compaction = super::COMMITS_PER_COMPACTION;
+                compact_if_due(&cluster, &current.owner, |owner| owner).unwrap();
             }
             15..=16 => {
-                let next = begin(&access, app, &mut chance, folder.path());
+                let next = become_owner(&access, app, &mut rng, dir.path());
                 assert!(
                     next.content == current.content,
-                    "seed {seed}, step {step}: a commit is lost"
+                    "seed {seed}, step {step}: a commit was lost"
                 );
                 former.push(std::mem::replace(&mut current, next));
             }
             17 => {
-                let copy = fetch(&cluster, app, &folder.path().join("standby"));
+                let copy = fetch_copy_with_retry(&cluster, app, &dir.path().join("standby"));
                 assert!(
-                    content(&copy) == current.content,
-                    "seed {seed}, step {step}: a standby differs"
+                    read_file_content(&copy) == current.content,
+                    "seed {seed}, step {step}: a standby's copy differs from the last acknowledged commit"
                 );
             }
             _ => {
                 if let Some(old) = former.pop() {
-                    if chance.below(2) == 0 {
-                        let (_, stored) = commit(&old, &mut chance);
-                        // A change that changes nothing is not sent.
-                        assert!(!matches!(stored, Err(Loss::Restored)), "seed {seed}, step {step}");
+                    if rng.below(2) == 0 {
+                        let (_, stored) = commit_random_change(&old, &mut rng);
+                        // A former owner's commit normally fails with `TakenOver`. A commit that changes nothing is not
+                        // sent, so it may succeed.
+                        assert!(
+                            !matches!(stored, Err(OwnerError::CommitsLost)),
+                            "seed {seed}, step {step}"
+                        );
                     } else {
-                        old.owner.lock().unwrap().commits = super::COMMITS_PER_FOLD;
-                        let _ = fold(&cluster, &old.owner, |owner| owner);
+                        old.owner.lock().unwrap().commits_since_compaction = super::COMMITS_PER_COMPACTION;
+                        let _ = compact_if_due(&cluster, &old.owner, |owner| owner);
                     }
                 }
             }
         }
     }
-    let last = begin(&access, app, &mut chance, folder.path());
+    let last = become_owner(&access, app, &mut rng, dir.path());
     assert!(
         last.content == current.content,
-        "seed {seed}: a commit is lost at the end"
+        "seed {seed}: a commit was lost at the end"
     );
 }
 
 #[test]
-fn no_commit_is_lost_by_late_and_repeated_requests() {
+fn delayed_and_duplicated_requests_lose_no_commits() {
     for seed in 0..6 {
-        run(seed);
+        run_random_scenario(seed);
     }
 }
 
 #[test]
-fn an_owner_stops_when_the_cluster_has_lost_commits() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Arc::new(Mutex::new(Server {
+fn commit_fails_when_the_cluster_has_lost_commits() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Arc::new(Mutex::new(FakeCluster {
         connection: Connection::open_in_memory().unwrap(),
-        chance: Chance(1),
-        late: Vec::new(),
+        rng: Rng(1),
+        delayed: Vec::new(),
         is_faulty: false,
     }));
-    let access = access(serve(&server));
-    let app = register(&Cluster::new(&access).unwrap(), "a").unwrap();
-    let mut chance = Chance(2);
-    let mut owner = begin(&access, app, &mut chance, folder.path());
+    let access = make_cluster_access(start_http_server(&server));
+    let app = register_application(&ClusterClient::new(&access).unwrap(), "a").unwrap();
+    let mut rng = Rng(2);
+    let mut owner = become_owner(&access, app, &mut rng, dir.path());
     for _ in 0..3 {
-        let (content, stored) = commit(&owner, &mut chance);
+        let (content, stored) = commit_random_change(&owner, &mut rng);
         stored.unwrap();
         owner.content = content;
     }
     let restore = "DELETE FROM quorlite_run_log WHERE k=(SELECT max(k) FROM quorlite_run_log)";
     server.lock().unwrap().connection.execute_batch(restore).unwrap();
-    let (_, stored) = commit(&owner, &mut chance);
-    assert!(matches!(stored, Err(Loss::Restored)), "{stored:?}");
+    let (_, stored) = commit_random_change(&owner, &mut rng);
+    assert!(matches!(stored, Err(OwnerError::CommitsLost)), "{stored:?}");
 }

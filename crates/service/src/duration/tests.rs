@@ -1,9 +1,9 @@
-//! Tables of texts and counts.
+//! Table-driven tests for parsing and formatting durations.
 
-use super::{parse_ns, text_ns};
+use super::{format_ns, parse_ns};
 
 #[test]
-fn texts_that_are_durations() {
+fn parses_valid_durations() {
     let table = [
         ("0", 0),
         ("+0", 0),
@@ -32,7 +32,7 @@ fn texts_that_are_durations() {
 }
 
 #[test]
-fn texts_that_are_not() {
+fn rejects_invalid_durations() {
     for text in [
         "",
         "5",
@@ -58,7 +58,7 @@ fn texts_that_are_not() {
 }
 
 #[test]
-fn counts_as_text() {
+fn formats_durations() {
     let table = [
         (0, "0s"),
         (1, "1ns"),
@@ -74,7 +74,7 @@ fn counts_as_text() {
         (i64::MIN, "-2562047h47m16.854775808s"),
     ];
     for (ns, text) in table {
-        assert_eq!(text_ns(ns), text);
+        assert_eq!(format_ns(ns), text);
         assert_eq!(parse_ns(text), Some(ns), "{text}");
     }
 }

@@ -1,17 +1,22 @@
-//! Runs reads, and renders their results as bytes for the client.
+//! Runs reads and encodes their results for the client.
 //!
 //! ```text
-//!  calling thread ── short, fits into one chunk ──► whole body                      (run_at_once)
-//!  reader's thread ── rows ──► Encoder ── chunks ──► body that streams              (thread)
-//!  leader ══ rows ══► Encoder ──► body, whole or streaming                          (render)
+//!  inline      short read whose result fits in one chunk ──► complete body             (try_run_inline)
+//!  threaded    reader thread ── rows ──► Encoder ── chunks ──► streaming body          (thread)
+//!  forwarded   leader ══ rows ══► Encoder ──► complete or streaming body               (render)
 //! ```
 //!
+//! A read is first tried inline, which avoids a thread switch for queries such as a primary key lookup. If it runs too
+//! long or its result exceeds one chunk, the attempt is discarded and the read restarts on its own thread.
+//!
 //! Invariants:
-//! * At most [`CHUNKS_MAX`] chunks wait for the client (D12). The read waits with them for a bounded time, and lets
-//!   others run (D10).
-//! * A slower client gets the rest from a file. No snapshot is held for it, unless too much is left.
-//! * A body that broke off ends in an error, never like a complete one.
-//! * A long row counts among the memory for reads before it is rendered, and until the client has taken it ([`Counted`]).
+//! * At most [`CHUNKS_MAX`] chunks are buffered for the client (D12). When the buffer is full, the read waits for a
+//!   bounded time and lets other reads run (D10).
+//! * The rest of the result for a slower client is spilled to a file. The read releases its snapshot unless the file
+//!   fills up.
+//! * A truncated body always ends with an error, so it cannot be mistaken for a complete body.
+//! * A large row is charged to the read memory budget from before it is encoded until the client consumes it
+//!   ([`MeteredEncoder`]).
 //! * Dropping a body cancels its read.
 
 pub mod queries;
@@ -27,10 +32,10 @@ use std::time::{Duration, Instant};
 use auth::Permission;
 use bytes::Bytes;
 use command::request::{ReadLevel, Statement};
-use command::rows::{CellRef, Columns, End, ReadEnd, Replayed, RowEncoder, RowSink, replay_part};
+use command::rows::{CellRef, Columns, ReadEnd, ReplayProgress, ResultEnd, RowEncoder, RowSink, replay_resumable};
 use futures_util::{Stream, StreamExt, stream};
-use sqlite::limits::{HeldMemory, held};
-use sqlite::{Cancel, Class, QueryOptions, StatementDescription};
+use sqlite::limits::{MemoryReservation, into_reserved_bytes};
+use sqlite::{QueryCancelToken, QueryOptions, SqlClass, StatementDescription};
 use store::Node;
 use store::environment::Runner;
 use store::node::ReadRequest;
@@ -39,31 +44,34 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tracing::error;
 
 use crate::error::{Error, FailureKind};
-use crate::read::queries::Queries;
+use crate::read::queries::QueryRegistry;
 use crate::{Backend, Caller, Service, authorize};
 
 #[cfg(test)]
 mod tests;
 
-/// Bytes of a chunk: enough that sending it costs little, and few enough that the first row arrives early.
+/// Target chunk size: large enough to amortize the cost of sending, and small enough that the first row arrives early.
 pub const CHUNK_BYTES: usize = 32 * 1024;
 
-/// Maximum number of chunks that wait for the client. While the channel is full, the read waits.
+/// Maximum number of chunks buffered for the client. The read waits while the channel is full.
 pub const CHUNKS_MAX: usize = 4;
 
-/// Maximum number of threads that read. The rest of tokio's blocking threads (512 by default) are for snapshots,
-/// backups and requests about the node itself.
-const THREADS_MAX: usize = 384;
+/// Maximum number of reader threads. The rest of Tokio's blocking pool (512 threads by default) is left for snapshots,
+/// backups and status requests.
+const READER_THREADS_MAX: usize = 384;
 
 /// Maximum time that a read waits for a thread and a connection.
-const ADMISSION_TIME_MAX: Duration = Duration::from_secs(10);
+const ADMISSION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Bytes of changes or of results that a thread of the runtime may turn into JSON: that takes less than a millisecond as a rule.
+/// Maximum input size that a Tokio worker thread may convert to JSON inline. Converting this much usually takes less
+/// than a millisecond.
 pub const INLINE_BYTES_MAX: u64 = 32 * 1024;
 
-/// Runs `work`, whose input has a length of `bytes`. Above [`INLINE_BYTES_MAX`], another thread takes over the tasks and sockets of
-/// this one meanwhile, so that Raft's heartbeats are not delayed. A runtime of one thread has no other.
-pub fn run_long<T>(bytes: u64, work: impl FnOnce() -> T) -> T {
+/// Runs CPU-bound `work`, whose input is `bytes` bytes long, without stalling other tasks.
+///
+/// If the input is larger than [`INLINE_BYTES_MAX`], `work` runs in `block_in_place`, so that another thread takes over
+/// this worker's tasks and Raft heartbeats are not delayed. On a single-threaded runtime, `work` always runs inline.
+pub fn run_cpu_bound<T>(bytes: u64, work: impl FnOnce() -> T) -> T {
     let has_one_thread =
         || Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::CurrentThread);
     match bytes <= INLINE_BYTES_MAX || has_one_thread() {
@@ -72,72 +80,70 @@ pub fn run_long<T>(bytes: u64, work: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Runs `query`. Resolves once the answer is complete, or its first chunk is full.
-///
-/// # Errors
-///
-/// Nothing was sent to the client then.
-pub(crate) async fn run<E: Encoder>(
+/// Runs `query`, inline if possible. Returns as soon as the response is complete or its first chunk is full, so nothing
+/// has been sent to the client if this function fails.
+pub(crate) async fn run<E: ResultEncoder>(
     service: &Service,
     backend: &Backend,
-    query: Query<'_>,
+    query: ConfirmedRead<'_>,
     encoder: impl Fn() -> E,
-) -> Result<Body, Error> {
-    let mut at_once = AtOnce(encoder());
-    if !run_at_once(service, backend, &query, &mut at_once) {
+) -> Result<ResponseBody, Error> {
+    let mut inline_sink = SingleChunkSink(encoder());
+    if !try_run_inline(service, backend, &query, &mut inline_sink) {
         // Boxed to keep the future of the common case small.
-        return Box::pin(thread::run(service, backend, query, Counted::new(encoder()))).await;
+        return Box::pin(thread::run(service, backend, query, MeteredEncoder::new(encoder()))).await;
     }
-    let took = query.caller.began.elapsed();
-    if service.is_slow(took) {
-        service.log_slow(backend, query.statements, took, query.caller);
+    let elapsed = query.caller.started_at.elapsed();
+    if service.is_slow(elapsed) {
+        service.log_slow_in_background(backend, query.statements, elapsed, query.caller);
     }
     let end = ReadEnd {
         error: None,
         index: query.index,
     };
-    let bytes = at_once.0.finish(end)?;
+    let bytes = inline_sink.0.finish(end)?;
     let bytes_max = service.reads().result_bytes_max(query.caller);
     if bytes_max > 0 && bytes.len() as u64 > bytes_max {
-        return Err(too_long(bytes_max));
+        return Err(result_too_large_error(bytes_max));
     }
-    Ok(Body::Whole(bytes.into()))
+    Ok(ResponseBody::Complete(bytes.into()))
 }
 
-/// A confirmed read, ready to run.
-pub(crate) struct Query<'c> {
+/// A read that is ready to run, because this node has confirmed that it can satisfy the read's consistency level.
+pub(crate) struct ConfirmedRead<'c> {
     pub statements: Vec<Statement>,
     pub options: QueryOptions,
-    /// The log index of a strong read; 0 otherwise.
+    /// For a `strong` read, the index of the log entry that was committed before the read could run; 0 for other
+    /// levels.
     pub index: u64,
     pub caller: &'c Caller,
 }
 
-/// Tries to run a read on the calling thread. Returns false if it must run elsewhere, from the start.
-fn run_at_once(service: &Service, backend: &Backend, query: &Query<'_>, sink: &mut dyn RowSink) -> bool {
+/// Tries to run a read on the calling thread. Returns false if the read must be restarted on its own thread.
+fn try_run_inline(service: &Service, backend: &Backend, query: &ConfirmedRead<'_>, sink: &mut dyn RowSink) -> bool {
     match service.reads().limits.runner {
         Runner::Threads => {
             let readers = backend.node.readers();
-            readers.query_at_once(&query.statements, &query.options, sink)
+            readers.query_inline(&query.statements, &query.options, sink)
         }
         Runner::Inline => {
-            let mut sink = Watched { sink, is_full: false };
-            let cancel = Cancel::new();
+            let mut sink = StopTrackingSink { sink, is_full: false };
+            let cancel = QueryCancelToken::new();
             if let Err(error) = run_query(&backend.node, &query.statements, &query.options, &mut sink, &cancel) {
-                // The error is the last part of the answer. It does not matter if the sink stops there.
-                let _ = sink.end(End::Failed(error.to_string()), Duration::ZERO);
+                // The error is the last event, so it does not matter whether the sink stops here.
+                let _ = sink.end(ResultEnd::Failed(error.to_string()), Duration::ZERO);
             }
             !sink.is_full
         }
     }
 }
 
-/// A sink that stops a read whose result does not fit into one chunk.
-struct AtOnce<E>(E);
+/// A sink that stops a read as soon as its result exceeds one chunk.
+struct SingleChunkSink<E>(E);
 
-impl<E: Encoder> AtOnce<E> {
-    fn room(&self) -> ControlFlow<()> {
-        if self.0.pending() < CHUNK_BYTES {
+impl<E: ResultEncoder> SingleChunkSink<E> {
+    fn check_capacity(&self) -> ControlFlow<()> {
+        if self.0.pending_bytes() < CHUNK_BYTES {
             ControlFlow::Continue(())
         } else {
             ControlFlow::Break(())
@@ -145,7 +151,7 @@ impl<E: Encoder> AtOnce<E> {
     }
 }
 
-impl<E: Encoder> RowSink for AtOnce<E> {
+impl<E: ResultEncoder> RowSink for SingleChunkSink<E> {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
         if columns.bytes() >= CHUNK_BYTES {
             return ControlFlow::Break(());
@@ -154,95 +160,97 @@ impl<E: Encoder> RowSink for AtOnce<E> {
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        if values_bytes(cells) >= CHUNK_BYTES {
+        if total_value_bytes(cells) >= CHUNK_BYTES {
             return ControlFlow::Break(());
         }
         self.0.row(cells)?;
-        self.room()
+        self.check_capacity()
     }
 
-    fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()> {
+    fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         self.0.end(end, elapsed)?;
-        self.room()
+        self.check_capacity()
     }
 }
 
-/// A sink that records whether the sink within it has stopped the read.
-struct Watched<'s> {
+/// A sink wrapper that records whether the inner sink stopped the read.
+struct StopTrackingSink<'s> {
     sink: &'s mut dyn RowSink,
     is_full: bool,
 }
 
-impl Watched<'_> {
-    fn note(&mut self, flow: ControlFlow<()>) -> ControlFlow<()> {
+impl StopTrackingSink<'_> {
+    fn record_stop(&mut self, flow: ControlFlow<()>) -> ControlFlow<()> {
         self.is_full |= flow.is_break();
         flow
     }
 }
 
-impl RowSink for Watched<'_> {
+impl RowSink for StopTrackingSink<'_> {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
         let flow = self.sink.columns(columns);
-        self.note(flow)
+        self.record_stop(flow)
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
         let flow = self.sink.row(cells);
-        self.note(flow)
+        self.record_stop(flow)
     }
 
-    fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()> {
+    fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         let flow = self.sink.end(end, elapsed);
-        self.note(flow)
+        self.record_stop(flow)
     }
 }
 
-/// The reads of a node: their limits, and those that run.
+/// A node's reads in progress, and their limits.
 #[derive(Debug)]
 pub struct Reads {
-    /// The limits.
-    pub limits: Limits,
+    /// The configured limits.
+    pub limits: ReadLimits,
     /// The reads in progress.
-    pub queries: Arc<Queries>,
-    /// Number of reads whose clients got the rest from a file.
+    pub queries: Arc<QueryRegistry>,
+    /// Number of reads whose results were spilled to a file for a slow client.
     pub spilled: AtomicU64,
+    /// One permit for each reader thread that may run at the same time.
     threads: Arc<Semaphore>,
 }
 
-/// The limits of reads.
+/// Limits on reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
-    /// Maximum bytes of a result in the form that the client gets; 0 = no limit.
+pub struct ReadLimits {
+    /// Maximum size of an encoded result; 0 means no limit.
     pub result_bytes_max: u64,
-    /// Maximum number of reads that run or wait.
+    /// Maximum number of running or waiting reads.
     pub count_max: usize,
-    /// Maximum number of read connections; 0 = no limit. Further reads wait for one, without occupying a thread.
+    /// Maximum number of read connections; 0 means no limit. Additional reads wait without occupying a thread.
     pub readers_max: usize,
-    /// Time after which the answer to a client that takes no data is broken off. Once a read has waited for a sixth of
-    /// it in total, the rest of its result goes to a file, so that it no longer holds a snapshot (D10).
-    pub stall_max: Duration,
-    /// Whether reads have threads of their own, or run on the calling thread (in the simulator).
+    /// How long a client may go without consuming data before its response is aborted. After a read has waited a sixth
+    /// of this time in total, it spills the rest of its result to a file and releases its snapshot (D10).
+    pub stall_timeout: Duration,
+    /// Whether reads run on their own threads or, in the simulator, on the calling thread.
     pub runner: Runner,
 }
 
 impl Reads {
-    pub(crate) fn new(limits: Limits) -> Self {
+    pub(crate) fn new(limits: ReadLimits) -> Self {
         let threads = match limits.readers_max {
-            0 => THREADS_MAX,
-            most => most.min(THREADS_MAX),
+            0 => READER_THREADS_MAX,
+            limit => limit.min(READER_THREADS_MAX),
         };
         Self {
             limits,
-            queries: Arc::new(Queries::new(limits.count_max)),
+            queries: Arc::new(QueryRegistry::new(limits.count_max)),
             spilled: AtomicU64::new(0),
             threads: Arc::new(Semaphore::new(threads)),
         }
     }
 
-    /// Waits, without occupying a thread, until a read may have a thread and a connection.
+    /// Waits until a thread and a connection are available for a read. The read must keep the returned permit until it
+    /// finishes.
     pub(crate) async fn admit(&self, deadline: Option<Instant>) -> Result<OwnedSemaphorePermit, AdmissionError> {
-        let (until, failure) = match (deadline, Instant::now() + ADMISSION_TIME_MAX) {
-            (Some(deadline), longest) if deadline < longest => (deadline, AdmissionError::Late),
+        let (until, failure) = match (deadline, Instant::now() + ADMISSION_TIMEOUT) {
+            (Some(deadline), longest) if deadline < longest => (deadline, AdmissionError::DeadlineExceeded),
             (_, longest) => (longest, AdmissionError::Busy),
         };
         let permit = tokio::time::timeout_at(until.into(), Arc::clone(&self.threads).acquire_owned()).await;
@@ -250,97 +258,101 @@ impl Reads {
         permit.ok().and_then(Result::ok).ok_or(failure)
     }
 
-    /// Returns the maximum bytes of a result; 0 = no limit. Only the node whose own client asks limits the result.
+    /// Returns the result size limit for `caller`, where 0 means no limit. Forwarded reads have no limit here, because
+    /// the node that the client is connected to enforces it.
     pub(crate) fn result_bytes_max(&self, caller: &Caller) -> u64 {
         caller.client.map_or(0, |_| self.limits.result_bytes_max)
     }
 }
 
-/// The reason why a read got no thread.
+/// Why a read could not get a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AdmissionError {
-    /// The read's own time limit came first.
-    Late,
-    /// No thread became free.
+    /// The read's own deadline expired first.
+    DeadlineExceeded,
+    /// No thread became available in time.
     Busy,
 }
 
 impl From<AdmissionError> for Error {
     fn from(error: AdmissionError) -> Self {
         match error {
-            AdmissionError::Late => Self::new(FailureKind::Refused, "context deadline exceeded"),
-            AdmissionError::Busy => failed(sqlite::Error::Busy),
+            AdmissionError::DeadlineExceeded => Self::new(FailureKind::Rejected, "context deadline exceeded"),
+            AdmissionError::Busy => read_error(sqlite::Error::Busy),
         }
     }
 }
 
-/// The bytes of an answer.
-pub enum Body {
-    /// The complete answer.
-    Whole(Bytes),
-    /// The answer in chunks, as they are produced.
-    Stream(Chunks),
+/// An encoded response body.
+pub enum ResponseBody {
+    /// The complete body.
+    Complete(Bytes),
+    /// A body that is streamed in chunks as they are produced.
+    Stream(BodyStream),
 }
 
-/// A chunk of a body. An `Err` says that the rest will not come.
-pub type Chunk = Result<Bytes, Broken>;
+/// One chunk of a body. An `Err` means that the body is truncated.
+pub type BodyChunk = Result<Bytes, TruncatedBody>;
 
-/// See [`Body::Stream`].
-pub type Chunks = Pin<Box<dyn Stream<Item = Chunk> + Send>>;
+/// The chunks of a streaming body; see [`ResponseBody::Stream`].
+pub type BodyStream = Pin<Box<dyn Stream<Item = BodyChunk> + Send>>;
 
-/// The rest of a body will not come.
+/// The error for a streaming body that ended before it was complete. Contains the reason.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the answer broke off: {0}")]
-pub struct Broken(pub String);
+#[error("response was truncated: {0}")]
+pub struct TruncatedBody(pub String);
 
-impl fmt::Debug for Body {
+impl fmt::Debug for ResponseBody {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Whole(bytes) => write!(f, "a body of {} bytes", bytes.len()),
-            Self::Stream(_) => f.write_str("a body that streams"),
+            Self::Complete(bytes) => write!(f, "a body of {} bytes", bytes.len()),
+            Self::Stream(_) => f.write_str("a streaming body"),
         }
     }
 }
 
-/// Renders the results of a read as bytes. Bytes that were taken can no longer be changed.
-pub trait Encoder: RowSink + Sized + 'static {
-    /// Returns the number of bytes that were rendered, but not taken.
-    fn pending(&self) -> usize;
-    /// Returns the bytes that rendering `cells` as the next row takes at most. Escapes and indentation may make that many
-    /// times their length.
+/// Encodes the results of a read into a buffer. The caller removes encoded bytes with [`Self::take`] and sends them to
+/// the client, after which the encoder can no longer change them.
+pub trait ResultEncoder: RowSink + Sized + 'static {
+    /// Returns the number of encoded bytes that have not been taken.
+    fn pending_bytes(&self) -> usize;
+    /// Returns an upper bound on the encoded size of `cells` as the next row. Escaping and indentation can make this
+    /// many times the raw size.
     fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize;
-    /// Allocates room for `bytes` more at once, so that a long row is not copied while it grows.
+    /// Reserves buffer capacity for `bytes` additional bytes, so that the buffer is not reallocated repeatedly while a
+    /// large row is encoded.
     fn reserve(&mut self, bytes: usize);
-    /// Takes the rendered bytes.
+    /// Removes and returns the bytes that have been encoded so far.
     fn take(&mut self) -> Vec<u8>;
-    /// Ends the answer, and returns the bytes that were not taken.
+    /// Finishes the response and returns the remaining bytes.
     ///
     /// # Errors
     ///
-    /// [`Unencodable`], only if nothing was taken.
-    fn finish(self, end: ReadEnd) -> Result<Vec<u8>, Unencodable>;
+    /// Returns [`EncodeError`] if a value could not be encoded. This is only possible before the first call to
+    /// [`Self::take`], while nothing has been sent to the client.
+    fn finish(self, end: ReadEnd) -> Result<Vec<u8>, EncodeError>;
 }
 
-/// The results contain a value that the encoder cannot represent.
+/// The error for a result that contains a value that the encoder cannot represent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Unencodable(pub String);
+pub struct EncodeError(pub String);
 
-impl From<Unencodable> for Error {
-    fn from(unencodable: Unencodable) -> Self {
-        Self::new(FailureKind::Failed, unencodable.0)
+impl From<EncodeError> for Error {
+    fn from(error: EncodeError) -> Self {
+        Self::new(FailureKind::Failed, error.0)
     }
 }
 
-/// Encodes rows for another node, which renders them for its client.
-impl Encoder for RowEncoder {
-    fn pending(&self) -> usize {
+/// Encodes rows in the inter-node format. The receiving node converts them to the format that its client expects.
+impl ResultEncoder for RowEncoder {
+    fn pending_bytes(&self) -> usize {
         self.bytes.len()
     }
 
     fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
-        // A tag and a variable-length integer for the row and for each cell.
-        values_bytes(cells) + 11 * (cells.len() + 1)
+        // The row and each cell take a 1-byte tag and a varint of up to 10 bytes.
+        total_value_bytes(cells) + 11 * (cells.len() + 1)
     }
 
     fn reserve(&mut self, bytes: usize) {
@@ -351,61 +363,66 @@ impl Encoder for RowEncoder {
         std::mem::take(&mut self.bytes)
     }
 
-    fn finish(mut self, end: ReadEnd) -> Result<Vec<u8>, Unencodable> {
-        self.read_end(&end);
+    fn finish(mut self, end: ReadEnd) -> Result<Vec<u8>, EncodeError> {
+        self.encode_read_end(&end);
         Ok(self.bytes)
     }
 }
 
-/// Bytes of values from which on a row is counted before it is rendered.
-const COUNTED_ROW_BYTES_MIN: usize = 4096;
+/// A row is charged to the read memory budget only if its values total at least this many bytes.
+const METERED_ROW_BYTES_MIN: usize = 4096;
 
-/// Bytes that encoders take at most for each byte of the names and types of columns: they escape them, and keep copies.
-pub const COLUMNS_FACTOR: usize = 20;
+/// Upper bound on the bytes of memory that an encoder uses per byte of column names and types. The factor is high
+/// because encoders escape and copy these strings.
+pub const ENCODER_BYTES_PER_COLUMN_BYTE: usize = 20;
 
-fn values_bytes(cells: &[CellRef<'_>]) -> usize {
+fn total_value_bytes(cells: &[CellRef<'_>]) -> usize {
     cells.iter().map(CellRef::bytes).sum()
 }
 
-/// An encoder that counts columns and long rows among the memory for reads before it renders them. A statement fails if there is too
-/// little of that; its remaining rows are dropped.
-struct Counted<E> {
+/// An encoder that reserves read memory for columns and large rows before it encodes them. If a reservation fails, the
+/// statement fails and its remaining rows are dropped.
+struct MeteredEncoder<E> {
     encoder: E,
-    columns_memory: HeldMemory,
-    /// The bytes that are not taken yet. Whoever takes them counts them from then on, with [`held`].
-    pending_memory: HeldMemory,
-    /// The error of the running statement, once it was refused memory.
-    refusal: Option<String>,
+    columns_memory: MemoryReservation,
+    /// The reservation for the bytes that are still in the encoder's buffer. After taking those bytes, the caller must
+    /// reserve memory for them with [`into_reserved_bytes`].
+    pending_memory: MemoryReservation,
+    /// The current statement's error, set when a memory reservation fails.
+    memory_error: Option<String>,
 }
 
-impl<E: Encoder> Counted<E> {
+impl<E: ResultEncoder> MeteredEncoder<E> {
     fn new(encoder: E) -> Self {
         Self {
             encoder,
-            columns_memory: HeldMemory::default(),
-            pending_memory: HeldMemory::default(),
-            refusal: None,
+            columns_memory: MemoryReservation::default(),
+            pending_memory: MemoryReservation::default(),
+            memory_error: None,
         }
     }
 }
 
-impl<E: Encoder> RowSink for Counted<E> {
+impl<E: ResultEncoder> RowSink for MeteredEncoder<E> {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
-        self.refusal = self.columns_memory.try_set(columns.bytes() * COLUMNS_FACTOR).err();
-        match self.refusal {
+        self.memory_error = self
+            .columns_memory
+            .try_set(columns.bytes() * ENCODER_BYTES_PER_COLUMN_BYTE)
+            .err();
+        match self.memory_error {
             None => self.encoder.columns(columns),
             Some(_) => ControlFlow::Continue(()),
         }
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        if self.refusal.is_some() {
+        if self.memory_error.is_some() {
             return ControlFlow::Continue(());
         }
-        if values_bytes(cells) >= COUNTED_ROW_BYTES_MIN {
+        if total_value_bytes(cells) >= METERED_ROW_BYTES_MIN {
             let bytes = self.encoder.row_bytes_max(cells);
-            if let Err(refusal) = self.pending_memory.try_set(bytes) {
-                self.refusal = Some(refusal);
+            if let Err(memory_error) = self.pending_memory.try_set(bytes) {
+                self.memory_error = Some(memory_error);
                 return ControlFlow::Continue(());
             }
             self.encoder.reserve(bytes);
@@ -413,14 +430,15 @@ impl<E: Encoder> RowSink for Counted<E> {
         self.encoder.row(cells)
     }
 
-    fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()> {
-        self.encoder.end(self.refusal.take().map_or(end, End::Failed), elapsed)
+    fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
+        self.encoder
+            .end(self.memory_error.take().map_or(end, ResultEnd::Failed), elapsed)
     }
 }
 
-impl<E: Encoder> Encoder for Counted<E> {
-    fn pending(&self) -> usize {
-        self.encoder.pending()
+impl<E: ResultEncoder> ResultEncoder for MeteredEncoder<E> {
+    fn pending_bytes(&self) -> usize {
+        self.encoder.pending_bytes()
     }
 
     fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
@@ -436,114 +454,119 @@ impl<E: Encoder> Encoder for Counted<E> {
         self.encoder.take()
     }
 
-    fn finish(self, end: ReadEnd) -> Result<Vec<u8>, Unencodable> {
-        let error = end.error.or(self.refusal);
+    fn finish(self, end: ReadEnd) -> Result<Vec<u8>, EncodeError> {
+        let error = end.error.or(self.memory_error);
         self.encoder.finish(ReadEnd { error, ..end })
     }
 }
 
-/// Renders the rows that the leader sends, as the client takes them. Resolves once the answer is complete, or its first
-/// chunk is full. A `bytes_max` of 0 is no limit.
+/// Re-encodes the rows that the leader sent for a forwarded read, using `encoder`, at the pace at which the client
+/// consumes them. A `bytes_max` of 0 means no size limit. Returns as soon as the response is complete or its first
+/// chunk is full, so nothing has been sent to the client if this function fails.
 ///
-/// Chunks end at the same rows as those of a read on this node, so that the answer is the same byte for byte.
-///
-/// # Errors
-///
-/// Nothing was sent to the client then.
-pub(crate) async fn render<E: Encoder>(rows: Body, encoder: E, bytes_max: u64) -> Result<Body, Error> {
+/// Chunks end at the same rows as for a local read, so the response is identical byte for byte.
+pub(crate) async fn render<E: ResultEncoder>(
+    rows: ResponseBody,
+    encoder: E,
+    bytes_max: u64,
+) -> Result<ResponseBody, Error> {
     let (unread, rows) = match rows {
-        Body::Whole(rows) => (rows, None),
-        Body::Stream(chunks) => (Bytes::new(), Some(chunks)),
+        ResponseBody::Complete(rows) => (rows, None),
+        ResponseBody::Stream(chunks) => (Bytes::new(), Some(chunks)),
     };
-    let mut rendering = Rendering {
+    let mut renderer = RemoteRowRenderer {
         unread,
         rows,
-        sink: Some(UntilFull {
-            encoder: Counted::new(encoder),
+        sink: Some(ChunkingSink {
+            encoder: MeteredEncoder::new(encoder),
             is_full: false,
         }),
         bytes: 0,
         bytes_max,
     };
-    let first = rendering.next().await?.unwrap_or_default();
-    if rendering.sink.is_none() {
-        return Ok(Body::Whole(first));
+    let first = renderer.next_chunk().await?.unwrap_or_default();
+    if renderer.sink.is_none() {
+        return Ok(ResponseBody::Complete(first));
     }
-    let rest = stream::unfold(Some(rendering), async |rendering| {
-        let mut rendering = rendering?;
-        match rendering.next().await {
-            Ok(chunk) => Some((Ok(chunk?), Some(rendering))),
-            Err(error) => Some((Err(Broken(error.to_string())), None)),
+    let rest = stream::unfold(Some(renderer), async |renderer| {
+        let mut renderer = renderer?;
+        match renderer.next_chunk().await {
+            Ok(chunk) => Some((Ok(chunk?), Some(renderer))),
+            Err(error) => Some((Err(TruncatedBody(error.to_string())), None)),
         }
     });
-    Ok(Body::Stream(Box::pin(stream::iter([Ok(first)]).chain(rest))))
+    Ok(ResponseBody::Stream(Box::pin(stream::iter([Ok(first)]).chain(rest))))
 }
 
-/// The rendering of an answer whose rows come from the leader.
-struct Rendering<E> {
-    /// The rows that have arrived and are not rendered yet. They may take many chunks: each may repeat the names of its columns.
+/// Converts the rows received from the leader into the client's format, one chunk at a time.
+struct RemoteRowRenderer<E> {
+    /// Rows received but not yet converted. They can expand to many chunks, because the client's format may repeat the
+    /// column names in every row.
     unread: Bytes,
-    rows: Option<Chunks>,
-    /// `None` once all rows are rendered.
-    sink: Option<UntilFull<E>>,
-    /// Bytes of all chunks so far.
+    rows: Option<BodyStream>,
+    /// `None` once all rows have been converted.
+    sink: Option<ChunkingSink<E>>,
+    /// Total size of the chunks produced so far.
     bytes: u64,
     bytes_max: u64,
 }
 
-impl<E: Encoder> Rendering<E> {
+impl<E: ResultEncoder> RemoteRowRenderer<E> {
     /// Returns the next chunk; `None` at the end.
-    async fn next(&mut self) -> Result<Option<Bytes>, Error> {
+    async fn next_chunk(&mut self) -> Result<Option<Bytes>, Error> {
         let Some(mut sink) = self.sink.take() else {
             return Ok(None);
         };
         let chunk = loop {
             let mut rest = &self.unread[..];
-            // Only a long row makes a chunk much longer than usual.
-            let replayed = run_long(rest.len() as u64 / 8, || replay_part(&mut rest, &mut sink));
+            // Report an eighth of the real size to `run_cpu_bound`, so that chunks of normal size are converted inline.
+            // Only a chunk that contains a large row exceeds `INLINE_BYTES_MAX`.
+            let replayed = run_cpu_bound(rest.len() as u64 / 8, || replay_resumable(&mut rest, &mut sink));
             match replayed.map_err(|error| Error::new(FailureKind::Failed, error.to_string()))? {
-                Replayed::More => {
+                ReplayProgress::More => {
+                    // Free the consumed rows before waiting for more.
                     self.unread = Bytes::new();
-                    self.unread = self.receive().await?;
+                    self.unread = self.receive_rows().await?;
                 }
-                Replayed::Stopped if std::mem::take(&mut sink.is_full) => {
-                    // An empty rest does not keep the rows in memory.
+                ReplayProgress::Stopped if std::mem::take(&mut sink.is_full) => {
+                    // If `rest` is empty, this releases the underlying buffer.
                     self.unread = self.unread.slice_ref(rest);
                     break self.sink.insert(sink).encoder.take();
                 }
-                // The encoder has stopped, and `finish` returns the reason.
-                Replayed::Stopped => break sink.encoder.finish(ReadEnd::default())?,
-                Replayed::Ended(end) => break sink.encoder.finish(end)?,
+                // The encoder stopped the replay, and `finish` returns the reason.
+                ReplayProgress::Stopped => break sink.encoder.finish(ReadEnd::default())?,
+                ReplayProgress::Ended(end) => break sink.encoder.finish(end)?,
             }
         };
         self.bytes += chunk.len() as u64;
         if self.bytes_max > 0 && self.bytes > self.bytes_max {
-            return Err(too_long(self.bytes_max));
+            return Err(result_too_large_error(self.bytes_max));
         }
-        Ok(Some(held(chunk)))
+        Ok(Some(into_reserved_bytes(chunk)))
     }
 
     /// Waits for the next rows from the leader.
-    async fn receive(&mut self) -> Result<Bytes, Error> {
+    async fn receive_rows(&mut self) -> Result<Bytes, Error> {
         let rows = match &mut self.rows {
             Some(rows) => rows.next().await,
             None => None,
         };
-        let rows = rows.ok_or_else(|| Error::new(FailureKind::Failed, "the leader's answer has no end"))?;
-        rows.map_err(|broken| Error::new(FailureKind::Failed, broken.to_string()))
+        let rows =
+            rows.ok_or_else(|| Error::new(FailureKind::Failed, "response from the leader ended unexpectedly"))?;
+        rows.map_err(|error| Error::new(FailureKind::Failed, error.to_string()))
     }
 }
 
-/// A sink that pauses a replay whenever a chunk is full.
-struct UntilFull<E> {
-    encoder: Counted<E>,
-    /// Whether the last stop was such a pause, and not the encoder's.
+/// A sink that pauses the decoding of the leader's rows (`replay_resumable`) whenever an output chunk is full.
+struct ChunkingSink<E> {
+    encoder: MeteredEncoder<E>,
+    /// Whether the replay last stopped because the chunk was full, as opposed to being stopped by the encoder.
     is_full: bool,
 }
 
-impl<E: Encoder> UntilFull<E> {
+impl<E: ResultEncoder> ChunkingSink<E> {
     fn pause_if_full(&mut self) -> ControlFlow<()> {
-        self.is_full = self.encoder.pending() >= CHUNK_BYTES;
+        self.is_full = self.encoder.pending_bytes() >= CHUNK_BYTES;
         match self.is_full {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
@@ -551,7 +574,7 @@ impl<E: Encoder> UntilFull<E> {
     }
 }
 
-impl<E: Encoder> RowSink for UntilFull<E> {
+impl<E: ResultEncoder> RowSink for ChunkingSink<E> {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
         self.encoder.columns(columns)
     }
@@ -561,19 +584,19 @@ impl<E: Encoder> RowSink for UntilFull<E> {
         self.pause_if_full()
     }
 
-    fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()> {
+    fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         self.encoder.end(end, elapsed)?;
         self.pause_if_full()
     }
 }
 
 impl Service {
-    /// Runs `statements` on this node's own database, whatever state the node is in. Blocks.
+    /// Runs `statements` on the local database without any consistency check, even if there is no leader. Blocks.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::NotOpen`], and errors that belong to no statement.
-    pub fn look_up(
+    /// Statement errors are passed to `sink`. Only other errors are returned.
+    pub fn query_local(
         &self,
         statements: &[Statement],
         timeout: Option<Duration>,
@@ -583,53 +606,53 @@ impl Service {
             deadline: timeout.and_then(|timeout| Instant::now().checked_add(timeout)),
             ..QueryOptions::default()
         };
-        let looked_up = run_query(&self.backend()?.node, statements, &options, sink, &Cancel::new());
-        looked_up.map_err(|error| Error::new(FailureKind::Refused, error.to_string()))
+        let result = run_query(
+            &self.backend()?.node,
+            statements,
+            &options,
+            sink,
+            &QueryCancelToken::new(),
+        );
+        result.map_err(|error| Error::new(FailureKind::Rejected, error.to_string()))
     }
 
-    /// Returns whether the database holds the files of applications that `quorlite run` runs.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`], or an error if no read connection was available.
-    pub async fn holds_applications(&self) -> Result<bool, Error> {
+    /// Returns whether the database contains application files stored by `quorlite run`.
+    pub async fn has_application_files(&self) -> Result<bool, Error> {
         let node = self.backend()?.node.clone();
-        let looked_up = tokio::task::spawn_blocking(move || {
+        let result = tokio::task::spawn_blocking(move || {
             let reader = node.readers();
             let reader = reader.check_out(Duration::MAX)?;
-            // A table that is missing fails when the statement is prepared. One that is there may not be read.
+            // Preparing the statement fails if the table is missing. Do not run the statement, because this connection
+            // is not allowed to read the table.
             match reader.classify("SELECT id FROM quorlite_run_app") {
-                Class::Unprepared(error) if error.message == "out of memory" => Err(sqlite::Error::Busy),
-                class => Ok(matches!(class, Class::Read | Class::Write)),
+                SqlClass::Unprepared(error) if error.message == "out of memory" => Err(sqlite::Error::Busy),
+                class => Ok(matches!(class, SqlClass::Read | SqlClass::Write)),
             }
         });
-        looked_up.await.map_err(|_| lost())?.map_err(failed)
+        result.await.map_err(|_| thread_exited_error())?.map_err(read_error)
     }
 
-    /// Checks the syntax of `statements`, whatever the database holds, and returns them with the results.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`], or an error if no read connection was available.
-    pub async fn syntax(&self, statements: Vec<Statement>) -> Result<(Vec<Statement>, Vec<Syntax>), Error> {
+    /// Checks the syntax of `statements` independently of the schema. Returns the statements and one result for each.
+    pub async fn check_syntax(&self, statements: Vec<Statement>) -> Result<(Vec<Statement>, Vec<SyntaxCheck>), Error> {
         let node = self.backend()?.node.clone();
         let checked = tokio::task::spawn_blocking(move || {
-            let syntaxes = syntaxes(&node, &statements)?;
+            let syntaxes = check_syntax_of_each(&node, &statements)?;
             Ok((statements, syntaxes))
         });
-        checked.await.map_err(|_| lost())?.map_err(failed)
+        checked.await.map_err(|_| thread_exited_error())?.map_err(read_error)
     }
 
-    /// Describes the first statement of `sql` without running it. Knows the schema of every write that was acknowledged
-    /// before.
+    /// Describes the first statement of `sql` without running it. The schema reflects every write acknowledged before
+    /// the call.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::Refused`] with SQLite's message when the statement cannot be prepared.
+    /// Returns [`FailureKind::Rejected`] with SQLite's message if the statement cannot be prepared.
     pub async fn describe_statement(&self, caller: &Caller, sql: &str) -> Result<StatementDescription, Error> {
         authorize(caller, Permission::Query)?;
-        // Waits until there is a leader.
-        self.is_led_here(caller).await?;
+        // Wait until there is a leader, which the linearizable read below needs. This node does not have to be the
+        // leader itself, so the returned flag is ignored.
+        self.wait_and_check_leadership(caller).await?;
         let node = self.backend()?.node.clone();
         let linearizable = ReadRequest {
             level: ReadLevel::Linearizable,
@@ -638,105 +661,95 @@ impl Service {
             min_index: 0,
             timeout: caller.timeout,
         };
-        node.confirm(linearizable).await?;
+        node.confirm_read(linearizable).await?;
         let sql = sql.to_owned();
         let described = tokio::task::spawn_blocking(move || {
-            let reader = node.readers().check_out(Duration::MAX).map_err(failed)?;
+            let reader = node.readers().check_out(Duration::MAX).map_err(read_error)?;
             reader
                 .describe(&sql)
-                .map_err(|error| Error::new(FailureKind::Refused, error.message))
+                .map_err(|error| Error::new(FailureKind::Rejected, error.message))
         });
-        described.await.map_err(|_| lost())?
+        described.await.map_err(|_| thread_exited_error())?
     }
 
-    /// Returns the number of open read connections, and their maximum; 0 = no limit.
-    ///
-    /// # Errors
-    ///
-    /// [`FailureKind::NotOpen`]
-    pub fn readers_open(&self) -> Result<(usize, usize), Error> {
+    /// Returns the number of open read connections and the configured maximum. A maximum of 0 means no limit.
+    pub fn read_connection_counts(&self) -> Result<(usize, usize), Error> {
         let readers = self.backend()?.node.readers();
         Ok((readers.open_count(), readers.options().connections_max))
     }
 }
 
-/// The result of checking a text against SQLite's grammar.
+/// The result of checking SQL text against SQLite's grammar.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Syntax {
+pub enum SyntaxCheck {
     /// The text contains no statement.
-    Nothing,
-    /// The syntax is correct.
-    Sound,
-    /// The syntax is wrong, with SQLite's message.
-    Wrong(String),
+    Empty,
+    /// The syntax is valid.
+    Valid,
+    /// The syntax is invalid. Contains SQLite's message.
+    Invalid(String),
 }
 
-fn syntaxes(node: &Node, statements: &[Statement]) -> Result<Vec<Syntax>, sqlite::Error> {
+fn check_syntax_of_each(node: &Node, statements: &[Statement]) -> Result<Vec<SyntaxCheck>, sqlite::Error> {
     let readers = node.readers();
     let reader = readers.check_out(Duration::MAX)?;
     let syntax = |statement: &Statement| match reader.classify(&statement.sql) {
-        Class::Empty => Syntax::Nothing,
-        Class::Read | Class::Write | Class::Refused(_) => Syntax::Sound,
-        Class::Unprepared(error) if is_grammar(&error.message) => Syntax::Wrong(error.message),
-        // The syntax is correct, but the statement names something that does not exist.
-        Class::Unprepared(_) => Syntax::Sound,
+        SqlClass::Empty => SyntaxCheck::Empty,
+        SqlClass::Read | SqlClass::Write | SqlClass::Forbidden(_) => SyntaxCheck::Valid,
+        SqlClass::Unprepared(error) if is_syntax_error(&error.message) => SyntaxCheck::Invalid(error.message),
+        // The syntax is valid, but the statement refers to something that does not exist.
+        SqlClass::Unprepared(_) => SyntaxCheck::Valid,
     };
     Ok(statements.iter().map(syntax).collect())
 }
 
-/// Returns whether a message of SQLite is about the syntax.
-fn is_grammar(message: &str) -> bool {
+/// Returns whether a SQLite error message reports a syntax error.
+fn is_syntax_error(message: &str) -> bool {
     message.ends_with("syntax error") || message == "incomplete input" || message.starts_with("unrecognized token")
 }
 
-/// The way in which the statements of a request must run.
+/// How the statements of a request must be executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Need {
-    /// Readers can run all of them.
+pub(crate) enum ExecutionPath {
+    /// All statements can run on read connections.
     Readers,
-    /// At least one must go through the log.
+    /// At least one statement is a write or could not be prepared, so the request must go through the log.
     Log,
 }
 
-/// Returns whether `statements` can run on readers or need the log, as far as the database is known here. Blocks.
-///
-/// # Errors
-///
-/// No read connection was available.
-pub(crate) fn need(node: &Node, statements: &[Statement]) -> Result<Need, sqlite::Error> {
+/// Determines from the local schema whether `statements` can run on read connections or must go through the log.
+/// Blocks.
+pub(crate) fn classify_execution_path(node: &Node, statements: &[Statement]) -> Result<ExecutionPath, sqlite::Error> {
     let readers = node.readers();
     let reader = readers.check_out(Duration::MAX)?;
     let is_read = |statement: &Statement| match reader.classify(&statement.sql) {
-        // A refused statement fails with the same error on readers and in the log.
-        Class::Empty | Class::Read | Class::Refused(_) => true,
-        Class::Write | Class::Unprepared(_) => false,
+        // A forbidden statement fails with the same error on either path.
+        SqlClass::Empty | SqlClass::Read | SqlClass::Forbidden(_) => true,
+        SqlClass::Write | SqlClass::Unprepared(_) => false,
     };
     Ok(if statements.iter().all(is_read) {
-        Need::Readers
+        ExecutionPath::Readers
     } else {
-        Need::Log
+        ExecutionPath::Log
     })
 }
 
-/// Returns whether all `statements` are known to be reads that take little time.
-pub(crate) fn are_brief(node: &Node, runner: Runner, statements: &[Statement]) -> bool {
+/// Returns whether all `statements` are already known to be short reads, so that they need not be classified on a
+/// blocking thread.
+pub(crate) fn are_short_reads(node: &Node, runner: Runner, statements: &[Statement]) -> bool {
     match runner {
-        Runner::Threads => node.readers().are_brief(statements),
-        Runner::Inline => matches!(need(node, statements), Ok(Need::Readers)),
+        Runner::Threads => node.readers().are_all_short(statements),
+        Runner::Inline => matches!(classify_execution_path(node, statements), Ok(ExecutionPath::Readers)),
     }
 }
 
-/// Runs reads, and passes their results to `sink`. Blocks.
-///
-/// # Errors
-///
-/// Errors that belong to no statement.
+/// Runs reads and passes their results, including statement errors, to `sink`. Only other errors are returned. Blocks.
 fn run_query(
     node: &Node,
     statements: &[Statement],
     options: &QueryOptions,
     sink: &mut dyn RowSink,
-    cancel: &Cancel,
+    cancel: &QueryCancelToken,
 ) -> Result<(), sqlite::Error> {
     let wait = options.deadline.map_or(Duration::MAX, |deadline| {
         deadline.saturating_duration_since(Instant::now())
@@ -744,23 +757,26 @@ fn run_query(
     node.readers().check_out(wait)?.query(statements, options, sink, cancel)
 }
 
-/// Returns the error of a read that could not run.
-pub(crate) fn failed(error: sqlite::Error) -> Error {
+/// Converts the SQLite error of a read that could not run into a service [`Error`], and logs unexpected errors.
+pub(crate) fn read_error(error: sqlite::Error) -> Error {
     match error {
         sqlite::Error::Busy => Error::new(FailureKind::Busy, "too many reads in progress"),
         error => {
             error!(%error, "read failed");
-            Error::new(FailureKind::Refused, error.to_string())
+            Error::new(FailureKind::Rejected, error.to_string())
         }
     }
 }
 
-/// Returns the error of a read whose thread has ended without an answer.
-pub(crate) fn lost() -> Error {
-    Error::new(FailureKind::Failed, "the read broke off")
+/// Returns the error for a read whose thread exited without a result.
+pub(crate) fn thread_exited_error() -> Error {
+    Error::new(FailureKind::Failed, "read ended unexpectedly")
 }
 
-/// Returns the error of a result that is longer than `bytes_max`.
-fn too_long(bytes_max: u64) -> Error {
-    Error::new(FailureKind::Refused, format!("result is longer than {bytes_max} bytes"))
+/// Returns the error for a result that exceeds `bytes_max`.
+fn result_too_large_error(bytes_max: u64) -> Error {
+    Error::new(
+        FailureKind::Rejected,
+        format!("result exceeds the limit of {bytes_max} bytes"),
+    )
 }

@@ -1,4 +1,4 @@
-//! Waiting for a thread that reads, and the limits of what it answers.
+//! Tests read admission, result size limits, cancellation and slow clients.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -7,134 +7,154 @@ use command::request::Statement;
 use command::rows::{RowEncoder, replay};
 use futures_util::StreamExt;
 
-use super::{AdmissionError, Body, Reads};
+use super::{AdmissionError, Reads, ResponseBody};
 use crate::error::{Error, FailureKind};
-use crate::operation::Sql;
-use crate::testing::{LoneNode, PATIENCE, options};
-use crate::{Caller, Options, Service};
+use crate::operation::SqlRequest;
+use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
+use crate::{Caller, Service, ServiceOptions};
 
 #[tokio::test]
-async fn a_read_without_a_connection_waits_no_longer_than_its_own_time() {
-    let mut limits = options().reads;
+async fn read_waiting_for_a_connection_fails_at_its_deadline() {
+    let mut limits = test_options().reads;
     limits.readers_max = 1;
     let reads = Reads::new(limits);
     let permit = reads.admit(None).await.unwrap();
-    let soon = Instant::now().checked_add(Duration::from_millis(1));
-    assert_eq!(reads.admit(soon).await.map(drop), Err(AdmissionError::Late));
+    let deadline = Instant::now().checked_add(Duration::from_millis(1));
     assert_eq!(
-        Error::from(AdmissionError::Late),
-        Error::new(FailureKind::Refused, "context deadline exceeded".to_owned())
+        reads.admit(deadline).await.map(drop),
+        Err(AdmissionError::DeadlineExceeded)
+    );
+    assert_eq!(
+        Error::from(AdmissionError::DeadlineExceeded),
+        Error::new(FailureKind::Rejected, "context deadline exceeded".to_owned())
     );
     assert_eq!(
         Error::from(AdmissionError::Busy),
         Error::new(FailureKind::Busy, "too many reads in progress".to_owned())
     );
     drop(permit);
-    assert!(reads.admit(soon).await.is_ok());
+    assert!(reads.admit(deadline).await.is_ok());
 }
 
-async fn lone(result_bytes_max: u64) -> LoneNode {
-    let mut options: Options = options();
+async fn start_node(result_bytes_max: u64) -> SingleNode {
+    let mut options: ServiceOptions = test_options();
     options.reads.result_bytes_max = result_bytes_max;
-    LoneNode::start(Service::new(options)).await
+    SingleNode::start(Service::new(options)).await
 }
 
-fn caller() -> Caller {
+fn client_caller() -> Caller {
     Caller {
         client: Some("127.0.0.1:1".parse().unwrap()),
-        ..Caller::node(PATIENCE)
+        ..Caller::internal(TEST_TIMEOUT)
     }
 }
 
-fn rows(rows: u32) -> Sql {
-    let sql = format!("WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM c WHERE n<{rows}) SELECT n FROM c");
-    Sql {
+fn make_query_with_row_count(row_count: u32) -> SqlRequest {
+    let sql =
+        format!("WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM c WHERE n<{row_count}) SELECT n FROM c");
+    SqlRequest {
         statements: vec![Statement::new(sql)],
-        ..Sql::default()
+        ..SqlRequest::default()
     }
 }
 
 #[tokio::test]
-async fn a_result_that_is_too_long_is_refused_or_breaks_off() {
-    let lone = lone(50_000).await;
-    let service = &lone.service;
-    let short = service.query(&caller(), rows(10), RowEncoder::default).await.unwrap();
-    assert!(matches!(short.answer, Body::Whole(_)));
-    let long = service
-        .query(&caller(), rows(100_000), RowEncoder::default)
+async fn oversized_result_ends_with_error_unless_read_was_forwarded() {
+    let single_node = start_node(50_000).await;
+    let service = &single_node.service;
+    let short = service
+        .query(&client_caller(), make_query_with_row_count(10), RowEncoder::default)
         .await
         .unwrap();
-    let Body::Stream(mut chunks) = long.answer else {
-        panic!("its first chunk is within the limit");
+    assert!(matches!(short.response, ResponseBody::Complete(_)));
+    let long = service
+        .query(
+            &client_caller(),
+            make_query_with_row_count(100_000),
+            RowEncoder::default,
+        )
+        .await
+        .unwrap();
+    let ResponseBody::Stream(mut chunks) = long.response else {
+        panic!("the first chunk should be within the limit");
     };
     let mut last = chunks.next().await;
     while let Some(Ok(_)) = last {
         last = chunks.next().await;
     }
-    assert_eq!(last.unwrap().unwrap_err().0, "result is longer than 50000 bytes");
-    // For another node, which has a limit of its own.
-    let node = Caller::node(PATIENCE);
-    let other = service.query(&node, rows(100_000), RowEncoder::default);
-    let Body::Stream(chunks) = other.await.unwrap().answer else {
-        panic!("a long answer");
+    assert_eq!(last.unwrap().unwrap_err().0, "result exceeds the limit of 50000 bytes");
+    // A forwarded read is not limited, because the forwarding node enforces its own limit.
+    let forwarding_caller = Caller::internal(TEST_TIMEOUT);
+    let forwarded_query = service.query(
+        &forwarding_caller,
+        make_query_with_row_count(100_000),
+        RowEncoder::default,
+    );
+    let ResponseBody::Stream(chunks) = forwarded_query.await.unwrap().response else {
+        panic!("expected a streaming body");
     };
     assert!(chunks.all(async |chunk| chunk.is_ok()).await);
 }
 
 #[tokio::test]
-async fn a_read_can_be_ended_by_its_number() {
-    let lone = lone(0).await;
-    let mut endless = rows(1);
+async fn read_can_be_canceled_by_id() {
+    let single_node = start_node(0).await;
+    let mut endless = make_query_with_row_count(1);
     endless.statements[0].sql =
         "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM c) SELECT max(n) FROM c".to_owned();
-    let queries = &lone.service.reads().queries;
-    let end = async {
+    let queries = &single_node.service.reads().queries;
+    let cancel_query = async {
         while queries.count() == 0 {
             tokio::task::yield_now().await;
         }
-        assert!(queries.end(queries.all()[0].id));
+        assert!(queries.cancel(queries.all()[0].id));
     };
-    let caller = caller();
-    let asked = lone.service.query(&caller, endless, RowEncoder::default);
-    let (asked, ()) = tokio::join!(asked, end);
+    let caller = client_caller();
+    let result = single_node.service.query(&caller, endless, RowEncoder::default);
+    let (result, ()) = tokio::join!(result, cancel_query);
     assert_eq!(
-        asked.map(drop),
+        result.map(drop),
         Err(Error::new(
-            FailureKind::Refused,
-            "query was ended by an operator".to_owned()
+            FailureKind::Rejected,
+            "query was canceled by an operator".to_owned()
         ))
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_slow_client_gets_all_of_its_result_and_holds_no_snapshot() {
-    let mut options: Options = options();
-    // A read waits a sixth of this.
-    options.reads.stall_max = Duration::from_secs(3);
-    let lone = LoneNode::start(Service::new(options)).await;
-    let (reads, caller) = (lone.service.reads(), caller());
-    let asked = lone.service.query(&caller, rows(300_000), RowEncoder::default);
-    let Body::Stream(mut chunks) = asked.await.unwrap().answer else {
-        panic!("a long answer");
+async fn slow_client_receives_full_result_from_spill_file() {
+    let mut options: ServiceOptions = test_options();
+    // The read spills to a file after waiting for a sixth of this timeout.
+    options.reads.stall_timeout = Duration::from_secs(3);
+    let single_node = SingleNode::start(Service::new(options)).await;
+    let (reads, caller) = (single_node.service.reads(), client_caller());
+    let result = single_node
+        .service
+        .query(&caller, make_query_with_row_count(300_000), RowEncoder::default);
+    let ResponseBody::Stream(mut chunks) = result.await.unwrap().response else {
+        panic!("expected a streaming body");
     };
-    let mut slow = chunks.next().await.unwrap().unwrap().to_vec();
-    // It takes nothing until the read has ended.
+    let mut slow_body = chunks.next().await.unwrap().unwrap().to_vec();
+    // Consume nothing more until the read has finished.
     while reads.spilled.load(Ordering::Relaxed) == 0 {
         tokio::task::yield_now().await;
     }
     while let Some(chunk) = chunks.next().await {
         let chunk = chunk.unwrap();
-        // Other nodes and libSQL's protocol read each chunk by itself.
+        // Each chunk must be decodable on its own, because other nodes and the libSQL front end decode chunks
+        // independently.
         replay(&chunk, &mut RowEncoder::default()).unwrap();
-        slow.extend(chunk);
+        slow_body.extend(chunk);
     }
-    let asked = lone.service.query(&caller, rows(300_000), RowEncoder::default);
-    let Body::Stream(chunks) = asked.await.unwrap().answer else {
-        panic!("a long answer");
+    let result = single_node
+        .service
+        .query(&caller, make_query_with_row_count(300_000), RowEncoder::default);
+    let ResponseBody::Stream(chunks) = result.await.unwrap().response else {
+        panic!("expected a streaming body");
     };
-    let quick = chunks.map(|chunk| chunk.unwrap().to_vec()).concat().await;
-    // They end with how long each took.
-    let rows = quick.len() - 64;
-    assert!(slow.len() > rows && slow[..rows] == quick[..rows]);
+    let fast_body = chunks.map(|chunk| chunk.unwrap().to_vec()).concat().await;
+    // Ignore the last bytes, which contain the execution time.
+    let compared_bytes = fast_body.len() - 64;
+    assert!(slow_body.len() > compared_bytes && slow_body[..compared_bytes] == fast_body[..compared_bytes]);
     assert_eq!(reads.spilled.load(Ordering::Relaxed), 1);
 }

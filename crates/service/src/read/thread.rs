@@ -1,9 +1,13 @@
-//! Runs a long read on a thread of its own, and streams its answer to the client.
+//! Runs a long read on its own thread and streams the response to the client.
 //!
 //! ```text
-//!  reader's thread ── rows ──► ChunkSink ── chunks ──► BodySender ─┬─ channel ──► BodyReceiver ──► client
-//!                                                                  └─ SpillFile, for a slow client ──┘
+//!  reader thread ── rows ──► ChunkSink ── chunks ──► BodySender ─┬─ channel ──► BodyReceiver ──► client
+//!                                                                └─ SpillFile, for a slow client ──┘
 //! ```
+//!
+//! A read that waits for its client keeps a SQLite snapshot open. To bound that time, a read that has waited too long
+//! spills: it writes the rest of its result to a temporary file, releases the snapshot, and then sends the file at the
+//! client's pace.
 
 use std::io::{self, Read, Seek, Write};
 use std::mem;
@@ -15,11 +19,11 @@ use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use command::rows::{CellRef, Columns, End, ReadEnd, RowSink};
+use command::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use futures_util::Stream;
-use sqlite::limits::{HeldMemory, held};
-use sqlite::read::scheduler::{self, Work, step_back};
-use sqlite::{Cancel, QueryOptions, TemporaryFile, disk};
+use sqlite::limits::{MemoryReservation, into_reserved_bytes};
+use sqlite::read::scheduler::{self, BackgroundWork, lower_thread_priority};
+use sqlite::{QueryCancelToken, QueryOptions, TemporaryFile, disk};
 use store::Node;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::{SendTimeoutError, TrySendError};
@@ -27,116 +31,123 @@ use tokio::sync::{mpsc, oneshot};
 use tracing::error;
 
 use crate::error::{Error, FailureKind};
-use crate::read::queries::{Running, log_statements};
-use crate::read::{self, Body, Broken, CHUNK_BYTES, CHUNKS_MAX, Chunk, Encoder, Query, failed, lost, too_long};
+use crate::read::queries::{RunningQuery, log_slow_statements};
+use crate::read::{
+    self, BodyChunk, CHUNK_BYTES, CHUNKS_MAX, ConfirmedRead, ResponseBody, ResultEncoder, TruncatedBody, read_error,
+    result_too_large_error, thread_exited_error,
+};
 use crate::{Backend, Service};
 
-/// Divisor of [`read::Limits::stall_max`] that gives the time for which a read waits with its snapshot.
-const PATIENCE_SHARE: u32 = 6;
+/// A read spills its result to a file once its total time waiting for the client exceeds the stall timeout
+/// ([`read::ReadLimits::stall_timeout`]) divided by this value.
+const STALL_TIMEOUT_DIVISOR_FOR_SPILL: u32 = 6;
 
-/// Bytes of the file for a slow client per millisecond that it may stall.
-const SPILL_BYTES_PER_MS: u64 = 32 * 1024;
+/// The capacity of a spill file, in bytes per millisecond of the stall timeout. A longer timeout allows a larger file.
+const SPILL_BYTES_PER_STALL_TIMEOUT_MS: u64 = 32 * 1024;
 
-/// Bytes from which on a chunk is long. Only one long chunk waits for the client, since each counts among the memory for reads.
-const LONG_CHUNK_BYTES: usize = 1 << 20;
+/// Minimum size of a chunk that counts as large. Only one large chunk per read is buffered at a time, because buffered
+/// chunks count against the read memory budget.
+const LARGE_CHUNK_BYTES_MIN: usize = 1 << 20;
 
-/// The error of an answer whose client has stalled.
-const STALLED: &str = "the client took no data for too long";
+/// The error message for a stalled client.
+const STALLED_CLIENT_MESSAGE: &str = "timed out waiting for the client to read the response";
 
-/// Runs `query`. Resolves once the answer is complete, or its first chunk is full.
-pub(super) async fn run<E: Encoder>(
+/// Runs `query` on a reader thread. Returns as soon as the response is complete or its first chunk is full.
+pub(super) async fn run<E: ResultEncoder>(
     service: &Service,
     backend: &Backend,
-    query: Query<'_>,
+    query: ConfirmedRead<'_>,
     encoder: E,
-) -> Result<Body, Error> {
+) -> Result<ResponseBody, Error> {
     let reads = service.reads();
-    let cancel = CancelOnDrop(Cancel::new());
-    let listed = reads.queries.admit(query.statements, query.caller, cancel.0.clone());
-    let listed = listed.ok_or_else(|| failed(sqlite::Error::Busy))?;
+    let cancel = CancelOnDrop(QueryCancelToken::new());
+    let registered = reads.queries.register(query.statements, query.caller, cancel.0.clone());
+    let registered = registered.ok_or_else(|| read_error(sqlite::Error::Busy))?;
     let permit = reads.admit(query.options.deadline).await?;
-    let (tx, opening) = oneshot::channel();
+    let (tx, start) = oneshot::channel();
     let sink = ChunkSink {
         encoder,
         chunks: BodySender {
             runtime: Handle::current(),
             bytes_max: reads.result_bytes_max(query.caller),
-            stall_max: reads.limits.stall_max,
+            stall_timeout: reads.limits.stall_timeout,
             waited: Duration::ZERO,
             service: service.clone(),
             node: backend.node.clone(),
             bytes: 0,
-            state: State::Unopened(tx),
+            state: SenderState::NotStarted(tx),
         },
         has_begun: false,
     };
-    let (service, node, cancelled) = (service.clone(), backend.node.clone(), cancel.0.clone());
+    let (service, node, cancel_token) = (service.clone(), backend.node.clone(), cancel.0.clone());
     let (options, index, client) = (query.options, query.index, query.caller.client);
     tokio::task::spawn_blocking(move || {
-        step_back(Work::Query);
-        let began = Instant::now();
-        read(&node, &listed.query, &options, sink, index, &cancelled);
-        if service.is_slow(began.elapsed()) {
-            log_statements(&node, &listed.query.statements, began.elapsed(), client);
+        lower_thread_priority(BackgroundWork::Query);
+        let started_at = Instant::now();
+        execute_read(&node, &registered.query, &options, sink, index, &cancel_token);
+        if service.is_slow(started_at.elapsed()) {
+            log_slow_statements(&node, &registered.query.statements, started_at.elapsed(), client);
         }
         drop(permit);
     });
-    match opening.await {
-        Ok(Opening::Whole(bytes)) => Ok(Body::Whole(held(bytes))),
-        Ok(Opening::Stream(chunks)) => Ok(Body::Stream(Box::pin(BodyReceiver {
+    match start.await {
+        Ok(ResponseStart::Complete(bytes)) => Ok(ResponseBody::Complete(into_reserved_bytes(bytes))),
+        Ok(ResponseStart::Stream(chunks)) => Ok(ResponseBody::Stream(Box::pin(BodyReceiver {
             chunks,
             _cancel: cancel,
         }))),
-        Ok(Opening::Failed(error)) => Err(error),
-        Err(_) => Err(lost()),
+        Ok(ResponseStart::Failed(error)) => Err(error),
+        Err(_) => Err(thread_exited_error()),
     }
 }
 
-/// Runs the read, and ends the answer.
-fn read<E: Encoder>(
+/// Runs on the reader thread: executes the statements, and then sends the last chunk or an error.
+fn execute_read<E: ResultEncoder>(
     node: &Node,
-    listed: &Running,
+    registered: &RunningQuery,
     options: &QueryOptions,
     mut sink: ChunkSink<E>,
     index: u64,
-    cancel: &Cancel,
+    cancel: &QueryCancelToken,
 ) {
-    let error = match read::run_query(node, &listed.statements, options, &mut sink, cancel) {
+    let error = match read::run_query(node, &registered.statements, options, &mut sink, cancel) {
         Ok(()) => None,
-        Err(sqlite::Error::Interrupted) if listed.is_ended() => {
-            let ended = "query was ended by an operator".to_owned();
-            return sink.chunks.fail(Error::new(FailureKind::Refused, ended));
+        Err(sqlite::Error::Interrupted) if registered.is_canceled() => {
+            let message = "query was canceled by an operator".to_owned();
+            return sink.chunks.fail(Error::new(FailureKind::Rejected, message));
         }
         Err(sqlite::Error::Interrupted) => return,
-        Err(error) if !sink.has_begun => return sink.chunks.fail(failed(error)),
+        Err(error) if !sink.has_begun => return sink.chunks.fail(read_error(error)),
         Err(error) => {
             error!(%error, "read failed");
             Some(error.to_string())
         }
     };
     match sink.encoder.finish(ReadEnd { error, index }) {
-        Ok(rest) => sink.chunks.end(rest),
-        Err(unencodable) => sink.chunks.fail(unencodable.into()),
+        Ok(rest) => sink.chunks.send_last_chunk(rest),
+        Err(encode_error) => sink.chunks.fail(encode_error.into()),
     }
 }
 
-/// A sink that sends chunks as they become full.
+/// A sink that encodes rows and sends each chunk to the client when the chunk is full.
 struct ChunkSink<E> {
     encoder: E,
     chunks: BodySender,
+    /// Whether the encoder has received any result. An error before the first result fails the whole request, whereas a
+    /// later error is reported at the end of the response body.
     has_begun: bool,
 }
 
-impl<E: Encoder> ChunkSink<E> {
-    fn drain(&mut self) -> ControlFlow<()> {
-        if self.encoder.pending() < CHUNK_BYTES {
+impl<E: ResultEncoder> ChunkSink<E> {
+    fn send_if_full(&mut self) -> ControlFlow<()> {
+        if self.encoder.pending_bytes() < CHUNK_BYTES {
             return ControlFlow::Continue(());
         }
-        self.chunks.put(held(self.encoder.take()))
+        self.chunks.push_chunk(into_reserved_bytes(self.encoder.take()))
     }
 }
 
-impl<E: Encoder> RowSink for ChunkSink<E> {
+impl<E: ResultEncoder> RowSink for ChunkSink<E> {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
         self.has_begun = true;
         self.encoder.columns(columns)
@@ -144,166 +155,172 @@ impl<E: Encoder> RowSink for ChunkSink<E> {
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
         self.encoder.row(cells)?;
-        self.drain()
+        self.send_if_full()
     }
 
-    fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()> {
+    fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         self.has_begun = true;
         self.encoder.end(end, elapsed)?;
-        self.drain()
+        self.send_if_full()
     }
 }
 
-/// The first part of an answer.
-enum Opening {
-    Whole(Vec<u8>),
-    Stream(mpsc::Receiver<Chunk>),
+/// The first message from the reader thread, which determines whether the response is complete, streamed or failed.
+enum ResponseStart {
+    Complete(Vec<u8>),
+    Stream(mpsc::Receiver<BodyChunk>),
     Failed(Error),
 }
 
-/// The sending end of a body, on the reader's thread.
+/// The sending half of a response body, owned by the reader thread.
 struct BodySender {
     runtime: Handle,
-    /// Maximum bytes of the answer; 0 = no limit.
+    /// Maximum response size; 0 means no limit.
     bytes_max: u64,
-    stall_max: Duration,
-    /// Time that the read has waited for its client.
+    stall_timeout: Duration,
+    /// Total time spent waiting for the client.
     waited: Duration,
     service: Service,
     node: Node,
-    /// Bytes that were sent or written to the file.
+    /// Total bytes sent or spilled.
     bytes: u64,
-    state: State,
+    state: SenderState,
 }
 
-/// The progress of an answer.
-enum State {
-    /// Nothing was sent.
-    Unopened(oneshot::Sender<Opening>),
-    /// Chunks are sent. `last_permit` reserves room in the channel for the last chunk or an error.
-    Open {
-        tx: mpsc::Sender<Chunk>,
-        last_permit: mpsc::OwnedPermit<Chunk>,
+/// The state of a response.
+enum SenderState {
+    /// Nothing has been sent yet.
+    NotStarted(oneshot::Sender<ResponseStart>),
+    /// Chunks are being streamed. `last_permit` reserves a channel slot for the final chunk or an error.
+    Streaming {
+        tx: mpsc::Sender<BodyChunk>,
+        last_permit: mpsc::OwnedPermit<BodyChunk>,
     },
-    /// The client is slow. Chunks go to a file, which is sent once the read has ended or the file is full.
+    /// The client is slow. Chunks are written to a file, which is sent when the read ends or the file is full.
     Spilling {
-        tx: mpsc::Sender<Chunk>,
-        last_permit: mpsc::OwnedPermit<Chunk>,
+        tx: mpsc::Sender<BodyChunk>,
+        last_permit: mpsc::OwnedPermit<BodyChunk>,
         spill_file: SpillFile,
     },
-    /// The answer has ended, or the client has gone.
+    /// The response is finished, or the client has disconnected.
     Ended,
 }
 
 impl BodySender {
-    /// Sends a full chunk, or writes it to the file if the client is slow.
-    fn put(&mut self, chunk: Bytes) -> ControlFlow<()> {
-        if self.is_too_long(chunk.len()) {
+    /// Sends a full chunk, or spills it if the client is slow.
+    fn push_chunk(&mut self, chunk: Bytes) -> ControlFlow<()> {
+        if self.add_bytes_or_fail(chunk.len()) {
             return ControlFlow::Break(());
         }
-        let is_long = chunk.len() >= LONG_CHUNK_BYTES;
-        self.state = match mem::replace(&mut self.state, State::Ended) {
-            State::Unopened(opening) => Self::open(opening, chunk),
-            State::Open { tx, last_permit } => match self.send(&tx, chunk) {
-                Ok(()) => State::Open { tx, last_permit },
+        let is_large = chunk.len() >= LARGE_CHUNK_BYTES_MIN;
+        self.state = match mem::replace(&mut self.state, SenderState::Ended) {
+            SenderState::NotStarted(start) => Self::start_streaming(start, chunk),
+            SenderState::Streaming { tx, last_permit } => match self.send(&tx, chunk) {
+                Ok(()) => SenderState::Streaming { tx, last_permit },
                 Err(Some(chunk)) => match SpillFile::new(&self.node, self.spill_bytes_max()) {
-                    Ok(spill_file) => self.spill(&chunk, tx, last_permit, spill_file),
-                    Err(error) => broken_off(last_permit, no_file(error)),
+                    Ok(spill_file) => self.spill_chunk(&chunk, tx, last_permit, spill_file),
+                    Err(error) => end_with_error(last_permit, spill_error(error)),
                 },
-                // The client has gone.
-                Err(None) => State::Ended,
+                // The client has disconnected.
+                Err(None) => SenderState::Ended,
             },
-            State::Spilling {
+            SenderState::Spilling {
                 tx,
                 last_permit,
                 spill_file,
-            } => self.spill(&chunk, tx, last_permit, spill_file),
-            State::Ended => State::Ended,
+            } => self.spill_chunk(&chunk, tx, last_permit, spill_file),
+            SenderState::Ended => SenderState::Ended,
         };
-        if let (State::Open { tx, .. }, true) = (&self.state, is_long) {
-            let began = Instant::now();
-            scheduler::rest(|| self.wait_until_empty(tx, self.patience()));
-            self.waited += began.elapsed();
+        // Let the client consume a large chunk before producing the next, to bound memory use.
+        if let (SenderState::Streaming { tx, .. }, true) = (&self.state, is_large) {
+            let started_at = Instant::now();
+            scheduler::wait_without_slot(|| self.wait_until_empty(tx, self.time_until_spill()));
+            self.waited += started_at.elapsed();
         }
         match self.state {
-            State::Ended => ControlFlow::Break(()),
-            State::Unopened(_) | State::Open { .. } | State::Spilling { .. } => ControlFlow::Continue(()),
+            SenderState::Ended => ControlFlow::Break(()),
+            SenderState::NotStarted(_) | SenderState::Streaming { .. } | SenderState::Spilling { .. } => {
+                ControlFlow::Continue(())
+            }
         }
     }
 
     /// Sends the last chunk, which may be the only one.
-    fn end(mut self, rest: Vec<u8>) {
-        if self.is_too_long(rest.len()) {
+    fn send_last_chunk(mut self, rest: Vec<u8>) {
+        if self.add_bytes_or_fail(rest.len()) {
             return;
         }
-        match mem::replace(&mut self.state, State::Ended) {
-            State::Unopened(opening) => drop(opening.send(Opening::Whole(rest))),
-            State::Open { last_permit, .. } => drop(last_permit.send(Ok(held(rest)))),
-            State::Spilling {
+        match mem::replace(&mut self.state, SenderState::Ended) {
+            SenderState::NotStarted(start) => drop(start.send(ResponseStart::Complete(rest))),
+            SenderState::Streaming { last_permit, .. } => drop(last_permit.send(Ok(into_reserved_bytes(rest)))),
+            SenderState::Spilling {
                 tx,
                 last_permit,
                 mut spill_file,
             } => {
                 self.service.reads().spilled.fetch_add(1, Ordering::Relaxed);
-                if let Err(why) = spill_file
+                if let Err(error) = spill_file
                     .write(&rest)
-                    .map_err(no_file)
-                    .and_then(|()| self.unspill(&tx, spill_file))
+                    .map_err(spill_error)
+                    .and_then(|()| self.send_spill_file(&tx, spill_file))
                 {
-                    last_permit.send(Err(why));
+                    last_permit.send(Err(error));
                 }
             }
-            State::Ended => {}
+            SenderState::Ended => {}
         }
     }
 
-    /// Ends the answer with an error.
+    /// Ends the response with an error.
     fn fail(mut self, error: Error) {
-        self.fail_now(error);
+        self.send_error(error);
     }
 
-    fn fail_now(&mut self, error: Error) {
-        match mem::replace(&mut self.state, State::Ended) {
-            State::Unopened(opening) => drop(opening.send(Opening::Failed(error))),
-            State::Open { last_permit, .. } | State::Spilling { last_permit, .. } => {
-                last_permit.send(Err(Broken(error.to_string())));
+    fn send_error(&mut self, error: Error) {
+        match mem::replace(&mut self.state, SenderState::Ended) {
+            SenderState::NotStarted(start) => drop(start.send(ResponseStart::Failed(error))),
+            SenderState::Streaming { last_permit, .. } | SenderState::Spilling { last_permit, .. } => {
+                last_permit.send(Err(TruncatedBody(error.to_string())));
             }
-            State::Ended => {}
+            SenderState::Ended => {}
         }
     }
 
-    /// Counts `bytes` that are to be sent, and fails the read if there are too many.
-    fn is_too_long(&mut self, bytes: usize) -> bool {
+    /// Adds `bytes` to the response size. If the size now exceeds the limit, ends the response with an error and
+    /// returns true.
+    fn add_bytes_or_fail(&mut self, bytes: usize) -> bool {
         self.bytes += bytes as u64;
-        let is_too_long = self.bytes_max > 0 && self.bytes > self.bytes_max;
-        if is_too_long {
-            self.fail_now(too_long(self.bytes_max));
+        let is_too_large = self.bytes_max > 0 && self.bytes > self.bytes_max;
+        if is_too_large {
+            self.send_error(result_too_large_error(self.bytes_max));
         }
-        is_too_long
+        is_too_large
     }
 
-    /// Starts to stream the answer with its first chunk.
-    fn open(opening: oneshot::Sender<Opening>, first: Bytes) -> State {
-        // One place more, for the last chunk or an error.
+    /// Starts streaming the response with its first chunk.
+    fn start_streaming(start: oneshot::Sender<ResponseStart>, first: Bytes) -> SenderState {
+        // One extra slot for the final chunk or an error.
         let (tx, rx) = mpsc::channel(CHUNKS_MAX + 1);
         let Ok(last_permit) = tx.clone().try_reserve_owned() else {
-            return State::Ended;
+            return SenderState::Ended;
         };
-        let is_sent = tx.try_send(Ok(first)).is_ok() && opening.send(Opening::Stream(rx)).is_ok();
+        let is_sent = tx.try_send(Ok(first)).is_ok() && start.send(ResponseStart::Stream(rx)).is_ok();
         if is_sent {
-            State::Open { tx, last_permit }
+            SenderState::Streaming { tx, last_permit }
         } else {
-            State::Ended
+            SenderState::Ended
         }
     }
 
-    /// Sends a chunk. Waits while the channel is full, and lets others read meanwhile (D10).
+    /// Sends a chunk. While the channel is full, this read waits and gives up its scheduler slot so that other reads
+    /// can run (D10).
     ///
     /// # Errors
     ///
-    /// The chunk if the client is too slow to wait for; `None` if it has gone.
-    fn send(&mut self, tx: &mpsc::Sender<Chunk>, chunk: Bytes) -> Result<(), Option<Bytes>> {
-        if chunk.len() >= LONG_CHUNK_BYTES && self.patience().is_zero() && !tx.is_closed() {
+    /// Returns `Err(Some(chunk))` if the client is too slow and the chunk must be spilled, or `Err(None)` if the client
+    /// has disconnected.
+    fn send(&mut self, tx: &mpsc::Sender<BodyChunk>, chunk: Bytes) -> Result<(), Option<Bytes>> {
+        if chunk.len() >= LARGE_CHUNK_BYTES_MIN && self.time_until_spill().is_zero() && !tx.is_closed() {
             return Err(Some(chunk));
         }
         let chunk = match tx.try_send(Ok(chunk)) {
@@ -311,117 +328,116 @@ impl BodySender {
             Err(TrySendError::Closed(_)) => return Err(None),
             Err(TrySendError::Full(chunk)) => chunk,
         };
-        let began = Instant::now();
-        let sent = scheduler::rest(|| self.runtime.block_on(tx.send_timeout(chunk, self.patience())));
-        self.waited += began.elapsed();
+        let started_at = Instant::now();
+        let sent =
+            scheduler::wait_without_slot(|| self.runtime.block_on(tx.send_timeout(chunk, self.time_until_spill())));
+        self.waited += started_at.elapsed();
         sent.map_err(|unsent| match unsent {
             SendTimeoutError::Timeout(chunk) => chunk.ok(),
             SendTimeoutError::Closed(_) => None,
         })
     }
 
-    /// Returns the time for which the read may still wait for its client with its snapshot.
-    fn patience(&self) -> Duration {
-        (self.stall_max / PATIENCE_SHARE).saturating_sub(self.waited)
+    /// Returns how much longer the read may wait for its client before it spills.
+    fn time_until_spill(&self) -> Duration {
+        (self.stall_timeout / STALL_TIMEOUT_DIVISOR_FOR_SPILL).saturating_sub(self.waited)
     }
 
-    /// Waits until the client has taken all chunks out of the channel, or has gone. Returns false if that takes longer than `timeout`.
-    fn wait_until_empty(&self, tx: &mpsc::Sender<Chunk>, timeout: Duration) -> bool {
+    /// Waits until the client has drained the channel or disconnected. Returns false after `timeout`.
+    fn wait_until_empty(&self, tx: &mpsc::Sender<BodyChunk>, timeout: Duration) -> bool {
         let emptied = async { tokio::time::timeout(timeout, tx.reserve_many(CHUNKS_MAX)).await };
         self.runtime.block_on(emptied).is_ok()
     }
 
-    /// Writes a chunk to the file. Once the file is full, sends it to the client while the read waits with its
-    /// snapshot, as for a fast client.
-    fn spill(
+    /// Writes a chunk to the spill file. If that fills the file, sends the file's contents to the client and resumes
+    /// normal streaming. The read keeps its snapshot open during that time.
+    fn spill_chunk(
         &mut self,
         chunk: &[u8],
-        tx: mpsc::Sender<Chunk>,
-        last_permit: mpsc::OwnedPermit<Chunk>,
+        tx: mpsc::Sender<BodyChunk>,
+        last_permit: mpsc::OwnedPermit<BodyChunk>,
         mut spill_file: SpillFile,
-    ) -> State {
+    ) -> SenderState {
         if let Err(error) = spill_file.write(chunk) {
-            return broken_off(last_permit, no_file(error));
+            return end_with_error(last_permit, spill_error(error));
         }
         if !spill_file.is_full() {
-            return State::Spilling {
+            return SenderState::Spilling {
                 tx,
                 last_permit,
                 spill_file,
             };
         }
-        match scheduler::rest(|| self.unspill(&tx, spill_file)) {
+        match scheduler::wait_without_slot(|| self.send_spill_file(&tx, spill_file)) {
             Ok(()) => {
                 self.waited = Duration::ZERO;
-                State::Open { tx, last_permit }
+                SenderState::Streaming { tx, last_permit }
             }
-            Err(why) => broken_off(last_permit, why),
+            Err(truncated) => end_with_error(last_permit, truncated),
         }
     }
 
-    /// Returns the size of the file for a slow client. It grows with the time that the client may stall: a gigabyte
-    /// with the default.
+    /// Returns the spill file's capacity in bytes. The capacity is proportional to the stall timeout, and is about 1 GB
+    /// by default.
     fn spill_bytes_max(&self) -> u64 {
-        u64::try_from(self.stall_max.as_millis())
+        u64::try_from(self.stall_timeout.as_millis())
             .unwrap_or(u64::MAX)
-            .saturating_mul(SPILL_BYTES_PER_MS)
+            .saturating_mul(SPILL_BYTES_PER_STALL_TIMEOUT_MS)
     }
 
-    /// Sends the contents of the file at the speed of the client.
-    fn unspill(&self, tx: &mpsc::Sender<Chunk>, spill_file: SpillFile) -> Result<(), Broken> {
-        let is_taken = spill_file.send(|chunk| {
-            let is_long = chunk.len() >= LONG_CHUNK_BYTES;
-            let sent = tx.send_timeout(Ok(chunk), self.stall_max);
-            self.runtime.block_on(sent).is_ok() && (!is_long || self.wait_until_empty(tx, self.stall_max))
+    /// Sends the spill file's contents at the client's pace.
+    fn send_spill_file(&self, tx: &mpsc::Sender<BodyChunk>, spill_file: SpillFile) -> Result<(), TruncatedBody> {
+        let is_sent = spill_file.send(|chunk| {
+            let is_large = chunk.len() >= LARGE_CHUNK_BYTES_MIN;
+            let sent = tx.send_timeout(Ok(chunk), self.stall_timeout);
+            self.runtime.block_on(sent).is_ok() && (!is_large || self.wait_until_empty(tx, self.stall_timeout))
         });
-        match is_taken.map_err(no_file)? {
+        match is_sent.map_err(spill_error)? {
             true => Ok(()),
-            false => Err(Broken(STALLED.to_owned())),
+            false => Err(TruncatedBody(STALLED_CLIENT_MESSAGE.to_owned())),
         }
     }
 }
 
 impl Drop for BodySender {
-    /// Sends an error if the answer has not ended, because the reader's thread panicked or was cancelled.
+    /// Sends an error if the response is unfinished because the reader thread panicked or was canceled.
     fn drop(&mut self) {
-        if let State::Open { last_permit, .. } | State::Spilling { last_permit, .. } =
-            mem::replace(&mut self.state, State::Ended)
+        if let SenderState::Streaming { last_permit, .. } | SenderState::Spilling { last_permit, .. } =
+            mem::replace(&mut self.state, SenderState::Ended)
         {
-            last_permit.send(Err(Broken("the read broke off".to_owned())));
+            last_permit.send(Err(TruncatedBody("read ended unexpectedly".to_owned())));
         }
     }
 }
 
-/// Ends an answer with the reason why the rest will not come.
-fn broken_off(last_permit: mpsc::OwnedPermit<Chunk>, why: Broken) -> State {
-    last_permit.send(Err(why));
-    State::Ended
+/// Ends a streaming response with an error.
+fn end_with_error(last_permit: mpsc::OwnedPermit<BodyChunk>, error: TruncatedBody) -> SenderState {
+    last_permit.send(Err(error));
+    SenderState::Ended
 }
 
-/// Returns the reason why the rest of an answer could not be stored for a slow client.
+/// Converts an I/O error on the spill file into the [`TruncatedBody`] error that ends the response.
 #[expect(clippy::needless_pass_by_value, reason = "for use with `map_err`")]
-fn no_file(error: io::Error) -> Broken {
-    Broken(format!(
-        "the client is slow, and this node could not keep the rest for it: {error}"
-    ))
+fn spill_error(error: io::Error) -> TruncatedBody {
+    TruncatedBody(format!("could not buffer the response for a slow client: {error}"))
 }
 
-/// The receiving end of a body. Dropping it cancels the work.
+/// The receiving half of a response body. Dropping the receiver cancels the read or backup that produces the body.
 pub(crate) struct BodyReceiver {
-    pub chunks: mpsc::Receiver<Chunk>,
+    pub chunks: mpsc::Receiver<BodyChunk>,
     pub _cancel: CancelOnDrop,
 }
 
 impl Stream for BodyReceiver {
-    type Item = Chunk;
+    type Item = BodyChunk;
 
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Chunk>> {
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<BodyChunk>> {
         self.chunks.poll_recv(context)
     }
 }
 
-/// Ends a read or a backup when this is dropped.
-pub(crate) struct CancelOnDrop(pub Cancel);
+/// Cancels a read or a backup when dropped.
+pub(crate) struct CancelOnDrop(pub QueryCancelToken);
 
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
@@ -429,39 +445,32 @@ impl Drop for CancelOnDrop {
     }
 }
 
-/// A file with the rest of an answer, for a client that is slower than the read.
+/// A temporary file that buffers the rest of a response for a slow client.
 ///
-/// The file has no name. It is beside the database, on the disk whose free space is watched. Each chunk stands behind its length:
-/// whoever replays rows needs whole events in a chunk.
+/// The file is unlinked, and is created in the database directory because the free space of that disk is monitored.
+/// Each chunk is stored with a length prefix so that it is sent with its original boundaries: the receiver decodes each
+/// chunk independently, so a row must not span two chunks.
 struct SpillFile {
     file: TemporaryFile,
-    folder: PathBuf,
+    dir: PathBuf,
     bytes_left: u64,
 }
 
 impl SpillFile {
-    /// Creates an empty file for `bytes_max`, or one chunk more.
-    ///
-    /// # Errors
-    ///
-    /// Errors of the file system.
+    /// Creates an empty spill file. The file may grow beyond `bytes_max` by at most one chunk.
     fn new(node: &Node, bytes_max: u64) -> io::Result<Self> {
-        let folder = node.database_folder();
-        let file = sqlite::nameless_file(&folder)?;
+        let dir = node.database_dir();
+        let file = sqlite::create_unlinked_file(&dir)?;
         Ok(Self {
             file,
-            folder,
+            dir,
             bytes_left: bytes_max,
         })
     }
 
-    /// Appends a chunk.
-    ///
-    /// # Errors
-    ///
-    /// Errors of the file system, also if the disk is nearly full.
+    /// Appends a chunk. Fails if the disk is nearly full.
     fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
-        if !disk::take_free_space(&self.folder, chunk.len() as u64) {
+        if !disk::try_claim_space(&self.dir, chunk.len() as u64) {
             return Err(io::ErrorKind::StorageFull.into());
         }
         self.bytes_left = self.bytes_left.saturating_sub(chunk.len() as u64);
@@ -469,16 +478,17 @@ impl SpillFile {
         self.file.write_all(chunk)
     }
 
-    /// Returns whether no more chunks are to be written.
+    /// Returns whether the file has reached its capacity.
     fn is_full(&self) -> bool {
         self.bytes_left == 0
     }
 
-    /// Passes the contents to `send`, chunk by chunk, until that returns false. Returns whether `send` took all chunks.
+    /// Passes each stored chunk to `send`, and stops early if `send` returns false. Returns whether all chunks were
+    /// accepted.
     ///
     /// # Errors
     ///
-    /// Errors of the file system; too little memory for reads.
+    /// Fails on an I/O error, or if the read memory budget is exhausted.
     fn send(mut self, mut send: impl FnMut(Bytes) -> bool) -> io::Result<bool> {
         let end = self.file.stream_position()?;
         self.file.rewind()?;
@@ -486,12 +496,12 @@ impl SpillFile {
             let mut length = [0; 8];
             self.file.read_exact(&mut length)?;
             let length = usize::try_from(u64::from_le_bytes(length)).unwrap_or(usize::MAX);
-            let mut memory = HeldMemory::default();
+            let mut memory = MemoryReservation::default();
             memory.try_set(length).map_err(io::Error::other)?;
             let mut chunk = vec![0; length];
             self.file.read_exact(&mut chunk)?;
             drop(memory);
-            if !send(held(chunk)) {
+            if !send(into_reserved_bytes(chunk)) {
                 return Ok(false);
             }
         }

@@ -1,74 +1,76 @@
-//! Tests transactions through the service of a lone node.
+//! Tests interactive transactions on a single-node cluster.
 
 use std::time::Duration;
 
-use command::request::{Kind, OutcomeKind, Statement, StatementResult, Value};
+use command::request::{OutcomeKind, RequestKind, Statement, StatementResult, Value};
 
-use super::{BeginTransaction, TransactionMode, TransactionToken};
-use crate::testing::{LoneNode, PATIENCE, options};
-use crate::{Caller, Error, FailureKind, Options, Service, Sql};
+use super::{BeginTransaction, SessionMode, TransactionToken};
+use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
+use crate::{Caller, Error, FailureKind, Service, ServiceOptions, SqlRequest};
 
-const INSERT: &str = "INSERT INTO t VALUES(1)";
-const COUNT: &str = "SELECT count(*) FROM t";
+const INSERT_SQL: &str = "INSERT INTO t VALUES(1)";
+const COUNT_SQL: &str = "SELECT count(*) FROM t";
 
-/// A node with an empty table, and a client of it.
+/// A single-node cluster with one empty table, and the caller that sends requests to it.
 struct Client {
-    lone: LoneNode,
+    node: SingleNode,
     caller: Caller,
 }
 
 impl Client {
-    async fn start(options: Options) -> Self {
+    async fn start(options: ServiceOptions) -> Self {
         let client = Self {
-            lone: LoneNode::start(Service::new(options)).await,
-            caller: Caller::node(PATIENCE),
+            node: SingleNode::start(Service::new(options)).await,
+            caller: Caller::internal(TEST_TIMEOUT),
         };
-        client.write("CREATE TABLE t(a)").await;
+        client.execute_autocommit("CREATE TABLE t(a)").await;
         client
     }
 
     fn service(&self) -> &Service {
-        &self.lone.service
+        &self.node.service
     }
 
-    async fn write(&self, sql: &str) {
-        let sql = Sql {
+    async fn execute_autocommit(&self, sql: &str) {
+        let sql = SqlRequest {
             statements: vec![Statement::new(sql)],
-            ..Sql::default()
+            ..SqlRequest::default()
         };
         let served = self.service().execute(&self.caller, sql).await.unwrap();
-        assert_eq!(served.answer.error, None);
+        assert_eq!(served.response.error, None);
     }
 
-    async fn begin(&self, mode: TransactionMode) -> TransactionToken {
+    async fn begin(&self, mode: SessionMode) -> TransactionToken {
         let begun = self.service().begin(&self.caller, BeginTransaction::new(mode)).await;
-        begun.unwrap().answer.token.unwrap()
+        begun.unwrap().response.token.unwrap()
     }
 
     /// Runs one statement in a transaction, and returns its result.
-    async fn transact(&self, token: TransactionToken, sql: &str) -> Result<StatementResult, Error> {
+    async fn run_statement(&self, token: TransactionToken, sql: &str) -> Result<StatementResult, Error> {
         let statements = vec![Statement::new(sql)];
-        let ran = self.service().transact(&self.caller, token, statements, Kind::Request);
-        ran.await.map(|served| served.answer.results[0].clone())
+        let ran = self
+            .service()
+            .transact(&self.caller, token, statements, RequestKind::Request);
+        ran.await.map(|served| served.response.results[0].clone())
     }
 
     async fn commit(&self, token: TransactionToken) -> Result<u64, FailureKind> {
         let committed = self.service().commit(&self.caller, token).await;
         committed
-            .map(|served| served.answer.index)
+            .map(|served| served.response.index)
             .map_err(|error| error.kind())
     }
 
-    /// Number of rows that other clients see.
-    async fn count(&self) -> i64 {
-        let token = self.begin(TransactionMode::Read).await;
-        let result = self.transact(token, COUNT).await.unwrap();
+    /// Returns the number of rows visible to other clients.
+    async fn count_committed_rows(&self) -> i64 {
+        let token = self.begin(SessionMode::Read).await;
+        let result = self.run_statement(token, COUNT_SQL).await.unwrap();
         self.service().rollback(&self.caller, token).await.unwrap();
-        integer(&result)
+        first_integer(&result)
     }
 }
 
-fn integer(result: &StatementResult) -> i64 {
+fn first_integer(result: &StatementResult) -> i64 {
     let Some(OutcomeKind::Rows(rows)) = &result.kind else {
         panic!("{result:?}")
     };
@@ -79,7 +81,7 @@ fn integer(result: &StatementResult) -> i64 {
 }
 
 #[test]
-fn tokens_are_read_as_they_were_written() {
+fn token_round_trips_through_text() {
     let token = TransactionToken {
         node: 7,
         high: u64::MAX,
@@ -93,89 +95,92 @@ fn tokens_are_read_as_they_were_written() {
 }
 
 #[tokio::test]
-async fn a_transaction_is_seen_by_others_once_it_is_committed() {
-    let client = Client::start(options()).await;
-    let token = client.begin(TransactionMode::Write).await;
-    client.transact(token, INSERT).await.unwrap();
-    assert_eq!(integer(&client.transact(token, COUNT).await.unwrap()), 1);
-    assert_eq!(client.count().await, 0);
+async fn changes_are_visible_only_after_commit() {
+    let client = Client::start(test_options()).await;
+    let token = client.begin(SessionMode::Write).await;
+    client.run_statement(token, INSERT_SQL).await.unwrap();
+    assert_eq!(first_integer(&client.run_statement(token, COUNT_SQL).await.unwrap()), 1);
+    assert_eq!(client.count_committed_rows().await, 0);
     let index = client.commit(token).await.unwrap();
-    assert_eq!(client.count().await, 1);
-    // The client asks again, since it had no answer.
+    assert_eq!(client.count_committed_rows().await, 1);
+    // Retry the COMMIT, as a client would after losing the response.
     assert_eq!(client.commit(token).await, Ok(index));
-    let late = client.transact(token, INSERT).await.unwrap_err();
-    assert_eq!(late.kind(), FailureKind::TransactionCommitted);
-    assert_eq!(client.count().await, 1);
+    let error = client.run_statement(token, INSERT_SQL).await.unwrap_err();
+    assert_eq!(error.kind(), FailureKind::TransactionCommitted);
+    assert_eq!(client.count_committed_rows().await, 1);
 }
 
 #[tokio::test]
-async fn a_transaction_that_read_what_others_changed_ends_in_a_conflict() {
-    let client = Client::start(options()).await;
-    let token = client.begin(TransactionMode::Concurrent).await;
+async fn commit_conflicts_if_another_client_changed_rows_it_read() {
+    let client = Client::start(test_options()).await;
+    let token = client.begin(SessionMode::Concurrent).await;
     client
-        .transact(token, "INSERT INTO t SELECT count(*) FROM t")
+        .run_statement(token, "INSERT INTO t SELECT count(*) FROM t")
         .await
         .unwrap();
-    client.write(INSERT).await;
+    client.execute_autocommit(INSERT_SQL).await;
     assert_eq!(client.commit(token).await, Err(FailureKind::TransactionConflict));
     assert_eq!(client.commit(token).await, Err(FailureKind::TransactionConflict));
     client.service().rollback(&client.caller, token).await.unwrap();
-    assert_eq!(client.count().await, 1);
+    assert_eq!(client.count_committed_rows().await, 1);
     let counts = client.service().sessions().counts();
     assert_eq!((counts.open, counts.conflicts, counts.committed), (0, 1, 0));
 }
 
 #[tokio::test]
-async fn a_lost_transaction_is_aborted() {
-    let client = Client::start(options()).await;
-    let token = client.begin(TransactionMode::Deferred).await;
-    client.transact(token, INSERT).await.unwrap();
-    // As after a restart: only the log can tell what became of it.
-    client.service().sessions().table().open.clear();
-    let error = client.transact(token, INSERT).await.unwrap_err();
+async fn transaction_is_aborted_after_owner_restarts() {
+    let client = Client::start(test_options()).await;
+    let token = client.begin(SessionMode::Deferred).await;
+    client.run_statement(token, INSERT_SQL).await.unwrap();
+    // Simulate a restart, after which only the log knows the outcome.
+    client.service().sessions().lock_table().open.clear();
+    let error = client.run_statement(token, INSERT_SQL).await.unwrap_err();
     assert_eq!(error.kind(), FailureKind::TransactionAborted);
     assert_eq!(client.commit(token).await, Err(FailureKind::TransactionAborted));
     client.service().rollback(&client.caller, token).await.unwrap();
-    assert_eq!(client.count().await, 0);
+    assert_eq!(client.count_committed_rows().await, 0);
 }
 
 #[tokio::test]
-async fn a_rollback_says_if_it_comes_too_late() {
-    let client = Client::start(options()).await;
-    let token = client.begin(TransactionMode::Write).await;
-    client.transact(token, INSERT).await.unwrap();
+async fn rollback_after_commit_fails() {
+    let client = Client::start(test_options()).await;
+    let token = client.begin(SessionMode::Write).await;
+    client.run_statement(token, INSERT_SQL).await.unwrap();
     client.commit(token).await.unwrap();
-    let late = client.service().rollback(&client.caller, token).await.unwrap_err();
-    assert!(late.to_string().contains("committed already"), "{late}");
-    // As after a restart: only the log can tell.
-    client.service().sessions().table().ended.clear();
-    let late = client.service().rollback(&client.caller, token).await.unwrap_err();
-    assert!(late.to_string().contains("committed already"), "{late}");
-    assert_eq!(client.count().await, 1);
+    let error = client.service().rollback(&client.caller, token).await.unwrap_err();
+    assert!(error.to_string().contains("already committed"), "{error}");
+    // Simulate a restart, after which only the log knows the outcome.
+    client.service().sessions().lock_table().ended.clear();
+    let error = client.service().rollback(&client.caller, token).await.unwrap_err();
+    assert!(error.to_string().contains("already committed"), "{error}");
+    assert_eq!(client.count_committed_rows().await, 1);
 }
 
 #[tokio::test]
-async fn a_transaction_without_requests_is_aborted() {
-    let client = Client::start(Options {
-        transaction_idle_max: Duration::from_millis(1),
-        ..options()
+async fn idle_transaction_is_aborted() {
+    let client = Client::start(ServiceOptions {
+        transaction_idle_timeout: Duration::from_millis(1),
+        ..test_options()
     })
     .await;
-    let token = client.begin(TransactionMode::Deferred).await;
-    let over = async {
+    let token = client.begin(SessionMode::Deferred).await;
+    let aborted = async {
         while client.service().sessions().counts().aborted == 0 {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, over).await.unwrap();
-    let error = client.transact(token, COUNT).await.unwrap_err();
-    assert!(error.to_string().contains("no request for 1ms"), "{error}");
+    tokio::time::timeout(TEST_TIMEOUT, aborted).await.unwrap();
+    let error = client.run_statement(token, COUNT_SQL).await.unwrap_err();
+    assert!(error.to_string().contains("idle for 1ms"), "{error}");
 }
 
 #[tokio::test]
-async fn a_comment_behind_a_query_hides_no_rows() {
-    let client = Client::start(options()).await;
-    let token = client.begin(TransactionMode::Write).await;
-    let result = client.transact(token, "SELECT 1; SELECT 7; -- seven").await.unwrap();
-    assert_eq!(integer(&result), 7);
+async fn last_select_returns_rows_despite_trailing_comment() {
+    let client = Client::start(test_options()).await;
+    let token = client.begin(SessionMode::Write).await;
+    let result = client
+        .run_statement(token, "SELECT 1; SELECT 7; -- seven")
+        .await
+        .unwrap();
+    assert_eq!(first_integer(&result), 7);
 }

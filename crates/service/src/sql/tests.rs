@@ -1,9 +1,9 @@
-//! Tests which texts are blocked, also when they try to evade the check, and which are let through.
+//! Tests which PRAGMAs are blocked, including attempts to evade the check.
 
-use super::is_blocked;
+use super::is_blocked_pragma;
 
 #[test]
-fn blocked() {
+fn disallowed_pragmas_are_blocked() {
     for sql in [
         "PRAGMA journal_mode = delete",
         "pragma journal_mode=wal",
@@ -22,12 +22,12 @@ fn blocked() {
         "PRAGMA main . [journal_mode] = off",
         "PRAGMA `synchronous` = 1",
     ] {
-        assert!(is_blocked(sql), "{sql}");
+        assert!(is_blocked_pragma(sql), "{sql}");
     }
 }
 
 #[test]
-fn let_through() {
+fn other_statements_are_allowed() {
     for sql in [
         "",
         ";",
@@ -46,6 +46,6 @@ fn let_through() {
         "PRAGMA \"unclosed",
         "PRAGMA [unclosed",
     ] {
-        assert!(!is_blocked(sql), "{sql}");
+        assert!(!is_blocked_pragma(sql), "{sql}");
     }
 }

@@ -1,54 +1,58 @@
-//! Tests which files are deleted in pieces, and which must not be.
+//! Tests incremental file deletion.
 
 use std::fs::{self, File};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::{FileRemover, REMOVAL_PIECE_BYTES, TemporaryFile};
+use super::{FileRemover, REMOVAL_CHUNK_BYTES, TemporaryFile};
 
 #[test]
-fn a_large_folder_goes_beside_and_a_file_with_another_name_keeps_its_bytes() {
+fn incremental_removal_does_not_truncate_hard_links() {
     let dir = tempfile::tempdir().unwrap();
-    let (folder, kept) = (dir.path().join("7"), dir.path().join("kept"));
-    fs::create_dir(&folder).unwrap();
-    fs::write(folder.join("db.sqlite"), vec![1; 2 * REMOVAL_PIECE_BYTES as usize + 1]).unwrap();
-    fs::write(&kept, vec![2; REMOVAL_PIECE_BYTES as usize + 1]).unwrap();
-    fs::hard_link(&kept, folder.join("load")).unwrap();
-    FileRemover::InPieces.remove(&folder).unwrap();
-    assert!(!folder.exists(), "the name is free");
+    let (dir_path, kept) = (dir.path().join("7"), dir.path().join("kept"));
+    fs::create_dir(&dir_path).unwrap();
+    fs::write(
+        dir_path.join("db.sqlite"),
+        vec![1; 2 * REMOVAL_CHUNK_BYTES as usize + 1],
+    )
+    .unwrap();
+    fs::write(&kept, vec![2; REMOVAL_CHUNK_BYTES as usize + 1]).unwrap();
+    fs::hard_link(&kept, dir_path.join("load")).unwrap();
+    FileRemover::Incremental.remove(&dir_path).unwrap();
+    assert!(!dir_path.exists(), "the directory is renamed immediately");
     let deadline = Instant::now() + Duration::from_secs(60);
-    while dir.path().join("scratch-gone-7").exists() {
-        assert!(Instant::now() < deadline, "it does not go");
+    while dir.path().join("scratch-deleting-7").exists() {
+        assert!(Instant::now() < deadline, "the directory was not deleted in time");
         thread::yield_now();
     }
-    assert_eq!(fs::metadata(&kept).unwrap().len(), REMOVAL_PIECE_BYTES + 1);
+    assert_eq!(fs::metadata(&kept).unwrap().len(), REMOVAL_CHUNK_BYTES + 1);
 }
 
 #[test]
-fn one_whose_namesake_is_still_on_its_way_goes_at_once() {
+fn removal_is_immediate_if_scratch_name_is_taken() {
     let dir = tempfile::tempdir().unwrap();
-    let (folder, gone) = (dir.path().join("7"), dir.path().join("scratch-gone-7"));
-    for folder in [&folder, &gone] {
-        fs::create_dir(folder).unwrap();
-        fs::write(folder.join("db.sqlite"), "old").unwrap();
+    let (dir_path, gone) = (dir.path().join("7"), dir.path().join("scratch-deleting-7"));
+    for dir_path in [&dir_path, &gone] {
+        fs::create_dir(dir_path).unwrap();
+        fs::write(dir_path.join("db.sqlite"), "old").unwrap();
     }
-    FileRemover::InPieces.remove(&folder).unwrap();
-    assert!(!folder.exists() && gone.join("db.sqlite").exists());
+    FileRemover::Incremental.remove(&dir_path).unwrap();
+    assert!(!dir_path.exists() && gone.join("db.sqlite").exists());
 }
 
 #[test]
-fn a_long_file_that_is_let_go_is_cut() {
+fn large_temporary_file_is_truncated_on_drop() {
     let dir = tempfile::tempdir().unwrap();
-    // It keeps its name here, to show what becomes of it.
+    // The file is not unlinked here, so that the test can observe its size.
     let path = dir.path().join("long");
     let file = File::create_new(&path).unwrap();
-    file.set_len(2 * REMOVAL_PIECE_BYTES + 1).unwrap();
+    file.set_len(2 * REMOVAL_CHUNK_BYTES + 1).unwrap();
 
     drop(TemporaryFile::new(file));
 
     let deadline = Instant::now() + Duration::from_secs(60);
     while fs::metadata(&path).unwrap().len() != 1 {
-        assert!(Instant::now() < deadline, "it is not cut");
+        assert!(Instant::now() < deadline, "the file was not truncated in time");
         thread::yield_now();
     }
 }

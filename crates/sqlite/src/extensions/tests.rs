@@ -1,4 +1,4 @@
-//! Tests what the extensions compute, and that nothing but the log entry and the arguments decides it.
+//! Tests the built-in extensions, whose results must depend only on their arguments and the log entry.
 
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
@@ -6,33 +6,35 @@ use rusqlite::types::Value;
 
 use super::*;
 
-fn all() -> Extensions {
-    Extensions::new(BuiltIn::ALL.iter().copied().map(Extension::BuiltIn).collect())
+fn all_built_in_extensions() -> Extensions {
+    Extensions::new(BuiltIn::ALL.iter().copied().map(LocalExtension::BuiltIn).collect())
 }
 
-/// A connection whose random numbers are those of one seed.
-fn connection() -> Connection {
+/// Opens a connection with a fixed random seed.
+fn open_connection() -> Connection {
     let connection = Connection::open_in_memory().unwrap();
     let random = parking_lot::Mutex::new(ChaCha8Rng::seed_from_u64(1));
     let fill: FillRandom = Arc::new(move |bytes| random.lock().fill_bytes(bytes));
-    all().install_for_writes(&connection, &fill).unwrap();
+    all_built_in_extensions()
+        .install_for_writes(&connection, &fill)
+        .unwrap();
     connection
 }
 
-fn ask(connection: &Connection, sql: &str) -> String {
+fn query_as_text(connection: &Connection, sql: &str) -> String {
     match connection.query_row(sql, [], |row| row.get::<_, Value>(0)) {
         Ok(Value::Null) => "NULL".to_owned(),
         Ok(Value::Integer(number)) => number.to_string(),
         Ok(Value::Real(number)) => number.to_string(),
         Ok(Value::Text(text)) => text,
         Ok(Value::Blob(bytes)) => format!("{bytes:02x?}"),
-        Err(error) => crate::error::text(&error),
+        Err(error) => crate::error::sqlite_message(&error),
     }
 }
 
 #[test]
-fn functions_answer_as_they_are_documented() {
-    let connection = connection();
+fn functions_return_documented_results() {
+    let connection = open_connection();
     for (sql, expected) in [
         ("SELECT 'Quorlite' REGEXP '^Q.*e$'", "1"),
         ("SELECT 'Quorlite' REGEXP 'Lite'", "0"),
@@ -61,28 +63,29 @@ fn functions_answer_as_they_are_documented() {
             "2",
         ),
     ] {
-        assert_eq!(ask(&connection, sql), expected, "{sql}");
+        assert_eq!(query_as_text(&connection, sql), expected, "{sql}");
     }
-    assert!(ask(&connection, "SELECT 'a' REGEXP '('").starts_with("invalid REGEXP pattern: "));
-    let huge = ask(&connection, "SELECT 'a' REGEXP '(\\w{1000}){1000}'");
+    assert!(query_as_text(&connection, "SELECT 'a' REGEXP '('").starts_with("invalid REGEXP pattern: "));
+    let huge = query_as_text(&connection, "SELECT 'a' REGEXP '(\\w{1000}){1000}'");
     assert!(huge.contains("size limit"), "{huge}");
-    // Those that read files.
-    assert!(ask(&connection, "SELECT vec_npy_file('x')").contains("no such function"));
+    // Functions that read files are not available.
+    assert!(query_as_text(&connection, "SELECT vec_npy_file('x')").contains("no such function"));
 }
 
 #[test]
-fn an_uuid_follows_from_the_seed() {
-    let (one, other) = (connection(), connection());
-    let made = ask(&one, "SELECT uuid()");
-    assert_eq!(made, ask(&other, "SELECT uuid()"));
-    assert_ne!(made, ask(&one, "SELECT uuid()"));
-    assert_eq!((made.len(), &made[14..15]), (36, "4"));
+fn uuid_is_determined_by_the_seed() {
+    let (one, other) = (open_connection(), open_connection());
+    let uuid = query_as_text(&one, "SELECT uuid()");
+    assert_eq!(uuid, query_as_text(&other, "SELECT uuid()"));
+    assert_ne!(uuid, query_as_text(&one, "SELECT uuid()"));
+    assert_eq!((uuid.len(), &uuid[14..15]), (36, "4"));
 }
 
-/// A compiler that fuses a multiplication and an addition, or adds in another order, gives other last bits.
+/// The last bits of the distance would differ between platforms if the compiler used fused multiply-add or reordered
+/// the additions.
 #[test]
-fn distances_are_computed_step_by_step() {
-    let connection = connection();
+fn vector_distance_is_bit_exact() {
+    let connection = open_connection();
     let mut random = ChaCha8Rng::seed_from_u64(7);
     for _ in 0..200 {
         let mut vector = || -> Vec<f32> { (0..48).map(|_| random.next_u32() as f32 / u32::MAX as f32).collect() };
@@ -94,45 +97,45 @@ fn distances_are_computed_step_by_step() {
             })
             .unwrap();
         let squares = one.iter().zip(&other).fold(0_f32, |sum, (one, other)| {
-            let apart = one - other;
-            sum + apart * apart
+            let difference = one - other;
+            sum + difference * difference
         });
         assert_eq!(distance, f64::from(f64::from(squares).sqrt() as f32));
     }
 }
 
 #[test]
-fn only_what_is_in_force_is_loaded() {
-    let extensions = all();
-    let wanted = [Extension::BuiltIn(BuiltIn::Uuid).described()];
+fn only_enabled_extensions_are_loaded() {
+    let extensions = all_built_in_extensions();
+    let wanted = [LocalExtension::BuiltIn(BuiltIn::Uuid).descriptor()];
     let revision = extensions.revision();
-    extensions.follow(&wanted);
+    extensions.set_enabled(&wanted);
     assert!(extensions.revision() > revision);
-    assert_eq!(extensions.in_force(), wanted);
-    assert_eq!(extensions.offered().len(), 3);
+    assert_eq!(extensions.enabled(), wanted);
+    assert_eq!(extensions.available().len(), 3);
     let connection = Connection::open_in_memory().unwrap();
     extensions.install(&connection).unwrap();
-    assert_eq!(ask(&connection, "SELECT length(uuid())"), "36");
+    assert_eq!(query_as_text(&connection, "SELECT length(uuid())"), "36");
     assert_eq!(
-        ask(&connection, "SELECT vec_version()"),
+        query_as_text(&connection, "SELECT vec_version()"),
         "no such function: vec_version"
     );
 
-    let unknown = entry::Extension {
+    let unknown = entry::ExtensionId {
         name: "rot13.so".to_owned(),
         hashes: BTreeMap::from([(platform(), "0f".to_owned())]),
     };
-    extensions.check().unwrap();
-    extensions.follow(&[wanted[0].clone(), unknown]);
+    extensions.check_none_missing().unwrap();
+    extensions.set_enabled(&[wanted[0].clone(), unknown]);
     assert_eq!(
-        extensions.check().unwrap_err().to_string(),
-        "this node lacks extensions that the cluster uses: rot13.so (0f)"
+        extensions.check_none_missing().unwrap_err().to_string(),
+        "this node is missing extensions that the cluster uses: rot13.so (0f)"
     );
-    assert_eq!(extensions.loaded(), [Extension::BuiltIn(BuiltIn::Uuid)]);
+    assert_eq!(extensions.loaded(), [LocalExtension::BuiltIn(BuiltIn::Uuid)]);
 }
 
 #[test]
-fn users_name_what_is_built_in() {
+fn built_in_names_are_parsed() {
     let parse = |names: &[&str]| BuiltIn::parse(&names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>());
     assert_eq!(
         parse(&["vec", " uuid", "percentile"]),
@@ -140,6 +143,6 @@ fn users_name_what_is_built_in() {
     );
     assert_eq!(
         parse(&["rot13.so"]).unwrap_err(),
-        "there is no built-in extension \"rot13.so\", but percentile, regexp, uuid, vec; libraries are loaded by -extensions-path"
+        "unknown built-in extension \"rot13.so\"; choose from percentile, regexp, uuid, vec, or load a library with -extensions-path"
     );
 }

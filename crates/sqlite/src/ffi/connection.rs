@@ -1,13 +1,13 @@
-//! Makes the calls on a connection that rusqlite lacks.
+//! Connection-level SQLite calls that rusqlite does not provide.
 //!
-//! | part | used by |
+//! | Feature | Used by |
 //! | --- | --- |
 //! | passive checkpoints | the writer and the checkpointer |
 //! | hooks and counters | the writer |
-//! | SQLite's allocator | the whole process |
-//! | collations that stand in for unknown ones | checks and transfers |
-//! | extensions in C | all connections |
-//! | the database file, the WAL and its index | readers, the writer, transfers |
+//! | the tracking allocator | the whole process |
+//! | placeholders for unknown collations | checks and transfers |
+//! | C extensions | all connections |
+//! | direct access to the database file, the WAL and the WAL index | readers, the writer, transfers |
 #![allow(unsafe_code)]
 
 use std::cmp::Ordering;
@@ -23,36 +23,36 @@ use command::changes::{ChangeKind, ChangeRef};
 use command::rows::CellRef;
 use rusqlite::{Connection, DEFAULT_NAME, LoadExtensionGuard, ffi};
 
-use crate::disk::{self, Failure};
+use crate::disk::{self, LocalFailure};
 use crate::error::{self, Error};
 use crate::ffi::file::{self, INDEX_REGION_BYTES, WalState};
 use crate::limits;
 use crate::write::changes::{self, RowChanges};
-use crate::write::engine::Context;
+use crate::write::engine::WriterContext;
 
 /// Progress of a checkpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Backfill {
-    /// Frames in the WAL.
+pub struct CheckpointProgress {
+    /// Number of frames in the WAL.
     pub log_frames: u32,
-    /// Frames of them that the database file has.
+    /// Number of frames that have been copied to the database file.
     pub backfilled: u32,
 }
 
-impl Backfill {
-    /// Returns whether a reader still needs some of the frames, so that they could not be copied.
-    pub fn is_held(&self) -> bool {
+impl CheckpointProgress {
+    /// Returns whether a reader prevented some frames from being copied.
+    pub fn is_blocked_by_reader(&self) -> bool {
         self.backfilled < self.log_frames
     }
 }
 
-/// Copies frames of the WAL to the database as far as no reader is in the way, and flushes both. Never waits for a
-/// lock.
+/// Copies as many WAL frames to the database as readers allow, and fsyncs both files. Never waits for a lock. Returns
+/// `None` if another checkpoint is running.
 ///
 /// # Errors
 ///
-/// SQLite's result code, except BUSY: another checkpoint runs then.
-pub(crate) fn checkpoint_passive(connection: &Connection) -> Result<Option<Backfill>, i32> {
+/// Returns SQLite's result code.
+pub(crate) fn checkpoint_passive(connection: &Connection) -> Result<Option<CheckpointProgress>, i32> {
     let (mut log, mut done) = (-1, -1);
     // SAFETY: the handle is alive and both out pointers are valid.
     let code = unsafe {
@@ -65,69 +65,82 @@ pub(crate) fn checkpoint_passive(connection: &Connection) -> Result<Option<Backf
         )
     };
     match (code, u32::try_from(log), u32::try_from(done)) {
-        (ffi::SQLITE_OK, Ok(log_frames), Ok(backfilled)) => Ok(Some(Backfill { log_frames, backfilled })),
+        (ffi::SQLITE_OK, Ok(log_frames), Ok(backfilled)) => Ok(Some(CheckpointProgress { log_frames, backfilled })),
         (ffi::SQLITE_OK | ffi::SQLITE_BUSY, _, _) => Ok(None),
         (code, _, _) => Err(code),
     }
 }
 
-/// Installs the hooks by which `connection` reports to `context`: the length of the WAL after a commit, rows at the
-/// last rowid, and the rows of a table that is dropped.
+/// Installs the WAL hook and the update hook. They report the following to `context`: the WAL length after each commit,
+/// writes that use the largest possible rowid, and the rows modified in a table that is being dropped.
 ///
-/// The functions of the connection ([`install_functions`](crate::ffi::functions::install_functions)) own a reference to
-/// `context` until the connection is closed.
-pub(crate) fn install_hooks(connection: &Connection, context: &Arc<Context>) {
+/// The connection's functions ([`install_functions`](crate::ffi::functions::install_functions)) keep `context` alive
+/// until the connection is closed.
+pub(crate) fn install_hooks(connection: &Connection, context: &Arc<WriterContext>) {
     let data = Arc::as_ptr(context).cast_mut().cast::<c_void>();
-    // SAFETY: the handle is alive; the context outlives the connection, whose functions share it.
+    // SAFETY: the handle is alive. The context outlives the connection, because the connection's SQL functions hold
+    // references to the context.
     unsafe {
-        ffi::sqlite3_wal_hook(connection.handle(), Some(after_commit), data);
-        ffi::sqlite3_update_hook(connection.handle(), Some(on_row), data);
+        ffi::sqlite3_wal_hook(connection.handle(), Some(on_wal_commit), data);
+        ffi::sqlite3_update_hook(connection.handle(), Some(on_update), data);
     }
 }
 
-unsafe extern "C" fn after_commit(data: *mut c_void, _: *mut ffi::sqlite3, _: *const c_char, frames: c_int) -> c_int {
+unsafe extern "C" fn on_wal_commit(data: *mut c_void, _: *mut ffi::sqlite3, _: *const c_char, frames: c_int) -> c_int {
     // SAFETY: `data` is the context that `install_hooks` was given.
-    let context = unsafe { &*data.cast::<Context>() };
+    let context = unsafe { &*data.cast::<WriterContext>() };
     context.wal_frames.store(u32::try_from(frames).unwrap_or(0), Relaxed);
     ffi::SQLITE_OK
 }
 
-unsafe extern "C" fn on_row(data: *mut c_void, operation: c_int, _: *const c_char, table: *const c_char, rowid: i64) {
+unsafe extern "C" fn on_update(
+    data: *mut c_void,
+    operation: c_int,
+    _: *const c_char,
+    table: *const c_char,
+    rowid: i64,
+) {
     // SAFETY: `data` is the context that `install_hooks` was given.
-    let context = unsafe { &*data.cast::<Context>() };
+    let context = unsafe { &*data.cast::<WriterContext>() };
     if rowid == i64::MAX && operation != ffi::SQLITE_DELETE {
-        context.last_rowid_used.store(true, Relaxed);
+        context.max_rowid_used.store(true, Relaxed);
     }
-    if context.dropped.is_watched() {
-        // SAFETY: SQLite shows the table's name, which ends with NUL.
-        context.dropped.count_row(unsafe { CStr::from_ptr(table) }.to_bytes());
+    if context.dropped_table.is_counting() {
+        // SAFETY: SQLite passes a NUL-terminated table name.
+        context
+            .dropped_table
+            .count_row(unsafe { CStr::from_ptr(table) }.to_bytes());
     }
 }
 
-/// Begins or ends to count in `context` the bytes of text and BLOBs that rows gain and lose.
+/// Enables or disables counting of the text and BLOB bytes that a statement adds to and removes from rows, for the
+/// write's byte budget.
 ///
-/// Counted only while a statement runs: with a preupdate hook SQLite prepares statements differently.
-pub(crate) fn count_bytes(connection: &Connection, context: &Context, is_on: bool) {
+/// Enable counting only while a statement runs, because SQLite prepares statements differently when a preupdate hook is
+/// installed.
+pub(crate) fn set_byte_counting(connection: &Connection, context: &WriterContext, is_on: bool) {
     context.counts_bytes.store(is_on, Relaxed);
     install_preupdate_hook(connection, context);
 }
 
 /// Installs the preupdate hook if `context` counts bytes or captures changes, and removes it otherwise.
-pub(crate) fn install_preupdate_hook(connection: &Connection, context: &Context) {
-    let is_needed = context.counts_bytes.load(Relaxed) || context.row_changes.is_on();
-    let hook = is_needed.then_some(on_change as Preupdate);
+pub(crate) fn install_preupdate_hook(connection: &Connection, context: &WriterContext) {
+    let is_needed = context.counts_bytes.load(Relaxed) || context.row_changes.is_enabled();
+    let hook = is_needed.then_some(on_preupdate as PreupdateHook);
     let data = ptr::from_ref(context).cast_mut().cast::<c_void>();
-    // SAFETY: the handle is alive, and the context outlives the connection, whose functions share it.
+    // SAFETY: the handle is alive. The context outlives the connection, because the connection's SQL functions hold
+    // references to the context.
     unsafe { ffi::sqlite3_preupdate_hook(connection.handle(), hook, data) };
 }
 
 /// Signature of a preupdate hook.
-type Preupdate = unsafe extern "C" fn(*mut c_void, *mut ffi::sqlite3, c_int, *const c_char, *const c_char, i64, i64);
+type PreupdateHook =
+    unsafe extern "C" fn(*mut c_void, *mut ffi::sqlite3, c_int, *const c_char, *const c_char, i64, i64);
 
-/// Signature of the functions that return a value of the changed row, before or after the change.
-type Values = unsafe extern "C" fn(*mut ffi::sqlite3, c_int, *mut *mut ffi::sqlite3_value) -> c_int;
+/// Signature of `sqlite3_preupdate_old` and `sqlite3_preupdate_new`.
+type PreupdateAccessor = unsafe extern "C" fn(*mut ffi::sqlite3, c_int, *mut *mut ffi::sqlite3_value) -> c_int;
 
-unsafe extern "C" fn on_change(
+unsafe extern "C" fn on_preupdate(
     data: *mut c_void,
     db: *mut ffi::sqlite3,
     operation: c_int,
@@ -136,41 +149,43 @@ unsafe extern "C" fn on_change(
     old_row_id: i64,
     new_row_id: i64,
 ) {
-    // SAFETY: `data` is the context that `install_preupdate_hook` was given; these calls are for within the hook, and
-    // both names end with NUL.
+    // SAFETY: `data` is the context passed to `install_preupdate_hook`, the preupdate calls are valid inside this hook,
+    // and both names are NUL-terminated.
     unsafe {
-        let context = &*data.cast::<Context>();
-        // SQLite copies rows for this hook, which not every replica sets: the copies must not count as memory.
-        limits::without_counting(|| {
+        let context = &*data.cast::<WriterContext>();
+        // SQLite copies rows for this hook, and not every replica installs the hook. The copies must therefore not
+        // count toward the statement's limit on large values (D3).
+        limits::without_value_tracking(|| {
             if context.counts_bytes.load(Relaxed) {
                 let added = match operation {
                     ffi::SQLITE_INSERT => row_bytes(db, ffi::sqlite3_preupdate_new),
                     ffi::SQLITE_DELETE => -row_bytes(db, ffi::sqlite3_preupdate_old),
                     _ => row_bytes(db, ffi::sqlite3_preupdate_new) - row_bytes(db, ffi::sqlite3_preupdate_old),
                 };
-                if context.budget.store(added) {
+                if context.budget.charge_bytes(added) {
                     ffi::sqlite3_interrupt(db);
                 }
             }
-            // DROP TABLE deletes the rows that others refer to; a table's end is a change of the schema alone. A BLOB
-            // that is written in place, as sqlite-vec does in its own tables, is reported as a DELETE.
-            let is_captured = context.row_changes.is_on()
-                && !context.dropped.is_watched()
+            // Two kinds of row change are not captured. With foreign keys enabled, DROP TABLE first deletes the table's
+            // rows, but the statement must be captured only as a schema change. In-place BLOB writes, which sqlite-vec
+            // uses in its shadow tables, are skipped because SQLite reports them as a DELETE.
+            let is_captured = context.row_changes.is_enabled()
+                && !context.dropped_table.is_counting()
                 && CStr::from_ptr(database) == c"main"
                 && ffi::sqlite3_preupdate_blobwrite(db) < 0;
             let table = CStr::from_ptr(table).to_bytes();
-            if is_captured && changes::is_captured(table) {
+            if is_captured && changes::is_captured_table(table) {
                 capture_row(db, &context.row_changes, operation, table, (old_row_id, new_row_id));
             }
         });
     }
 }
 
-/// Adds the change of the row that changes to `row_changes`.
+/// Adds the current row change to `row_changes`.
 ///
 /// # Safety
 ///
-/// Called within a preupdate hook of `db`, with its operation and rowids.
+/// Must be called inside a preupdate hook of `db`, with the hook's operation and rowids.
 unsafe fn capture_row(
     db: *mut ffi::sqlite3,
     row_changes: &RowChanges,
@@ -187,7 +202,7 @@ unsafe fn capture_row(
         ..ChangeRef::default()
     };
     let (before, after);
-    // SAFETY: promised by the caller. The cells are gone when this function returns.
+    // SAFETY: guaranteed by the caller. The cells do not outlive this function.
     unsafe {
         if change.kind != ChangeKind::Insert {
             before = row_cells(db, ffi::sqlite3_preupdate_old);
@@ -201,13 +216,14 @@ unsafe fn capture_row(
     row_changes.add_row(table, change);
 }
 
-/// Returns the stored values of the row that changes.
+/// Returns the stored values of the row being changed.
 ///
 /// # Safety
 ///
-/// Called within a preupdate hook of `db`, with one of its functions that has such a row. The cells must not outlive the hook.
-unsafe fn row_cells<'hook>(db: *mut ffi::sqlite3, values: Values) -> Vec<CellRef<'hook>> {
-    // SAFETY: promised by the caller. SQLite has a value of its own for each column, until the hook returns
+/// Must be called inside a preupdate hook of `db`, with an accessor that is valid for the operation. The cells must not
+/// outlive the hook.
+unsafe fn row_cells<'hook>(db: *mut ffi::sqlite3, values: PreupdateAccessor) -> Vec<CellRef<'hook>> {
+    // SAFETY: guaranteed by the caller. SQLite keeps a separate value for each column until the hook returns
     // (sqlite.org/c3ref/preupdate_blobwrite.html).
     unsafe {
         let count = ffi::sqlite3_preupdate_count(db);
@@ -215,9 +231,9 @@ unsafe fn row_cells<'hook>(db: *mut ffi::sqlite3, values: Values) -> Vec<CellRef
         for column in 0..count {
             let mut value = ptr::null_mut();
             match values(db, column, &raw mut value) {
-                // A generated column that is not stored.
+                // A virtual generated column.
                 ffi::SQLITE_RANGE => {}
-                ffi::SQLITE_OK if !value.is_null() => cells.push(borrowed(value)),
+                ffi::SQLITE_OK if !value.is_null() => cells.push(borrow_value(value)),
                 _ => cells.push(CellRef::Null),
             }
         }
@@ -225,13 +241,13 @@ unsafe fn row_cells<'hook>(db: *mut ffi::sqlite3, values: Values) -> Vec<CellRef
     }
 }
 
-/// Borrows a value.
+/// Borrows a SQLite value as a cell.
 ///
 /// # Safety
 ///
-/// `value` is a value that SQLite shows, and that is neither converted nor freed while the cell lives.
-unsafe fn borrowed<'v>(value: *mut ffi::sqlite3_value) -> CellRef<'v> {
-    // SAFETY: promised by the caller. Lengths are asked after the pointers, as SQLite demands.
+/// `value` must be valid, and must not be converted or freed while the cell is in use.
+unsafe fn borrow_value<'v>(value: *mut ffi::sqlite3_value) -> CellRef<'v> {
+    // SAFETY: guaranteed by the caller. Each length is read after its pointer, as SQLite requires.
     unsafe {
         let bytes = |start: *const u8| match usize::try_from(ffi::sqlite3_value_bytes(value)) {
             Ok(length) if length > 0 && !start.is_null() => slice::from_raw_parts(start, length),
@@ -247,19 +263,19 @@ unsafe fn borrowed<'v>(value: *mut ffi::sqlite3_value) -> CellRef<'v> {
     }
 }
 
-/// Returns the bytes of the texts and BLOBs of the row that changes.
+/// Returns the total size of the text and BLOB values in the row being changed.
 ///
 /// # Safety
 ///
-/// Called within a preupdate hook of `db`, with one of its functions that has such a row.
-unsafe fn row_bytes(db: *mut ffi::sqlite3, values: Values) -> i64 {
+/// Must be called inside a preupdate hook of `db`, with an accessor that is valid for the operation.
+unsafe fn row_bytes(db: *mut ffi::sqlite3, values: PreupdateAccessor) -> i64 {
     let mut bytes = 0;
-    // SAFETY: promised by the caller; a value is only asked for its type and length.
+    // SAFETY: guaranteed by the caller. Only the type and length of each value are read.
     unsafe {
         for column in 0..ffi::sqlite3_preupdate_count(db) {
             let mut value = ptr::null_mut();
-            let is_there = values(db, column, &raw mut value) == ffi::SQLITE_OK && !value.is_null();
-            if is_there && matches!(ffi::sqlite3_value_type(value), ffi::SQLITE_TEXT | ffi::SQLITE_BLOB) {
+            let has_value = values(db, column, &raw mut value) == ffi::SQLITE_OK && !value.is_null();
+            if has_value && matches!(ffi::sqlite3_value_type(value), ffi::SQLITE_TEXT | ffi::SQLITE_BLOB) {
                 bytes += i64::from(ffi::sqlite3_value_bytes(value));
             }
         }
@@ -273,7 +289,7 @@ pub(crate) fn set_last_insert_rowid(connection: &Connection, rowid: i64) {
     unsafe { ffi::sqlite3_set_last_insert_rowid(connection.handle(), rowid) }
 }
 
-/// Checks whether foreign keys are violated in a way that would fail the commit.
+/// Returns whether a deferred foreign key violation would make the commit fail.
 pub(crate) fn has_deferred_violations(connection: &Connection) -> bool {
     let (mut current, mut highest) = (0, 0);
     // SAFETY: the handle is alive and both out pointers are valid.
@@ -284,70 +300,83 @@ pub(crate) fn has_deferred_violations(connection: &Connection) -> bool {
     current != 0
 }
 
-/// Returns the bytes that `connection` holds for its copy of the schema, with the planner's statistics. Visits all of it.
+/// Returns the memory used by the connection's parsed schema and planner statistics. Traverses the whole schema.
 pub(crate) fn schema_bytes(connection: &Connection) -> usize {
-    used_bytes(connection, ffi::SQLITE_DBSTATUS_SCHEMA_USED)
+    read_memory_counter(connection, ffi::SQLITE_DBSTATUS_SCHEMA_USED)
 }
 
-/// Returns [`schema_bytes`] and the bytes of all prepared statements.
+/// Returns [`schema_bytes`] plus the memory used by all prepared statements.
 pub(crate) fn retained_bytes(connection: &Connection) -> usize {
-    schema_bytes(connection) + used_bytes(connection, ffi::SQLITE_DBSTATUS_STMT_USED)
+    schema_bytes(connection) + read_memory_counter(connection, ffi::SQLITE_DBSTATUS_STMT_USED)
 }
 
-fn used_bytes(connection: &Connection, purpose: c_int) -> usize {
+fn read_memory_counter(connection: &Connection, status_counter: c_int) -> usize {
     let (mut current, mut highest) = (0, 0);
     // SAFETY: the handle is alive and both out pointers are valid.
-    unsafe { ffi::sqlite3_db_status(connection.handle(), purpose, &raw mut current, &raw mut highest, 0) };
+    unsafe {
+        ffi::sqlite3_db_status(
+            connection.handle(),
+            status_counter,
+            &raw mut current,
+            &raw mut highest,
+            0,
+        )
+    };
     usize::try_from(current).unwrap_or(usize::MAX / 4)
 }
 
-/// Bytes of free memory that the C library may keep for each of its arenas, and that a request may leave there.
+/// Maximum free memory that glibc's allocator may retain in each arena. Call [`release_free_memory`] after a request
+/// that has used more than this amount.
 ///
-/// By default glibc keeps up to 64 MiB in each arena, and has one for each thread, up to eight for each processor. A node that had
-/// run long statements on several threads held 400 MB while it was idle.
-pub(crate) const KEPT_FREE_BYTES: c_int = 4 << 20;
+/// By default, glibc retains up to 64 MiB per arena and creates one arena per thread, up to eight per CPU. With those
+/// defaults, a node that had run large statements on several threads used 400 MB while idle.
+pub(crate) const ARENA_FREE_BYTES_MAX: c_int = 4 << 20;
 
-/// Returns the C library's free pages to the kernel. Takes up to some milliseconds.
+/// Releases the allocator's free pages to the kernel. Can take a few milliseconds.
 ///
 /// Source: `malloc_trim(3)`.
 pub(crate) fn release_free_memory() {
-    // SAFETY: it takes no pointer, and locks each arena.
+    // SAFETY: the call takes no pointers and locks each arena.
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     unsafe {
         libc::malloc_trim(0);
     }
 }
 
-/// SQLite's own allocator.
-static ORIGINAL: OnceLock<Methods> = OnceLock::new();
+/// SQLite's default allocator.
+static DEFAULT_ALLOCATOR: OnceLock<AllocatorMethods> = OnceLock::new();
 
-type Allocate = unsafe extern "C" fn(c_int) -> *mut c_void;
-type Reallocate = unsafe extern "C" fn(*mut c_void, c_int) -> *mut c_void;
-type Free = unsafe extern "C" fn(*mut c_void);
-type Size = unsafe extern "C" fn(*mut c_void) -> c_int;
+type AllocateFn = unsafe extern "C" fn(c_int) -> *mut c_void;
+type ReallocateFn = unsafe extern "C" fn(*mut c_void, c_int) -> *mut c_void;
+type FreeFn = unsafe extern "C" fn(*mut c_void);
+type AllocationSizeFn = unsafe extern "C" fn(*mut c_void) -> c_int;
 
-struct Methods {
-    allocate: Allocate,
-    reallocate: Reallocate,
-    free: Free,
-    size: Size,
+struct AllocatorMethods {
+    allocate: AllocateFn,
+    reallocate: ReallocateFn,
+    free: FreeFn,
+    size: AllocationSizeFn,
 }
 
-/// Wraps SQLite's allocator: bounds the memory of a statement ([`crate::limits`]), and notes a failed allocation, which
-/// is the node's failure, not the statement's (D4).
+/// Wraps SQLite's allocator to enforce memory limits ([`crate::limits`]) and to record failed allocations, which are
+/// node failures and not statement results (D4).
 ///
-/// SQLite also returns `SQLITE_NOMEM` where no allocation failed: for a request beyond 2 GiB, and for some malformed
-/// virtual tables. That is a result, the same on every replica. The note tells the two apart.
+/// SQLite also returns `SQLITE_NOMEM` when no allocation has failed, e.g. for a request above 2 GiB and for some
+/// malformed virtual tables. Those errors are deterministic results. The recorded failure distinguishes the two cases.
 ///
-/// Has no effect once SQLite is running, so this is called before the first connection.
+/// The allocator cannot be replaced once SQLite is initialized, so call this function before the first connection is
+/// opened.
 pub(super) fn install_allocator() {
-    // SAFETY: it takes no pointer. `malloc_trim` leaves the end of an arena alone: these thresholds bound that.
+    // SAFETY: the calls take no pointers.
+    //
+    // `malloc_trim` does not release the free memory at the top of an arena, so these thresholds limit that memory.
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     unsafe {
-        libc::mallopt(libc::M_TRIM_THRESHOLD, KEPT_FREE_BYTES);
-        libc::mallopt(libc::M_MMAP_THRESHOLD, KEPT_FREE_BYTES);
+        libc::mallopt(libc::M_TRIM_THRESHOLD, ARENA_FREE_BYTES_MAX);
+        libc::mallopt(libc::M_MMAP_THRESHOLD, ARENA_FREE_BYTES_MAX);
     }
-    // SAFETY: both controls take a pointer to the methods, which SQLite copies; it refuses them once it is running.
+    // SAFETY: both options take a pointer to the methods, which SQLite copies. Once SQLite is initialized, it rejects
+    // both options.
     unsafe {
         let mut methods = MaybeUninit::<ffi::sqlite3_mem_methods>::zeroed().assume_init();
         let code = ffi::sqlite3_config(ffi::SQLITE_CONFIG_GETMALLOC, &raw mut methods);
@@ -357,124 +386,134 @@ pub(super) fn install_allocator() {
         let (Some(free), Some(size)) = (methods.xFree, methods.xSize) else {
             return;
         };
-        let original = Methods {
+        let original = AllocatorMethods {
             allocate,
             reallocate,
             free,
             size,
         };
-        if code != ffi::SQLITE_OK || ORIGINAL.set(original).is_err() {
+        if code != ffi::SQLITE_OK || DEFAULT_ALLOCATOR.set(original).is_err() {
             return;
         }
-        methods.xMalloc = Some(watched_allocate);
-        methods.xRealloc = Some(watched_reallocate);
-        methods.xFree = Some(watched_free);
+        methods.xMalloc = Some(tracked_allocate);
+        methods.xRealloc = Some(tracked_reallocate);
+        methods.xFree = Some(tracked_free);
         ffi::sqlite3_config(ffi::SQLITE_CONFIG_MALLOC, &raw const methods);
     }
 }
 
-/// Allocates memory. Like the two functions below, called only after [`install_allocator`] has set [`ORIGINAL`].
-unsafe extern "C" fn watched_allocate(bytes: c_int) -> *mut c_void {
-    let Some(original) = ORIGINAL.get() else {
+/// Allocates memory and charges it to the memory limits. Like [`tracked_reallocate`] and [`tracked_free`], this
+/// function is called only after [`install_allocator`] has set [`DEFAULT_ALLOCATOR`].
+unsafe extern "C" fn tracked_allocate(bytes: c_int) -> *mut c_void {
+    let Some(original) = DEFAULT_ALLOCATOR.get() else {
         return ptr::null_mut();
     };
     let length = bytes as usize;
-    if !limits::take_memory(length) {
+    if !limits::try_charge_memory(length) {
         return ptr::null_mut();
     }
-    // SAFETY: called as SQLite would call it.
+    // SAFETY: the arguments are forwarded unchanged from SQLite.
     let memory = unsafe { (original.allocate)(bytes) };
     record_allocation(memory, length);
     memory
 }
 
-/// Resizes memory. The old memory counts until the new one is there, since SQLite may hold both.
-unsafe extern "C" fn watched_reallocate(old: *mut c_void, bytes: c_int) -> *mut c_void {
-    let Some(original) = ORIGINAL.get() else {
+/// Resizes an allocation. The old block is counted until the new block exists, because both may be in memory together.
+unsafe extern "C" fn tracked_reallocate(old: *mut c_void, bytes: c_int) -> *mut c_void {
+    let Some(original) = DEFAULT_ALLOCATOR.get() else {
         return ptr::null_mut();
     };
     let length = bytes as usize;
-    if !limits::take_memory(length) {
+    if !limits::try_charge_memory(length) {
         return ptr::null_mut();
     }
-    // SAFETY: called as SQLite would call it; the size is asked before `old` is given away.
+    // SAFETY: the arguments are forwarded unchanged from SQLite, and the size is read before `old` is reallocated.
     let (old_length, memory) = unsafe { ((original.size)(old) as usize, (original.reallocate)(old, bytes)) };
     if !memory.is_null() {
-        limits::memory_given_back(old as usize, old_length);
+        limits::record_free(old as usize, old_length);
     }
     record_allocation(memory, length);
     memory
 }
 
-unsafe extern "C" fn watched_free(memory: *mut c_void) {
-    let Some(original) = ORIGINAL.get() else { return };
-    // SAFETY: called as SQLite would call it, never with null.
+unsafe extern "C" fn tracked_free(memory: *mut c_void) {
+    let Some(original) = DEFAULT_ALLOCATOR.get() else {
+        return;
+    };
+    // SAFETY: the argument is forwarded unchanged from SQLite, which never passes null.
     unsafe {
-        limits::memory_given_back(memory as usize, (original.size)(memory) as usize);
+        limits::record_free(memory as usize, (original.size)(memory) as usize);
         (original.free)(memory);
     }
 }
 
-/// Accounts for an allocation of `bytes`; `memory` is null when it failed.
+/// Records an allocation of `bytes`. `memory` is null if the allocation failed.
 fn record_allocation(memory: *mut c_void, bytes: usize) {
     if !memory.is_null() {
-        return limits::memory_taken(memory as usize, bytes);
+        return limits::record_allocation(memory as usize, bytes);
     }
-    limits::memory_given_back(0, bytes);
+    limits::record_free(0, bytes);
     if bytes > 0 {
-        disk::note(Failure {
+        disk::record_failure(LocalFailure {
             operation: "allocate",
             path: None,
             message: format!("out of memory ({bytes} bytes)"),
-            is_shortage: true,
+            is_resource_exhausted: true,
         });
     }
 }
 
-/// Prefix of the name of a second collation, registered beside each that stands in: `pragma_collation_list` lists both.
-const MARK: &str = "quorlite_stand_in ";
+/// Name prefix of a marker collation. A marker is registered along with each placeholder collation, so that
+/// [`placeholder_collations`] can find the placeholders in `pragma_collation_list`.
+const PLACEHOLDER_MARKER: &str = "quorlite_stand_in ";
 
-/// Lets `connection` read databases whose collations only the program that made them has: from now on unknown
-/// collations compare bytes.
+/// Substitutes a bytewise placeholder for each unknown collation, so that `connection` can read databases that use
+/// application-defined collations.
 ///
-/// Use it only to read rows in the order in which they are stored. A search by such an index would not find them, and
-/// an index written by it would be out of order.
-pub(crate) fn stand_in(connection: &Connection) {
-    // SAFETY: the handle is alive, and `needed` uses nothing but what SQLite gives it.
-    unsafe { ffi::sqlite3_collation_needed(connection.handle(), ptr::null_mut(), Some(needed)) };
+/// Use such a connection only to scan rows in storage order. In an index with an unknown collation, lookups would miss
+/// rows and writes would break the sort order.
+pub(crate) fn use_placeholder_collations(connection: &Connection) {
+    // SAFETY: the handle is alive, and `on_collation_needed` uses only the arguments that SQLite passes.
+    unsafe { ffi::sqlite3_collation_needed(connection.handle(), ptr::null_mut(), Some(on_collation_needed)) };
 }
 
-/// Returns the unknown collations that statements of `connection` have met since [`stand_in`].
-pub(crate) fn stand_ins(connection: &Connection) -> rusqlite::Result<Vec<String>> {
+/// Returns the unknown collations that `connection` has encountered since [`use_placeholder_collations`].
+pub(crate) fn placeholder_collations(connection: &Connection) -> rusqlite::Result<Vec<String>> {
     let sql = "SELECT substr(name, length(?1)+1) FROM pragma_collation_list WHERE substr(name, 1, length(?1))=?1";
     let mut statement = connection.prepare(sql)?;
-    statement.query_map([MARK], |row| row.get(0))?.collect()
+    statement.query_map([PLACEHOLDER_MARKER], |row| row.get(0))?.collect()
 }
 
-unsafe extern "C" fn needed(_: *mut c_void, db: *mut ffi::sqlite3, _: c_int, name: *const c_char) {
-    // SAFETY: SQLite lends the name, which ends with NUL.
+unsafe extern "C" fn on_collation_needed(_: *mut c_void, db: *mut ffi::sqlite3, _: c_int, name: *const c_char) {
+    // SAFETY: SQLite passes a NUL-terminated name.
     let name = unsafe { CStr::from_ptr(name) };
-    // Neither part has a NUL inside. Without this second collation, the index would be taken for one that can be
-    // searched.
-    let mark = CString::new([MARK.as_bytes(), name.to_bytes()].concat()).unwrap_or_default();
-    for name in [name, &mark] {
-        // SAFETY: SQLite lends the connection. A failure leaves the collation unknown, and fails the statement.
+    // `CString::new` cannot fail, because neither part contains a NUL. Without the marker, callers would mistake the
+    // placeholder for the real collation and search indexes that use it.
+    let marker = CString::new([PLACEHOLDER_MARKER.as_bytes(), name.to_bytes()].concat()).unwrap_or_default();
+    for name in [name, &marker] {
+        // SAFETY: SQLite passes an open connection. On failure, the collation stays unknown and the statement fails.
         unsafe {
-            let nothing = ptr::null_mut();
-            ffi::sqlite3_create_collation_v2(db, name.as_ptr(), ffi::SQLITE_UTF8, nothing, Some(compare), None);
+            let no_data = ptr::null_mut();
+            ffi::sqlite3_create_collation_v2(db, name.as_ptr(), ffi::SQLITE_UTF8, no_data, Some(compare_bytes), None);
         }
     }
 }
 
-unsafe extern "C" fn compare(_: *mut c_void, a: c_int, at: *const c_void, b: c_int, bt: *const c_void) -> c_int {
+unsafe extern "C" fn compare_bytes(
+    _: *mut c_void,
+    a_length: c_int,
+    a_text: *const c_void,
+    b_length: c_int,
+    b_text: *const c_void,
+) -> c_int {
     let bytes = |length: c_int, text: *const c_void| match usize::try_from(length) {
         Ok(length) if length > 0 => {
-            // SAFETY: SQLite shows two texts of these lengths.
+            // SAFETY: SQLite passes two strings with these lengths.
             unsafe { slice::from_raw_parts(text.cast::<u8>(), length) }
         }
         _ => &[],
     };
-    match bytes(a, at).cmp(bytes(b, bt)) {
+    match bytes(a_length, a_text).cmp(bytes(b_length, b_text)) {
         Ordering::Less => -1,
         Ordering::Equal => 0,
         Ordering::Greater => 1,
@@ -482,35 +521,32 @@ unsafe extern "C" fn compare(_: *mut c_void, a: c_int, at: *const c_void, b: c_i
 }
 
 /// Signature of an extension's entry point.
-type Init = unsafe extern "C" fn(*mut ffi::sqlite3, *mut *mut c_char, *const c_void) -> c_int;
+type ExtensionInit = unsafe extern "C" fn(*mut ffi::sqlite3, *mut *mut c_char, *const c_void) -> c_int;
 
-/// Loads the shared library at `path` into `connection`; SQL's own `load_extension()` stays off.
+/// Loads the shared library at `path` into `connection`. The SQL function `load_extension()` stays disabled.
 ///
 /// # Errors
 ///
-/// [`Error::Foreign`] with what the loader or the library's entry point says.
-pub(crate) fn load(connection: &Connection, path: &Path) -> Result<(), Error> {
-    // SAFETY: the operator names the library and answers for its code; no SQL of a user runs while loading is on.
+/// [`Error::UnrecognizedFile`] with the message from the dynamic loader or the library's entry point.
+pub(crate) fn load_extension(connection: &Connection, path: &Path) -> Result<(), Error> {
+    // SAFETY: the operator chose the library and is responsible for its code. No user SQL runs while loading is
+    // enabled.
     let loaded =
         unsafe { LoadExtensionGuard::new(connection).and_then(|_guard| connection.load_extension(path, DEFAULT_NAME)) };
-    loaded.map_err(|error| Error::Foreign {
+    loaded.map_err(|error| Error::UnrecognizedFile {
         path: path.to_owned(),
-        reason: format!("load extension: {}", error::text(&error)),
+        reason: format!("could not load extension: {}", error::sqlite_message(&error)),
     })
 }
 
-/// Registers the functions and tables of sqlite-vec, which is compiled in, except for those that read files.
-///
-/// # Errors
-///
-/// [`Error::Sqlite`] when SQLite refuses one.
-pub(crate) fn install_vec(connection: &Connection) -> Result<(), Error> {
+/// Registers the functions and virtual tables of the bundled sqlite-vec, except for the functions that read files.
+pub(crate) fn install_sqlite_vec(connection: &Connection) -> Result<(), Error> {
     let init: unsafe extern "C" fn() = sqlite_vec::sqlite3_vec_init;
     let mut message = ptr::null_mut();
-    // SAFETY: the crate declares its entry point without arguments; in C it is an `Init`, which ignores the last one
-    // when it is compiled in. The message is SQLite's to free.
+    // SAFETY: the crate declares the entry point without arguments, but its C signature is `ExtensionInit`. A
+    // statically linked extension ignores the last argument. The message must be freed with `sqlite3_free`.
     let (code, message) = unsafe {
-        let init = mem::transmute::<unsafe extern "C" fn(), Init>(init);
+        let init = mem::transmute::<unsafe extern "C" fn(), ExtensionInit>(init);
         let code = init(connection.handle(), &raw mut message, ptr::null());
         let text = (!message.is_null()).then(|| CStr::from_ptr(message).to_string_lossy().into_owned());
         ffi::sqlite3_free(message.cast());
@@ -525,113 +561,120 @@ pub(crate) fn install_vec(connection: &Connection) -> Result<(), Error> {
     }
 }
 
-/// Fills `bytes` from SQLite's own generator.
+/// Fills `bytes` from SQLite's random number generator.
 pub(crate) fn fill_random(bytes: &mut [u8]) {
     let length = c_int::try_from(bytes.len()).unwrap_or(c_int::MAX);
-    // SAFETY: as many bytes are writable.
+    // SAFETY: `bytes` has at least `length` writable bytes.
     unsafe { ffi::sqlite3_randomness(length, bytes.as_mut_ptr().cast()) }
 }
 
-/// Largest read from the database file: like SQLite's own, a page of the largest size.
-const READ_BYTES_MAX: usize = 64 * 1024;
+/// Maximum size of one read from the database file. This is the largest page size, and SQLite itself never reads more
+/// in one call.
+const DATABASE_READ_BYTES_MAX: usize = 64 * 1024;
 
-/// Number of frames that a region of the WAL's index describes, with one word each.
-const REGION_FRAMES: u64 = 4096;
-/// Words before those of the frames in the first region.
-const HEADER_WORDS: u64 = 34;
+/// Number of frames per WAL index region. Each frame takes one 32-bit word.
+const INDEX_FRAMES_PER_REGION: u64 = 4096;
+/// Number of 32-bit header words that precede the frame entries in the first WAL index region.
+const INDEX_PREAMBLE_WORDS: u64 = 34;
 
-/// Returns a file that SQLite has open for `connection`: `operation` asks for the database or for the WAL.
+/// Returns SQLite's already open file for the connection's database or WAL, as selected by the file control
+/// `operation`.
 ///
-/// Opening the file a second time, and closing that, would drop SQLite's locks. Failures of this file are recorded by
-/// our VFS, like those of SQLite's own calls.
-fn open_file(connection: &Connection, operation: c_int) -> Option<*mut ffi::sqlite3_file> {
+/// Opening and closing a second descriptor for the file would release SQLite's POSIX locks. Using SQLite's file also
+/// means that the VFS records any failures.
+fn sqlite_file(connection: &Connection, operation: c_int) -> Option<*mut ffi::sqlite3_file> {
     let mut file: *mut ffi::sqlite3_file = ptr::null_mut();
     // SAFETY: the handle is alive, and the out pointer is valid for the call.
     let code = unsafe {
         let data = (&raw mut file).cast();
         ffi::sqlite3_file_control(connection.handle(), c"main".as_ptr(), operation, data)
     };
-    // SAFETY: SQLite's file, if it gave one, is memory of the connection's own.
+    // SAFETY: a non-null `file` points to memory that the connection owns.
     let is_open = code == ffi::SQLITE_OK && !file.is_null() && unsafe { !(*file).pMethods.is_null() };
     is_open.then_some(file)
 }
 
 pub(super) fn database_file(connection: &Connection) -> Option<*mut ffi::sqlite3_file> {
-    open_file(connection, ffi::SQLITE_FCNTL_FILE_POINTER)
+    sqlite_file(connection, ffi::SQLITE_FCNTL_FILE_POINTER)
 }
 
-/// Returns the current state of the WAL, without a lock; see [`crate::ffi::file::wal_state`].
+/// Returns the current state of the WAL without locking. See [`crate::ffi::file::wal_state`].
 pub(crate) fn wal_state(connection: &Connection) -> Option<WalState> {
-    // SAFETY: no other thread uses the connection, which is not `Sync`, and the file is open as long as it.
+    // SAFETY: the connection is not `Sync`, so no other thread is using it, and the file stays open as long as the
+    // connection.
     unsafe { file::wal_state(database_file(connection)?) }
 }
 
-/// Fills `buffer` from the database file, without regard to the WAL. Returns false when not all of it could be read.
-pub(crate) fn read_database(connection: &Connection, offset: u64, buffer: &mut [u8]) -> bool {
+/// Fills `buffer` from the database file, ignoring the WAL. Returns false on an error or a short read.
+pub(crate) fn read_database_file(connection: &Connection, offset: u64, buffer: &mut [u8]) -> bool {
     let Some(file) = database_file(connection) else {
         return false;
     };
     let mut offset = offset as i64;
-    for piece in buffer.chunks_mut(READ_BYTES_MAX) {
-        // SAFETY: the file is open as long as the connection, which no other thread uses; `piece` is writable.
+    for chunk in buffer.chunks_mut(DATABASE_READ_BYTES_MAX) {
+        // SAFETY: the file stays open as long as the connection, which no other thread is using, and `chunk` is
+        // writable.
         let code = unsafe {
             let Some(read) = (*(*file).pMethods).xRead else {
                 return false;
             };
-            read(file, piece.as_mut_ptr().cast(), piece.len() as c_int, offset)
+            read(file, chunk.as_mut_ptr().cast(), chunk.len() as c_int, offset)
         };
         if code != ffi::SQLITE_OK {
             return false;
         }
-        offset += piece.len() as i64;
+        offset += chunk.len() as i64;
     }
     true
 }
 
-/// Cuts the file of the WAL to `bytes`, if it is longer. Only the writer may call this, outside of a transaction.
-/// Returns false when it failed; the VFS has recorded the reason.
-pub(crate) fn cut_wal(connection: &Connection, bytes: u64) -> bool {
-    let Some(file) = open_file(connection, ffi::SQLITE_FCNTL_JOURNAL_POINTER) else {
+/// Truncates the WAL file to `bytes` if it is longer. Only the writer may call this, and only outside a transaction.
+/// Returns false on failure, which the VFS records.
+pub(crate) fn truncate_wal(connection: &Connection, bytes: u64) -> bool {
+    let Some(file) = sqlite_file(connection, ffi::SQLITE_FCNTL_JOURNAL_POINTER) else {
         return true;
     };
     // SAFETY: the file is open as long as the connection, which no other thread uses; the out pointer is valid for the
     // call.
     unsafe {
-        let (Some(measure), Some(truncate)) = ((*(*file).pMethods).xFileSize, (*(*file).pMethods).xTruncate) else {
+        let (Some(file_size), Some(truncate)) = ((*(*file).pMethods).xFileSize, (*(*file).pMethods).xTruncate) else {
             return true;
         };
         let mut size = 0;
-        if measure(file, &raw mut size) != ffi::SQLITE_OK {
+        if file_size(file, &raw mut size) != ffi::SQLITE_OK {
             return false;
         }
         u64::try_from(size).unwrap_or(0) <= bytes || truncate(file, bytes as i64) == ffi::SQLITE_OK
     }
 }
 
-/// Returns the numbers of the pages that `frames` of the WAL hold, in the order of the frames, which count from 0.
+/// Returns the page numbers stored in the given WAL `frames` (zero-based), in frame order.
 ///
-/// `None` when there is no index, or it does not go that far. For a frame that a writer may be writing, the number is
-/// arbitrary.
+/// Returns `None` if the WAL index does not exist or is too short. For a frame that is still being written, the page
+/// number is arbitrary.
 ///
 /// ```text
-///  WAL's index, region 0:   136 bytes │ pages of frames 1 to 4062      │ hash table      32 KiB each
-///               region n:             │ pages of the next 4096 frames  │ hash table
+///  WAL index, region 0:   136 bytes │ pages of frames 1 to 4062      │ hash table      32 KiB each
+///             region n:             │ pages of the next 4096 frames  │ hash table
 /// ```
 ///
 /// Source: <https://sqlite.org/walformat.html#the_wal_index_file_format>
 pub(crate) fn pages_in_wal(connection: &Connection, frames: Range<u32>) -> Option<Vec<u32>> {
-    // Without an index that SQLite has mapped for itself, asking for one would make one.
+    // Check that SQLite has already mapped the index, because `xShmMap` would otherwise create it.
     wal_state(connection)?;
     let file = database_file(connection)?;
     let mut pages = Vec::with_capacity(frames.len());
-    let mut words = u64::from(frames.start) + HEADER_WORDS..u64::from(frames.end) + HEADER_WORDS;
+    let mut words = u64::from(frames.start) + INDEX_PREAMBLE_WORDS..u64::from(frames.end) + INDEX_PREAMBLE_WORDS;
     while !words.is_empty() {
-        let (region, first) = (words.start / REGION_FRAMES, words.start % REGION_FRAMES);
-        let count = (words.end - words.start).min(REGION_FRAMES - first);
+        let (region, first) = (
+            words.start / INDEX_FRAMES_PER_REGION,
+            words.start % INDEX_FRAMES_PER_REGION,
+        );
+        let count = (words.end - words.start).min(INDEX_FRAMES_PER_REGION - first);
         let mut index = ptr::null_mut();
-        // SAFETY: the file is open, and the out pointer valid for the call. A region stays mapped until the connection
-        // lets go of its WAL, which it does not while we hold it; it is longer than what is read of it. Others may
-        // write to it at the same time, hence volatile.
+        // SAFETY: the file is open, and the out pointer is valid for the call. A region stays mapped until the
+        // connection closes its WAL, which cannot happen while it is borrowed here, and the reads stay within the
+        // region. They are volatile because other connections may write concurrently.
         unsafe {
             let map = (*(*file).pMethods).xShmMap?;
             let code = map(file, region as c_int, INDEX_REGION_BYTES, 0, &raw mut index);
@@ -639,7 +682,7 @@ pub(crate) fn pages_in_wal(connection: &Connection, frames: Range<u32>) -> Optio
                 return None;
             }
             let index = index.cast::<u32>().add(first as usize);
-            pages.extend((0..count as usize).map(|place| index.add(place).read_volatile()));
+            pages.extend((0..count as usize).map(|slot| index.add(slot).read_volatile()));
         }
         words.start += count;
     }

@@ -1,17 +1,20 @@
-//! Implements the files of our VFS: calls SQLite's unix files, records every failure, and asks the simulator first.
+//! The file methods of Quorlite's VFS. Each method applies fault injection, calls SQLite's unix VFS, and records any
+//! failure.
 //!
 //! ```text
-//!  File │ methods │ state │        then, in the same allocation: the unix VFS's own file
+//!  File │ methods │ state │        followed, in the same allocation, by the unix VFS's file
 //! ```
 //!
 //! Invariants:
-//! * A failed read, write, truncate, flush, size or shared-memory call is recorded for its thread (D4).
-//! * After a failed flush of a file no flush of it succeeds (D5).
-//! * The first flush of a file makes its name durable as well, and fails when that fails. SQLite's own flush of the
-//!   folder of a new WAL or journal drops its result, so it is compiled out (`SQLITE_DISABLE_DIRSYNC`). `vfs` flushes
-//!   the folder after deletions.
-//! * A checkpoint copies frames to the writer's database only below a high-water mark that is durable (D7).
-//! * The WAL's index is read only while SQLite has it mapped for this file: `shm_map` and `shm_unmap` record that.
+//! * Every failed read, write, truncate, fsync, stat or shared-memory call is recorded on the calling thread, so that
+//!   the caller can distinguish a node failure from a statement's error (D4).
+//! * After an fsync of a file has failed, all later fsyncs of that file fail (D5).
+//! * The first fsync of a file also syncs the file's directory, and fails if the directory sync fails. SQLite's own
+//!   directory sync for a new WAL or journal ignores errors, so it is compiled out (`SQLITE_DISABLE_DIRSYNC`). The
+//!   `vfs` module syncs the directory after deletions.
+//! * Before a checkpoint copies WAL frames into the writer's database, their number is durably recorded as the *WAL
+//!   floor*. If any of those frames is later lost, the node detects the corruption at startup (D7).
+//! * The WAL index is read only while SQLite has it mapped for this file, which `shm_map` and `shm_unmap` track.
 #![allow(unsafe_code)]
 
 use std::cell::Cell;
@@ -22,36 +25,37 @@ use std::{io, ptr, slice};
 
 use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 
-use crate::disk::{self, Action, Failure, FileFaults};
-use crate::ffi::vfs::{DatabaseFolder, TemporaryName};
-use crate::wal::{self, WalHighWater};
+use crate::disk::{self, FaultAction, FileFaults, LocalFailure};
+use crate::ffi::vfs::{TemporaryName, VfsDirectory};
+use crate::wal::{self, WalFloor};
 use crate::write::budget;
 
-/// Bytes of [`File`], before the unix VFS's own file.
-pub(super) const HEADER_BYTES: c_int = size_of::<File>() as c_int;
+/// Size of the wrapper, [`File`], which precedes the unix VFS's file in the same allocation.
+pub(super) const WRAPPER_BYTES: c_int = size_of::<File>() as c_int;
 
-/// Bytes of a region of the WAL's index. The first region begins with a header, which is there twice, and with what
-/// checkpoints note.
+/// Size of a WAL index region. The first region starts with two copies of the WAL index header, followed by the
+/// checkpoint information.
 ///
 /// Source: <https://sqlite.org/walformat.html#the_wal_index_file_format>
 pub(super) const INDEX_REGION_BYTES: c_int = 32 * 1024;
-/// Words of one copy of the header.
+/// Size of one copy of the WAL index header, in 32-bit words.
 const INDEX_HEADER_WORDS: usize = 12;
-/// Word of the header with the number of committed frames.
-const INDEX_FRAMES_AT: usize = 4;
-/// Word of the region with the number of frames that checkpoints have copied.
-const INDEX_BACKFILLED_AT: usize = 2 * INDEX_HEADER_WORDS;
-/// Byte of the region at which the salts of the WAL begin.
-const INDEX_SALTS_AT: usize = 32;
-/// Byte of the region with the number of frames that the running checkpoint copies at most.
-const INDEX_ATTEMPTED_AT: usize = 128;
+/// Word offset of the number of committed frames.
+const INDEX_FRAMES_WORD: usize = 4;
+/// Word offset of the number of frames that checkpoints have copied.
+const INDEX_BACKFILLED_WORD: usize = 2 * INDEX_HEADER_WORDS;
+/// Byte offset of the WAL salts.
+const INDEX_SALTS_OFFSET: usize = 32;
+/// Byte offset of the maximum number of frames that the current checkpoint will copy.
+const INDEX_ATTEMPTED_OFFSET: usize = 128;
 
-/// Bytes that are written to a temporary file before it is first flushed, and between two flushes after that.
-const TEMPORARY_UNFLUSHED_BYTES: u64 = 64 << 20;
-const TEMPORARY_PIECE_BYTES: u64 = 8 << 20;
+/// Bytes written to a temporary file before its first fsync.
+const TEMPORARY_FILE_FIRST_SYNC_BYTES: u64 = 64 << 20;
+/// Bytes written to a temporary file between later fsyncs.
+const TEMPORARY_FILE_SYNC_INTERVAL_BYTES: u64 = 8 << 20;
 
-/// A state of a WAL, for comparison with another: the header of its index, which changes with every commit and whenever
-/// the WAL starts over, and the number of frames that checkpoints have copied.
+/// A fingerprint of the WAL, for detecting changes. The fingerprint consists of the WAL index header, which changes on
+/// every commit and WAL restart, and the number of checkpointed frames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct WalState {
     header: [u32; INDEX_HEADER_WORDS],
@@ -61,7 +65,7 @@ pub(crate) struct WalState {
 impl WalState {
     /// Returns the number of committed frames.
     pub(crate) fn frames(&self) -> u32 {
-        self.header[INDEX_FRAMES_AT]
+        self.header[INDEX_FRAMES_WORD]
     }
 
     /// Returns the number of frames that checkpoints have copied.
@@ -70,48 +74,49 @@ impl WalState {
     }
 }
 
-/// The header of a file's memory, in which SQLite finds the file's methods.
+/// The start of a file's allocation, where SQLite expects the method table.
 #[repr(C)]
 struct File {
     methods: *const sqlite3_io_methods,
-    state: *mut State,
+    state: *mut FileState,
 }
 
-/// The name under which a file was opened, and the kind of connection that opened it.
-pub(super) struct FileOpener {
+/// The information needed to wrap a newly opened file.
+pub(super) struct OpenedFile {
     /// `None` for a temporary file.
     pub(super) path: Option<PathBuf>,
-    /// The name that a temporary file was given.
+    /// The generated name, if this is a temporary file.
     pub(super) temporary: Option<TemporaryName>,
-    /// The folder of the file.
-    pub(super) folder: &'static DatabaseFolder,
-    /// Set for the database of the writer and of its checkpointer.
-    pub(super) keeps_high_water: bool,
-    pub(super) watcher: Option<Arc<dyn FileFaults>>,
+    /// The directory that contains the file.
+    pub(super) dir: &'static VfsDirectory,
+    /// Whether checkpoints through this file must raise the WAL floor. True for the database file as opened by the
+    /// writer or the checkpointer.
+    pub(super) maintains_floor: bool,
+    pub(super) injector: Option<Arc<dyn FileFaults>>,
 }
 
 /// State of an open file.
-struct State {
+struct FileState {
     path: Option<PathBuf>,
-    /// Kept because SQLite's own file points at the name.
+    /// The name of a temporary file. Kept alive because the unix VFS's file points to the name.
     _temporary: Option<TemporaryName>,
-    folder: &'static DatabaseFolder,
-    /// Number of bytes that the file is known to have. Writing below it takes no free space.
+    dir: &'static VfsDirectory,
+    /// The known size of the file in bytes. Writes below this offset need no additional disk space.
     size: Cell<u64>,
-    /// Bytes that may still be written to a temporary file before it is flushed.
-    flush_after: Cell<u64>,
-    keeps_high_water: bool,
+    /// Bytes that can still be written to a temporary file before the next fsync.
+    bytes_until_sync: Cell<u64>,
+    maintains_floor: bool,
     is_wal: bool,
-    /// Set when nothing may be copied to the file, because its high-water mark could not be written.
-    is_barred: Cell<bool>,
-    /// Set once the folder was flushed after the file was opened.
-    is_named: Cell<bool>,
-    /// The first region of the WAL's index, as long as it is mapped; null otherwise.
+    /// Whether writes are blocked because the WAL floor could not be recorded.
+    is_write_blocked: Cell<bool>,
+    /// Whether the directory has been fsynced since the file was opened.
+    is_dir_synced: Cell<bool>,
+    /// The first region of the WAL index while it is mapped, and null otherwise.
     index: Cell<*const u32>,
-    watcher: Option<Arc<dyn FileFaults>>,
+    injector: Option<Arc<dyn FileFaults>>,
 }
 
-static METHODS: sqlite3_io_methods = sqlite3_io_methods {
+static IO_METHODS: sqlite3_io_methods = sqlite3_io_methods {
     iVersion: 3,
     xClose: Some(close),
     xRead: Some(read),
@@ -133,49 +138,49 @@ static METHODS: sqlite3_io_methods = sqlite3_io_methods {
     xUnfetch: Some(unfetch),
 };
 
-/// Returns the unix VFS's file inside of ours.
+/// Returns the unix VFS's file that is embedded in `file`.
 ///
 /// # Safety
 ///
-/// `file` is memory that SQLite allocated for a file of our VFS.
+/// SQLite must have allocated `file` for Quorlite's VFS.
 pub(super) unsafe fn inner(file: *mut sqlite3_file) -> *mut sqlite3_file {
-    // SAFETY: promised by the caller; the allocation is `HEADER_BYTES` larger than the unix file.
-    unsafe { file.byte_add(HEADER_BYTES as usize) }
+    // SAFETY: guaranteed by the caller. The allocation is `WRAPPER_BYTES` larger than the unix file.
+    unsafe { file.byte_add(WRAPPER_BYTES as usize) }
 }
 
-/// Puts our methods over a file that the unix VFS has just opened.
+/// Installs Quorlite's methods on a file that the unix VFS has just opened.
 ///
 /// # Safety
 ///
-/// As for [`inner`], and the inner file is open.
-pub(super) unsafe fn adopt(file: *mut sqlite3_file, opened: FileOpener) {
-    let FileOpener {
+/// Same as [`inner`], and the inner file must be open.
+pub(super) unsafe fn wrap_file(file: *mut sqlite3_file, opened: OpenedFile) {
+    let OpenedFile {
         path,
         temporary,
-        folder,
-        keeps_high_water,
-        watcher,
+        dir,
+        maintains_floor,
+        injector,
     } = opened;
     let is_wal = path
         .as_ref()
         .is_some_and(|path| path.as_os_str().as_encoded_bytes().ends_with(b"-wal"));
-    let state = Box::into_raw(Box::new(State {
+    let state = Box::into_raw(Box::new(FileState {
         path,
         is_wal,
         _temporary: temporary,
-        folder,
+        dir,
         size: Cell::new(0),
-        flush_after: Cell::new(TEMPORARY_UNFLUSHED_BYTES),
-        keeps_high_water,
-        is_barred: Cell::new(false),
-        is_named: Cell::new(false),
+        bytes_until_sync: Cell::new(TEMPORARY_FILE_FIRST_SYNC_BYTES),
+        maintains_floor,
+        is_write_blocked: Cell::new(false),
+        is_dir_synced: Cell::new(false),
         index: Cell::new(ptr::null()),
-        watcher,
+        injector,
     }));
-    // SAFETY: promised by the caller.
+    // SAFETY: guaranteed by the caller.
     unsafe {
         file.cast::<File>().write(File {
-            methods: &raw const METHODS,
+            methods: &raw const IO_METHODS,
             state,
         });
     }
@@ -185,24 +190,24 @@ pub(super) unsafe fn adopt(file: *mut sqlite3_file, opened: FileOpener) {
 ///
 /// # Safety
 ///
-/// `file` is an open file of our VFS.
-unsafe fn state<'a>(file: *mut sqlite3_file) -> &'a State {
-    // SAFETY: `adopt` put a boxed state there, and `close` alone frees it.
+/// `file` must be an open file of Quorlite's VFS.
+unsafe fn state<'a>(file: *mut sqlite3_file) -> &'a FileState {
+    // SAFETY: `wrap_file` stored a boxed state in the file, and only `close` frees it.
     unsafe { &*(*file.cast::<File>()).state }
 }
 
-/// Returns the state of a database's WAL, as the last commit or checkpoint has left it in shared memory.
+/// Reads the state of a database's WAL from shared memory.
 ///
-/// `None` when there is no WAL, when nothing was read from it yet, and when the file is not one of our VFS.
+/// Returns `None` if there is no WAL, the connection has not read it yet, or the file belongs to another VFS.
 ///
 /// # Safety
 ///
-/// `file` is the open database file of a connection that no other thread uses now.
+/// `file` must be the open database file of a connection that no other thread is using.
 pub(super) unsafe fn wal_state(file: *mut sqlite3_file) -> Option<WalState> {
-    // SAFETY: promised by the caller. While `index` is set the region is mapped, and longer than what is read of it.
-    // Others write to it at the same time, hence volatile: what is torn equals no state that was ever whole.
+    // SAFETY: guaranteed by the caller. While `index` is set, the region is mapped and the reads stay within it. They
+    // are volatile because other connections write concurrently. A torn read does not equal any valid state.
     unsafe {
-        if !ptr::eq((*file).pMethods, &raw const METHODS) {
+        if !ptr::eq((*file).pMethods, &raw const IO_METHODS) {
             return None;
         }
         let index = state(file).index.get();
@@ -211,12 +216,12 @@ pub(super) unsafe fn wal_state(file: *mut sqlite3_file) -> Option<WalState> {
         }
         Some(WalState {
             header: index.cast::<[u32; INDEX_HEADER_WORDS]>().read_volatile(),
-            backfilled: index.add(INDEX_BACKFILLED_AT).read_volatile(),
+            backfilled: index.add(INDEX_BACKFILLED_WORD).read_volatile(),
         })
     }
 }
 
-/// Calls a method of the unix file; evaluates to `$missing` when it has none.
+/// Calls a method of the unix file, or evaluates to `$missing` if the file does not have that method.
 macro_rules! call {
     ($file:expr, $method:ident, $missing:expr $(, $argument:expr)*) => {{
         let inner = inner($file);
@@ -227,67 +232,69 @@ macro_rules! call {
     }};
 }
 
-impl State {
-    /// Records `code` as this thread's failure, and returns it.
-    fn record(&self, operation: &'static str, code: c_int) -> c_int {
+impl FileState {
+    /// Records a failed `operation` on this thread, where [`disk::check_failure`] finds it. Returns `code` unchanged.
+    fn record_failure(&self, operation: &'static str, code: c_int) -> c_int {
         let error = match code & 0xff {
             ffi::SQLITE_FULL => io::ErrorKind::StorageFull.into(),
             ffi::SQLITE_NOMEM => io::Error::from_raw_os_error(libc::ENOMEM),
             _ => io::Error::last_os_error(),
         };
-        // Neither takes free space: if another call has failed before, `errno` may be left over from that.
-        let takes_none = matches!(operation, "read" | "sync");
-        disk::note(Failure {
+        // Reads and fsyncs need no disk space. For them, an `errno` such as `ENOSPC` may be left over from an earlier
+        // call, so it does not count as resource exhaustion.
+        let needs_no_space = matches!(operation, "read" | "sync");
+        disk::record_failure(LocalFailure {
             operation,
-            path: Some(self.path.as_ref().unwrap_or(&self.folder.path).clone()),
+            path: Some(self.path.as_ref().unwrap_or(&self.dir.path).clone()),
             message: format!("{error} (code {code})"),
-            is_shortage: !takes_none && disk::is_shortage(&error),
+            is_resource_exhausted: !needs_no_space && disk::is_resource_exhausted(&error),
         });
         code
     }
 
-    /// Takes the free space for the file to end at `end`. Returns false when there is not enough, beyond what is
-    /// reserved for other uses of the disk.
-    fn has_room(&self, end: u64) -> bool {
+    /// Claims the disk space needed to extend the file to `end` bytes. Returns false if the file would grow into the
+    /// disk space that the node keeps in reserve.
+    fn try_grow(&self, end: u64) -> bool {
         let Some(more) = end.checked_sub(self.size.get()).filter(|more| *more > 0) else {
             return true;
         };
-        let has_room = disk::take_free_space(&self.folder.path, more);
-        if has_room {
+        let has_space = disk::try_claim_space(&self.dir.path, more);
+        if has_space {
             self.size.set(end);
         }
-        has_room
+        has_space
     }
 
-    /// Counts `bytes` that were written, and returns whether this is a temporary file that must be flushed now.
+    /// Counts `bytes` as written, and returns whether this is a temporary file that is due for an fsync.
     ///
-    /// Nothing of it needs to be durable. But a sort can write gigabytes, and the log's flushes would wait for them: see
-    /// [`disk::PacedFlush`].
-    fn is_flush_due(&self, bytes: u64) -> bool {
-        let left = self.flush_after.get().checked_sub(bytes);
-        self.flush_after.set(left.unwrap_or(TEMPORARY_PIECE_BYTES));
+    /// Temporary files do not need to be durable. However, a sort can produce gigabytes of dirty pages, and writing
+    /// them back all at once would stall the Raft log's fsyncs. See [`disk::IncrementalSync`].
+    fn advance_sync_countdown(&self, bytes: u64) -> bool {
+        let left = self.bytes_until_sync.get().checked_sub(bytes);
+        self.bytes_until_sync
+            .set(left.unwrap_or(TEMPORARY_FILE_SYNC_INTERVAL_BYTES));
         left.is_none() && self.path.is_none()
     }
 
-    /// Makes the file's name durable, once.
-    fn sync_name(&self) -> io::Result<()> {
-        if let Some(path) = self.path.as_deref().filter(|_| !self.is_named.get()) {
-            disk::sync_folder_of(path, self.watcher.as_deref())?;
-            self.is_named.set(true);
+    /// Fsyncs the file's directory, unless an earlier call has already done so.
+    fn sync_dir_once(&self) -> io::Result<()> {
+        if let Some(path) = self.path.as_deref().filter(|_| !self.is_dir_synced.get()) {
+            disk::sync_parent_dir(path, self.injector.as_deref())?;
+            self.is_dir_synced.set(true);
         }
         Ok(())
     }
 
-    fn ask(&self, question: impl FnOnce(&dyn FileFaults, &Path) -> Action) -> Action {
-        match (&self.watcher, &self.path) {
-            (Some(watcher), Some(path)) => question(watcher.as_ref(), path),
-            (Some(_) | None, _) => Action::Proceed,
+    fn injected_fault_action(&self, hook: impl FnOnce(&dyn FileFaults, &Path) -> FaultAction) -> FaultAction {
+        match (&self.injector, &self.path) {
+            (Some(injector), Some(path)) => hook(injector.as_ref(), path),
+            (Some(_) | None, _) => FaultAction::Proceed,
         }
     }
 }
 
 unsafe extern "C" fn close(file: *mut sqlite3_file) -> c_int {
-    // SAFETY: `file` is open and SQLite forgets it with this call.
+    // SAFETY: `file` is open, and SQLite does not use it after this call.
     unsafe {
         let code = call!(file, xClose, ffi::SQLITE_OK);
         drop(Box::from_raw((*file.cast::<File>()).state));
@@ -300,13 +307,17 @@ unsafe extern "C" fn read(file: *mut sqlite3_file, buffer: *mut c_void, length: 
     // SAFETY: `file` is open, `buffer` has `length` writable bytes.
     unsafe {
         let state = state(file);
-        let code = match state.ask(|watcher, path| watcher.on_read(path, offset as u64, length as usize)) {
-            Action::Proceed | Action::Pretend => call!(file, xRead, ffi::SQLITE_IOERR_READ, buffer, length, offset),
-            Action::Fail | Action::Full => ffi::SQLITE_IOERR_READ,
+        let code = match state
+            .injected_fault_action(|injector, path| injector.on_read(path, offset as u64, length as usize))
+        {
+            FaultAction::Proceed | FaultAction::Pretend => {
+                call!(file, xRead, ffi::SQLITE_IOERR_READ, buffer, length, offset)
+            }
+            FaultAction::Fail | FaultAction::Full => ffi::SQLITE_IOERR_READ,
         };
         match code {
             ffi::SQLITE_OK | ffi::SQLITE_IOERR_SHORT_READ => code,
-            code => state.record("read", code),
+            code => state.record_failure("read", code),
         }
     }
 }
@@ -321,8 +332,8 @@ unsafe extern "C" fn write(
     unsafe {
         let state = state(file);
         let data = slice::from_raw_parts(buffer.cast::<u8>(), length as usize);
-        if state.is_barred.get() {
-            // The reason is recorded already.
+        if state.is_write_blocked.get() {
+            // Raising the WAL floor failed, and that failure has already been recorded.
             return ffi::SQLITE_IOERR_WRITE;
         }
         if state.size.get() == 0 {
@@ -331,19 +342,20 @@ unsafe extern "C" fn write(
                 state.size.set(size as u64);
             }
         }
-        let code = match state.ask(|watcher, path| watcher.on_write(path, offset as u64, data)) {
-            Action::Proceed if state.is_wal && !budget::write_to_wal(data.len() as u64) => {
-                // Not recorded as a shortage: the statement runs again, with its bytes counted.
+        let code = match state.injected_fault_action(|injector, path| injector.on_write(path, offset as u64, data)) {
+            FaultAction::Proceed if state.is_wal && !budget::charge_wal_write(data.len() as u64) => {
+                // The statement has written half of its byte limit to the WAL, and will be rerun with exact byte
+                // counting (see `WriteBudget`). The disk is not actually full, so no failure is recorded.
                 return ffi::SQLITE_FULL;
             }
-            Action::Proceed if !state.has_room(offset as u64 + data.len() as u64) => ffi::SQLITE_FULL,
-            Action::Proceed => call!(file, xWrite, ffi::SQLITE_IOERR_WRITE, buffer, length, offset),
-            Action::Pretend => ffi::SQLITE_OK,
-            Action::Fail => ffi::SQLITE_IOERR_WRITE,
-            Action::Full => ffi::SQLITE_FULL,
+            FaultAction::Proceed if !state.try_grow(offset as u64 + data.len() as u64) => ffi::SQLITE_FULL,
+            FaultAction::Proceed => call!(file, xWrite, ffi::SQLITE_IOERR_WRITE, buffer, length, offset),
+            FaultAction::Pretend => ffi::SQLITE_OK,
+            FaultAction::Fail => ffi::SQLITE_IOERR_WRITE,
+            FaultAction::Full => ffi::SQLITE_FULL,
         };
         let code = match code {
-            ffi::SQLITE_OK if state.is_flush_due(data.len() as u64) => {
+            ffi::SQLITE_OK if state.advance_sync_countdown(data.len() as u64) => {
                 call!(
                     file,
                     xSync,
@@ -355,7 +367,7 @@ unsafe extern "C" fn write(
         };
         match code {
             ffi::SQLITE_OK => code,
-            code => state.record("write", code),
+            code => state.record_failure("write", code),
         }
     }
 }
@@ -364,19 +376,19 @@ unsafe extern "C" fn truncate(file: *mut sqlite3_file, size: sqlite3_int64) -> c
     // SAFETY: `file` is open.
     unsafe {
         let state = state(file);
-        if state.is_barred.get() {
-            // The reason is recorded already.
+        if state.is_write_blocked.get() {
+            // Raising the WAL floor failed, and that failure has already been recorded.
             return ffi::SQLITE_IOERR_TRUNCATE;
         }
         state.size.set(size as u64);
-        let code = match state.ask(|watcher, path| watcher.on_truncate(path, size as u64)) {
-            Action::Proceed => call!(file, xTruncate, ffi::SQLITE_IOERR_TRUNCATE, size),
-            Action::Pretend => ffi::SQLITE_OK,
-            Action::Fail | Action::Full => ffi::SQLITE_IOERR_TRUNCATE,
+        let code = match state.injected_fault_action(|injector, path| injector.on_truncate(path, size as u64)) {
+            FaultAction::Proceed => call!(file, xTruncate, ffi::SQLITE_IOERR_TRUNCATE, size),
+            FaultAction::Pretend => ffi::SQLITE_OK,
+            FaultAction::Fail | FaultAction::Full => ffi::SQLITE_IOERR_TRUNCATE,
         };
         match code {
             ffi::SQLITE_OK => code,
-            code => state.record("truncate", code),
+            code => state.record_failure("truncate", code),
         }
     }
 }
@@ -386,36 +398,36 @@ unsafe extern "C" fn sync(file: *mut sqlite3_file, flags: c_int) -> c_int {
     unsafe {
         let state = state(file);
         if let Some(path) = state.path.as_deref().filter(|path| disk::is_poisoned(path)) {
-            disk::note(Failure {
+            disk::record_failure(LocalFailure {
                 operation: "sync",
                 path: Some(path.to_owned()),
-                message: "an earlier flush of this file failed".to_owned(),
-                is_shortage: false,
+                message: "an earlier fsync of this file failed".to_owned(),
+                is_resource_exhausted: false,
             });
             return ffi::SQLITE_IOERR_FSYNC;
         }
-        if let Err(error) = state.sync_name() {
-            disk::note(Failure {
+        if let Err(error) = state.sync_dir_once() {
+            disk::record_failure(LocalFailure {
                 operation: "sync",
                 path: state.path.clone(),
                 message: error.to_string(),
-                is_shortage: false,
+                is_resource_exhausted: false,
             });
             return ffi::SQLITE_IOERR_DIR_FSYNC;
         }
-        let code = match state.ask(|watcher, path| watcher.on_sync(path)) {
-            Action::Proceed => call!(file, xSync, ffi::SQLITE_IOERR_FSYNC, flags),
-            Action::Pretend => ffi::SQLITE_OK,
-            Action::Fail | Action::Full => ffi::SQLITE_IOERR_FSYNC,
+        let code = match state.injected_fault_action(|injector, path| injector.on_sync(path)) {
+            FaultAction::Proceed => call!(file, xSync, ffi::SQLITE_IOERR_FSYNC, flags),
+            FaultAction::Pretend => ffi::SQLITE_OK,
+            FaultAction::Fail | FaultAction::Full => ffi::SQLITE_IOERR_FSYNC,
         };
         if code != ffi::SQLITE_OK {
             if let Some(path) = &state.path {
                 disk::poison(path);
             }
-            return state.record("sync", code);
+            return state.record_failure("sync", code);
         }
-        if let (Some(watcher), Some(path)) = (&state.watcher, &state.path) {
-            watcher.synced(path);
+        if let (Some(injector), Some(path)) = (&state.injector, &state.path) {
+            injector.after_sync(path);
         }
         code
     }
@@ -426,77 +438,77 @@ unsafe extern "C" fn file_size(file: *mut sqlite3_file, size: *mut sqlite3_int64
     unsafe {
         match call!(file, xFileSize, ffi::SQLITE_IOERR_FSTAT, size) {
             ffi::SQLITE_OK => ffi::SQLITE_OK,
-            code => state(file).record("stat", code),
+            code => state(file).record_failure("stat", code),
         }
     }
 }
 
 unsafe extern "C" fn lock(file: *mut sqlite3_file, level: c_int) -> c_int {
     // SAFETY: `file` is open.
-    unsafe { watched(file, "lock", call!(file, xLock, ffi::SQLITE_OK, level)) }
+    unsafe { record_if_failed(file, "lock", call!(file, xLock, ffi::SQLITE_OK, level)) }
 }
 
 unsafe extern "C" fn unlock(file: *mut sqlite3_file, level: c_int) -> c_int {
     // SAFETY: `file` is open.
-    unsafe { watched(file, "unlock", call!(file, xUnlock, ffi::SQLITE_OK, level)) }
+    unsafe { record_if_failed(file, "unlock", call!(file, xUnlock, ffi::SQLITE_OK, level)) }
 }
 
 unsafe extern "C" fn check_reserved_lock(file: *mut sqlite3_file, out: *mut c_int) -> c_int {
     // SAFETY: `file` is open, `out` is writable.
-    unsafe { watched(file, "lock", call!(file, xCheckReservedLock, ffi::SQLITE_OK, out)) }
+    unsafe { record_if_failed(file, "lock", call!(file, xCheckReservedLock, ffi::SQLITE_OK, out)) }
 }
 
 unsafe extern "C" fn file_control(file: *mut sqlite3_file, operation: c_int, argument: *mut c_void) -> c_int {
-    // SAFETY: `file` is open; the argument is passed on as it came.
+    // SAFETY: `file` is open, and the argument is forwarded unchanged.
     unsafe {
         if operation == ffi::SQLITE_FCNTL_CKPT_START {
-            before_backfill(file);
+            raise_floor_before_checkpoint(file);
         }
         call!(file, xFileControl, ffi::SQLITE_NOTFOUND, operation, argument)
     }
 }
 
-/// Makes the new high-water mark durable after a checkpoint has flushed the WAL, and before it copies frames.
+/// Durably raises the WAL floor. Runs after a checkpoint has fsynced the WAL and before the checkpoint copies frames.
 ///
-/// SQLite ignores the result of this call, so a failure bars the file from writes.
+/// SQLite ignores the result of `SQLITE_FCNTL_CKPT_START`. If the floor cannot be recorded, this function therefore
+/// blocks writes to the database file, which makes the checkpoint fail.
 ///
 /// # Safety
 ///
-/// `file` is an open file of our VFS, and a checkpoint of this thread begins on it.
-unsafe fn before_backfill(file: *mut sqlite3_file) {
-    // SAFETY: promised by the caller.
+/// `file` must be an open file of Quorlite's VFS on which this thread is starting a checkpoint.
+unsafe fn raise_floor_before_checkpoint(file: *mut sqlite3_file) {
+    // SAFETY: guaranteed by the caller.
     unsafe {
         let state = state(file);
-        let Some(database) = state.path.as_deref().filter(|_| state.keeps_high_water) else {
+        let Some(database) = state.path.as_deref().filter(|_| state.maintains_floor) else {
             return;
         };
-        let raised = match next_high_water(file) {
-            Some(high_water) => {
-                wal::raise(database, high_water).map_err(|error| (error.may_succeed_later(), error.to_string()))
-            }
-            None => Err((false, "the WAL's index is not there".to_owned())),
+        let raised = match read_checkpoint_floor(file) {
+            Some(floor) => wal::raise_floor(database, floor).map_err(|error| (error.is_retryable(), error.to_string())),
+            None => Err((false, "the WAL index is not mapped".to_owned())),
         };
-        state.is_barred.set(raised.is_err());
-        if let Err((is_shortage, message)) = raised {
-            disk::note(Failure {
-                operation: "raise the floor of",
+        state.is_write_blocked.set(raised.is_err());
+        if let Err((is_resource_exhausted, message)) = raised {
+            disk::record_failure(LocalFailure {
+                operation: "record the WAL checkpoint position for",
                 path: state.path.clone(),
                 message,
-                is_shortage,
+                is_resource_exhausted,
             });
         }
     }
 }
 
-/// Returns how far the checkpoint that begins on `file` copies at most, as SQLite has written it to the WAL's index.
+/// Returns the floor for the checkpoint that is starting on `file`, based on the frame limit that SQLite stored in the
+/// WAL index.
 ///
 /// # Safety
 ///
-/// As for [`before_backfill`].
-unsafe fn next_high_water(file: *mut sqlite3_file) -> Option<WalHighWater> {
+/// Same as [`raise_floor_before_checkpoint`].
+unsafe fn read_checkpoint_floor(file: *mut sqlite3_file) -> Option<WalFloor> {
     let mut index = ptr::null_mut();
-    // SAFETY: `file` is open, and `index` writable. The region is of SQLite's own size, and mapped: a checkpoint has
-    // read its header, and holds the locks that keep others from changing what is read here.
+    // SAFETY: `file` is open, and `index` is writable. The region has SQLite's standard size and is mapped, because the
+    // checkpoint has read its header. The checkpoint's locks prevent other connections from changing these fields.
     unsafe {
         let code = call!(
             file,
@@ -510,9 +522,9 @@ unsafe fn next_high_water(file: *mut sqlite3_file) -> Option<WalHighWater> {
         if code != ffi::SQLITE_OK || index.is_null() {
             return None;
         }
-        Some(WalHighWater {
-            salts: index.byte_add(INDEX_SALTS_AT).cast::<[u8; 8]>().read_volatile(),
-            frames: index.byte_add(INDEX_ATTEMPTED_AT).cast::<u32>().read_volatile(),
+        Some(WalFloor {
+            salts: index.byte_add(INDEX_SALTS_OFFSET).cast::<[u8; 8]>().read_volatile(),
+            frames: index.byte_add(INDEX_ATTEMPTED_OFFSET).cast::<u32>().read_volatile(),
         })
     }
 }
@@ -540,7 +552,7 @@ unsafe extern "C" fn shm_map(
         if region == 0 && code == ffi::SQLITE_OK {
             state(file).index.set((*out).cast::<u32>());
         }
-        watched(file, "map shared memory", code)
+        record_if_failed(file, "map shared memory", code)
     }
 }
 
@@ -548,7 +560,7 @@ unsafe extern "C" fn shm_lock(file: *mut sqlite3_file, offset: c_int, count: c_i
     // SAFETY: `file` is open.
     unsafe {
         let code = call!(file, xShmLock, ffi::SQLITE_IOERR_SHMLOCK, offset, count, flags);
-        watched(file, "lock shared memory", code)
+        record_if_failed(file, "lock shared memory", code)
     }
 }
 
@@ -571,7 +583,7 @@ unsafe extern "C" fn fetch(
     length: c_int,
     out: *mut *mut c_void,
 ) -> c_int {
-    // SAFETY: `file` is open, `out` is writable. Without a mapping SQLite reads instead.
+    // SAFETY: `file` is open, and `out` is writable. If no mapping is returned, SQLite falls back to a read.
     unsafe {
         *out = ptr::null_mut();
         call!(file, xFetch, ffi::SQLITE_OK, offset, length, out)
@@ -583,16 +595,17 @@ unsafe extern "C" fn unfetch(file: *mut sqlite3_file, offset: sqlite3_int64, map
     unsafe { call!(file, xUnfetch, ffi::SQLITE_OK, offset, mapping) }
 }
 
-/// Records `code` if it is an I/O error, and returns it. The call may also have returned BUSY and the like.
+/// Returns `code`, and records it if it is an I/O, disk-full or memory error. Codes such as `SQLITE_BUSY` are not
+/// recorded.
 ///
 /// # Safety
 ///
-/// `file` is an open file of our VFS.
-unsafe fn watched(file: *mut sqlite3_file, operation: &'static str, code: c_int) -> c_int {
+/// `file` must be an open file of Quorlite's VFS.
+unsafe fn record_if_failed(file: *mut sqlite3_file, operation: &'static str, code: c_int) -> c_int {
     match code & 0xff {
         ffi::SQLITE_IOERR | ffi::SQLITE_FULL | ffi::SQLITE_NOMEM => {
-            // SAFETY: promised by the caller.
-            unsafe { state(file) }.record(operation, code)
+            // SAFETY: guaranteed by the caller.
+            unsafe { state(file) }.record_failure(operation, code)
         }
         _ => code,
     }

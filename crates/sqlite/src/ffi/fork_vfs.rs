@@ -1,15 +1,17 @@
-//! Registers the VFS of forks: the database file is a [`Snapshot`], and everything written stays in a private WAL.
+//! The VFS for forks, the private copy-on-write views in which interactive transactions run. The database file is a
+//! [`ForkSnapshot`], and all writes go to a private WAL.
 //!
 //! ```text
-//!  fork ──► xOpen ─┬─ the database   read from the snapshot, never written
-//!                  ├─ its WAL        in memory, then in a temporary file
-//!                  ├─ without name   a temporary file of the writer's VFS
-//!                  └─ any other      refused: no ATTACH, no VACUUM INTO
+//!  fork ──► xOpen ─┬─ database         read from the snapshot, never written
+//!                  ├─ WAL              in memory, spilling to a temporary file
+//!                  ├─ unnamed file     a temporary file of the writer's VFS
+//!                  └─ any other file   rejected, which rules out ATTACH and VACUUM INTO
 //! ```
 //!
-//! Clock and local time are those of the writer's VFS.
+//! The clock and time zone are the same as in the writer's VFS.
 //!
-//! Invariant: a connection begins no statement before a snapshot is attached, and none is exchanged within a transaction.
+//! Invariant: a snapshot is attached before the connection runs a statement, and is never replaced during a
+//! transaction.
 #![allow(unsafe_code)]
 
 use std::cell::RefCell;
@@ -24,52 +26,54 @@ use parking_lot::Mutex;
 use rusqlite::ffi::{sqlite3_file, sqlite3_int64, sqlite3_io_methods, sqlite3_vfs};
 use rusqlite::{Connection, ffi};
 
-use crate::disk::{self, Failure, TemporaryFile};
+use crate::disk::{self, LocalFailure, TemporaryFile};
 use crate::error::Error;
-use crate::ffi::vfs::{self, Clock};
+use crate::ffi::vfs::{self, VfsClock};
 use crate::ffi::{connection, file::INDEX_REGION_BYTES};
-use crate::fork::Snapshot;
+use crate::fork::ForkSnapshot;
 
-/// Name of the database file of every fork.
-pub(crate) const NAME: &str = "quorlite-fork";
+/// The database file name that every fork uses.
+pub(crate) const DATABASE_NAME: &str = "quorlite-fork";
 
-/// Bytes of a private WAL that are kept in memory: there may be hundreds.
-const MEMORY_BYTES: u64 = 1 << 20;
+/// Bytes of a private WAL that are kept in memory before it spills to disk. The limit is small because hundreds of
+/// forks can be open.
+const WAL_MEMORY_BYTES_MAX: u64 = 1 << 20;
 
-/// A region of the WAL's index, in heap memory.
+/// A heap-allocated region of the WAL index.
 type IndexRegion = [u64; INDEX_REGION_BYTES as usize / size_of::<u64>()];
 
-/// Data of the VFS for the databases of one folder.
-struct ForkFolder {
+/// The `pAppData` of the fork VFS for one directory.
+struct ForkVfsData {
     path: PathBuf,
-    /// The writer's VFS for the same folder.
+    /// The writer's VFS for the same directory.
     writer: *mut sqlite3_vfs,
 }
 
-/// The memory in which SQLite finds the methods of a file. The WAL shares the state of its database.
+/// The `sqlite3_file` of this VFS. SQLite expects the method table at the start. A WAL file and its database file point
+/// to the same state.
 #[repr(C)]
 struct File {
     methods: *const sqlite3_io_methods,
-    state: *mut State,
+    state: *mut ForkFileState,
 }
 
 /// State of a fork's files.
-struct State {
-    snapshot: RefCell<Option<Arc<Snapshot>>>,
-    /// Regions of the WAL's index. SQLite keeps pointers to them, so none is freed before the file is closed.
+struct ForkFileState {
+    snapshot: RefCell<Option<Arc<ForkSnapshot>>>,
+    /// The WAL index regions. SQLite keeps pointers to them, so they are freed only when the file is closed.
     index: RefCell<Vec<Box<IndexRegion>>>,
     wal: RefCell<PrivateWal>,
 }
 
 /// The private WAL of a fork.
 struct PrivateWal {
-    folder: &'static Path,
+    dir: &'static Path,
     memory: Vec<u8>,
-    /// The part after the first [`MEMORY_BYTES`].
+    /// Holds the data beyond the first [`WAL_MEMORY_BYTES_MAX`] bytes.
     file: Option<TemporaryFile>,
     bytes: u64,
     bytes_max: u64,
-    /// Set once a write was refused because of `bytes_max`.
+    /// Whether a write was rejected because of `bytes_max`.
     is_full: bool,
 }
 
@@ -77,8 +81,8 @@ static DATABASE_METHODS: sqlite3_io_methods = sqlite3_io_methods {
     iVersion: 2,
     xClose: Some(close_database),
     xRead: Some(read_database),
-    xWrite: Some(refuse_write),
-    xTruncate: Some(refuse_truncate),
+    xWrite: Some(reject_write),
+    xTruncate: Some(reject_truncate),
     xSync: Some(do_nothing),
     xFileSize: Some(database_size),
     xLock: Some(do_nothing),
@@ -109,70 +113,71 @@ static WAL_METHODS: sqlite3_io_methods = sqlite3_io_methods {
     ..DATABASE_METHODS
 };
 
-/// Registers the VFS for forks of the database at `path`, if it is not registered yet, and returns its name.
-///
-/// # Errors
-///
-/// [`Error::Node`] when SQLite does not take it.
-pub(crate) fn beside(path: &Path) -> Result<CString, Error> {
+/// Returns the name of the VFS for forks of the database at `path`, registering the VFS on first use.
+pub(crate) fn ensure_registered(path: &Path) -> Result<CString, Error> {
     /// Serializes registrations.
-    static REGISTERING: Mutex<()> = Mutex::new(());
-    let writer = vfs::beside(path, Clock::Entry)?;
-    let folder = path.parent().unwrap_or(Path::new(""));
-    let failed = |_| Error::Node {
-        what: "register the VFS of forks".to_owned(),
-        message: "a path has a NUL byte".to_owned(),
+    static REGISTRATION_LOCK: Mutex<()> = Mutex::new(());
+    let writer = vfs::ensure_registered(path, VfsClock::Entry)?;
+    let dir = path.parent().unwrap_or(Path::new(""));
+    let invalid_path_error = |_| Error::NodeFailure {
+        what: "register the fork VFS".to_owned(),
+        message: "path contains a NUL byte".to_owned(),
     };
-    let name = CString::new([b"quorlite-fork:", folder.as_os_str().as_bytes()].concat()).map_err(failed)?;
-    let _alone = REGISTERING.lock();
+    let name = CString::new([b"quorlite-fork:", dir.as_os_str().as_bytes()].concat()).map_err(invalid_path_error)?;
+    let _guard = REGISTRATION_LOCK.lock();
     // SAFETY: both names end with NUL, and the writer's VFS is registered.
     let is_registered = unsafe {
         !ffi::sqlite3_vfs_find(name.as_ptr()).is_null()
-            || register(&name, folder, ffi::sqlite3_vfs_find(writer.as_ptr()))
+            || register_vfs(&name, dir, ffi::sqlite3_vfs_find(writer.as_ptr()))
     };
     if is_registered {
         return Ok(name);
     }
-    Err(Error::Node {
-        what: "register the VFS of forks".to_owned(),
-        message: "SQLite does not take it".to_owned(),
+    Err(Error::NodeFailure {
+        what: "register the fork VFS".to_owned(),
+        message: "SQLite rejected the VFS".to_owned(),
     })
 }
 
-/// Registers a VFS. Its few hundred bytes stay allocated until the process ends.
+/// Registers a VFS, leaking a few hundred bytes for the lifetime of the process.
 ///
 /// # Safety
 ///
-/// `writer` is null or a registered VFS.
-unsafe fn register(name: &CStr, folder: &Path, writer: *mut sqlite3_vfs) -> bool {
+/// `writer` must be null or a registered VFS.
+unsafe fn register_vfs(name: &CStr, dir: &Path, writer: *mut sqlite3_vfs) -> bool {
     if writer.is_null() {
         return false;
     }
-    let folder = Box::leak(Box::new(ForkFolder {
-        path: folder.to_owned(),
+    let dir = Box::leak(Box::new(ForkVfsData {
+        path: dir.to_owned(),
         writer,
     }));
-    // SAFETY: promised by the caller; a registered VFS is immutable, and what is registered here is leaked on purpose. The methods
-    // that are not replaced do not look at `pAppData`.
+    // SAFETY: guaranteed by the caller. A registered VFS is immutable, and the new VFS is leaked on purpose. The
+    // inherited methods do not use `pAppData`.
     unsafe {
         let copy = Box::leak(Box::new(*writer));
         copy.zName = name.to_owned().into_raw();
-        copy.pAppData = (&raw mut *folder).cast();
+        copy.pAppData = (&raw mut *dir).cast();
         copy.szOsFile = copy.szOsFile.max(size_of::<File>() as c_int);
         copy.pNext = ptr::null_mut();
         copy.xOpen = Some(open);
         copy.xDelete = Some(delete);
         copy.xAccess = Some(access);
-        copy.xFullPathname = Some(full_name);
+        copy.xFullPathname = Some(full_pathname);
         ffi::sqlite3_vfs_register(copy, 0) == ffi::SQLITE_OK
     }
 }
 
-/// Makes `snapshot` the content of the fork `connection`, which holds no transaction, and empties the WAL. `None` detaches the
-/// last one. Returns false if the connection is no fork.
-pub(crate) fn attach(connection: &Connection, snapshot: Option<Arc<Snapshot>>, wal_bytes_max: u64) -> bool {
+/// Attaches `snapshot` to the fork `connection`, clears the fork's WAL and limits the WAL to `wal_bytes_max`. `None`
+/// detaches the current snapshot. The connection must not be in a transaction. Returns false if the connection is not a
+/// fork.
+pub(crate) fn attach_snapshot(
+    connection: &Connection,
+    snapshot: Option<Arc<ForkSnapshot>>,
+    wal_bytes_max: u64,
+) -> bool {
     with_state(connection, |state| {
-        // Without a valid header SQLite reads the WAL and the database anew.
+        // Invalidating the index header makes SQLite reread the WAL and the database.
         if let Some(region) = state.index.borrow_mut().first_mut() {
             region.fill(0);
         }
@@ -184,16 +189,16 @@ pub(crate) fn attach(connection: &Connection, snapshot: Option<Arc<Snapshot>>, w
     .is_some()
 }
 
-/// Checks whether the fork `connection` has written as much as it may.
-pub(crate) fn is_full(connection: &Connection) -> bool {
+/// Returns whether the fork `connection` has hit its WAL size limit.
+pub(crate) fn is_wal_full(connection: &Connection) -> bool {
     with_state(connection, |state| state.wal.borrow().is_full).unwrap_or(false)
 }
 
-/// Passes the state of the fork `connection` to `act`; `None` if it is no fork.
-fn with_state<T>(connection: &Connection, act: impl FnOnce(&State) -> T) -> Option<T> {
+/// Calls `work` with the state of the fork `connection`. Returns `None` if the connection is not a fork.
+fn with_state<T>(connection: &Connection, work: impl FnOnce(&ForkFileState) -> T) -> Option<T> {
     let file = connection::database_file(connection)?;
     // SAFETY: the file is open as long as the connection, which no other thread uses.
-    unsafe { ptr::eq((*file).pMethods, &raw const DATABASE_METHODS).then(|| act(state(file))) }
+    unsafe { ptr::eq((*file).pMethods, &raw const DATABASE_METHODS).then(|| work(state(file))) }
 }
 
 /// Returns the state of `file`.
@@ -201,8 +206,8 @@ fn with_state<T>(connection: &Connection, act: impl FnOnce(&State) -> T) -> Opti
 /// # Safety
 ///
 /// `file` is an open database or WAL of this VFS.
-unsafe fn state<'a>(file: *mut sqlite3_file) -> &'a State {
-    // SAFETY: `open` put a boxed state there. `close_database` frees it, after the WAL was closed.
+unsafe fn state<'a>(file: *mut sqlite3_file) -> &'a ForkFileState {
+    // SAFETY: `open` stored a boxed state there. `close_database` frees it after the WAL has been closed.
     unsafe { &*(*file.cast::<File>()).state }
 }
 
@@ -213,34 +218,35 @@ unsafe extern "C" fn open(
     flags: c_int,
     flags_out: *mut c_int,
 ) -> c_int {
-    // SAFETY: SQLite hands us `szOsFile` writable bytes at `target`, and `vfs` is one that `register` made. A WAL's name belongs to
-    // the database whose file is open.
+    // SAFETY: SQLite provides `szOsFile` writable bytes at `target`, and `vfs` was created by `register_vfs`. A WAL's
+    // name belongs to a database whose file is open.
     unsafe {
-        let folder: &'static ForkFolder = &*(*vfs).pAppData.cast::<ForkFolder>();
+        let data: &'static ForkVfsData = &*(*vfs).pAppData.cast::<ForkVfsData>();
         (*target).pMethods = ptr::null();
         if name.is_null() {
-            return match (*folder.writer).xOpen {
-                Some(open) => open(folder.writer, name, target, flags, flags_out),
+            return match (*data.writer).xOpen {
+                Some(open) => open(data.writer, name, target, flags, flags_out),
                 None => ffi::SQLITE_CANTOPEN,
             };
         }
-        let opened = if flags & ffi::SQLITE_OPEN_MAIN_DB != 0 && CStr::from_ptr(name).to_bytes() == NAME.as_bytes() {
-            File {
-                methods: &raw const DATABASE_METHODS,
-                state: Box::into_raw(Box::new(State::new(&folder.path))),
-            }
-        } else if flags & ffi::SQLITE_OPEN_WAL != 0 {
-            let database = ffi::sqlite3_database_file_object(name);
-            if !ptr::eq((*database).pMethods, &raw const DATABASE_METHODS) {
+        let opened =
+            if flags & ffi::SQLITE_OPEN_MAIN_DB != 0 && CStr::from_ptr(name).to_bytes() == DATABASE_NAME.as_bytes() {
+                File {
+                    methods: &raw const DATABASE_METHODS,
+                    state: Box::into_raw(Box::new(ForkFileState::new(&data.path))),
+                }
+            } else if flags & ffi::SQLITE_OPEN_WAL != 0 {
+                let database = ffi::sqlite3_database_file_object(name);
+                if !ptr::eq((*database).pMethods, &raw const DATABASE_METHODS) {
+                    return ffi::SQLITE_CANTOPEN;
+                }
+                File {
+                    methods: &raw const WAL_METHODS,
+                    state: (*database.cast::<File>()).state,
+                }
+            } else {
                 return ffi::SQLITE_CANTOPEN;
-            }
-            File {
-                methods: &raw const WAL_METHODS,
-                state: (*database.cast::<File>()).state,
-            }
-        } else {
-            return ffi::SQLITE_CANTOPEN;
-        };
+            };
         target.cast::<File>().write(opened);
         if !flags_out.is_null() {
             *flags_out = flags;
@@ -253,15 +259,15 @@ unsafe extern "C" fn delete(_: *mut sqlite3_vfs, _: *const c_char, _: c_int) -> 
     ffi::SQLITE_OK
 }
 
-/// Says that the WAL exists, and no other file.
+/// Reports that the WAL exists and no other file does.
 unsafe extern "C" fn access(_: *mut sqlite3_vfs, name: *const c_char, _: c_int, out: *mut c_int) -> c_int {
     // SAFETY: `name` ends with NUL, and `out` is writable.
     unsafe { *out = c_int::from(CStr::from_ptr(name).to_bytes().ends_with(b"-wal")) };
     ffi::SQLITE_OK
 }
 
-/// Returns `name` as it is: it is no path.
-unsafe extern "C" fn full_name(_: *mut sqlite3_vfs, name: *const c_char, bytes: c_int, out: *mut c_char) -> c_int {
+/// Copies `name` to `out` unchanged, because the name is not a real path.
+unsafe extern "C" fn full_pathname(_: *mut sqlite3_vfs, name: *const c_char, bytes: c_int, out: *mut c_char) -> c_int {
     // SAFETY: `name` ends with NUL, and `out` has `bytes` writable bytes.
     unsafe {
         let name = CStr::from_ptr(name).to_bytes_with_nul();
@@ -274,7 +280,7 @@ unsafe extern "C" fn full_name(_: *mut sqlite3_vfs, name: *const c_char, bytes: 
 }
 
 unsafe extern "C" fn close_database(file: *mut sqlite3_file) -> c_int {
-    // SAFETY: `file` is open, and SQLite forgets it with this call.
+    // SAFETY: `file` is open, and SQLite does not use it after this call.
     unsafe {
         drop(Box::from_raw((*file.cast::<File>()).state));
         (*file).pMethods = ptr::null();
@@ -293,18 +299,18 @@ unsafe extern "C" fn read_database(
         let buffer = slice::from_raw_parts_mut(buffer.cast::<u8>(), length as usize);
         match &*state(file).snapshot.borrow() {
             Some(snapshot) => match snapshot.read(offset as u64, buffer) {
-                Ok(filled) => short(buffer, filled),
-                // The snapshot has recorded the failure, if it is one of the node.
+                Ok(filled) => finish_read(buffer, filled),
+                // If this is a node failure, the snapshot has already recorded it.
                 Err(_) => ffi::SQLITE_IOERR_READ,
             },
-            // SQLite reads the header while it opens the connection.
-            None => short(buffer, 0),
+            // SQLite reads the header while opening the connection, before a snapshot is attached.
+            None => finish_read(buffer, 0),
         }
     }
 }
 
-/// Returns the result of a read that has filled the first `filled` bytes of `buffer`, and clears the others.
-fn short(buffer: &mut [u8], filled: usize) -> c_int {
+/// Zeroes `buffer` after the first `filled` bytes, as SQLite requires for a short read, and returns the result code.
+fn finish_read(buffer: &mut [u8], filled: usize) -> c_int {
     buffer[filled..].fill(0);
     match filled == buffer.len() {
         true => ffi::SQLITE_OK,
@@ -312,11 +318,11 @@ fn short(buffer: &mut [u8], filled: usize) -> c_int {
     }
 }
 
-unsafe extern "C" fn refuse_write(_: *mut sqlite3_file, _: *const c_void, _: c_int, _: sqlite3_int64) -> c_int {
+unsafe extern "C" fn reject_write(_: *mut sqlite3_file, _: *const c_void, _: c_int, _: sqlite3_int64) -> c_int {
     ffi::SQLITE_READONLY
 }
 
-unsafe extern "C" fn refuse_truncate(_: *mut sqlite3_file, _: sqlite3_int64) -> c_int {
+unsafe extern "C" fn reject_truncate(_: *mut sqlite3_file, _: sqlite3_int64) -> c_int {
     ffi::SQLITE_READONLY
 }
 
@@ -329,7 +335,7 @@ unsafe extern "C" fn database_size(file: *mut sqlite3_file, out: *mut sqlite3_in
     ffi::SQLITE_OK
 }
 
-/// Locks, unlocks and flushes: nobody else has the file.
+/// Implements locking, unlocking, fsync and unmapping the WAL index, none of which a private file needs.
 unsafe extern "C" fn do_nothing(_: *mut sqlite3_file, _: c_int) -> c_int {
     ffi::SQLITE_OK
 }
@@ -359,7 +365,7 @@ unsafe extern "C" fn map_index(
     extend: c_int,
     out: *mut *mut c_void,
 ) -> c_int {
-    // SAFETY: `file` is open, `out` is writable. The regions are boxed, so that they stay where they are.
+    // SAFETY: `file` is open, and `out` is writable. The regions are boxed, so their addresses are stable.
     unsafe {
         let mut index = state(file).index.borrow_mut();
         let region = region as usize;
@@ -377,11 +383,11 @@ unsafe extern "C" fn lock_index(_: *mut sqlite3_file, _: c_int, _: c_int, _: c_i
     ffi::SQLITE_OK
 }
 
-/// Does nothing: one thread at a time uses the index.
+/// Does nothing, because only one thread uses the index at a time.
 unsafe extern "C" fn barrier(_: *mut sqlite3_file) {}
 
 unsafe extern "C" fn close_wal(file: *mut sqlite3_file) -> c_int {
-    // SAFETY: `file` is open, and SQLite forgets it with this call. Its state belongs to the database.
+    // SAFETY: `file` is open, and SQLite does not use it after this call. The database file owns the shared state.
     unsafe {
         state(file).wal.borrow_mut().clear();
         (*file).pMethods = ptr::null();
@@ -404,8 +410,8 @@ unsafe extern "C" fn read_wal(
     };
     let wal = state.wal.borrow();
     match wal.read(offset as u64, buffer) {
-        Ok(filled) => short(buffer, filled),
-        Err(error) => wal.record("read", &error, ffi::SQLITE_IOERR_READ),
+        Ok(filled) => finish_read(buffer, filled),
+        Err(error) => wal.record_failure("read", &error, ffi::SQLITE_IOERR_READ),
     }
 }
 
@@ -424,7 +430,7 @@ unsafe extern "C" fn write_wal(
     }
     match wal.write(offset as u64, data) {
         Ok(()) => ffi::SQLITE_OK,
-        Err(error) => wal.record("write", &error, ffi::SQLITE_IOERR_WRITE),
+        Err(error) => wal.record_failure("write", &error, ffi::SQLITE_IOERR_WRITE),
     }
 }
 
@@ -442,13 +448,13 @@ unsafe extern "C" fn wal_size(file: *mut sqlite3_file, out: *mut sqlite3_int64) 
     ffi::SQLITE_OK
 }
 
-impl State {
-    fn new(folder: &'static Path) -> Self {
+impl ForkFileState {
+    fn new(dir: &'static Path) -> Self {
         Self {
             snapshot: RefCell::default(),
             index: RefCell::default(),
             wal: RefCell::new(PrivateWal {
-                folder,
+                dir,
                 memory: Vec::new(),
                 file: None,
                 bytes: 0,
@@ -460,7 +466,7 @@ impl State {
 }
 
 impl PrivateWal {
-    /// Removes the content, and frees its memory.
+    /// Discards the WAL's content and frees its memory and temporary file.
     fn clear(&mut self) {
         self.memory = Vec::new();
         self.file = None;
@@ -468,54 +474,54 @@ impl PrivateWal {
         self.is_full = false;
     }
 
-    /// Reads at `offset`, and returns the number of bytes that there were.
+    /// Reads at `offset`, and returns the number of bytes read.
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
         let end = self.bytes.min(offset + buffer.len() as u64);
         let length = end.saturating_sub(offset) as usize;
-        let in_memory = MEMORY_BYTES.saturating_sub(offset).min(length as u64) as usize;
+        let in_memory = WAL_MEMORY_BYTES_MAX.saturating_sub(offset).min(length as u64) as usize;
         let (first, rest) = buffer[..length].split_at_mut(in_memory);
         if !first.is_empty() {
             first.copy_from_slice(&self.memory[offset as usize..][..first.len()]);
         }
         if let (Some(file), false) = (&self.file, rest.is_empty()) {
-            file.read_exact_at(rest, offset + in_memory as u64 - MEMORY_BYTES)?;
+            file.read_exact_at(rest, offset + in_memory as u64 - WAL_MEMORY_BYTES_MAX)?;
         }
         Ok(length)
     }
 
-    /// Writes `data` at `offset`, which is at most the end.
+    /// Writes `data` at `offset`, which must not be past the end of the WAL.
     fn write(&mut self, offset: u64, data: &[u8]) -> io::Result<()> {
-        let in_memory = MEMORY_BYTES.saturating_sub(offset).min(data.len() as u64) as usize;
+        let in_memory = WAL_MEMORY_BYTES_MAX.saturating_sub(offset).min(data.len() as u64) as usize;
         let (first, rest) = data.split_at(in_memory);
         if !first.is_empty() {
-            let place = offset as usize..offset as usize + first.len();
-            if self.memory.len() < place.end {
-                self.memory.resize(place.end, 0);
+            let range = offset as usize..offset as usize + first.len();
+            if self.memory.len() < range.end {
+                self.memory.resize(range.end, 0);
             }
-            self.memory[place].copy_from_slice(first);
+            self.memory[range].copy_from_slice(first);
         }
         let end = offset + data.len() as u64;
         if !rest.is_empty() {
-            if end > self.bytes && !disk::take_free_space(self.folder, end - self.bytes) {
+            if end > self.bytes && !disk::try_claim_space(self.dir, end - self.bytes) {
                 return Err(io::ErrorKind::StorageFull.into());
             }
             let file = match &mut self.file {
                 Some(file) => file,
-                none => none.insert(disk::nameless_file(self.folder)?),
+                none => none.insert(disk::create_unlinked_file(self.dir)?),
             };
-            file.write_all_at(rest, offset + in_memory as u64 - MEMORY_BYTES)?;
+            file.write_all_at(rest, offset + in_memory as u64 - WAL_MEMORY_BYTES_MAX)?;
         }
         self.bytes = self.bytes.max(end);
         Ok(())
     }
 
-    /// Records a failure of the temporary file for this thread, and returns `code`.
-    fn record(&self, operation: &'static str, error: &io::Error, code: c_int) -> c_int {
-        disk::note(Failure {
+    /// Records a temporary file failure on this thread, and returns `code`.
+    fn record_failure(&self, operation: &'static str, error: &io::Error, code: c_int) -> c_int {
+        disk::record_failure(LocalFailure {
             operation,
-            path: Some(self.folder.to_owned()),
+            path: Some(self.dir.to_owned()),
             message: error.to_string(),
-            is_shortage: disk::is_shortage(error),
+            is_resource_exhausted: disk::is_resource_exhausted(error),
         });
         code
     }

@@ -1,13 +1,13 @@
-//! Replaces SQL functions whose results would differ between replicas, or that would take too long.
+//! Overrides SQL functions that are nondeterministic across replicas or can take too long.
 //!
-//! | functions | replaced by | on |
+//! | Functions | Replacement | Connections |
 //! | --- | --- | --- |
-//! | `random()`, `randomblob()` | random numbers from the seed of the log entry | the writer |
+//! | `random()`, `randomblob()` | a generator seeded by the log entry | the writer |
 //! | `changes()`, `total_changes()` | the replicated counters | the writer |
-//! | `instr()`, `replace()` | the same results in linear time | the writer |
-//! | `sin()`, `exp()`, `log()` and the like | the bundled `libm` | all connections |
+//! | `instr()`, `replace()` | linear-time implementations with the same results | the writer |
+//! | `sin()`, `exp()`, `log()`, etc. | the bundled `libm` | all connections |
 //!
-//! `last_insert_rowid()` needs no replacement: SQLite lets us set it.
+//! `last_insert_rowid()` needs no override, because SQLite provides a setter for it.
 #![allow(unsafe_code)]
 
 use std::ffi::{CStr, c_int, c_void};
@@ -19,54 +19,54 @@ use memchr::memmem;
 use rusqlite::{Connection, ffi};
 
 use crate::error::Error;
-use crate::write::engine::Context;
+use crate::write::engine::WriterContext;
 
 #[cfg(test)]
 mod tests;
 
-/// A call of a function, as SQLite passes it to the callback.
+/// The context of a function call, as SQLite passes it to the callback.
 type Call = *mut ffi::sqlite3_context;
-/// An argument of a call.
+/// A function argument.
 type Value = *mut ffi::sqlite3_value;
-/// The callback that computes a function.
+/// The callback that implements a function.
 type Callback = unsafe extern "C" fn(Call, c_int, *mut Value);
 
-/// Flags of all functions: innocuous, so that schemas may use them in defaults, views and triggers.
-const FLAGS: c_int = ffi::SQLITE_UTF8 | ffi::SQLITE_INNOCUOUS;
+/// Flags shared by all overrides. `SQLITE_INNOCUOUS` allows defaults, views and triggers to use a function.
+const FUNCTION_FLAGS: c_int = ffi::SQLITE_UTF8 | ffi::SQLITE_INNOCUOUS;
 
-/// Functions of the writer that take linear time: name, number of arguments, callback.
+/// The writer's linear-time functions, as name, argument count and callback.
 ///
-/// They return what SQLite's own functions return, byte for byte. Readers use those. SQLite's functions compare the
-/// pattern at each place of the value, all in one step, which nothing can interrupt.
-static LINEAR: &[(&CStr, c_int, Callback)] = &[(c"instr", 2, instr), (c"replace", 3, replace)];
+/// Their results are byte-for-byte identical to those of SQLite's built-in versions, which readers still use. The
+/// built-in versions take quadratic time in the worst case. They spend all of that time in a single VM step, so the
+/// write budget cannot stop them.
+static LINEAR_TIME_FUNCTIONS: &[(&CStr, c_int, Callback)] = &[(c"instr", 2, instr), (c"replace", 3, replace)];
 
-/// Replaces functions on the writer's connection by those that use `context`, and by [`LINEAR`].
-///
-/// # Errors
-///
-/// [`Error::Sqlite`] when SQLite refuses one.
-pub(crate) fn install_functions(connection: &Connection, context: &Arc<Context>) -> Result<(), Error> {
-    // Not deterministic, so that SQLite still refuses them in indexes and generated columns.
-    create(connection, context, c"random", 0, FLAGS, random)?;
-    create(connection, context, c"randomblob", 1, FLAGS, random_blob)?;
-    create(connection, context, c"changes", 0, FLAGS, changes)?;
-    create(connection, context, c"total_changes", 0, FLAGS, total_changes)?;
-    LINEAR.iter().try_for_each(|(name, arguments, callback)| {
-        let flags = FLAGS | ffi::SQLITE_DETERMINISTIC;
-        create(connection, context, name, *arguments, flags, *callback)
-    })
+/// Installs the writer's overrides: the functions that depend on `context`, and [`LINEAR_TIME_FUNCTIONS`].
+pub(crate) fn install_functions(connection: &Connection, context: &Arc<WriterContext>) -> Result<(), Error> {
+    // These are not marked deterministic, so SQLite still rejects them in indexes and generated columns.
+    register_function(connection, context, c"random", 0, FUNCTION_FLAGS, random)?;
+    register_function(connection, context, c"randomblob", 1, FUNCTION_FLAGS, random_blob)?;
+    register_function(connection, context, c"changes", 0, FUNCTION_FLAGS, changes)?;
+    register_function(connection, context, c"total_changes", 0, FUNCTION_FLAGS, total_changes)?;
+    LINEAR_TIME_FUNCTIONS
+        .iter()
+        .try_for_each(|(name, arguments, callback)| {
+            let flags = FUNCTION_FLAGS | ffi::SQLITE_DETERMINISTIC;
+            register_function(connection, context, name, *arguments, flags, *callback)
+        })
 }
 
-fn create(
+fn register_function(
     connection: &Connection,
-    context: &Arc<Context>,
+    context: &Arc<WriterContext>,
     name: &CStr,
     arguments: c_int,
     flags: c_int,
     callback: Callback,
 ) -> Result<(), Error> {
     let data = Arc::into_raw(Arc::clone(context)).cast_mut().cast::<c_void>();
-    // SAFETY: the handle is alive; SQLite owns `data` from here on, and gives it to `release` once, also on failure.
+    // SAFETY: the handle is alive. SQLite takes ownership of `data` and passes it to `release_context` exactly once,
+    // even on failure.
     let code = unsafe {
         ffi::sqlite3_create_function_v2(
             connection.handle(),
@@ -77,42 +77,43 @@ fn create(
             Some(callback),
             None,
             None,
-            Some(release),
+            Some(release_context),
         )
     };
     match code {
         ffi::SQLITE_OK => Ok(()),
-        code => Err(Error::sqlite("register an entry function")(
+        code => Err(Error::sqlite("register a SQL function")(
             rusqlite::Error::SqliteFailure(ffi::Error::new(code), None),
         )),
     }
 }
 
-unsafe extern "C" fn release(data: *mut c_void) {
-    // SAFETY: `data` came from `Arc::into_raw` and is given back once.
-    drop(unsafe { Arc::from_raw(data.cast::<Context>().cast_const()) });
+unsafe extern "C" fn release_context(data: *mut c_void) {
+    // SAFETY: `data` came from `Arc::into_raw` and is released only once.
+    drop(unsafe { Arc::from_raw(data.cast::<WriterContext>().cast_const()) });
 }
 
 /// Returns the context that the called function was registered with.
 ///
 /// # Safety
 ///
-/// `call` is a call of a function that [`create`] registered.
-unsafe fn context<'a>(call: Call) -> &'a Context {
+/// `call` is a call of a function that [`register_function`] registered.
+unsafe fn writer_context<'a>(call: Call) -> &'a WriterContext {
     // SAFETY: the user data is the context, alive as long as the function is registered.
-    unsafe { &*ffi::sqlite3_user_data(call).cast::<Context>() }
+    unsafe { &*ffi::sqlite3_user_data(call).cast::<WriterContext>() }
 }
 
 unsafe extern "C" fn random(call: Call, _: c_int, _: *mut Value) {
-    // SAFETY: registered by `create`.
-    unsafe { ffi::sqlite3_result_int64(call, context(call).random()) }
+    // SAFETY: registered by `register_function`.
+    unsafe { ffi::sqlite3_result_int64(call, writer_context(call).next_random()) }
 }
 
 unsafe extern "C" fn random_blob(call: Call, _: c_int, values: *mut Value) {
-    // SAFETY: registered by `create` with one argument; SQLite owns the blob, which it frees by `sqlite3_free`.
+    // SAFETY: registered by `register_function` with one argument. SQLite takes ownership of the blob and frees it with
+    // `sqlite3_free`.
     unsafe {
         let length = ffi::sqlite3_value_int64(*values).max(1) as usize;
-        if length > length_max(call) {
+        if length > value_length_max(call) {
             return ffi::sqlite3_result_error_toobig(call);
         }
         let blob = ffi::sqlite3_malloc64(length as u64).cast::<u8>();
@@ -120,7 +121,7 @@ unsafe extern "C" fn random_blob(call: Call, _: c_int, values: *mut Value) {
             return ffi::sqlite3_result_error_nomem(call);
         }
         blob.write_bytes(0, length);
-        context(call).fill_random(slice::from_raw_parts_mut(blob, length));
+        writer_context(call).fill_random(slice::from_raw_parts_mut(blob, length));
         ffi::sqlite3_result_blob64(call, blob.cast(), length as u64, Some(free));
     }
 }
@@ -130,37 +131,37 @@ unsafe extern "C" fn free(memory: *mut c_void) {
     unsafe { ffi::sqlite3_free(memory) }
 }
 
-/// `changes()`. The connection's own count is 0 until a statement of this entry sets it: the writer resets it before.
+/// Implements `changes()`. The writer resets SQLite's own counter to 0 before each statement that calls this function.
+/// If that counter is still 0, the function returns the replicated counter instead.
 unsafe extern "C" fn changes(call: Call, _: c_int, _: *mut Value) {
-    // SAFETY: registered by `create`.
+    // SAFETY: registered by `register_function`.
     unsafe {
-        let own = ffi::sqlite3_changes64(ffi::sqlite3_context_db_handle(call));
-        let answer = if own == 0 {
-            context(call).changes.load(Relaxed)
+        let local = ffi::sqlite3_changes64(ffi::sqlite3_context_db_handle(call));
+        let count = if local == 0 {
+            writer_context(call).changes.load(Relaxed)
         } else {
-            own
+            local
         };
-        ffi::sqlite3_result_int64(call, answer);
+        ffi::sqlite3_result_int64(call, count);
     }
 }
 
 unsafe extern "C" fn total_changes(call: Call, _: c_int, _: *mut Value) {
-    // SAFETY: registered by `create`.
+    // SAFETY: registered by `register_function`.
     unsafe {
-        let own = ffi::sqlite3_total_changes64(ffi::sqlite3_context_db_handle(call));
-        let offset = context(call).total_changes_offset.load(Relaxed);
-        ffi::sqlite3_result_int64(call, own.wrapping_add(offset));
+        let local = ffi::sqlite3_total_changes64(ffi::sqlite3_context_db_handle(call));
+        let offset = writer_context(call).total_changes_offset.load(Relaxed);
+        ffi::sqlite3_result_int64(call, local.wrapping_add(offset));
     }
 }
 
 /// A function of one double.
-type Unary = fn(f64) -> f64;
+type UnaryMathFunction = fn(f64) -> f64;
 /// A function of two doubles.
-type Binary = fn(f64, f64) -> f64;
+type BinaryMathFunction = fn(f64, f64) -> f64;
 
-/// Math functions of one argument. A callback gets the function as its user data, which is part of a static table and
-/// is never freed.
-static UNARY: &[(&CStr, Unary)] = &[
+/// Math functions with one argument. The callback's user data points to the function in this static table.
+static UNARY_FUNCTIONS: &[(&CStr, UnaryMathFunction)] = &[
     (c"exp", libm::exp),
     (c"acos", libm::acos),
     (c"asin", libm::asin),
@@ -175,49 +176,46 @@ static UNARY: &[(&CStr, Unary)] = &[
     (c"asinh", libm::asinh),
     (c"atanh", libm::atanh),
 ];
-/// Math functions of two arguments.
-static BINARY: &[(&CStr, Binary)] = &[(c"pow", libm::pow), (c"power", libm::pow), (c"atan2", libm::atan2)];
-/// Logarithms of one argument, which are NULL for numbers that are not positive.
-static LOGARITHMS: &[(&CStr, Unary)] = &[
+/// Math functions with two arguments.
+static BINARY_FUNCTIONS: &[(&CStr, BinaryMathFunction)] =
+    &[(c"pow", libm::pow), (c"power", libm::pow), (c"atan2", libm::atan2)];
+/// Logarithms with one argument. They return NULL unless the argument is positive.
+static LOGARITHMS: &[(&CStr, UnaryMathFunction)] = &[
     (c"ln", libm::log),
     (c"log", libm::log10),
     (c"log10", libm::log10),
     (c"log2", libm::log2),
 ];
 
-/// Replaces the math functions of `connection` by those of the bundled `libm`.
+/// Replaces the connection's math functions with the bundled `libm` implementations.
 ///
-/// The C library chooses another code path for `sin`, `exp`, `pow` and the like by the CPU that it runs on, and the
-/// last bit of the result differs between them. Replicas must not differ (D3). `sqrt`, `ceil`, `floor`, `trunc`, `mod`,
-/// `radians`, `degrees` and `pi` are exact or plain arithmetic under IEEE 754, and stay SQLite's own. Types and NULLs
-/// are handled as in SQLite's `math1Func`, `math2Func` and `logFunc`, numeric text included.
-///
-/// # Errors
-///
-/// [`Error::Sqlite`] when SQLite refuses a function.
-pub(crate) fn install_math(connection: &Connection) -> Result<(), Error> {
-    for (name, function) in UNARY {
-        create_math(connection, name, 1, ptr::from_ref(function).cast(), unary)?;
+/// The C library selects CPU-specific code for `sin`, `exp`, `pow` and similar functions, and the results can differ in
+/// the last bit. That would make replicas diverge (D3). `sqrt`, `ceil`, `floor`, `trunc`, `mod`, `radians`, `degrees`
+/// and `pi` are exact or use only basic IEEE 754 arithmetic, so they are not replaced. Types, NULLs and numeric text
+/// are handled as in SQLite's `math1Func`, `math2Func` and `logFunc`.
+pub(crate) fn install_math_functions(connection: &Connection) -> Result<(), Error> {
+    for (name, function) in UNARY_FUNCTIONS {
+        register_math_function(connection, name, 1, ptr::from_ref(function).cast(), call_unary)?;
     }
-    for (name, function) in BINARY {
-        create_math(connection, name, 2, ptr::from_ref(function).cast(), binary)?;
+    for (name, function) in BINARY_FUNCTIONS {
+        register_math_function(connection, name, 2, ptr::from_ref(function).cast(), call_binary)?;
     }
     for (name, function) in LOGARITHMS {
-        create_math(connection, name, 1, ptr::from_ref(function).cast(), logarithm)?;
+        register_math_function(connection, name, 1, ptr::from_ref(function).cast(), call_logarithm)?;
     }
-    create_math(connection, c"log", 2, ptr::null(), logarithm_to_base)
+    register_math_function(connection, c"log", 2, ptr::null(), logarithm_to_base)
 }
 
-fn create_math(
+fn register_math_function(
     connection: &Connection,
     name: &CStr,
     arguments: c_int,
     data: *const c_void,
     callback: Callback,
 ) -> Result<(), Error> {
-    let flags = FLAGS | ffi::SQLITE_DETERMINISTIC;
-    // SAFETY: the handle is alive while `connection` is borrowed; `data` points into a static table; the callbacks have
-    // the signature SQLite asks for, and there is no destructor.
+    let flags = FUNCTION_FLAGS | ffi::SQLITE_DETERMINISTIC;
+    // SAFETY: the handle is alive while `connection` is borrowed, `data` points into a static table, the callbacks have
+    // the signature that SQLite expects, and there is no destructor.
     let code = unsafe {
         ffi::sqlite3_create_function_v2(
             connection.handle(),
@@ -239,12 +237,13 @@ fn create_math(
     ))
 }
 
-/// Returns the number in `value`, or `None` where SQLite's own math functions return NULL.
+/// Returns the number in `value`, or `None` if the value is not numeric, in which case SQLite's own math functions
+/// return NULL.
 ///
 /// # Safety
 ///
 /// `value` is an argument of the running call.
-unsafe fn number(value: Value) -> Option<f64> {
+unsafe fn numeric_value(value: Value) -> Option<f64> {
     // SAFETY: the caller passes a value that SQLite protects during the callback.
     unsafe {
         match ffi::sqlite3_value_numeric_type(value) {
@@ -254,41 +253,42 @@ unsafe fn number(value: Value) -> Option<f64> {
     }
 }
 
-unsafe extern "C" fn unary(call: Call, _: c_int, values: *mut Value) {
-    // SAFETY: registered with one argument, and with a `Unary` of a static table as user data.
+unsafe extern "C" fn call_unary(call: Call, _: c_int, values: *mut Value) {
+    // SAFETY: registered with one argument. The user data points to a `UnaryMathFunction` in a static table.
     unsafe {
-        let function = *ffi::sqlite3_user_data(call).cast::<Unary>();
-        if let Some(x) = number(*values) {
+        let function = *ffi::sqlite3_user_data(call).cast::<UnaryMathFunction>();
+        if let Some(x) = numeric_value(*values) {
             ffi::sqlite3_result_double(call, function(x));
         }
     }
 }
 
-unsafe extern "C" fn binary(call: Call, _: c_int, values: *mut Value) {
-    // SAFETY: registered with two arguments, and with a `Binary` of a static table as user data.
+unsafe extern "C" fn call_binary(call: Call, _: c_int, values: *mut Value) {
+    // SAFETY: registered with two arguments. The user data points to a `BinaryMathFunction` in a static table.
     unsafe {
-        let function = *ffi::sqlite3_user_data(call).cast::<Binary>();
-        if let (Some(x), Some(y)) = (number(*values), number(*values.add(1))) {
+        let function = *ffi::sqlite3_user_data(call).cast::<BinaryMathFunction>();
+        if let (Some(x), Some(y)) = (numeric_value(*values), numeric_value(*values.add(1))) {
             ffi::sqlite3_result_double(call, function(x, y));
         }
     }
 }
 
-unsafe extern "C" fn logarithm(call: Call, _: c_int, values: *mut Value) {
-    // SAFETY: registered with one argument, and with a `Unary` of a static table as user data.
+unsafe extern "C" fn call_logarithm(call: Call, _: c_int, values: *mut Value) {
+    // SAFETY: registered with one argument. The user data points to a `UnaryMathFunction` in a static table.
     unsafe {
-        let function = *ffi::sqlite3_user_data(call).cast::<Unary>();
-        if let Some(x) = number(*values).filter(|x| *x > 0.0) {
+        let function = *ffi::sqlite3_user_data(call).cast::<UnaryMathFunction>();
+        if let Some(x) = numeric_value(*values).filter(|x| *x > 0.0) {
             ffi::sqlite3_result_double(call, function(x));
         }
     }
 }
 
-/// `log(B, X)`; like SQLite's own, it checks the type of B only.
+/// Implements `log(B, X)`, the base-B logarithm of X. As in SQLite's version, B must be numeric, while X is converted
+/// from any type.
 unsafe extern "C" fn logarithm_to_base(call: Call, _: c_int, values: *mut Value) {
     // SAFETY: registered with two arguments.
     unsafe {
-        let Some(base) = number(*values).filter(|base| *base > 0.0).map(libm::log) else {
+        let Some(base) = numeric_value(*values).filter(|base| *base > 0.0).map(libm::log) else {
             return;
         };
         let x = ffi::sqlite3_value_double(*values.add(1));
@@ -298,33 +298,35 @@ unsafe extern "C" fn logarithm_to_base(call: Call, _: c_int, values: *mut Value)
     }
 }
 
-/// A copy of an argument, so that reading it as another type leaves the argument as it is.
+/// A copy of an argument, which can be converted to another type without modifying the original.
 struct ArgumentCopy(Value);
 
 impl ArgumentCopy {
+    /// Copies `value`.
+    ///
     /// # Safety
     ///
     /// `value` is an argument of the running call.
-    unsafe fn of(value: Value) -> Self {
-        // SAFETY: promised by the caller.
+    unsafe fn new(value: Value) -> Self {
+        // SAFETY: guaranteed by the caller.
         Self(unsafe { ffi::sqlite3_value_dup(value) })
     }
 }
 
 impl Drop for ArgumentCopy {
     fn drop(&mut self) {
-        // SAFETY: made by `sqlite3_value_dup`, or null.
+        // SAFETY: the value is null or came from `sqlite3_value_dup`.
         unsafe { ffi::sqlite3_value_free(self.0) }
     }
 }
 
-/// Returns the text of a value; `None` for NULL, and when there is no memory for it.
+/// Returns a value as text, or `None` if it is NULL or the conversion runs out of memory.
 ///
 /// # Safety
 ///
-/// `value` is null or alive, and is not read as another type while the text is used.
-unsafe fn text<'a>(value: Value) -> Option<&'a [u8]> {
-    // SAFETY: promised by the caller; the length is asked after the pointer, as SQLite demands.
+/// `value` must be null or valid, and must not be converted to another type while the text is in use.
+unsafe fn value_text<'a>(value: Value) -> Option<&'a [u8]> {
+    // SAFETY: guaranteed by the caller. The length is read after the pointer, as SQLite requires.
     unsafe {
         let text = ffi::sqlite3_value_text(value);
         let length = ffi::sqlite3_value_bytes(value);
@@ -332,13 +334,13 @@ unsafe fn text<'a>(value: Value) -> Option<&'a [u8]> {
     }
 }
 
-/// Returns the bytes of a value that is a BLOB, or that may be read as one.
+/// Returns a value as a BLOB.
 ///
 /// # Safety
 ///
-/// As for [`text`].
-unsafe fn blob<'a>(value: Value) -> &'a [u8] {
-    // SAFETY: promised by the caller.
+/// Same as [`value_text`].
+unsafe fn value_blob<'a>(value: Value) -> &'a [u8] {
+    // SAFETY: guaranteed by the caller.
     unsafe {
         let blob = ffi::sqlite3_value_blob(value).cast::<u8>();
         let length = ffi::sqlite3_value_bytes(value);
@@ -349,24 +351,24 @@ unsafe fn blob<'a>(value: Value) -> &'a [u8] {
     }
 }
 
-/// Returns the length of the longest value that the connection allows.
+/// Returns the connection's maximum value length.
 ///
 /// # Safety
 ///
-/// `call` is the running call.
-unsafe fn length_max(call: Call) -> usize {
-    // SAFETY: promised by the caller; a negative value asks.
+/// `call` must be the current call.
+unsafe fn value_length_max(call: Call) -> usize {
+    // SAFETY: guaranteed by the caller. A negative value reads the limit without changing it.
     let limit = unsafe { ffi::sqlite3_limit(ffi::sqlite3_context_db_handle(call), ffi::SQLITE_LIMIT_LENGTH, -1) };
     usize::try_from(limit).unwrap_or(0)
 }
 
-/// Returns a text of `length` bytes, written by `fill`, as the result of the call.
+/// Sets the call's result to a string of `length` bytes, which `fill` writes.
 ///
 /// # Safety
 ///
-/// `call` is the running call.
-unsafe fn return_text(call: Call, length: usize, fill: impl FnOnce(&mut [u8])) {
-    // SAFETY: promised by the caller; SQLite owns the text, which it frees by `sqlite3_free`.
+/// `call` must be the current call.
+unsafe fn set_text_result(call: Call, length: usize, fill: impl FnOnce(&mut [u8])) {
+    // SAFETY: guaranteed by the caller. SQLite takes ownership of the string and frees it with `sqlite3_free`.
     unsafe {
         let text = ffi::sqlite3_malloc64(length as u64 + 1).cast::<u8>();
         if text.is_null() {
@@ -391,19 +393,20 @@ unsafe extern "C" fn instr(call: Call, _: c_int, values: *mut Value) {
         }
         let at = match (types.0 == ffi::SQLITE_BLOB, types.1 == ffi::SQLITE_BLOB) {
             (true, true) => {
-                let (value, pattern) = (blob(value), blob(pattern));
-                place_in_bytes(value, pattern)
+                let (value, pattern) = (value_blob(value), value_blob(pattern));
+                byte_position(value, pattern)
             }
             (is_blob, other_is_blob) => {
+                // Reading a BLOB as text converts it in place, so mixed arguments are copied first.
                 let mixed = is_blob != other_is_blob;
-                let copies = mixed.then(|| (ArgumentCopy::of(value), ArgumentCopy::of(pattern)));
+                let copies = mixed.then(|| (ArgumentCopy::new(value), ArgumentCopy::new(pattern)));
                 let (value, pattern) = copies
                     .as_ref()
                     .map_or((value, pattern), |copies| (copies.0.0, copies.1.0));
-                let (Some(value), Some(pattern)) = (text(value), text(pattern)) else {
+                let (Some(value), Some(pattern)) = (value_text(value), value_text(pattern)) else {
                     return ffi::sqlite3_result_error_nomem(call);
                 };
-                place_in_text(value, pattern)
+                char_position(value, pattern)
             }
         };
         ffi::sqlite3_result_int64(call, at as i64);
@@ -413,9 +416,11 @@ unsafe extern "C" fn instr(call: Call, _: c_int, values: *mut Value) {
 unsafe extern "C" fn replace(call: Call, _: c_int, values: *mut Value) {
     // SAFETY: registered with three arguments.
     unsafe {
-        let Some(value) = text(*values) else { return };
-        let Some(pattern) = text(*values.add(1)) else { return };
-        // Like SQLite, takes a pattern that begins with NUL for an empty one.
+        let Some(value) = value_text(*values) else { return };
+        let Some(pattern) = value_text(*values.add(1)) else {
+            return;
+        };
+        // Like SQLite, treat a pattern that starts with NUL as empty.
         if pattern.first().is_none_or(|first| *first == 0) {
             return ffi::sqlite3_result_text64(
                 call,
@@ -425,47 +430,58 @@ unsafe extern "C" fn replace(call: Call, _: c_int, values: *mut Value) {
                 ffi::SQLITE_UTF8 as u8,
             );
         }
-        let Some(by) = text(*values.add(2)) else { return };
-        // SQLite counts the NUL at the end of the original value, but not the one at the end of the result.
-        let limit = length_max(call);
+        let Some(replacement) = value_text(*values.add(2)) else {
+            return;
+        };
+        // SQLite's length limit counts the terminating NUL of the input, but not of the result.
+        let limit = value_length_max(call);
         let fits = value.len() < limit;
-        let length = if fits { replaced_length(value, pattern, by) } else { 0 };
+        let length = if fits {
+            replaced_length(value, pattern, replacement)
+        } else {
+            0
+        };
         if !fits || length > limit {
             return ffi::sqlite3_result_error_toobig(call);
         }
-        return_text(call, length, |text| replace_bytes(value, pattern, by, text));
+        set_text_result(call, length, |text| replace_bytes(value, pattern, replacement, text));
     }
 }
 
-/// Returns the position of the first `pattern` in `value`, in bytes from 1; 0 if there is none.
+/// Returns the 1-based byte position of the first occurrence of `pattern` in `value`, or 0 if there is none.
 ///
-/// Here and in the functions below, `pattern` is not empty.
-fn place_in_bytes(value: &[u8], pattern: &[u8]) -> usize {
+/// Here and in the functions below, `pattern` must not be empty.
+fn byte_position(value: &[u8], pattern: &[u8]) -> usize {
     memmem::find(value, pattern).map_or(0, |at| at + 1)
 }
 
-/// Returns the position of the first `pattern` in `value`, in characters from 1; 0 if there is none.
+/// Returns the 1-based character position of the first occurrence of `pattern` in `value`, or 0 if there is none.
 ///
-/// A character begins at the start, and at every byte that is no continuation byte. Like SQLite, searches only there.
-fn place_in_text(value: &[u8], pattern: &[u8]) -> usize {
-    let at = if pattern.first().is_some_and(|first| continues(*first)) {
+/// As in SQLite, a match can start only at a character boundary: the first byte, or any byte that is not a UTF-8
+/// continuation byte.
+fn char_position(value: &[u8], pattern: &[u8]) -> usize {
+    let at = if pattern.first().is_some_and(|first| is_continuation_byte(*first)) {
         value.starts_with(pattern).then_some(0)
     } else {
         memmem::find(value, pattern)
     };
     at.map_or(0, |at| {
-        1 + value[..=at].iter().skip(1).filter(|byte| !continues(**byte)).count()
+        1 + value[..=at]
+            .iter()
+            .skip(1)
+            .filter(|byte| !is_continuation_byte(**byte))
+            .count()
     })
 }
 
-/// Returns the length of `value` with every `pattern` replaced by `by`.
-fn replaced_length(value: &[u8], pattern: &[u8], by: &[u8]) -> usize {
+/// Returns the length of `value` after replacing every `pattern` with `replacement`.
+fn replaced_length(value: &[u8], pattern: &[u8], replacement: &[u8]) -> usize {
     let count = memmem::find_iter(value, pattern).count();
-    value.len() - count * pattern.len() + count * by.len()
+    value.len() - count * pattern.len() + count * replacement.len()
 }
 
-/// Writes `value` with every `pattern` replaced by `by`; `out` has [`replaced_length`].
-fn replace_bytes(value: &[u8], pattern: &[u8], by: &[u8], out: &mut [u8]) {
+/// Writes `value` to `out` with every `pattern` replaced. The length of `out` must be [`replaced_length`].
+fn replace_bytes(value: &[u8], pattern: &[u8], replacement: &[u8], out: &mut [u8]) {
     let (mut from, mut to) = (0, 0);
     let mut put = |bytes: &[u8]| {
         out[to..to + bytes.len()].copy_from_slice(bytes);
@@ -473,13 +489,13 @@ fn replace_bytes(value: &[u8], pattern: &[u8], by: &[u8], out: &mut [u8]) {
     };
     for at in memmem::find_iter(value, pattern) {
         put(&value[from..at]);
-        put(by);
+        put(replacement);
         from = at + pattern.len();
     }
     put(&value[from..]);
 }
 
-/// Checks whether `byte` is a continuation byte of UTF-8.
-fn continues(byte: u8) -> bool {
+/// Returns whether `byte` is a UTF-8 continuation byte.
+fn is_continuation_byte(byte: u8) -> bool {
     byte & 0xc0 == 0x80
 }

@@ -1,7 +1,6 @@
-//! Wraps SQLite's C interface where rusqlite has no safe function, and two calls of Linux: all `unsafe` code of the
-//! servers is here.
+//! Safe wrappers for the parts of SQLite's C API that rusqlite does not cover, and for a few Linux system calls.
 //!
-//! Callers outside this folder see safe functions only.
+//! All of the server's `unsafe` code is in this module, which exposes only safe functions.
 
 #![allow(unsafe_code)]
 
@@ -15,63 +14,58 @@ pub(crate) mod vfs;
 use std::fs::File;
 use std::io;
 
-/// First argument of `ioprio_set(2)`: the second one is the number of a thread, where 0 is the calling thread.
+/// `IOPRIO_WHO_PROCESS`, the first argument of `ioprio_set(2)`. With this value, the second argument is a thread ID,
+/// where 0 is the calling thread.
 #[cfg(target_os = "linux")]
-const WHO_THREAD: libc::c_int = 1;
+const IOPRIO_WHO_PROCESS: libc::c_int = 1;
 
-/// I/O priority: the class "best effort", at its last level.
+/// The lowest I/O priority in the best-effort class.
 #[cfg(target_os = "linux")]
-const BEST_EFFORT_LAST: libc::c_int = (2 << 13) | 7;
+const IOPRIO_BEST_EFFORT_LOWEST: libc::c_int = (2 << 13) | 7;
 
-/// Lets the calling thread run only when no other thread wants the processor. Does nothing on other systems than Linux.
+/// Makes the calling thread run only when a CPU is otherwise idle. Has no effect on systems other than Linux.
 ///
-/// The thread keeps an I/O priority that is served. The one that comes with the policy may let a read wait for seconds,
-/// and a page that is being read is locked for all threads.
+/// The thread keeps a best-effort I/O priority. The idle I/O priority that `SCHED_IDLE` implies can delay a read for
+/// seconds, and other threads that need the same page would have to wait for that read too.
 ///
-/// Source: sched(7), `SCHED_IDLE`; `ioprio_set(2)`.
-///
-/// # Errors
-///
-/// The system's.
+/// Source: `SCHED_IDLE` in `sched(7)`; `ioprio_set(2)`.
 #[cfg(target_os = "linux")]
-pub(crate) fn set_idle_policy() -> io::Result<()> {
-    // SAFETY: the call takes three numbers and touches no memory of ours.
-    let ranked = unsafe { libc::syscall(libc::SYS_ioprio_set, WHO_THREAD, 0, BEST_EFFORT_LAST) };
-    if ranked != 0 {
+pub(crate) fn set_idle_scheduling_policy() -> io::Result<()> {
+    // SAFETY: the call takes three integers and accesses no memory.
+    let status = unsafe { libc::syscall(libc::SYS_ioprio_set, IOPRIO_WHO_PROCESS, 0, IOPRIO_BEST_EFFORT_LOWEST) };
+    if status != 0 {
         return Err(io::Error::last_os_error());
     }
     let parameters = libc::sched_param { sched_priority: 0 };
     // SAFETY: 0 is the calling thread; `parameters` is read during the call only.
-    let done = unsafe { libc::sched_setscheduler(0, libc::SCHED_IDLE, &raw const parameters) };
-    if done == 0 {
+    let result = unsafe { libc::sched_setscheduler(0, libc::SCHED_IDLE, &raw const parameters) };
+    if result == 0 {
         Ok(())
     } else {
         Err(io::Error::last_os_error())
     }
 }
 
-/// Does nothing: only Linux has such a policy.
+/// Does nothing, because only Linux has this scheduling policy.
 #[cfg(not(target_os = "linux"))]
-pub(crate) fn set_idle_policy() -> io::Result<()> {
+pub(crate) fn set_idle_scheduling_policy() -> io::Result<()> {
     Ok(())
 }
 
-/// Asks the kernel to begin writing a part of `file` from the page cache to the disk, and does not wait for it.
-///
-/// This makes nothing durable: only a flush does.
+/// Starts asynchronous writeback of a range of `file`. Unlike an fsync, this call does not make the data durable.
 ///
 /// # Errors
 ///
-/// The disk's. A file system or a system that does not know the request is no error.
+/// Returns only disk errors. It is not an error if the kernel or file system does not support the call.
 #[cfg(target_os = "linux")]
-pub(crate) fn begin(file: &File, offset: u64, length: u64) -> io::Result<()> {
+pub(crate) fn start_writeback(file: &File, offset: u64, length: u64) -> io::Result<()> {
     use std::os::fd::AsRawFd;
     let (Ok(offset), Ok(length)) = (offset.try_into(), length.try_into()) else {
         return Ok(());
     };
-    // SAFETY: the descriptor is open for as long as `file` is borrowed; no memory is handed over.
-    let done = unsafe { libc::sync_file_range(file.as_raw_fd(), offset, length, libc::SYNC_FILE_RANGE_WRITE) };
-    if done == 0 {
+    // SAFETY: the descriptor stays open while `file` is borrowed, and no pointers are passed.
+    let status = unsafe { libc::sync_file_range(file.as_raw_fd(), offset, length, libc::SYNC_FILE_RANGE_WRITE) };
+    if status == 0 {
         return Ok(());
     }
     let error = io::Error::last_os_error();
@@ -81,8 +75,8 @@ pub(crate) fn begin(file: &File, offset: u64, length: u64) -> io::Result<()> {
     }
 }
 
-/// Does nothing: only Linux has such a request.
+/// Does nothing, because only Linux has `sync_file_range`.
 #[cfg(not(target_os = "linux"))]
-pub(crate) fn begin(_: &File, _: u64, _: u64) -> io::Result<()> {
+pub(crate) fn start_writeback(_: &File, _: u64, _: u64) -> io::Result<()> {
     Ok(())
 }

@@ -1,15 +1,15 @@
-//! Runs prepared statements: caches them by their text, binds values and returns cells without copying them.
+//! A prepared statement cache with zero-copy parameter binding and row access.
 //!
 //! ```text
-//!  CachedConnection ──prepare──► Statement ──begin──► Execution ──bind, step──► cells
-//!         ▲                          │                    │
-//!         └──────cached by text──────┘◄──reset, cleared───┘
+//!  CachedConnection ──prepare──► CachedStatement ──begin──► Execution ──bind, step──► cells
+//!         ▲                          │                          │
+//!         └──────cached by SQL───────┘◄──reset, unbound─────────┘
 //! ```
 //!
 //! Invariants:
-//! * A statement that is not being executed is reset: it holds no lock and no snapshot.
-//! * Values are bound by pointer, and never read after the [`Execution`] that they were bound for. Only an execution
-//!   steps, and each clears the bindings before it begins.
+//! * A statement that is not executing is reset, so it keeps no lock or snapshot.
+//! * Values are bound by pointer and are never read after their [`Execution`] ends. Only an execution can step a
+//!   statement, and it clears the bindings before it starts.
 
 #![allow(unsafe_code)]
 
@@ -24,198 +24,195 @@ use command::rows::{CellRef, Columns};
 use rusqlite::{Connection, ffi};
 
 use crate::ffi::connection;
-use crate::limits::{Accounting, HeldMemory};
+use crate::limits::{MemoryReservation, MemoryScope};
 use crate::read::inline::LruCache;
 use crate::{error, limits};
 
-/// Longer texts are not cached. They are bulk loads, which are rarely sent twice, and would replace many short ones.
-const CACHED_TEXT_BYTES_MAX: usize = 16 * 1024;
+/// Maximum SQL length of a cached statement. Longer statements are usually bulk loads, which are rarely repeated and
+/// would evict many short statements.
+const CACHED_SQL_BYTES_MAX: usize = 16 * 1024;
 
-/// Maximum memory of a cached statement. A short text has a long program if it uses a large view or trigger.
+/// Maximum memory for a cached statement. Short SQL can compile to a large program if it uses a large view or trigger.
 const CACHED_STATEMENT_BYTES_MAX: c_int = 256 * 1024;
 
-/// Bytes of schema and statements that a connection may keep without being counted.
-const UNCOUNTED_BYTES: usize = 1 << 20;
+/// Memory for its schema and statements that each connection may use without being charged. Only usage beyond this
+/// allowance counts against the memory limits.
+const MEMORY_ALLOWANCE_BYTES: usize = 1 << 20;
 
-/// Bytes by which the memory of a connection may have changed before it is measured again.
-const DRIFT_BYTES_MAX: u64 = 256 * 1024;
+/// A connection's memory usage is measured again once it may have changed by more than this many bytes.
+const REMEASURE_THRESHOLD_BYTES: u64 = 256 * 1024;
 
-/// A connection with a cache of its prepared statements.
+/// A connection with a prepared statement cache.
 pub struct CachedConnection {
-    // Before the connection, so that its statements are finalized before it closes.
-    cache: RefCell<LruCache<Raw>>,
-    /// BEGIN and COMMIT. They are not in the cache, where a user's text would find them.
-    controls: RefCell<Controls>,
+    // Declared before `connection`, so that the statements are finalized before the connection closes.
+    cache: RefCell<LruCache<RawStatement>>,
+    /// The prepared BEGIN and COMMIT. They are kept outside the cache, so that user statements with the same SQL cannot
+    /// reuse them.
+    control_statements: RefCell<ControlStatements>,
     connection: Connection,
-    /// Bytes of the schema and the statements beyond [`UNCOUNTED_BYTES`], as last measured.
+    /// The last measured memory usage of the schema and statements, minus [`MEMORY_ALLOWANCE_BYTES`].
     retained: Cell<usize>,
-    /// The reservation of `retained` among the memory for reads; empty for the writer.
-    held: RefCell<HeldMemory>,
-    /// Bytes that were taken or given back since they were measured.
-    drift: Cell<u64>,
+    /// The reservation that covers `retained`, taken from the memory that the node sets aside for reads. Always empty
+    /// on the writer's connection.
+    reservation: RefCell<MemoryReservation>,
+    /// Upper estimate of how much the memory usage has changed since the last measurement.
+    unmeasured_bytes: Cell<u64>,
 }
 
 #[derive(Default)]
-struct Controls {
-    begin: Option<Raw>,
-    commit: Option<Raw>,
+struct ControlStatements {
+    begin: Option<RawStatement>,
+    commit: Option<RawStatement>,
 }
 
-/// A statement that opens or closes a transaction.
+/// A statement that begins or ends a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Control {
-    /// `BEGIN`, which takes no snapshot yet.
+pub(crate) enum ControlStatement {
+    /// `BEGIN`. The read snapshot is not taken until the transaction's first read.
     Begin,
     /// `COMMIT`
     Commit,
 }
 
-/// A prepared statement, which returns to the cache of its connection when it is dropped.
-pub struct Statement<'s> {
+/// A prepared statement that returns to its connection's cache on drop.
+pub struct CachedStatement<'s> {
     cached_connection: &'s CachedConnection,
-    /// `None` only while it is being dropped.
-    raw: Option<Raw>,
-    /// The text to cache the statement under; `None` when it is not cached.
+    /// `None` only while the statement is being dropped.
+    raw: Option<RawStatement>,
+    /// The cache key, or `None` if the statement is not cached.
     key: Option<Arc<str>>,
 }
 
-/// A run of a statement, from its bindings to its reset.
+/// One execution of a statement, from binding its parameters to resetting it.
 pub struct Execution<'a> {
-    raw: &'a mut Raw,
+    raw: &'a mut RawStatement,
     values: PhantomData<&'a [u8]>,
 }
 
-/// Result of a step.
+/// The result of stepping a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum StepStatus {
     /// A row is ready.
     Row,
-    /// The statement has run to its end.
+    /// The statement has finished.
     Done,
 }
 
 impl CachedConnection {
-    /// Wraps `connection`; caches at most `statements_max` statements.
+    /// Wraps `connection` with a cache of up to `statements_max` statements.
     pub fn new(connection: Connection, statements_max: usize) -> Self {
         Self {
             cache: RefCell::new(LruCache::new(statements_max)),
-            controls: RefCell::default(),
+            control_statements: RefCell::default(),
             connection,
             retained: Cell::new(0),
-            held: RefCell::default(),
-            drift: Cell::new(u64::MAX),
+            reservation: RefCell::default(),
+            unmeasured_bytes: Cell::new(u64::MAX),
         }
     }
 
-    /// Counts the schema and the cached statements among the memory for reads, until the connection is closed. Call it at the end of
-    /// the work for which `accounting` was begun.
-    pub(crate) fn count_retained(&self, accounting: &Accounting) {
-        self.add_drift(accounting.used().unsigned_abs());
-        self.held.borrow_mut().set(self.retained_bytes());
+    /// Reserves memory for the schema and cached statements, which outlive a query. The reservation is taken from the
+    /// memory that the node sets aside for reads, and lasts until the connection is closed. Call this method just
+    /// before `memory_scope` ends.
+    pub(crate) fn reserve_retained_memory(&self, memory_scope: &MemoryScope) {
+        self.add_unmeasured_bytes(memory_scope.used().unsigned_abs());
+        self.reservation.borrow_mut().set(self.retained_bytes());
     }
 
-    /// Runs `write` within `bytes_max` of memory, less what the schema and the cached statements hold already.
-    ///
-    /// # Errors
-    ///
-    /// The error that `write` returns.
-    pub(crate) fn write_within<T, E>(&self, bytes_max: i64, write: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
-        let accounting = Accounting::write((bytes_max - self.retained_bytes() as i64).max(0));
-        let written = write();
-        // After a failure the transaction is undone, and with it changes of the schema.
-        self.add_drift(written.as_ref().map_or(u64::MAX, |_| accounting.used().unsigned_abs()));
-        written
+    /// Runs `write` with a memory limit of `bytes_max`, minus what the schema and cached statements already use.
+    pub(crate) fn with_memory_limit<T, E>(&self, bytes_max: i64, write: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
+        let memory_scope = MemoryScope::for_write((bytes_max - self.retained_bytes() as i64).max(0));
+        let result = write();
+        // A failure rolls back the transaction, including any schema changes, so force a new measurement.
+        self.add_unmeasured_bytes(result.as_ref().map_or(u64::MAX, |_| memory_scope.used().unsigned_abs()));
+        result
     }
 
-    fn add_drift(&self, bytes: u64) {
-        self.drift.set(self.drift.get().saturating_add(bytes));
+    fn add_unmeasured_bytes(&self, bytes: u64) {
+        self.unmeasured_bytes
+            .set(self.unmeasured_bytes.get().saturating_add(bytes));
     }
 
-    /// Returns the bytes of schema and statements that count. Measures them if they may have changed much.
+    /// Returns the memory usage of the schema and statements beyond [`MEMORY_ALLOWANCE_BYTES`]. Measures the usage
+    /// again if it may have changed significantly.
     fn retained_bytes(&self) -> usize {
-        if self.drift.get() > DRIFT_BYTES_MAX {
-            self.drift.set(0);
+        if self.unmeasured_bytes.get() > REMEASURE_THRESHOLD_BYTES {
+            self.unmeasured_bytes.set(0);
             let bytes = connection::retained_bytes(&self.connection);
-            self.retained.set(bytes.saturating_sub(UNCOUNTED_BYTES));
+            self.retained.set(bytes.saturating_sub(MEMORY_ALLOWANCE_BYTES));
         }
         self.retained.get()
     }
 
-    /// Returns whether the connection should be closed rather than kept idle, since others need the memory that it retains.
-    pub(crate) fn is_costly(&self) -> bool {
-        !self.held.borrow().is_empty() && limits::is_read_memory_scarce()
+    /// Returns whether the connection should be closed instead of returned to its pool. This is the case if the
+    /// connection has reserved memory and the node is short of memory for reads.
+    pub(crate) fn should_close(&self) -> bool {
+        !self.reservation.borrow().is_empty() && limits::is_read_memory_scarce()
     }
 
-    /// The connection underneath.
+    /// Returns the underlying connection.
     pub fn connection(&self) -> &Connection {
         &self.connection
     }
 
-    /// Prepares the first statement of `sql`, or takes it from the cache, and returns the text after it.
+    /// Prepares the first statement in `sql`, or takes it from the cache. Also returns the remaining SQL.
     ///
-    /// The statement is `None` when the text has none: blanks, comments, semicolons. Only a text that is one statement
-    /// without a tail is cached.
-    ///
-    /// # Errors
-    ///
-    /// SQLite's, when it cannot prepare the text.
-    pub fn prepare<'s, 'q>(&'s self, sql: &'q str) -> Result<(Option<Statement<'s>>, &'q str), StatementError> {
+    /// The statement is `None` if `sql` contains only whitespace, comments and semicolons. Only SQL that consists of a
+    /// single statement is cached.
+    pub fn prepare<'s, 'q>(&'s self, sql: &'q str) -> Result<(Option<CachedStatement<'s>>, &'q str), SqlError> {
         if let Some((key, raw)) = self.cache.borrow_mut().take(sql) {
-            let statement = Statement {
+            let statement = CachedStatement {
                 cached_connection: self,
                 raw: Some(raw),
                 key: Some(key),
             };
             return Ok((Some(statement), ""));
         }
-        let is_cached = sql.len() <= CACHED_TEXT_BYTES_MAX;
+        let is_cached = sql.len() <= CACHED_SQL_BYTES_MAX;
         let (raw, tail) = self.prepare_raw(sql, is_cached)?;
         let key = (is_cached && tail.is_empty()).then(|| Arc::from(sql));
-        let mut statement = raw.map(|raw| Statement {
+        let mut statement = raw.map(|raw| CachedStatement {
             cached_connection: self,
             raw: Some(raw),
             key,
         });
         if let Some(statement) = statement.as_mut().filter(|statement| statement.is_explain()) {
-            // SQLite does not notice that the schema has changed since, and would explain the old program.
-            statement.release();
+            // SQLite does not recompile an EXPLAIN after a schema change, so a cached statement would show a stale
+            // program.
+            statement.exclude_from_cache();
         }
         Ok((statement, tail))
     }
 
-    /// Opens or closes a transaction.
-    ///
-    /// # Errors
-    ///
-    /// SQLite's, such as that there is no transaction.
-    pub(crate) fn control(&self, control: Control) -> Result<(), StatementError> {
-        let mut controls = self.controls.borrow_mut();
+    /// Begins or commits a transaction.
+    pub(crate) fn run_control_statement(&self, control: ControlStatement) -> Result<(), SqlError> {
+        let mut control_statements = self.control_statements.borrow_mut();
         let (statement, sql) = match control {
-            Control::Begin => (&mut controls.begin, "BEGIN"),
-            Control::Commit => (&mut controls.commit, "COMMIT"),
+            ControlStatement::Begin => (&mut control_statements.begin, "BEGIN"),
+            ControlStatement::Commit => (&mut control_statements.commit, "COMMIT"),
         };
         if statement.is_none() {
             *statement = self.prepare_raw(sql, true)?.0;
         }
         match statement {
             Some(raw) => raw.begin().step().map(drop),
-            None => Err(StatementError::new("no statement")),
+            None => Err(SqlError::new("no statement")),
         }
     }
 
     /// Finalizes all cached statements.
-    pub fn forget(&self) {
+    pub fn clear_cache(&self) {
         self.cache.borrow_mut().clear();
     }
 
-    fn prepare_raw<'q>(&self, sql: &'q str, persistent: bool) -> Result<(Option<Raw>, &'q str), StatementError> {
+    fn prepare_raw<'q>(&self, sql: &'q str, persistent: bool) -> Result<(Option<RawStatement>, &'q str), SqlError> {
         let Ok(length) = c_int::try_from(sql.len()) else {
-            return Err(StatementError {
+            return Err(SqlError {
                 code: ffi::SQLITE_TOOBIG,
                 message: "string or blob too big".to_owned(),
             });
         };
-        limits::check(sql).map_err(StatementError::new)?;
+        limits::check_statement_size(sql).map_err(SqlError::new)?;
         let flags = if persistent { ffi::SQLITE_PREPARE_PERSISTENT } else { 0 };
         let text = sql.as_ptr().cast::<c_char>();
         let mut statement = ptr::null_mut();
@@ -227,96 +224,98 @@ impl CachedConnection {
             ffi::sqlite3_prepare_v3(db, text, length, flags, &raw mut statement, &raw mut tail)
         };
         if code != ffi::SQLITE_OK {
-            return Err(self.failure(code));
+            return Err(self.last_error(code));
         }
-        // `tail` points into `sql`, or just past it, always behind a complete token.
+        // `tail` points into `sql` or just past its end, always at a token boundary.
         let consumed = (tail as usize).saturating_sub(text as usize).min(sql.len());
         let tail = sql.get(consumed..).unwrap_or_default();
         let blank = |byte: u8| byte.is_ascii_whitespace() || byte == b';';
         let tail = if tail.bytes().all(blank) { "" } else { tail };
-        Ok((NonNull::new(statement).map(Raw::new), tail))
+        Ok((NonNull::new(statement).map(RawStatement::new), tail))
     }
 
-    fn failure(&self, code: c_int) -> StatementError {
+    fn last_error(&self, code: c_int) -> SqlError {
         // SAFETY: the connection is open as long as `self` lives.
-        unsafe { failure(self.connection.handle(), code) }
+        unsafe { last_error(self.connection.handle(), code) }
     }
 }
 
-impl Statement<'_> {
-    /// Begins a run, with nothing bound.
+impl CachedStatement<'_> {
+    /// Starts an execution with no parameters bound.
     pub fn begin(&mut self) -> Execution<'_> {
         self.raw_mut().begin()
     }
 
-    /// Excludes the statement from the cache: it is finalized when it is dropped.
-    pub fn release(&mut self) {
+    /// Excludes the statement from the cache, so that it is finalized on drop.
+    pub fn exclude_from_cache(&mut self) {
         self.key = None;
     }
 
-    /// Returns whether SQLite says that the statement changes no database. True for BEGIN, ATTACH and some PRAGMAs,
-    /// too.
+    /// Returns whether the statement makes no direct changes to the database (`sqlite3_stmt_readonly`). Also true for
+    /// BEGIN, ATTACH and some PRAGMAs.
     pub fn is_readonly(&self) -> bool {
         // SAFETY: the statement is alive.
         unsafe { ffi::sqlite3_stmt_readonly(self.pointer()) != 0 }
     }
 
-    /// Checks whether the statement is an EXPLAIN or EXPLAIN QUERY PLAN.
+    /// Returns whether the statement is an EXPLAIN or EXPLAIN QUERY PLAN.
     pub fn is_explain(&self) -> bool {
         // SAFETY: the statement is alive.
         unsafe { ffi::sqlite3_stmt_isexplain(self.pointer()) != 0 }
     }
 
-    /// Returns the note that [`Self::set_note`] has left on the statement, at this or an earlier use. `None` for a
-    /// statement that was just prepared.
-    pub fn note(&self) -> Option<u32> {
-        self.raw.as_ref().and_then(|raw| raw.note)
+    /// Returns the value from [`Self::set_tag`], possibly from an earlier use. Returns `None` for a newly prepared
+    /// statement.
+    pub fn tag(&self) -> Option<u32> {
+        self.raw.as_ref().and_then(|raw| raw.tag)
     }
 
-    /// Stores a number of the caller's own with the statement, also while it is cached.
-    pub fn set_note(&mut self, note: u32) {
-        self.raw_mut().note = Some(note);
+    /// Attaches a caller-defined value that stays with the statement in the cache.
+    pub fn set_tag(&mut self, tag: u32) {
+        self.raw_mut().tag = Some(tag);
     }
 
-    /// Returns how often SQLite has prepared the statement again by itself, because the schema had changed.
-    pub fn reprepared(&self) -> u32 {
-        self.raw.as_ref().map_or(0, Raw::reprepared)
+    /// Returns how many times SQLite has automatically recompiled the statement after a schema change.
+    pub fn reprepare_count(&self) -> u32 {
+        self.raw.as_ref().map_or(0, RawStatement::reprepare_count)
     }
 
-    /// Checks whether the statement returns to the cache when it is dropped.
+    /// Returns whether the statement returns to the cache on drop.
     pub fn is_cached(&self) -> bool {
         self.key.is_some()
     }
 
-    /// Virtual-machine steps since [`Execution::forget_steps`], also after the run.
+    /// Returns the number of VM steps since [`Execution::reset_steps`]. Remains valid after the execution has ended.
     pub fn steps(&self) -> u32 {
         // SAFETY: the statement is alive.
         let steps = unsafe { ffi::sqlite3_stmt_status(self.pointer(), ffi::SQLITE_STMTSTATUS_VM_STEP, 0) };
         u32::try_from(steps).unwrap_or(u32::MAX)
     }
 
-    /// Number of result columns.
+    /// Returns the number of result columns.
     pub fn column_count(&self) -> usize {
         // SAFETY: the statement is alive.
         usize::try_from(unsafe { ffi::sqlite3_column_count(self.pointer()) }).unwrap_or(0)
     }
 
     fn pointer(&self) -> *mut ffi::sqlite3_stmt {
-        self.raw.as_ref().map_or(ptr::null_mut(), Raw::pointer)
+        self.raw.as_ref().map_or(ptr::null_mut(), RawStatement::pointer)
     }
 
     #[expect(clippy::expect_used, reason = "only drop takes the statement out")]
-    fn raw_mut(&mut self) -> &mut Raw {
-        self.raw.as_mut().expect("a statement is whole until it is dropped")
+    fn raw_mut(&mut self) -> &mut RawStatement {
+        self.raw
+            .as_mut()
+            .expect("the raw statement should be present until drop")
     }
 }
 
-impl Drop for Statement<'_> {
+impl Drop for CachedStatement<'_> {
     fn drop(&mut self) {
         let Some(mut raw) = self.raw.take() else { return };
-        raw.rest();
+        raw.reset();
         if let Some(key) = self.key.take()
-            && raw.is_small()
+            && raw.is_small_enough_to_cache()
         {
             self.cached_connection.cache.borrow_mut().put(key, raw);
         }
@@ -324,13 +323,13 @@ impl Drop for Statement<'_> {
 }
 
 impl<'a> Execution<'a> {
-    /// Number of parameters: the largest index in the statement.
+    /// Returns the largest parameter index in the statement.
     pub fn parameter_count(&self) -> usize {
         // SAFETY: the statement is alive.
         usize::try_from(unsafe { ffi::sqlite3_bind_parameter_count(self.raw.pointer()) }).unwrap_or(0)
     }
 
-    /// Index, from 1, of the parameter `name`, which is given with its prefix character.
+    /// Returns the 1-based index of the parameter `name`, which includes its prefix character.
     pub fn parameter_index(&self, name: &str) -> Option<usize> {
         let name = CString::new(name).ok()?;
         // SAFETY: the statement is alive and `name` ends with NUL.
@@ -338,23 +337,24 @@ impl<'a> Execution<'a> {
         usize::try_from(index).ok().filter(|index| *index > 0)
     }
 
-    /// Name, with its prefix character, of the parameter `index`, from 1; empty if it has none.
+    /// Returns the name of the parameter at the 1-based `index`, including its prefix character. Empty for an unnamed
+    /// parameter.
     pub fn parameter_name(&self, index: usize) -> String {
         let index = c_int::try_from(index).unwrap_or(c_int::MAX);
-        // SAFETY: the statement is alive, and with it its names, which end with NUL.
-        unsafe { text(ffi::sqlite3_bind_parameter_name(self.raw.pointer(), index)) }
+        // SAFETY: the statement is alive, and it owns the NUL-terminated names.
+        unsafe { copy_c_string(ffi::sqlite3_bind_parameter_name(self.raw.pointer(), index)) }
     }
 
-    /// Binds `value` to the parameter `index`, from 1, without copying it.
+    /// Binds `value` to the parameter at the 1-based `index`, without copying it.
     ///
     /// # Errors
     ///
-    /// `SQLITE_TOOBIG` and `SQLITE_RANGE`, as SQLite words them.
-    pub fn bind(&mut self, index: usize, value: CellRef<'a>) -> Result<(), StatementError> {
+    /// `SQLITE_TOOBIG` or `SQLITE_RANGE`, with SQLite's message.
+    pub fn bind(&mut self, index: usize, value: CellRef<'a>) -> Result<(), SqlError> {
         let index = c_int::try_from(index).unwrap_or(c_int::MAX);
         let statement = self.raw.pointer();
-        // SAFETY: the statement is alive. Bytes are bound by pointer: they live for 'a, which outlasts this execution,
-        // and no later one reads them (the second invariant at the head of this file).
+        // SAFETY: the statement is alive. Bytes are bound by pointer and live for 'a, which outlasts this execution. No
+        // later execution reads them (see the second invariant in the module comment).
         let code = unsafe {
             match value {
                 CellRef::Null => ffi::sqlite3_bind_null(statement, index),
@@ -380,97 +380,94 @@ impl<'a> Execution<'a> {
         if code == ffi::SQLITE_OK {
             return Ok(());
         }
-        Err(self.raw.failure(code))
+        Err(self.raw.last_error(code))
     }
 
-    /// Starts the count of virtual-machine steps at zero, so that a progress handler's ticks fall where they would fall
-    /// in a statement without a past.
-    pub fn forget_steps(&mut self) {
+    /// Resets the VM step counter, so that the progress handler fires at the same points as for a newly prepared
+    /// statement.
+    pub fn reset_steps(&mut self) {
         // SAFETY: the statement is alive.
         unsafe { ffi::sqlite3_stmt_status(self.raw.pointer(), ffi::SQLITE_STMTSTATUS_VM_STEP, 1) };
     }
 
-    /// Virtual-machine steps since [`Self::forget_steps`].
+    /// Returns the number of VM steps since [`Self::reset_steps`].
     pub fn steps(&self) -> u32 {
         // SAFETY: the statement is alive.
         let steps = unsafe { ffi::sqlite3_stmt_status(self.raw.pointer(), ffi::SQLITE_STMTSTATUS_VM_STEP, 0) };
         u32::try_from(steps).unwrap_or(u32::MAX)
     }
 
-    /// Runs to the next row or to the end.
-    ///
-    /// # Errors
-    ///
-    /// SQLite's; the run is over then.
-    pub fn step(&mut self) -> Result<Step, StatementError> {
-        // SAFETY: the statement is alive, and the cells shown before are not: they borrow this execution.
+    /// Runs the statement until it produces a row or finishes. An error ends the execution.
+    pub fn step(&mut self) -> Result<StepStatus, SqlError> {
+        // SAFETY: the statement is alive. No cells from the previous row exist, because they borrow this execution.
         match unsafe { ffi::sqlite3_step(self.raw.pointer()) } {
-            ffi::SQLITE_ROW => Ok(Step::Row),
-            ffi::SQLITE_DONE => Ok(Step::Done),
-            code => Err(self.raw.failure(code)),
+            ffi::SQLITE_ROW => Ok(StepStatus::Row),
+            ffi::SQLITE_DONE => Ok(StepStatus::Done),
+            code => Err(self.raw.last_error(code)),
         }
     }
 
-    /// Returns the cells of the current row; none when the last step returned no row.
+    /// Returns the cells of the current row, or an empty slice if the last step produced no row.
     ///
     /// # Errors
     ///
-    /// `SQLITE_NOMEM` when SQLite could not show a text.
-    pub fn row(&mut self) -> Result<&[CellRef<'_>], StatementError> {
+    /// `SQLITE_NOMEM` if SQLite runs out of memory while producing a text value.
+    pub fn row(&mut self) -> Result<&[CellRef<'_>], SqlError> {
         self.raw.row()
     }
 
-    /// Returns the names and types of the columns; the same `Arc` until the schema changes.
+    /// Returns the column names and types. The same `Arc` is returned until the schema changes.
     ///
-    /// Final only after the first step, which may find the schema changed.
+    /// The columns are final only after the first step, which may detect a schema change and recompile the statement.
     pub fn columns(&mut self) -> Arc<Columns> {
         self.raw.columns()
     }
 
-    /// Returns the length of the names and types of the columns, without copying them.
+    /// Returns the total length of the column names and types, without copying them.
     pub fn columns_bytes(&self) -> usize {
         let pointer = self.raw.pointer();
-        // SAFETY: the statement is alive, and each text is measured before the next call.
+        // SAFETY: the statement is alive, and each string is measured before the next call.
         unsafe {
             let column_bytes = |column| {
-                text_bytes(ffi::sqlite3_column_name(pointer, column)).len()
-                    + text_bytes(ffi::sqlite3_column_decltype(pointer, column)).len()
+                borrow_c_string(ffi::sqlite3_column_name(pointer, column)).len()
+                    + borrow_c_string(ffi::sqlite3_column_decltype(pointer, column)).len()
             };
             (0..ffi::sqlite3_column_count(pointer)).map(column_bytes).sum()
         }
     }
 
-    /// Returns the columns with the tables that they come from.
+    /// Returns the columns, including their source tables.
     pub fn columns_with_tables(&mut self) -> Columns {
         let mut columns = Columns::clone(&self.raw.columns());
-        columns.tables = self.raw.read_tables();
+        columns.tables = self.raw.read_source_tables();
         columns
     }
 }
 
 impl Drop for Execution<'_> {
     fn drop(&mut self) {
-        self.raw.rest();
+        self.raw.reset();
     }
 }
 
-/// Bytes of an error message. SQLite quotes names and values in full, which may have many megabytes.
+/// Maximum length of an error message. SQLite quotes names and values in full, and they can be many megabytes long.
 const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 
-/// An error that SQLite reports for a statement. Such an error is a result for the user, with the text unchanged.
+/// A statement's error from SQLite. Unlike a node failure, this error is an ordinary result that is returned to the
+/// client.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-pub struct StatementError {
+pub struct SqlError {
     /// SQLite's extended result code.
     pub code: i32,
-    /// SQLite's text.
+    /// SQLite's error message.
     pub message: String,
 }
 
-impl StatementError {
-    /// Cuts a message that is longer than `bytes_max`, and marks the cut with `...`.
+impl SqlError {
+    /// Truncates a message that is longer than `bytes_max`, and appends `...`.
     #[must_use]
-    pub(crate) fn shortened(mut self, bytes_max: usize) -> Self {
+    pub(crate) fn truncated(mut self, bytes_max: usize) -> Self {
         if self.message.len() > bytes_max {
             let end = (0..=bytes_max).rfind(|end| self.message.is_char_boundary(*end));
             self.message = format!("{}...", &self.message[..end.unwrap_or(0)]);
@@ -478,7 +475,7 @@ impl StatementError {
         self
     }
 
-    /// Creates the error for a failure that this crate finds, not SQLite.
+    /// Creates an error that originates in this crate instead of SQLite. Its code is `SQLITE_ERROR`.
     pub fn new(message: impl Into<String>) -> Self {
         Self {
             code: ffi::SQLITE_ERROR,
@@ -487,49 +484,51 @@ impl StatementError {
     }
 
     /// Returns the primary result code, such as `SQLITE_READONLY`.
-    pub fn primary(&self) -> i32 {
+    pub fn primary_code(&self) -> i32 {
         self.code & 0xff
     }
 }
 
-impl From<rusqlite::Error> for StatementError {
+impl From<rusqlite::Error> for SqlError {
     fn from(error: rusqlite::Error) -> Self {
         Self {
             code: error
                 .sqlite_error()
                 .map_or(ffi::SQLITE_ERROR, |known| known.extended_code),
-            message: error::text(&error),
+            message: error::sqlite_message(&error),
         }
     }
 }
 
-/// A `sqlite3_stmt` with what is cached for it.
-struct Raw {
+/// An owned `sqlite3_stmt` with its cached metadata.
+struct RawStatement {
     statement: NonNull<ffi::sqlite3_stmt>,
-    /// Columns, and the number of automatic re-preparations at which they were read.
+    /// The columns, and the recompilation count at which they were read.
     columns: Option<(u32, Arc<Columns>)>,
-    /// Set when the statement is reset and has no values bound.
-    is_at_rest: bool,
-    /// See [`Statement::set_note`].
-    note: Option<u32>,
-    /// The number of automatic re-preparations at which the statement was last found to be small.
-    small_at: Option<u32>,
-    /// Buffer for the cells of the current row. They are valid only as long as the result of [`Raw::row`].
+    /// Whether the statement is reset and has no bound values.
+    is_reset: bool,
+    /// See [`CachedStatement::set_tag`].
+    tag: Option<u32>,
+    /// The recompilation count at which the statement was last found small enough to cache.
+    size_checked_at: Option<u32>,
+    /// Buffer for the current row's cells. The cells are valid only while the result of [`RawStatement::row`] is
+    /// borrowed.
     cells: Vec<CellRef<'static>>,
 }
 
-// SAFETY: SQLite's multi-thread mode lets a connection and its statements move between threads, used by one at a time;
-// a `Raw` never leaves the `CachedConnection` that owns its connection, which is not `Sync`.
-unsafe impl Send for Raw {}
+// SAFETY: SQLite's multi-thread mode lets a connection and its statements move between threads, as long as one thread
+// uses them at a time. A `RawStatement` never leaves the `CachedConnection` that owns its connection, which is not
+// `Sync`.
+unsafe impl Send for RawStatement {}
 
-impl Raw {
+impl RawStatement {
     fn new(statement: NonNull<ffi::sqlite3_stmt>) -> Self {
         Self {
             statement,
             columns: None,
-            is_at_rest: true,
-            note: None,
-            small_at: None,
+            is_reset: true,
+            tag: None,
+            size_checked_at: None,
             cells: Vec::new(),
         }
     }
@@ -539,74 +538,76 @@ impl Raw {
     }
 
     fn begin(&mut self) -> Execution<'_> {
-        // Needed only after an execution that was leaked: its values may be gone, and must not be read.
-        self.rest();
-        self.is_at_rest = false;
+        // The reset matters only if an earlier execution was leaked. That execution's bound values may have been freed,
+        // and must not be read.
+        self.reset();
+        self.is_reset = false;
         Execution {
             raw: self,
             values: PhantomData,
         }
     }
 
-    /// Resets, and forgets the bound values.
-    fn rest(&mut self) {
-        if self.is_at_rest {
+    /// Resets the statement and clears its bindings.
+    fn reset(&mut self) {
+        if self.is_reset {
             return;
         }
-        self.is_at_rest = true;
+        self.is_reset = true;
         self.cells.clear();
-        // SAFETY: the statement is alive. The code of `reset` repeats the failure of the last step, already reported.
+        // SAFETY: the statement is alive. `sqlite3_reset` only repeats the last step's error, which was already
+        // reported.
         unsafe {
             ffi::sqlite3_reset(self.pointer());
             ffi::sqlite3_clear_bindings(self.pointer());
         }
     }
 
-    fn failure(&self, code: c_int) -> StatementError {
-        // SAFETY: the statement is alive, so its connection is.
-        unsafe { failure(ffi::sqlite3_db_handle(self.pointer()), code) }
+    fn last_error(&self, code: c_int) -> SqlError {
+        // SAFETY: the statement is alive, so its connection is still open.
+        unsafe { last_error(ffi::sqlite3_db_handle(self.pointer()), code) }
     }
 
-    fn row(&mut self) -> Result<&[CellRef<'_>], StatementError> {
+    fn row(&mut self) -> Result<&[CellRef<'_>], SqlError> {
         self.cells.clear();
         // SAFETY: the statement is alive.
         let count = unsafe { ffi::sqlite3_data_count(self.pointer()) };
         for column in 0..count {
-            // SAFETY: the column exists in the current row. The bytes shown stay valid until the next step or reset;
-            // both need `&mut self`, while the slice returned below borrows it.
-            let cell = unsafe { cell(self.pointer(), column) };
+            // SAFETY: the column exists in the current row. Its bytes stay valid until the next step or reset. Both
+            // need `&mut self`, which the returned slice borrows.
+            let cell = unsafe { read_cell(self.pointer(), column) };
             let Some(cell) = cell else {
-                return Err(self.failure(ffi::SQLITE_NOMEM));
+                return Err(self.last_error(ffi::SQLITE_NOMEM));
             };
             self.cells.push(cell);
         }
         Ok(&self.cells)
     }
 
-    fn reprepared(&self) -> u32 {
+    fn reprepare_count(&self) -> u32 {
         // SAFETY: the statement is alive.
         let count = unsafe { ffi::sqlite3_stmt_status(self.pointer(), ffi::SQLITE_STMTSTATUS_REPREPARE, 0) };
         u32::try_from(count).unwrap_or(0)
     }
 
-    /// Checks whether the statement takes so little memory that it may be cached.
-    fn is_small(&mut self) -> bool {
-        let prepared = Some(self.reprepared());
+    /// Returns whether the statement is small enough to cache.
+    fn is_small_enough_to_cache(&mut self) -> bool {
+        let reprepare_count = Some(self.reprepare_count());
         // SAFETY: the statement is alive.
         let bytes = || unsafe { ffi::sqlite3_stmt_status(self.pointer(), ffi::SQLITE_STMTSTATUS_MEMUSED, 0) };
-        if self.small_at != prepared && bytes() <= CACHED_STATEMENT_BYTES_MAX {
-            self.small_at = prepared;
+        if self.size_checked_at != reprepare_count && bytes() <= CACHED_STATEMENT_BYTES_MAX {
+            self.size_checked_at = reprepare_count;
         }
-        self.small_at == prepared
+        self.size_checked_at == reprepare_count
     }
 
     fn columns(&mut self) -> Arc<Columns> {
-        let prepared = self.reprepared();
+        let reprepare_count = self.reprepare_count();
         match &self.columns {
-            Some((at, columns)) if *at == prepared => Arc::clone(columns),
+            Some((at, columns)) if *at == reprepare_count => Arc::clone(columns),
             Some(_) | None => {
                 let columns = Arc::new(self.read_columns());
-                self.columns = Some((prepared, Arc::clone(&columns)));
+                self.columns = Some((reprepare_count, Arc::clone(&columns)));
                 columns
             }
         }
@@ -620,39 +621,40 @@ impl Raw {
             unsafe {
                 columns
                     .names
-                    .push(text(ffi::sqlite3_column_name(self.pointer(), column)));
-                let declared = text(ffi::sqlite3_column_decltype(self.pointer(), column));
+                    .push(copy_c_string(ffi::sqlite3_column_name(self.pointer(), column)));
+                let declared = copy_c_string(ffi::sqlite3_column_decltype(self.pointer(), column));
                 columns.types.push(declared.to_lowercase());
             }
         }
         columns
     }
 
-    fn read_tables(&self) -> Vec<String> {
+    fn read_source_tables(&self) -> Vec<String> {
         // SAFETY: the statement is alive, and the column exists; the text is copied before the next call.
         unsafe {
             (0..ffi::sqlite3_column_count(self.pointer()))
-                .map(|column| text(ffi::sqlite3_column_table_name(self.pointer(), column)))
+                .map(|column| copy_c_string(ffi::sqlite3_column_table_name(self.pointer(), column)))
                 .collect()
         }
     }
 }
 
-impl Drop for Raw {
+impl Drop for RawStatement {
     fn drop(&mut self) {
         // SAFETY: the statement is alive and nothing refers to it any more.
         unsafe { ffi::sqlite3_finalize(self.pointer()) };
     }
 }
 
-/// Reads one cell; `None` when SQLite had no memory for its text.
+/// Reads one cell. Returns `None` if SQLite runs out of memory for a text value.
 ///
 /// # Safety
 ///
-/// `statement` is alive with a current row that has `column`; the cell is dropped before the next step or reset.
-unsafe fn cell(statement: *mut ffi::sqlite3_stmt, column: c_int) -> Option<CellRef<'static>> {
-    // SAFETY: promised by the caller. Length is asked after the pointer, as SQLite demands. No connection here has a
-    // mutex (`crate::open`): without one, values of columns are as good as any others.
+/// `statement` must be alive and have a current row that includes `column`. The cell must be dropped before the next
+/// step or reset.
+unsafe fn read_cell(statement: *mut ffi::sqlite3_stmt, column: c_int) -> Option<CellRef<'static>> {
+    // SAFETY: guaranteed by the caller. Each length is read after its pointer, as SQLite requires. No connection here
+    // has a mutex (`crate::open`), so unprotected column values are as safe to use as protected values.
     unsafe {
         let value = ffi::sqlite3_column_value(statement, column);
         Some(match ffi::sqlite3_value_type(value) {
@@ -660,11 +662,11 @@ unsafe fn cell(statement: *mut ffi::sqlite3_stmt, column: c_int) -> Option<CellR
             ffi::SQLITE_FLOAT => CellRef::Real(ffi::sqlite3_value_double(value)),
             ffi::SQLITE_TEXT => {
                 let text = NonNull::new(ffi::sqlite3_value_text(value).cast_mut())?;
-                CellRef::Text(bytes(text.as_ptr(), ffi::sqlite3_value_bytes(value)))
+                CellRef::Text(borrow_bytes(text.as_ptr(), ffi::sqlite3_value_bytes(value)))
             }
             ffi::SQLITE_BLOB => {
                 let blob = ffi::sqlite3_value_blob(value).cast::<u8>();
-                CellRef::Blob(bytes(blob, ffi::sqlite3_value_bytes(value)))
+                CellRef::Blob(borrow_bytes(blob, ffi::sqlite3_value_bytes(value)))
             }
             _ => CellRef::Null,
         })
@@ -676,23 +678,23 @@ unsafe fn cell(statement: *mut ffi::sqlite3_stmt, column: c_int) -> Option<CellR
 /// # Safety
 ///
 /// `pointer` is null, or has `length` readable bytes for as long as the result is used.
-unsafe fn bytes(pointer: *const u8, length: c_int) -> &'static [u8] {
+unsafe fn borrow_bytes(pointer: *const u8, length: c_int) -> &'static [u8] {
     let length = usize::try_from(length).unwrap_or(0);
     if pointer.is_null() || length == 0 {
         return &[];
     }
-    // SAFETY: promised by the caller.
+    // SAFETY: guaranteed by the caller.
     unsafe { slice::from_raw_parts(pointer, length) }
 }
 
-/// Copies a text.
+/// Copies a C string.
 ///
 /// # Safety
 ///
-/// `pointer` is null or a text that ends with NUL.
-unsafe fn text(pointer: *const c_char) -> String {
-    // SAFETY: promised by the caller.
-    String::from_utf8_lossy(unsafe { text_bytes(pointer) }).into_owned()
+/// `pointer` must be null or point to a NUL-terminated string.
+unsafe fn copy_c_string(pointer: *const c_char) -> String {
+    // SAFETY: guaranteed by the caller.
+    String::from_utf8_lossy(unsafe { borrow_c_string(pointer) }).into_owned()
 }
 
 /// Returns SQLite's code and message for the last call.
@@ -700,22 +702,22 @@ unsafe fn text(pointer: *const c_char) -> String {
 /// # Safety
 ///
 /// `db` is an open connection whose last call failed with `code`.
-unsafe fn failure(db: *mut ffi::sqlite3, code: c_int) -> StatementError {
-    // SAFETY: promised by the caller; the text is copied at once.
-    let whole = unsafe { text_bytes(ffi::sqlite3_errmsg(db)) };
+unsafe fn last_error(db: *mut ffi::sqlite3, code: c_int) -> SqlError {
+    // SAFETY: guaranteed by the caller. The message is copied immediately.
+    let whole = unsafe { borrow_c_string(ffi::sqlite3_errmsg(db)) };
     let message = String::from_utf8_lossy(&whole[..whole.len().min(MESSAGE_BYTES_MAX + 1)]).into_owned();
-    StatementError { code, message }.shortened(MESSAGE_BYTES_MAX)
+    SqlError { code, message }.truncated(MESSAGE_BYTES_MAX)
 }
 
-/// Borrows a text of SQLite; empty for a null pointer.
+/// Borrows a C string from SQLite. A null pointer yields an empty slice.
 ///
 /// # Safety
 ///
-/// `pointer` is null, or points to a text with a NUL at its end that does not change while the result is used.
-unsafe fn text_bytes<'t>(pointer: *const c_char) -> &'t [u8] {
+/// `pointer` must be null, or point to a NUL-terminated string that does not change while the result is in use.
+unsafe fn borrow_c_string<'t>(pointer: *const c_char) -> &'t [u8] {
     if pointer.is_null() {
         return &[];
     }
-    // SAFETY: promised by the caller.
+    // SAFETY: guaranteed by the caller.
     unsafe { CStr::from_ptr(pointer) }.to_bytes()
 }

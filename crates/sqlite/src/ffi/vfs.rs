@@ -1,16 +1,17 @@
-//! Registers our VFS with SQLite: the unix VFS, with a clock of its own, and with files that record failures.
+//! Quorlite's SQLite VFS, which wraps the unix VFS to add a deterministic clock and to record I/O failures.
 //!
-//! It is registered twice for each folder with databases, with two clocks. For [`Clock::Entry`] (the writer) `'now'`
-//! and `CURRENT_TIMESTAMP` are the time of the log entry, for [`Clock::Wall`] (readers) that of the node. All other
-//! calls go to the unix VFS. Temporary files are created in the folder of the database, on the disk whose free space is
-//! watched, and never in `/tmp`.
+//! The VFS is registered twice for each database directory. With [`VfsClock::Entry`], which the writer uses, `'now'`
+//! and `CURRENT_TIMESTAMP` return the log entry's timestamp, so every replica computes the same value. With
+//! [`VfsClock::Wall`], which readers use, they return the node's time. All other calls are forwarded to the unix VFS.
+//! Temporary files are created in the database directory instead of `/tmp`, so that the free space checks cover them.
 //!
 //! ```text
-//!  SQLite ──► xOpen ──► File { our methods │ state │ unix file … } ──► unix VFS
-//!             xCurrentTime ──► the entry's clock, bound to this thread
+//!  SQLite ──► xOpen ──► File { methods │ state │ unix file … } ──► unix VFS
+//!             xCurrentTime ──► the entry's timestamp, bound to this thread
 //! ```
 //!
-//! The entry's clock is bound to the thread that applies the entry. `'localtime'` means UTC there.
+//! The entry's timestamp is thread-local; see [`ClockGuard`]. While a timestamp is set, the `'localtime'` modifier
+//! means UTC, because nodes may be in different time zones.
 #![allow(unsafe_code)]
 
 use std::cell::Cell;
@@ -25,40 +26,40 @@ use std::{io, ptr};
 use parking_lot::Mutex;
 use rusqlite::ffi;
 
-use crate::disk::{self, Action, Failure};
+use crate::disk::{self, FaultAction, LocalFailure};
 use crate::error::Error;
 use crate::ffi::{connection, file};
 
-/// Milliseconds from SQLite's epoch, the beginning of the Julian days, to 1970-01-01T00:00.
+/// The Unix epoch as a Julian day number, in milliseconds. SQLite represents the current time in this form.
 const UNIX_EPOCH_JULIAN_MS: i64 = 210_866_760_000_000;
-/// Milliseconds of a day.
-const DAY_MS: f64 = 86_400_000.0;
+const MILLISECONDS_PER_DAY: f64 = 86_400_000.0;
 
-/// The clock of a connection.
+/// The source of the current time for a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Clock {
-    /// The time of the log entry that is applied: for the writer.
+pub(crate) enum VfsClock {
+    /// The timestamp of the log entry being applied. Used by the writer.
     Entry,
-    /// The time of the node: for readers.
+    /// The node's wall clock. Used by readers.
     Wall,
 }
 
-/// Data that the connections of one kind to the databases of one folder share.
-pub(super) struct DatabaseFolder {
+/// The `pAppData` of a registered VFS: its directory and clock.
+pub(super) struct VfsDirectory {
     pub(super) path: PathBuf,
-    clock: Clock,
+    clock: VfsClock,
 }
 
-/// The name of a temporary file. SQLite removes the file as soon as it is open, and reads the name until it is closed.
+/// The name of a temporary file. SQLite unlinks the file right after opening it, but uses the name until the file is
+/// closed.
 pub(super) struct TemporaryName(Box<[u8]>);
 
 impl TemporaryName {
-    /// Draws a name in `folder` that no other file has.
-    fn new(folder: &Path) -> Self {
-        // The standard library seeds each new state at random.
+    /// Generates a unique random name in `dir`.
+    fn new(dir: &Path) -> Self {
+        // Each new `RandomState` has a different random seed.
         let number = RandomState::new().hash_one(0);
-        let path = folder.join(format!("temporary-{number:016x}"));
-        // SQLite's names end with two NULs.
+        let path = dir.join(format!("temporary-{number:016x}"));
+        // SQLite expects file names to end with two NULs.
         Self([path.as_os_str().as_bytes(), b"\0\0"].concat().into())
     }
 
@@ -68,90 +69,91 @@ impl TemporaryName {
 }
 
 /// The unix VFS.
-struct Base(*mut ffi::sqlite3_vfs);
+struct UnixVfs(*mut ffi::sqlite3_vfs);
 
 // SAFETY: a registered VFS is immutable and lives until the process ends.
-unsafe impl Send for Base {}
+unsafe impl Send for UnixVfs {}
 // SAFETY: as above.
-unsafe impl Sync for Base {}
+unsafe impl Sync for UnixVfs {}
 
-static BASE: OnceLock<Result<Base, String>> = OnceLock::new();
+static UNIX_VFS: OnceLock<Result<UnixVfs, String>> = OnceLock::new();
 
 thread_local! {
-    /// Microseconds since 1970 of the entry that this thread applies.
+    /// The timestamp of the entry that this thread is applying, in microseconds since the Unix epoch.
     static CLOCK_US: Cell<Option<i64>> = const { Cell::new(None) };
 }
 
-/// Binds the clock of a log entry to this thread until it is dropped.
-pub(crate) struct BoundClock(());
+/// Makes a log entry's timestamp the current time for SQL on this thread, until the guard is dropped.
+pub(crate) struct ClockGuard(());
 
-impl BoundClock {
-    /// Binds `clock_us`, microseconds since 1970 UTC.
+impl ClockGuard {
+    /// Sets this thread's timestamp to `clock_us`, in microseconds since the Unix epoch.
     pub(crate) fn bind(clock_us: i64) -> Self {
         CLOCK_US.set(Some(clock_us));
         Self(())
     }
 }
 
-impl Drop for BoundClock {
+impl Drop for ClockGuard {
     fn drop(&mut self) {
         CLOCK_US.set(None);
     }
 }
 
-/// Registers the VFS for the database at `path`, if it is not registered yet, and returns its name.
+/// Returns the name of the VFS for the database at `path`, registering the VFS on first use.
 ///
 /// # Errors
 ///
-/// [`Error::Node`] when SQLite does not start or has no unix VFS.
-pub(crate) fn beside(path: &Path, clock: Clock) -> Result<CString, Error> {
+/// [`Error::NodeFailure`] if SQLite fails to initialize or has no unix VFS.
+pub(crate) fn ensure_registered(path: &Path, clock: VfsClock) -> Result<CString, Error> {
     /// Serializes registrations.
-    static REGISTERING: Mutex<()> = Mutex::new(());
-    let failed = |message: &str| Error::Node {
+    static REGISTRATION_LOCK: Mutex<()> = Mutex::new(());
+    let registration_error = |message: &str| Error::NodeFailure {
         what: "register the VFS".to_owned(),
         message: message.to_owned(),
     };
-    BASE.get_or_init(initialize)
+    UNIX_VFS
+        .get_or_init(initialize_sqlite)
         .as_ref()
-        .map_err(|message| failed(message))?;
-    let folder = path.parent().unwrap_or(Path::new(""));
+        .map_err(|message| registration_error(message))?;
+    let dir = path.parent().unwrap_or(Path::new(""));
     let mut name = match clock {
-        Clock::Entry => b"quorlite-entry:".to_vec(),
-        Clock::Wall => b"quorlite:".to_vec(),
+        VfsClock::Entry => b"quorlite-entry:".to_vec(),
+        VfsClock::Wall => b"quorlite:".to_vec(),
     };
-    name.extend(folder.as_os_str().as_bytes());
-    let name = CString::new(name).map_err(|_| failed("a path has a NUL byte"))?;
-    let _alone = REGISTERING.lock();
-    // SAFETY: the name ends with NUL; the base was found by `initialize`.
+    name.extend(dir.as_os_str().as_bytes());
+    let name = CString::new(name).map_err(|_| registration_error("path contains a NUL byte"))?;
+    let _guard = REGISTRATION_LOCK.lock();
+    // SAFETY: the name ends with NUL, and `initialize_sqlite` has initialized SQLite and found the unix VFS.
     unsafe {
-        if ffi::sqlite3_vfs_find(name.as_ptr()).is_null() && !register(&name, folder, clock) {
-            return Err(failed("SQLite does not take the VFS"));
+        if ffi::sqlite3_vfs_find(name.as_ptr()).is_null() && !register_vfs(&name, dir, clock) {
+            return Err(registration_error("SQLite rejected the VFS"));
         }
     }
     Ok(name)
 }
 
-/// Registers a VFS. Its few hundred bytes stay allocated until the process ends.
+/// Registers a VFS, leaking a few hundred bytes for the lifetime of the process.
 ///
 /// # Safety
 ///
-/// SQLite is initialized.
-unsafe fn register(name: &CStr, folder: &Path, clock: Clock) -> bool {
-    let folder = Box::leak(Box::new(DatabaseFolder {
-        path: folder.to_owned(),
+/// SQLite must be initialized.
+unsafe fn register_vfs(name: &CStr, dir: &Path, clock: VfsClock) -> bool {
+    let dir = Box::leak(Box::new(VfsDirectory {
+        path: dir.to_owned(),
         clock,
     }));
-    // SAFETY: `base` is the unix VFS; what is registered is leaked on purpose. Only its xOpen looks at `pAppData`, and
-    // that is given the base itself.
+    // SAFETY: `unix_vfs()` returns the registered unix VFS, and the new VFS is leaked on purpose. Of the unix methods,
+    // only xOpen uses `pAppData`, and xOpen is always called with the unix VFS itself.
     unsafe {
-        let copy = Box::leak(Box::new(*base()));
+        let copy = Box::leak(Box::new(*unix_vfs()));
         copy.zName = name.to_owned().into_raw();
-        copy.pAppData = (&raw mut *folder).cast();
-        copy.szOsFile = (*base()).szOsFile + file::HEADER_BYTES;
+        copy.pAppData = (&raw mut *dir).cast();
+        copy.szOsFile = (*unix_vfs()).szOsFile + file::WRAPPER_BYTES;
         copy.pNext = ptr::null_mut();
         copy.xOpen = Some(open);
         copy.xDelete = Some(delete);
-        if clock == Clock::Entry {
+        if clock == VfsClock::Entry {
             copy.xCurrentTime = Some(current_time);
             copy.xCurrentTimeInt64 = Some(current_time_ms);
         }
@@ -159,42 +161,42 @@ unsafe fn register(name: &CStr, folder: &Path, clock: Clock) -> bool {
     }
 }
 
-/// Seeds SQLite's own random numbers, such as the salts of the WAL, for the whole process: for the simulator. 0 undoes
-/// it.
+/// Seeds SQLite's process-wide random number generator, which produces WAL salts, for example. Used by the simulator. A
+/// seed of 0 restores the default.
 pub fn seed_randomness(seed: i32) {
-    // SAFETY: this control takes an int and a connection, which may be null.
+    // SAFETY: `SQLITE_TESTCTRL_PRNG_SEED` takes an int and a connection, which may be null.
     unsafe {
         ffi::sqlite3_test_control(ffi::SQLITE_TESTCTRL_PRNG_SEED, seed, ptr::null_mut::<ffi::sqlite3>());
     }
 }
 
-fn initialize() -> Result<Base, String> {
+fn initialize_sqlite() -> Result<UnixVfs, String> {
     connection::install_allocator();
-    // SAFETY: called once, before our first connection.
+    // SAFETY: called once, before the first connection is opened.
     unsafe {
         if ffi::sqlite3_initialize() != ffi::SQLITE_OK {
-            return Err("SQLite does not initialize".to_owned());
+            return Err("SQLite failed to initialize".to_owned());
         }
         let base = ffi::sqlite3_vfs_find(c"unix".as_ptr());
         if base.is_null() || (*base).iVersion < 3 {
             return Err("SQLite has no unix VFS".to_owned());
         }
-        // 2: call the function that follows instead of the C library.
+        // Mode 2 makes SQLite call the given function instead of the C library's `localtime`.
         let callback: unsafe extern "C" fn(*const c_void, *mut c_void) -> c_int = local_time;
         ffi::sqlite3_test_control(ffi::SQLITE_TESTCTRL_LOCALTIME_FAULT, 2 as c_int, callback);
-        Ok(Base(base))
+        Ok(UnixVfs(base))
     }
 }
 
-fn base() -> *mut ffi::sqlite3_vfs {
-    match BASE.get() {
+fn unix_vfs() -> *mut ffi::sqlite3_vfs {
+    match UNIX_VFS.get() {
         Some(Ok(base)) => base.0,
         Some(Err(_)) | None => ptr::null_mut(),
     }
 }
 
-/// Returns the path in a name that SQLite passes to a VFS; `None` for a temporary file.
-unsafe fn path(name: *const c_char) -> Option<PathBuf> {
+/// Converts a file name from SQLite to a path. Returns `None` for a temporary file.
+unsafe fn path_from_name(name: *const c_char) -> Option<PathBuf> {
     if name.is_null() {
         return None;
     }
@@ -210,130 +212,131 @@ unsafe extern "C" fn open(
     flags: c_int,
     flags_out: *mut c_int,
 ) -> c_int {
-    // SAFETY: SQLite hands us `szOsFile` writable bytes at `target`, of which the base's part begins after our header.
-    // `vfs` is one of those that we registered, with its folder.
+    // SAFETY: SQLite provides `szOsFile` writable bytes at `target`, and the unix file starts after the wrapper. `vfs`
+    // was created by `register_vfs`, which set its `pAppData`.
     unsafe {
-        let folder = &*(*vfs).pAppData.cast::<DatabaseFolder>();
-        let path = path(name);
-        let temporary = path.is_none().then(|| TemporaryName::new(&folder.path));
-        let watcher = disk::watcher(path.as_deref().unwrap_or(&folder.path));
+        let dir = &*(*vfs).pAppData.cast::<VfsDirectory>();
+        let path = path_from_name(name);
+        let temporary = path.is_none().then(|| TemporaryName::new(&dir.path));
+        let injector = disk::injector_for(path.as_deref().unwrap_or(&dir.path));
         (*target).pMethods = ptr::null();
-        let allowed = match (&watcher, &path) {
-            (Some(watcher), Some(path)) => watcher.on_open(path),
-            (Some(watcher), None) => watcher.on_temporary(&folder.path),
-            (None, _) => Action::Proceed,
+        let action = match (&injector, &path) {
+            (Some(injector), Some(path)) => injector.on_open(path),
+            (Some(injector), None) => injector.on_create_temporary_file(&dir.path),
+            (None, _) => FaultAction::Proceed,
         };
         let inner = file::inner(target);
-        let code = match allowed {
-            Action::Proceed | Action::Pretend => match (*base()).xOpen {
+        let code = match action {
+            FaultAction::Proceed | FaultAction::Pretend => match (*unix_vfs()).xOpen {
                 Some(open) => {
                     let name = temporary.as_ref().map_or(name, TemporaryName::as_ptr);
-                    open(base(), name, inner, flags, flags_out)
+                    open(unix_vfs(), name, inner, flags, flags_out)
                 }
                 None => ffi::SQLITE_CANTOPEN,
             },
-            Action::Fail | Action::Full => ffi::SQLITE_CANTOPEN,
+            FaultAction::Fail | FaultAction::Full => ffi::SQLITE_CANTOPEN,
         };
         if code != ffi::SQLITE_OK {
-            // A read-only opening of a WAL that is not there is a question, not a failure.
+            // Without SQLITE_OPEN_CREATE, SQLite may only be probing for a file, e.g. a WAL that does not exist. A
+            // failed probe is not a node failure.
             if flags & ffi::SQLITE_OPEN_CREATE != 0 {
-                record_unopened(path, folder, allowed);
+                record_open_failure(path, dir, action);
             }
             return code;
         }
-        let opened = file::FileOpener {
-            keeps_high_water: folder.clock == Clock::Entry && flags & ffi::SQLITE_OPEN_MAIN_DB != 0,
+        let opened = file::OpenedFile {
+            maintains_floor: dir.clock == VfsClock::Entry && flags & ffi::SQLITE_OPEN_MAIN_DB != 0,
             path,
             temporary,
-            folder,
-            watcher,
+            dir,
+            injector,
         };
-        file::adopt(target, opened);
+        file::wrap_file(target, opened);
         ffi::SQLITE_OK
     }
 }
 
-/// Records that a file could not be created. Lack of space, and of the right to create temporary files, counts as a
-/// shortage.
-fn record_unopened(path: Option<PathBuf>, folder: &DatabaseFolder, allowed: Action) {
-    let error = match (allowed, &path) {
-        (Action::Full, _) => io::ErrorKind::StorageFull.into(),
-        (Action::Fail, _) => io::Error::other("injected"),
-        (Action::Proceed | Action::Pretend, Some(_)) => io::Error::last_os_error(),
-        // `errno` is useless here: SQLite has then tried to open the file that it could not create.
-        (Action::Proceed | Action::Pretend, None) => creation_error(&folder.path),
+/// Records a failure to create a file. A full disk counts as resource exhaustion, which is retryable. So does any
+/// failure to create a temporary file other than an I/O error, e.g. a missing permission.
+fn record_open_failure(path: Option<PathBuf>, dir: &VfsDirectory, action: FaultAction) {
+    let error = match (action, &path) {
+        (FaultAction::Full, _) => io::ErrorKind::StorageFull.into(),
+        (FaultAction::Fail, _) => io::Error::other("injected fault"),
+        (FaultAction::Proceed | FaultAction::Pretend, Some(_)) => io::Error::last_os_error(),
+        // `errno` is misleading here: after failing to create the file, SQLite also tried to open it.
+        (FaultAction::Proceed | FaultAction::Pretend, None) => diagnose_creation_error(&dir.path),
     };
-    let is_broken = allowed == Action::Fail || error.raw_os_error() == Some(libc::EIO);
-    disk::note(Failure {
+    let is_io_error = action == FaultAction::Fail || error.raw_os_error() == Some(libc::EIO);
+    disk::record_failure(LocalFailure {
         operation: if path.is_some() {
             "open"
         } else {
             "create a temporary file in"
         },
-        is_shortage: disk::is_shortage(&error) || path.is_none() && !is_broken,
-        path: Some(path.unwrap_or_else(|| folder.path.clone())),
+        is_resource_exhausted: disk::is_resource_exhausted(&error) || path.is_none() && !is_io_error,
+        path: Some(path.unwrap_or_else(|| dir.path.clone())),
         message: error.to_string(),
     });
 }
 
-/// Returns the reason why no file can be created in `folder`.
-fn creation_error(folder: &Path) -> io::Error {
-    let path = folder.join(format!("temporary-{:016x}", RandomState::new().hash_one(1)));
+/// Tries to create a file in `dir`, in order to find out why SQLite could not.
+fn diagnose_creation_error(dir: &Path) -> io::Error {
+    let path = dir.join(format!("temporary-{:016x}", RandomState::new().hash_one(1)));
     match File::create_new(&path).and_then(|_| fs::remove_file(&path)) {
-        Ok(()) => io::Error::other("it was refused a moment ago"),
+        Ok(()) => io::Error::other("the file could not be created for an unknown reason, but a retry succeeded"),
         Err(error) => error,
     }
 }
 
 unsafe extern "C" fn delete(_: *mut ffi::sqlite3_vfs, name: *const c_char, sync_dir: c_int) -> c_int {
-    // SAFETY: `name` ends with NUL and is passed on as it came.
+    // SAFETY: `name` is NUL-terminated and is forwarded unchanged.
     unsafe {
-        let path = path(name);
-        let watcher = path.as_deref().and_then(disk::watcher);
-        let action = match (&watcher, path.as_deref()) {
-            (Some(watcher), Some(path)) => watcher.on_delete(path),
-            (Some(_) | None, _) => Action::Proceed,
+        let path = path_from_name(name);
+        let injector = path.as_deref().and_then(disk::injector_for);
+        let action = match (&injector, path.as_deref()) {
+            (Some(injector), Some(path)) => injector.on_delete(path),
+            (Some(_) | None, _) => FaultAction::Proceed,
         };
         let code = match action {
-            Action::Proceed => match (*base()).xDelete {
-                Some(delete) => delete(base(), name, sync_dir),
+            FaultAction::Proceed => match (*unix_vfs()).xDelete {
+                Some(delete) => delete(unix_vfs(), name, sync_dir),
                 None => ffi::SQLITE_IOERR_DELETE,
             },
-            Action::Pretend => ffi::SQLITE_OK,
-            Action::Fail | Action::Full => ffi::SQLITE_IOERR_DELETE,
+            FaultAction::Pretend => ffi::SQLITE_OK,
+            FaultAction::Fail | FaultAction::Full => ffi::SQLITE_IOERR_DELETE,
         };
         if code != ffi::SQLITE_OK && code != ffi::SQLITE_IOERR_DELETE_NOENT {
             let message = io::Error::last_os_error().to_string();
-            record_deletion(path, message);
+            record_delete_failure(path, message);
             return code;
         }
-        // SQLite is built without its own flushes of folders (see `file`), so this one is done here.
+        // SQLite is built without directory fsyncs (see `file`), so sync the directory here.
         let is_durable = code != ffi::SQLITE_OK || sync_dir & 1 == 0;
         if let Some(deleted) = path.as_deref().filter(|_| !is_durable)
-            && let Err(error) = disk::sync_folder_of(deleted, watcher.as_deref())
+            && let Err(error) = disk::sync_parent_dir(deleted, injector.as_deref())
         {
-            record_deletion(path, error.to_string());
+            record_delete_failure(path, error.to_string());
             return ffi::SQLITE_IOERR_DIR_FSYNC;
         }
         code
     }
 }
 
-fn record_deletion(path: Option<PathBuf>, message: String) {
-    disk::note(Failure {
+fn record_delete_failure(path: Option<PathBuf>, message: String) {
+    disk::record_failure(LocalFailure {
         operation: "delete",
         path,
         message,
-        is_shortage: false,
+        is_resource_exhausted: false,
     });
 }
 
 unsafe extern "C" fn current_time_ms(_: *mut ffi::sqlite3_vfs, out: *mut ffi::sqlite3_int64) -> c_int {
-    // SAFETY: `out` is writable; the base's clock is called as SQLite would.
+    // SAFETY: `out` is writable, and the unix VFS's method is called with the arguments that SQLite would pass.
     unsafe {
-        match (CLOCK_US.get(), (*base()).xCurrentTimeInt64) {
+        match (CLOCK_US.get(), (*unix_vfs()).xCurrentTimeInt64) {
             (Some(clock_us), _) => *out = UNIX_EPOCH_JULIAN_MS + clock_us.div_euclid(1000),
-            (None, Some(plain)) => return plain(base(), out),
+            (None, Some(unix_current_time)) => return unix_current_time(unix_vfs(), out),
             (None, None) => return ffi::SQLITE_ERROR,
         }
     }
@@ -345,7 +348,7 @@ unsafe extern "C" fn current_time(vfs: *mut ffi::sqlite3_vfs, out: *mut f64) -> 
     // SAFETY: `out` is writable.
     unsafe {
         let code = current_time_ms(vfs, &raw mut julian_ms);
-        *out = julian_ms as f64 / DAY_MS;
+        *out = julian_ms as f64 / MILLISECONDS_PER_DAY;
         code
     }
 }
@@ -355,8 +358,8 @@ unsafe extern "C" {
     fn gmtime_r(time: *const c_void, broken_down: *mut c_void) -> *mut c_void;
 }
 
-/// Converts a time for SQLite's `'localtime'`: to UTC where an entry is applied, to the node's zone elsewhere. 0 is
-/// success.
+/// Implements SQLite's `'localtime'`: UTC while an entry is being applied, and the node's time zone otherwise. Returns
+/// 0 on success.
 unsafe extern "C" fn local_time(time: *const c_void, broken_down: *mut c_void) -> c_int {
     // SAFETY: SQLite passes a `time_t` and a `struct tm`, which is what both functions take.
     let result = unsafe {

@@ -1,55 +1,55 @@
-//! Tests transactions end to end: their statements run in a fork, and `Writer::run_transaction` commits them.
+//! End-to-end transaction tests. Statements run in a fork, and `DatabaseWriter::run_transaction` commits them.
 
 use std::sync::Arc;
 use std::time::Instant;
 
 use command::Position;
-use command::entry::{Transaction, TransactionStatement};
-use command::request::{Kind, OutcomeKind, SessionCounters, Statement, Value, WriteRequest};
+use command::entry::{TransactionCommit, TransactionStatement};
+use command::request::{OutcomeKind, RequestKind, SessionCounters, Statement, Value, WriteRequest};
 use rusqlite::Connection;
 
-use super::{Fork, ForkError, ForkLimits, ForkOptions, ForkPool, RunLimits, ShownResult};
+use super::{Fork, ForkError, ForkLimits, ForkOptions, ForkPool, ForkStatementLimits, ForkStatementResult};
 use crate::disk;
 use crate::generations::GenerationStore;
-use crate::open::Options;
-use crate::read::pool::{Readers, ReadersOptions};
-use crate::write::execute::{Conclusion, RetryState, SavepointPolicy};
-use crate::write::transaction::TransactionEnd;
-use crate::write::writer::Writer;
+use crate::open::DatabaseOptions;
+use crate::read::pool::{ReaderPool, ReaderPoolOptions};
+use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::transaction::ReplayOutcome;
+use crate::write::writer::DatabaseWriter;
 
 mod differential;
 
 const CLOCK_US: i64 = 1_700_000_000_123_000;
 
-/// A database with its writer, and the pool of its forks.
-struct Database {
-    writer: Writer,
+/// A database with its writer and fork pool.
+struct TestDatabase {
+    writer: DatabaseWriter,
     pool: ForkPool,
     index: u64,
     _generations: GenerationStore,
     _dir: tempfile::TempDir,
 }
 
-/// A transaction of a client.
-struct Client {
+/// A client's open transaction.
+struct TestClient {
     fork: Fork,
-    entry: Transaction,
+    entry: TransactionCommit,
     clock_us: i64,
 }
 
-impl Database {
+impl TestDatabase {
     fn new() -> Self {
-        Self::with(ForkLimits::default())
+        Self::with_limits(ForkLimits::default())
     }
 
-    fn with(limits: ForkLimits) -> Self {
+    fn with_limits(limits: ForkLimits) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let generations = GenerationStore::open(dir.path()).unwrap();
-        let options = Options::default();
+        let options = DatabaseOptions::default();
         let generation = generations.current().clone();
-        let writer = Writer::open(&generation.database(), &options).unwrap();
+        let writer = DatabaseWriter::open(&generation.database(), &options).unwrap();
         let clock = Arc::new(Instant::now);
-        let readers = Readers::new(generation, options.clone(), ReadersOptions::default(), clock);
+        let readers = ReaderPool::new(generation, options.clone(), ReaderPoolOptions::default(), clock);
         Self {
             writer,
             pool: ForkPool::new(Arc::new(readers), options, limits),
@@ -59,25 +59,25 @@ impl Database {
         }
     }
 
-    fn begin(&self) -> Client {
-        self.begin_with(SessionCounters::default())
+    fn begin_transaction(&self) -> TestClient {
+        self.begin_transaction_with_counters(SessionCounters::default())
     }
 
-    fn begin_with(&self, counters: SessionCounters) -> Client {
+    fn begin_transaction_with_counters(&self, counters: SessionCounters) -> TestClient {
         let options = ForkOptions {
             foreign_keys: true,
             counters,
             ..ForkOptions::default()
         };
         let fork = self.pool.open(&options).unwrap();
-        Client {
-            entry: Transaction {
-                base: fork.base(),
+        TestClient {
+            entry: TransactionCommit {
+                base: fork.base_index(),
                 foreign_keys: true,
                 last_insert_rowid: counters.last_insert_rowid,
                 changes: counters.changes,
                 total_changes: counters.total_changes,
-                ..Transaction::default()
+                ..TransactionCommit::default()
             },
             fork,
             clock_us: CLOCK_US + self.index as i64 * 1_000_000,
@@ -85,7 +85,7 @@ impl Database {
     }
 
     /// Applies an ordinary write.
-    fn write(&mut self, sql: &str) {
+    fn apply_write(&mut self, sql: &str) {
         let request = WriteRequest {
             statements: vec![Statement::new(sql)],
             ..WriteRequest::default()
@@ -93,8 +93,8 @@ impl Database {
         self.writer.begin().unwrap();
         let run = self
             .writer
-            .run(&request, SavepointPolicy::Careful, RetryState::default());
-        let Conclusion::Done(ran) = run.unwrap() else {
+            .run(&request, SavepointPolicy::Always, RetryState::default());
+        let AttemptOutcome::Done(ran) = run.unwrap() else {
             panic!("{sql}");
         };
         assert!(
@@ -102,10 +102,10 @@ impl Database {
             "{sql}: {:?}",
             ran.reply
         );
-        self.commit(ran.effect);
+        self.commit_next_index(ran.effect);
     }
 
-    fn commit(&mut self, effect: u64) {
+    fn commit_next_index(&mut self, effect: u64) {
         self.index += 1;
         let state = self.writer.state_mut();
         state.effect = effect;
@@ -116,66 +116,71 @@ impl Database {
         self.writer.commit().unwrap().unwrap();
     }
 
-    /// Applies the COMMIT of a transaction, and returns whether it has committed.
-    fn apply(&mut self, entry: &Transaction, is_unchanged: bool) -> bool {
+    /// Applies a transaction's log entry, and returns whether it committed. `is_unchanged` is whether the database is
+    /// unchanged since the fork was opened.
+    fn apply_commit(&mut self, entry: &TransactionCommit, is_unchanged: bool) -> bool {
         let mut retry_state = RetryState::default();
         loop {
             self.writer.begin().unwrap();
             match self.writer.run_transaction(entry, is_unchanged, retry_state).unwrap() {
-                TransactionEnd::Committed(ran) => {
-                    self.commit(ran.effect);
+                ReplayOutcome::Committed(ran) => {
+                    self.commit_next_index(ran.effect);
                     return true;
                 }
-                TransactionEnd::Conflict(ran) => {
-                    self.commit(ran.effect);
+                ReplayOutcome::Conflict(ran) => {
+                    self.commit_next_index(ran.effect);
                     return false;
                 }
-                TransactionEnd::RolledBack(state) => retry_state = state,
+                ReplayOutcome::RolledBack(state) => retry_state = state,
             }
             self.writer.rollback().unwrap();
         }
     }
 
     /// Returns the schema and all rows.
-    fn content(&self) -> String {
-        content(&Connection::open(self.writer.path()).unwrap())
+    fn dump_content(&self) -> String {
+        dump_content(&Connection::open(self.writer.path()).unwrap())
     }
 }
 
-impl Client {
-    fn try_run(&mut self, sql: &str) -> Result<ShownResult, ForkError> {
+impl TestClient {
+    fn try_run(&mut self, sql: &str) -> Result<ForkStatementResult, ForkError> {
         self.clock_us += 1_234_000;
         let (clock_us, seed) = (self.clock_us, self.clock_us as u64);
         let statement = Statement::new(sql);
-        let shown = self
-            .fork
-            .run(&statement, Kind::Request, clock_us, seed, RunLimits::default())?;
-        self.entry.clock_us = clock_us;
-        self.entry.is_once |= shown.is_once;
-        self.entry.statements.push(TransactionStatement {
-            statement: Some(statement),
-            kind: Kind::Request.into(),
+        let result = self.fork.run(
+            &statement,
+            RequestKind::Request,
             clock_us,
             seed,
-            can_skip: shown.can_skip,
-            digest: shown.digest.to_vec().into(),
+            ForkStatementLimits::default(),
+        )?;
+        self.entry.clock_us = clock_us;
+        self.entry.requires_unchanged_base |= result.requires_unchanged;
+        self.entry.statements.push(TransactionStatement {
+            statement: Some(statement),
+            kind: RequestKind::Request.into(),
+            clock_us,
+            seed,
+            can_skip: result.can_skip,
+            digest: result.digest.to_vec().into(),
         });
-        Ok(shown)
+        Ok(result)
     }
 
     fn run(&mut self, sql: &str) -> String {
-        show(&self.try_run(sql).unwrap())
+        format_result(&self.try_run(sql).unwrap())
     }
 }
 
-/// Returns a result on one line: rows, `ok`, or an error.
-fn show(shown: &ShownResult) -> String {
-    match shown.result.kind.as_ref().unwrap() {
+/// Formats a result on one line: `[rows]`, `last_insert_id/rows_affected`, or `!code message` for an error.
+fn format_result(result: &ForkStatementResult) -> String {
+    match result.result.kind.as_ref().unwrap() {
         OutcomeKind::Changes(changes) => format!("{}/{}", changes.last_insert_id, changes.rows_affected),
-        OutcomeKind::Error(error) => format!("!{} {error}", shown.error_code.unwrap()),
+        OutcomeKind::Error(error) => format!("!{} {error}", result.error_code.unwrap()),
         OutcomeKind::Rows(rows) => {
             let cells = rows.rows.iter().map(|row| {
-                let cells: Vec<_> = row.cells.iter().map(|cell| value(cell.value.as_ref())).collect();
+                let cells: Vec<_> = row.cells.iter().map(|cell| format_value(cell.value.as_ref())).collect();
                 cells.join(",")
             });
             format!("[{}]", cells.collect::<Vec<_>>().join(";"))
@@ -183,35 +188,36 @@ fn show(shown: &ShownResult) -> String {
     }
 }
 
-fn value(value: Option<&Value>) -> String {
-    match value {
+fn format_value(cell: Option<&Value>) -> String {
+    match cell {
         None => "NULL".to_owned(),
-        Some(Value::Integer(value)) => value.to_string(),
-        Some(Value::Real(value)) => format!("{value:?}"),
+        Some(Value::Integer(cell)) => cell.to_string(),
+        Some(Value::Real(cell)) => format!("{cell:?}"),
         Some(Value::Text(text)) => format!("'{text}'"),
         Some(Value::Blob(bytes)) => format!("x{bytes:?}"),
     }
 }
 
-/// Returns the schema and all rows of a database, without our own tables.
-fn content(connection: &Connection) -> String {
+/// Returns the schema and all rows of a database, excluding the system tables.
+fn dump_content(connection: &Connection) -> String {
     let names =
         "SELECT name, coalesce(sql, '') FROM sqlite_schema WHERE tbl_name NOT LIKE 'sqlite_quorlite%' ORDER BY name";
-    let mut content = rows(connection, names);
-    // Virtual tables show the content of the tables that they keep. The order of statistics depends on all tables that there are.
+    let mut content = query_rows(connection, names);
+    // Shadow tables are covered through their virtual tables. Statistics are excluded, because their order depends on
+    // which other tables exist.
     let tables = "SELECT name FROM pragma_table_list WHERE schema='main' AND type IN ('table', 'virtual') \
                   AND name NOT LIKE 'sqlite_quorlite%' AND name NOT LIKE 'sqlite_stat%' AND name<>'sqlite_schema' \
                   ORDER BY name";
-    for table in rows(connection, tables).lines() {
+    for table in query_rows(connection, tables).lines() {
         content += &format!(
             "{table}\n{}",
-            rows(connection, &format!("SELECT rowid, * FROM {table}"))
+            query_rows(connection, &format!("SELECT rowid, * FROM {table}"))
         );
     }
-    content + &rows(connection, "PRAGMA user_version")
+    content + &query_rows(connection, "PRAGMA user_version")
 }
 
-fn rows(connection: &Connection, sql: &str) -> String {
+fn query_rows(connection: &Connection, sql: &str) -> String {
     let mut statement = connection.prepare(sql).unwrap();
     let columns = statement.column_count();
     let lines = statement.query_map([], |row| {
@@ -225,11 +231,11 @@ fn rows(connection: &Connection, sql: &str) -> String {
 }
 
 #[test]
-fn a_transaction_reads_decides_and_writes() {
-    let mut database = Database::new();
-    database.write("CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER)");
-    database.write("INSERT INTO account VALUES(1, 100), (2, 0)");
-    let mut client = database.begin();
+fn transaction_writes_take_effect_only_at_commit() {
+    let mut database = TestDatabase::new();
+    database.apply_write("CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER)");
+    database.apply_write("INSERT INTO account VALUES(1, 100), (2, 0)");
+    let mut client = database.begin_transaction();
     assert_eq!(client.run("SELECT balance FROM account WHERE id=1"), "[100]");
     assert_eq!(client.run("UPDATE account SET balance=70 WHERE id=1"), "0/1");
     assert_eq!(
@@ -238,55 +244,58 @@ fn a_transaction_reads_decides_and_writes() {
     );
     assert_eq!(client.run("SELECT sum(balance) FROM account"), "[100]");
     assert!(
-        database.content().contains("Integer(100)"),
+        database.dump_content().contains("Integer(100)"),
         "nothing is written before the COMMIT"
     );
-    assert!(database.apply(&client.entry, true));
-    assert!(database.content().contains("Integer(70)"));
+    assert!(database.apply_commit(&client.entry, true));
+    assert!(database.dump_content().contains("Integer(70)"));
 }
 
 #[test]
-fn changed_data_ends_in_a_conflict_with_nothing_done() {
-    let mut database = Database::new();
-    database.write("CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER)");
-    database.write("INSERT INTO account VALUES(1, 100), (2, 0)");
-    let (mut same, mut other) = (database.begin(), database.begin());
+fn stale_read_causes_a_conflict_without_effects() {
+    let mut database = TestDatabase::new();
+    database.apply_write("CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER)");
+    database.apply_write("INSERT INTO account VALUES(1, 100), (2, 0)");
+    let (mut same, mut other) = (database.begin_transaction(), database.begin_transaction());
     for (client, row) in [(&mut same, 1), (&mut other, 2)] {
         client.run(&format!("SELECT balance FROM account WHERE id={row}"));
         client.run("CREATE TABLE t(a)");
         client.run("DROP TABLE t");
         client.run(&format!("UPDATE account SET balance=balance+1 WHERE id={row}"));
     }
-    database.write("UPDATE account SET balance=50 WHERE id=1");
-    let before = database.content();
-    assert!(!database.apply(&same.entry, false));
-    assert_eq!(database.content(), before);
-    assert!(database.apply(&other.entry, false), "it has read nothing that changed");
-    assert!(database.content().contains("Integer(2),Integer(2),Integer(1)"));
+    database.apply_write("UPDATE account SET balance=50 WHERE id=1");
+    let before = database.dump_content();
+    assert!(!database.apply_commit(&same.entry, false));
+    assert_eq!(database.dump_content(), before);
+    assert!(
+        database.apply_commit(&other.entry, false),
+        "the rows that it read are unchanged"
+    );
+    assert!(database.dump_content().contains("Integer(2),Integer(2),Integer(1)"));
 }
 
 #[test]
-fn a_conflict_that_rolls_back_the_writer_leaves_nothing() {
-    let mut database = Database::new();
-    database.write("CREATE TABLE t(a UNIQUE)");
-    let mut client = database.begin();
+fn conflict_caused_by_insert_or_rollback_has_no_effect() {
+    let mut database = TestDatabase::new();
+    database.apply_write("CREATE TABLE t(a UNIQUE)");
+    let mut client = database.begin_transaction();
     client.run("INSERT INTO t VALUES(1)");
     assert_eq!(client.run("INSERT OR ROLLBACK INTO t VALUES(2)"), "2/1");
-    database.write("INSERT INTO t VALUES(2)");
-    let before = database.content();
-    assert!(!database.apply(&client.entry, false));
-    assert_eq!(database.content(), before);
-    database.write("INSERT INTO t VALUES(3)");
+    database.apply_write("INSERT INTO t VALUES(2)");
+    let before = database.dump_content();
+    assert!(!database.apply_commit(&client.entry, false));
+    assert_eq!(database.dump_content(), before);
+    database.apply_write("INSERT INTO t VALUES(3)");
 }
 
 #[test]
-fn statements_are_marked() {
-    let mut database = Database::new();
-    database.write("CREATE TABLE t(a)");
-    database.write("CREATE VIRTUAL TABLE words USING fts5(word)");
-    database.write("INSERT INTO words VALUES('one')");
-    let mut client = database.begin();
-    for (sql, can_skip, is_once, has_written) in [
+fn statements_are_classified_for_replay() {
+    let mut database = TestDatabase::new();
+    database.apply_write("CREATE TABLE t(a)");
+    database.apply_write("CREATE VIRTUAL TABLE words USING fts5(word)");
+    database.apply_write("INSERT INTO words VALUES('one')");
+    let mut client = database.begin_transaction();
+    for (sql, can_skip, requires_unchanged, has_written) in [
         ("SELECT * FROM t", true, false, false),
         ("VALUES(1)", true, false, false),
         ("EXPLAIN INSERT INTO t VALUES(1)", true, true, false),
@@ -304,149 +313,170 @@ fn statements_are_marked() {
         ("INSERT INTO t VALUES(1)", false, false, true),
         ("CREATE TABLE u(a)", false, false, true),
     ] {
-        let shown = client.try_run(sql).unwrap();
-        let marks = (shown.can_skip, shown.is_once, shown.has_written);
-        assert_eq!(marks, (can_skip, is_once, has_written), "{sql}: {}", show(&shown));
+        let result = client.try_run(sql).unwrap();
+        let flags = (result.can_skip, result.requires_unchanged, result.has_written);
+        assert_eq!(
+            flags,
+            (can_skip, requires_unchanged, has_written),
+            "{sql}: {}",
+            format_result(&result)
+        );
     }
     assert_eq!(
         client.run("PRAGMA foreign_keys"),
         "[1]",
-        "as in SQLite, it does not change within a transaction"
+        "as in SQLite, the setting cannot change inside a transaction"
     );
     let reads = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<600000) SELECT sum(i) FROM n";
-    assert!(client.try_run(reads).unwrap().is_once, "it takes long to run again");
     assert!(
-        !database.apply(&client.entry, false),
+        client.try_run(reads).unwrap().requires_unchanged,
+        "the query is too expensive to replay"
+    );
+    assert!(
+        !database.apply_commit(&client.entry, false),
         "the results may differ between nodes"
     );
-    assert!(database.apply(&client.entry, true));
+    assert!(database.apply_commit(&client.entry, true));
 }
 
 #[test]
-fn what_belongs_to_a_node_or_ends_the_transaction_is_refused() {
-    let mut database = Database::new();
-    database.write("CREATE TABLE t(a INTEGER PRIMARY KEY)");
-    let mut client = database.begin();
+fn node_local_and_transaction_control_statements_are_rejected() {
+    let mut database = TestDatabase::new();
+    database.apply_write("CREATE TABLE t(a INTEGER PRIMARY KEY)");
+    let mut client = database.begin_transaction();
     for (sql, error) in [
         ("SAVEPOINT Quorlite_unit", "reserved"),
         ("BEGIN", "within a transaction"),
-        ("INSERT INTO t VALUES(1); COMMIT", "send them alone"),
+        ("INSERT INTO t VALUES(1); COMMIT", "send them separately"),
         ("ATTACH 'other' AS other", "not supported"),
         ("CREATE TEMP TABLE u(a)", "TEMP objects"),
         ("VACUUM", "VACUUM"),
-        ("UPDATE sqlite_quorlite SET idx=1", "Quorlite's own"),
+        ("UPDATE sqlite_quorlite SET idx=1", "reserved for Quorlite"),
         ("INSERT INTO t VALUES(9223372036854775807)", "rowid 9223372036854775807"),
     ] {
-        let shown = client.run(sql);
-        assert!(shown.starts_with('!') && shown.contains(error), "{sql}: {shown}");
+        let result = client.run(sql);
+        assert!(result.starts_with('!') && result.contains(error), "{sql}: {result}");
     }
     assert_eq!(
         client.run("SELECT * FROM t"),
         "[1]",
-        "statements before the one that fails stay, as in SQLite"
+        "as in SQLite, statements before the failing statement keep their effect"
     );
-    assert!(database.apply(&client.entry, false));
+    assert!(database.apply_commit(&client.entry, false));
 }
 
 #[test]
-fn a_fork_that_was_given_up_runs_nothing_more() {
-    let mut database = Database::new();
-    database.write("CREATE TABLE t(a)");
-    let (mut client, mut running) = (database.begin(), database.begin());
+fn aborted_fork_rejects_further_statements() {
+    let mut database = TestDatabase::new();
+    database.apply_write("CREATE TABLE t(a)");
+    let (mut client, mut running) = (database.begin_transaction(), database.begin_transaction());
     client.run("INSERT INTO t VALUES(1)");
-    client.fork.handle().give_up();
+    client.fork.handle().abort();
     for sql in ["SELECT * FROM t", "INSERT INTO t VALUES(2)"] {
-        assert!(matches!(client.try_run(sql), Err(ForkError::GivenUp)), "{sql}");
+        assert!(matches!(client.try_run(sql), Err(ForkError::Aborted)), "{sql}");
     }
     let handle = running.fork.handle();
     let endless = std::thread::spawn(move || {
         let endless =
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) INSERT INTO t SELECT i FROM n WHERE i<0";
-        let ended = running.try_run(endless);
-        assert!(matches!(ended, Err(ForkError::GivenUp)), "{ended:?}");
+        let outcome = running.try_run(endless);
+        assert!(matches!(outcome, Err(ForkError::Aborted)), "{outcome:?}");
         running
     });
-    handle.give_up();
+    handle.abort();
     let late = endless.join().unwrap();
     drop((client, late));
     assert_eq!(database.pool.open_count(), 0);
-    handle.give_up();
-    assert_eq!(database.begin().run("SELECT count(*) FROM t"), "[0]");
-    database.write("INSERT INTO t VALUES(3)");
-    let young = database.begin();
-    assert_eq!(database.pool.give_up_before(database.index), 0);
-    assert_eq!(database.pool.give_up_before(database.index + 1), 1);
-    drop(young);
+    handle.abort();
+    assert_eq!(database.begin_transaction().run("SELECT count(*) FROM t"), "[0]");
+    database.apply_write("INSERT INTO t VALUES(3)");
+    let recent = database.begin_transaction();
+    assert_eq!(database.pool.abort_before(database.index), 0);
+    assert_eq!(database.pool.abort_before(database.index + 1), 1);
+    drop(recent);
 }
 
 #[test]
-fn connections_that_nobody_needs_are_closed() {
-    let database = Database::new();
+fn pool_closes_unused_connections_but_keeps_a_spare() {
+    let database = TestDatabase::new();
     let idle = || database.pool.state.lock().idle.len();
-    drop((database.begin(), database.begin(), database.begin()));
+    drop((
+        database.begin_transaction(),
+        database.begin_transaction(),
+        database.begin_transaction(),
+    ));
     assert_eq!(idle(), 3);
-    database.pool.trim();
-    assert_eq!(idle(), 3, "all were in use since the last call");
-    drop((database.begin(), database.begin()));
-    database.pool.trim();
-    assert_eq!(idle(), 3, "one was not, and one always stays");
-    disk::forget();
-    database.pool.trim();
+    database.pool.close_unused_connections();
+    assert_eq!(idle(), 3, "all connections were used since the last trim");
+    drop((database.begin_transaction(), database.begin_transaction()));
+    database.pool.close_unused_connections();
+    assert_eq!(idle(), 3, "one connection was unused, but one is always kept");
+    disk::clear_failure();
+    database.pool.close_unused_connections();
     assert_eq!(idle(), 1);
-    disk::check("close connections").unwrap();
+    disk::check_failure("close connections").unwrap();
 }
 
 #[test]
-fn limits_end_a_transaction() {
-    let mut database = Database::with(ForkLimits {
+fn exceeding_a_limit_ends_the_transaction() {
+    let mut database = TestDatabase::with_limits(ForkLimits {
         open_max: 2,
         wal_bytes_max: 20 << 20,
     });
-    database.write("CREATE TABLE t(a)");
-    let (mut client, mut large) = (database.begin(), database.begin());
-    assert!(database.pool.open(&ForkOptions::default()).is_err(), "two are open");
-    // More than the memory of the private WAL, which goes on in a file.
+    database.apply_write("CREATE TABLE t(a)");
+    let (mut client, mut large) = (database.begin_transaction(), database.begin_transaction());
+    assert!(
+        database.pool.open(&ForkOptions::default()).is_err(),
+        "two forks are already open"
+    );
+    // Exceed the in-memory part of the private WAL, so that it spills to a file.
     for _ in 0..3 {
         client.run("INSERT INTO t SELECT randomblob(5000000)");
     }
     let hash = "SELECT count(*), sum(length(a)), hex(substr(a, 4000000, 8)) FROM t";
-    let shown = client.run(hash);
-    assert!(shown.starts_with("[3,15000000,"), "{shown}");
-    let ended = (0..6).map(|_| large.try_run("INSERT INTO t SELECT zeroblob(5000000)"));
-    let ended = ended.filter_map(Result::err).next().unwrap();
-    assert!(ended.to_string().contains("smaller steps"), "{ended}");
+    let result = client.run(hash);
+    assert!(result.starts_with("[3,15000000,"), "{result}");
+    let outcome = (0..6).map(|_| large.try_run("INSERT INTO t SELECT zeroblob(5000000)"));
+    let outcome = outcome.filter_map(Result::err).next().unwrap();
+    assert!(outcome.to_string().contains("smaller steps"), "{outcome}");
     assert!(matches!(
         large.try_run("INSERT INTO t VALUES(1)"),
         Err(ForkError::Ended)
     ));
-    assert!(database.apply(&client.entry, true));
+    assert!(database.apply_commit(&client.entry, true));
     drop((client, large));
     assert_eq!(
-        database.begin().run("SELECT count(*), sum(length(a)) FROM t"),
+        database
+            .begin_transaction()
+            .run("SELECT count(*), sum(length(a)) FROM t"),
         "[3,15000000]"
     );
-    let mut short = database.begin();
+    let mut short = database.begin_transaction();
     let (statement, steps_max) = (
         Statement::new("SELECT count(*) FROM t, t, t, t, t, t, t, t, t, t"),
         10_000,
     );
-    let ended = short
-        .fork
-        .run(&statement, Kind::Request, CLOCK_US, 1, RunLimits { steps_max });
+    let outcome = short.fork.run(
+        &statement,
+        RequestKind::Request,
+        CLOCK_US,
+        1,
+        ForkStatementLimits { steps_max },
+    );
     assert!(
-        matches!(&ended, Err(ForkError::Exceeded(why)) if why == "execute timeout"),
-        "{ended:?}"
+        matches!(&outcome, Err(ForkError::LimitExceeded(reason)) if reason == "execute timeout"),
+        "{outcome:?}"
     );
 }
 
 #[test]
-fn a_pooled_fork_sees_the_latest_content_and_schema() {
-    let mut database = Database::new();
+fn reused_fork_connection_sees_latest_content_and_schema() {
+    let mut database = TestDatabase::new();
     for round in 0..20 {
-        database.write(&format!("CREATE TABLE t{round}(a)"));
-        database.write(&format!("INSERT INTO t{round} VALUES({round})"));
-        let mut client = database.begin();
-        assert_eq!(client.fork.base(), database.index);
+        database.apply_write(&format!("CREATE TABLE t{round}(a)"));
+        database.apply_write(&format!("INSERT INTO t{round} VALUES({round})"));
+        let mut client = database.begin_transaction();
+        assert_eq!(client.fork.base_index(), database.index);
         assert_eq!(
             client.run("SELECT changes(), total_changes(), last_insert_rowid()"),
             "[0,0,0]"

@@ -1,179 +1,199 @@
-//! Tests generations, with a crash between any two steps.
+//! Tests generation switching, with a simulated crash between every two steps.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use statefile::Format;
+use statefile::StateFileFormat;
 
-use super::{FORMAT, GenerationStore, Pointer};
+use super::{GenerationStore, POINTER_FORMAT, Pointer};
 use crate::error::Error;
 
-/// Every state that the files of `from` pass through is a copy of `from`; a crash is going on from the copy.
-fn copy(from: &Path, to: &Path) {
+/// Copies a directory tree. Opening the copy simulates a restart after a crash at this point.
+fn copy_dir(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
         let target = to.join(entry.file_name());
         if entry.path().is_dir() {
-            copy(&entry.path(), &target);
+            copy_dir(&entry.path(), &target);
         } else {
             fs::copy(entry.path(), target).unwrap();
         }
     }
 }
 
-fn after_a_crash(dir: &Path) -> (tempfile::TempDir, GenerationStore) {
+fn reopen_after_crash(dir: &Path) -> (tempfile::TempDir, GenerationStore) {
     let copied = tempfile::tempdir().unwrap();
-    copy(dir, copied.path());
-    let home = GenerationStore::open(copied.path()).unwrap();
-    (copied, home)
+    copy_dir(dir, copied.path());
+    let generations = GenerationStore::open(copied.path()).unwrap();
+    (copied, generations)
 }
 
-fn content(home: &GenerationStore) -> String {
-    fs::read_to_string(home.current().database()).unwrap()
+fn read_current_database(generations: &GenerationStore) -> String {
+    fs::read_to_string(generations.current().database()).unwrap()
 }
 
-fn folders(dir: &Path) -> Vec<PathBuf> {
+fn list_subdirs(dir: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(dir.join("db")).unwrap().map(|entry| entry.unwrap().path());
-    let mut folders: Vec<PathBuf> = entries.filter(|path| path.is_dir()).collect();
-    folders.sort();
-    folders
+    let mut subdirs: Vec<PathBuf> = entries.filter(|path| path.is_dir()).collect();
+    subdirs.sort();
+    subdirs
 }
 
 #[test]
-fn a_new_home_has_an_empty_first_generation_and_keeps_it() {
+fn new_store_creates_and_keeps_generation_1() {
     let dir = tempfile::tempdir().unwrap();
-    let home = GenerationStore::open(dir.path()).unwrap();
-    assert_eq!(home.current().number(), 1);
-    assert!(home.current().folder().is_dir());
-    fs::write(home.current().database(), "one").unwrap();
-    drop(home);
-    assert_eq!(content(&GenerationStore::open(dir.path()).unwrap()), "one");
+    let generations = GenerationStore::open(dir.path()).unwrap();
+    assert_eq!(generations.current().number(), 1);
+    assert!(generations.current().dir().is_dir());
+    fs::write(generations.current().database(), "one").unwrap();
+    drop(generations);
+    assert_eq!(
+        read_current_database(&GenerationStore::open(dir.path()).unwrap()),
+        "one"
+    );
 }
 
 #[test]
-fn the_old_generation_goes_with_its_last_user() {
+fn old_generation_is_deleted_with_its_last_handle() {
     let dir = tempfile::tempdir().unwrap();
-    let mut home = GenerationStore::open(dir.path()).unwrap();
-    fs::write(home.current().database(), "one").unwrap();
-    let reader = home.current().clone();
-    let building = home.begin().unwrap();
-    fs::write(building.database(), "two").unwrap();
-    let next = home.switch(building).unwrap();
+    let mut generations = GenerationStore::open(dir.path()).unwrap();
+    fs::write(generations.current().database(), "one").unwrap();
+    let reader = generations.current().clone();
+    let pending = generations.begin_generation().unwrap();
+    fs::write(pending.database(), "two").unwrap();
+    let next = generations.switch(pending).unwrap();
     assert_eq!(next.number(), 2);
-    assert_eq!(content(&home), "two");
+    assert_eq!(read_current_database(&generations), "two");
     assert_eq!(fs::read_to_string(reader.database()).unwrap(), "one");
-    let old = reader.folder().to_owned();
+    let old = reader.dir().to_owned();
     drop(reader);
     assert!(!old.exists());
-    drop((home, next));
-    assert_eq!(content(&GenerationStore::open(dir.path()).unwrap()), "two");
+    drop((generations, next));
+    assert_eq!(
+        read_current_database(&GenerationStore::open(dir.path()).unwrap()),
+        "two"
+    );
 }
 
 #[test]
-fn what_was_not_switched_to_is_removed_and_its_number_not_used_again() {
+fn abandoned_generation_is_deleted_and_its_number_not_reused() {
     let dir = tempfile::tempdir().unwrap();
-    let mut home = GenerationStore::open(dir.path()).unwrap();
-    let building = home.begin().unwrap();
-    let folder = building.folder().to_owned();
-    fs::write(building.database(), "two").unwrap();
-    drop(building);
-    assert!(!folder.exists());
-    assert_ne!(home.begin().unwrap().folder(), folder);
+    let mut generations = GenerationStore::open(dir.path()).unwrap();
+    let pending = generations.begin_generation().unwrap();
+    let pending_dir = pending.dir().to_owned();
+    fs::write(pending.database(), "two").unwrap();
+    drop(pending);
+    assert!(!pending_dir.exists());
+    assert_ne!(generations.begin_generation().unwrap().dir(), pending_dir);
 }
 
 #[test]
-fn a_crash_at_any_step_leaves_one_whole_generation() {
+fn crash_at_any_step_leaves_one_complete_generation() {
     let dir = tempfile::tempdir().unwrap();
-    let mut home = GenerationStore::open(dir.path()).unwrap();
-    fs::write(home.current().database(), "one").unwrap();
-    let reader = home.current().clone();
+    let mut generations = GenerationStore::open(dir.path()).unwrap();
+    fs::write(generations.current().database(), "one").unwrap();
+    let reader = generations.current().clone();
 
-    let building = home.begin().unwrap();
-    fs::write(building.database(), "tw").unwrap();
-    let (copied, crashed) = after_a_crash(dir.path());
-    assert_eq!(content(&crashed), "one");
-    assert_eq!(folders(copied.path()).len(), 1, "the unfinished one is gone");
+    let pending = generations.begin_generation().unwrap();
+    fs::write(pending.database(), "tw").unwrap();
+    let (copied, crashed) = reopen_after_crash(dir.path());
+    assert_eq!(read_current_database(&crashed), "one");
+    assert_eq!(
+        list_subdirs(copied.path()).len(),
+        1,
+        "the unfinished generation was removed"
+    );
 
-    fs::write(building.database(), "two").unwrap();
-    // Between the pointer's flush and its rename: the new one lies aside.
+    fs::write(pending.database(), "two").unwrap();
+    // Crash after the new pointer file was written, but before it was renamed.
     let torn = tempfile::tempdir().unwrap();
-    copy(dir.path(), torn.path());
+    copy_dir(dir.path(), torn.path());
     let bytes = fs::read(dir.path().join("db/current")).unwrap();
     for length in [0, 5, bytes.len()] {
         fs::write(torn.path().join("db/current.new"), &bytes[..length]).unwrap();
-        assert_eq!(content(&after_a_crash(torn.path()).1), "one");
+        assert_eq!(read_current_database(&reopen_after_crash(torn.path()).1), "one");
     }
 
-    home.switch(building).unwrap();
-    assert_eq!(folders(dir.path()).len(), 2, "the old one is still read");
-    let (copied, crashed) = after_a_crash(dir.path());
-    assert_eq!(content(&crashed), "two");
-    assert_eq!(folders(copied.path()).len(), 1, "the old one is gone");
-    // Half removed.
+    generations.switch(pending).unwrap();
+    assert_eq!(
+        list_subdirs(dir.path()).len(),
+        2,
+        "the old generation still has a reader"
+    );
+    let (copied, crashed) = reopen_after_crash(dir.path());
+    assert_eq!(read_current_database(&crashed), "two");
+    assert_eq!(list_subdirs(copied.path()).len(), 1, "the old generation was removed");
+    // Crash while the old generation is partially deleted.
     fs::remove_file(reader.database()).unwrap();
-    assert_eq!(content(&after_a_crash(dir.path()).1), "two");
+    assert_eq!(read_current_database(&reopen_after_crash(dir.path()).1), "two");
 }
 
 #[test]
-fn a_crash_while_the_first_generation_is_made_starts_afresh() {
+fn crash_during_initialization_is_recoverable() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir_all(dir.path().join("db")).unwrap();
-    assert_eq!(after_a_crash(dir.path()).1.current().number(), 1);
+    assert_eq!(reopen_after_crash(dir.path()).1.current().number(), 1);
     fs::create_dir_all(dir.path().join("db/1")).unwrap();
-    assert_eq!(after_a_crash(dir.path()).1.current().number(), 1);
+    assert_eq!(reopen_after_crash(dir.path()).1.current().number(), 1);
     fs::write(dir.path().join("db/current.new"), "QUOR").unwrap();
-    assert_eq!(after_a_crash(dir.path()).1.current().number(), 1);
+    assert_eq!(reopen_after_crash(dir.path()).1.current().number(), 1);
 }
 
-fn refusal(dir: &Path) -> String {
+fn expect_open_error(dir: &Path) -> String {
     match GenerationStore::open(dir) {
-        Err(error @ Error::Foreign { .. }) => error.to_string(),
-        other => panic!("not refused: {other:?}"),
+        Err(error @ Error::UnrecognizedFile { .. }) => error.to_string(),
+        other => panic!("expected an unrecognized file error: {other:?}"),
     }
 }
 
 #[test]
-fn what_is_not_ours_is_refused_and_left_alone() {
+fn unrecognized_files_are_rejected_and_never_deleted() {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("raft.db"), "x").unwrap();
-    assert!(refusal(dir.path()).contains("rqlite"));
+    assert!(expect_open_error(dir.path()).contains("rqlite"));
     fs::remove_file(dir.path().join("raft.db")).unwrap();
 
-    let home = GenerationStore::open(dir.path()).unwrap();
-    let database = home.current().database();
+    let generations = GenerationStore::open(dir.path()).unwrap();
+    let database = generations.current().database();
     fs::write(&database, "one").unwrap();
     let pointer = dir.path().join("db/current");
     let good = fs::read(&pointer).unwrap();
 
     fs::write(&pointer, "hello").unwrap();
-    assert!(refusal(dir.path()).contains("unknown magic"));
+    assert!(expect_open_error(dir.path()).contains("unknown magic"));
     let mut bad = good.clone();
     bad[0] = b'X';
     fs::write(&pointer, &bad).unwrap();
-    assert!(refusal(dir.path()).contains("unknown magic"));
+    assert!(expect_open_error(dir.path()).contains("unknown magic"));
     for byte in 8..good.len() {
         let mut bad = good.clone();
         bad[byte] ^= 1;
         fs::write(&pointer, &bad).unwrap();
-        assert!(refusal(dir.path()).contains("checksum"), "byte {byte}");
+        assert!(expect_open_error(dir.path()).contains("checksum"), "byte {byte}");
     }
     fs::remove_file(&pointer).unwrap();
-    assert!(refusal(dir.path()).contains("missing"));
+    assert!(expect_open_error(dir.path()).contains("missing"));
     assert_eq!(fs::read_to_string(&database).unwrap(), "one");
 
     fs::write(&pointer, &good).unwrap();
     fs::write(dir.path().join("db/notes.txt"), "mine").unwrap();
     fs::create_dir(dir.path().join("db/mine")).unwrap();
-    assert_eq!(content(&GenerationStore::open(dir.path()).unwrap()), "one");
+    assert_eq!(
+        read_current_database(&GenerationStore::open(dir.path()).unwrap()),
+        "one"
+    );
     assert!(dir.path().join("db/notes.txt").exists() && dir.path().join("db/mine").exists());
 }
 
 #[test]
-fn a_newer_pointer_is_refused_by_its_version() {
+fn pointer_with_newer_version_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     drop(GenerationStore::open(dir.path()).unwrap());
-    let next = Format { version: 2, ..FORMAT };
+    let next = StateFileFormat {
+        version: 2,
+        ..POINTER_FORMAT
+    };
     next.write(&dir.path().join("db/current"), &Pointer { generation: 1 })
         .unwrap();
-    assert!(refusal(dir.path()).contains("has version 2"));
+    assert!(expect_open_error(dir.path()).contains("has version 2"));
 }

@@ -1,12 +1,13 @@
-//! Tests what SQLite was built with, and what every connection computes.
+//! Tests SQLite's compile options and the settings of each connection type.
 
 use rusqlite::Connection;
 
-use super::{Options, open_reader, open_writer};
+use super::{DatabaseOptions, open_reader, open_writer};
 
-/// `[env]` does not reach every way of building, and a build without these computes other results.
+/// The compile options come from Cargo's `[env]` section, which does not apply to every build method. A build without
+/// these options would produce different query results.
 #[test]
-fn sqlite_is_built_as_the_design_asks() {
+fn sqlite_has_the_required_compile_options() {
     let connection = Connection::open_in_memory().unwrap();
     let mut statement = connection.prepare("PRAGMA compile_options").unwrap();
     let options: Vec<String> = statement
@@ -40,46 +41,43 @@ fn sqlite_is_built_as_the_design_asks() {
         assert!(!options.iter().any(|option| option == unexpected), "{unexpected}");
     }
     let foreign_keys = connection.pragma_query_value(None, "foreign_keys", |row| row.get::<_, bool>(0));
-    assert!(
-        !foreign_keys.unwrap(),
-        "foreign keys are off unless a node is told otherwise"
-    );
+    assert!(!foreign_keys.unwrap(), "foreign keys are off by default");
     assert!(
         rusqlite::version_number() >= 3_051_003,
-        "older versions corrupt the WAL at a reset"
+        "older SQLite versions can corrupt the database when the WAL restarts"
     );
 }
 
 #[test]
-fn readers_and_the_writer_are_set_up_alike() {
+fn readers_and_writer_share_settings() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("db.sqlite");
-    let options = Options {
+    let options = DatabaseOptions {
         foreign_keys: true,
-        ..Options::default()
+        ..DatabaseOptions::default()
     };
     let writer = open_writer(&path, &options).unwrap();
     let reader = open_reader(&path, &options).unwrap();
-    let ask = |connection: &Connection, pragma: &str| -> String {
-        let answer = connection.pragma_query_value(None, pragma, |row| row.get::<_, rusqlite::types::Value>(0));
-        format!("{:?}", answer.unwrap())
+    let query = |connection: &Connection, pragma: &str| -> String {
+        let value = connection.pragma_query_value(None, pragma, |row| row.get::<_, rusqlite::types::Value>(0));
+        format!("{:?}", value.unwrap())
     };
     for connection in [&writer, &reader] {
-        assert_eq!(ask(connection, "journal_mode"), "Text(\"wal\")");
-        assert_eq!(ask(connection, "synchronous"), "Integer(1)");
-        assert_eq!(ask(connection, "foreign_keys"), "Integer(1)");
-        assert_eq!(ask(connection, "cache_size"), "Integer(-2048)");
+        assert_eq!(query(connection, "journal_mode"), "Text(\"wal\")");
+        assert_eq!(query(connection, "synchronous"), "Integer(1)");
+        assert_eq!(query(connection, "foreign_keys"), "Integer(1)");
+        assert_eq!(query(connection, "cache_size"), "Integer(-2048)");
     }
-    assert_eq!(ask(&writer, "wal_autocheckpoint"), "Integer(0)");
-    assert_eq!(ask(&reader, "query_only"), "Integer(1)");
+    assert_eq!(query(&writer, "wal_autocheckpoint"), "Integer(0)");
+    assert_eq!(query(&reader, "query_only"), "Integer(1)");
 }
 
-/// The bundled functions against SQLite's own, which call the C library: the same types and NULLs, and values that
-/// differ by rounding at most.
+/// Compares the bundled math functions with SQLite's, which call the C library. Types and NULLs must match, and values
+/// may differ only by rounding.
 #[test]
-fn mathematics_follows_sqlite_in_everything_but_the_last_digit() {
+fn math_functions_match_sqlite_up_to_rounding() {
     let dir = tempfile::tempdir().unwrap();
-    let ours = open_writer(&dir.path().join("db.sqlite"), &Options::default()).unwrap();
+    let bundled = open_writer(&dir.path().join("db.sqlite"), &DatabaseOptions::default()).unwrap();
     let plain = Connection::open_in_memory().unwrap();
     let values = [
         "NULL", "0", "1", "-1", "2", "0.5", "-0.5", "1e300", "-1e-300", "10", "'4'", "'4.5'", "'x'", "x'34'", "9e999",
@@ -98,16 +96,16 @@ fn mathematics_follows_sqlite_in_everything_but_the_last_digit() {
     }
     for call in calls {
         let sql = format!("SELECT {call}");
-        let ask = |connection: &Connection| {
+        let query = |connection: &Connection| {
             connection
                 .query_row(&sql, [], |row| row.get::<_, Option<f64>>(0))
                 .unwrap()
         };
-        let close = match (ask(&ours), ask(&plain)) {
+        let close = match (query(&bundled), query(&plain)) {
             (None, None) => true,
             (Some(one), Some(other)) => one == other || ((one - other) / other).abs() < 1e-14,
             (Some(_), None) | (None, Some(_)) => false,
         };
-        assert!(close, "{call}: {:?}, SQLite {:?}", ask(&ours), ask(&plain));
+        assert!(close, "{call}: {:?}, SQLite {:?}", query(&bundled), query(&plain));
     }
 }

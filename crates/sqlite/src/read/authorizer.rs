@@ -1,12 +1,13 @@
-//! Decides what a statement on a reader may do, and whether a text reads or writes.
+//! Restricts what statements on a reader may do, and classifies SQL as a read or a write.
 //!
-//! No SQL is parsed here. SQLite calls the authorizer for each action of a statement, whatever its quotes, comments and
-//! EXPLAIN. It does so while it prepares the statement, which is also when a PRAGMA takes effect. Actions that SQLite
-//! itself refuses on a read-only connection are not repeated here.
+//! This module does not parse SQL. Instead, SQLite calls the authorizer for each action in a statement, regardless of
+//! quoting, comments or EXPLAIN. For example, `PRAGMA main . 'query_only' (0)` arrives as the PRAGMA `query_only` with
+//! a value. The calls happen while the statement is being prepared, which is also when a PRAGMA takes effect. Actions
+//! that SQLite already rejects on a read-only connection are not checked again.
 //!
 //! Invariants:
-//! * No statement leaves a reader inside a transaction or attached to another file, or changes what the process shares.
-//! * A setting that changes results takes effect, and its connection then serves no other query ([`Guard::is_soiled`]).
+//! * No statement can leave a reader in a transaction, attach another file, or change process-wide state.
+//! * A setting that affects results is applied, but the connection is then not reused ([`ReadAuthorizer::is_tainted`]).
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -17,15 +18,15 @@ use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use rusqlite::{Connection, ffi};
 
 use crate::error::Error;
-use crate::ffi::statement::{CachedConnection, Statement, StatementError};
+use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError};
 use crate::limits::{self, AllowedOn};
 use crate::system_tables;
 
 #[cfg(test)]
 mod tests;
 
-/// PRAGMAs that report on their argument, and set nothing.
-const PRAGMAS_THAT_TELL: [&str; 10] = [
+/// PRAGMAs whose argument selects what to report, rather than setting a value.
+const REPORTING_PRAGMAS: [&str; 10] = [
     "foreign_key_check",
     "foreign_key_list",
     "index_info",
@@ -38,8 +39,8 @@ const PRAGMAS_THAT_TELL: [&str; 10] = [
     "table_xinfo",
 ];
 
-/// PRAGMAs that set how this connection reads or answers.
-const PRAGMAS_THAT_SET: [&str; 13] = [
+/// Per-connection settings that affect query execution or results.
+const CONNECTION_PRAGMAS: [&str; 13] = [
     "automatic_index",
     "case_sensitive_like",
     "cell_size_check",
@@ -55,8 +56,8 @@ const PRAGMAS_THAT_SET: [&str; 13] = [
     "short_column_names",
 ];
 
-/// PRAGMAs that change no result, and whose values this node chooses itself: accepted without effect.
-const PRAGMAS_WITHOUT_EFFECT: [&str; 16] = [
+/// Settings that do not affect results and that the node manages itself. They are accepted but ignored.
+const IGNORED_PRAGMAS: [&str; 16] = [
     "analysis_limit",
     "busy_timeout",
     "cache_size",
@@ -75,11 +76,11 @@ const PRAGMAS_WITHOUT_EFFECT: [&str; 16] = [
     "trusted_schema",
 ];
 
-/// PRAGMAs that change the database or its file, even when given no value.
-const PRAGMAS_THAT_ACT: [&str; 3] = ["incremental_vacuum", "optimize", "wal_checkpoint"];
+/// PRAGMAs that modify the database or its file even without a value.
+const MAINTENANCE_PRAGMAS: [&str; 3] = ["incremental_vacuum", "optimize", "wal_checkpoint"];
 
-/// PRAGMAs that change the database when given a value.
-const PRAGMAS_THAT_CHANGE: [&str; 7] = [
+/// PRAGMAs that modify the database when given a value.
+const DATABASE_PRAGMAS: [&str; 7] = [
     "application_id",
     "auto_vacuum",
     "encoding",
@@ -89,212 +90,213 @@ const PRAGMAS_THAT_CHANGE: [&str; 7] = [
     "user_version",
 ];
 
-/// Class of a SQL text, by what running it would need.
+/// The class of a SQL string, which determines where it can run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Class {
-    /// No statement: only blanks, comments and semicolons.
+pub enum SqlClass {
+    /// Contains only whitespace, comments and semicolons.
     Empty,
-    /// Only reads, which a reader can run.
+    /// Contains only reads, so it can run on a reader.
     Read,
-    /// A change of the database, which goes through the log.
+    /// Modifies the database, so it must go through the log.
     Write,
-    /// A text that SQLite cannot prepare against the current database. It may depend on an earlier statement of its
-    /// request, so it goes through the log like a write.
-    Unprepared(StatementError),
-    /// A text that is refused on every path.
-    Refused(Refusal),
+    /// Cannot be prepared against the current schema. The SQL may depend on an earlier statement in the same request,
+    /// such as a CREATE TABLE, so it goes through the log like a write.
+    Unprepared(SqlError),
+    /// Not allowed as either a read or a write.
+    Forbidden(ForbiddenStatement),
 }
 
-/// The description of a statement, which is prepared and not run.
+/// Metadata about a statement, obtained by preparing it without running it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StatementDescription {
-    /// Names of the parameters, with their prefix characters; empty for a plain `?`.
+    /// The parameter names, including their prefix characters. A plain `?` has an empty name.
     pub parameters: Vec<String>,
     /// The columns of the result.
     pub columns: Columns,
     /// Whether the statement is an EXPLAIN.
     pub is_explain: bool,
-    /// Whether the statement changes nothing.
+    /// Whether the statement is read-only.
     pub is_readonly: bool,
 }
 
-/// The reason why a statement is refused on every path.
+/// A kind of statement that a query may never contain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum ForbiddenStatement {
     /// BEGIN, COMMIT, END, ROLLBACK, SAVEPOINT, RELEASE.
     Transaction,
     /// ATTACH, DETACH.
     Attach,
 }
 
-/// The reason why the authorizer refused a statement.
+/// Why the authorizer denied a statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Denied {
-    /// The statement is refused on every path.
-    Refused(Refusal),
-    /// The statement changes the database.
+pub(crate) enum DenyReason {
+    /// A query may never contain this kind of statement.
+    Forbidden(ForbiddenStatement),
+    /// The statement modifies the database.
     Write,
-    /// The statement is a PRAGMA that no reader runs.
+    /// The statement is a PRAGMA that readers do not allow.
     Pragma,
-    /// The statement reads this table, which is not allowed.
+    /// The statement reads this table without permission.
     Table(String),
 }
 
-/// The authorizer of one connection.
-pub(crate) struct Guard {
-    seen: Mutex<Seen>,
-    /// The tables and views that may be read; all when unset.
+/// The SQLite authorizer for one read-only connection.
+pub(crate) struct ReadAuthorizer {
+    state: Mutex<AuthorizerState>,
+    /// The tables and views that may be read. Unset means no restriction.
     tables: OnceLock<Arc<[String]>>,
 }
 
-/// A prepared statement, with what the authorizer found out about it.
-pub(crate) struct Prepared<'s, 'q> {
-    /// `None` when the text holds no statement.
-    pub(crate) statement: Option<Statement<'s>>,
-    /// The text after it.
+/// A prepared statement and what the authorizer observed about it.
+pub(crate) struct AuthorizedStatement<'s, 'q> {
+    /// `None` if the SQL contains no statement.
+    pub(crate) statement: Option<CachedStatement<'s>>,
+    /// The remaining SQL after the statement.
     pub(crate) tail: &'q str,
-    /// Set for a PRAGMA that does nothing else.
+    /// Whether the statement is a PRAGMA with no other actions.
     pub(crate) is_pragma: bool,
 }
 
-/// The reason why a statement could not be prepared.
+/// Why a statement could not be prepared.
 #[derive(Debug)]
-pub(crate) enum Unprepared {
+pub(crate) enum PrepareError {
     /// The authorizer denied it.
-    Denied(Denied),
+    Denied(DenyReason),
     /// SQLite reported an error.
-    Statement(StatementError),
+    Statement(SqlError),
 }
 
-/// The authorizer's record of the statement that is being prepared.
+/// What the authorizer has observed about the statement being prepared.
 #[derive(Default)]
-struct Seen {
-    /// Set for a statement of ours, which may do anything.
-    is_own: bool,
-    denied: Option<Denied>,
-    /// Set when the statement is a PRAGMA.
+struct AuthorizerState {
+    /// Set for internal statements, which bypass all checks.
+    is_internal: bool,
+    denied: Option<DenyReason>,
     has_pragma: bool,
-    /// Set when the statement does anything else.
-    has_other: bool,
-    /// Set when the statement reads tables of `quorlite run`.
+    /// Set if the statement has any action other than a PRAGMA.
+    has_non_pragma_action: bool,
+    /// Set if the statement reads a table that belongs to `quorlite run`.
     has_application_table: bool,
-    /// See [`Guard::is_soiled`]. Unlike the rest, kept from one statement to the next, as is the next field.
-    is_soiled: bool,
-    /// See [`Guard::open_application_tables`].
-    application_tables: bool,
+    /// See [`ReadAuthorizer::is_tainted`]. Only this field and `allows_application_tables` persist across statements.
+    is_tainted: bool,
+    /// See [`ReadAuthorizer::allow_application_tables`].
+    allows_application_tables: bool,
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for ForbiddenStatement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Transaction => {
-                "a query cannot open a transaction: send BEGIN, its statements and COMMIT as one write"
+                "a query cannot open a transaction; send BEGIN, the statements and COMMIT as a single write"
             }
             Self::Attach => "ATTACH and DETACH are not supported",
         })
     }
 }
 
-/// Classifies `sql` against the database that `cached_connection` sees. A text is a read only if all its statements
-/// are.
+/// Classifies `sql` against the schema that `cached_connection` sees. The SQL string is a read only if all of its
+/// statements are reads.
 ///
-/// SQLite's own `stmt_readonly` is not enough. It is true for BEGIN, ATTACH and `PRAGMA optimize`, and false for
-/// `EXPLAIN INSERT` and for reading `PRAGMA journal_mode`. So `stmt_isexplain` and the authorizer's record count as
-/// well.
-pub(crate) fn classify(cached_connection: &CachedConnection, guard: &Guard, sql: &str) -> Class {
-    let mut class = Class::Empty;
+/// `sqlite3_stmt_readonly` alone is not sufficient. It returns true for BEGIN, ATTACH and `PRAGMA optimize`, and false
+/// for `EXPLAIN INSERT` and for reading `PRAGMA journal_mode`. The classification therefore also uses
+/// `sqlite3_stmt_isexplain` and the authorizer's observations.
+pub(crate) fn classify(cached_connection: &CachedConnection, authorizer: &ReadAuthorizer, sql: &str) -> SqlClass {
+    let mut class = SqlClass::Empty;
     let mut rest = sql;
     loop {
-        let prepared = match guard.prepare(cached_connection, rest) {
+        let prepared = match authorizer.prepare(cached_connection, rest) {
             Ok(prepared) => prepared,
-            Err(Unprepared::Denied(Denied::Refused(Refusal::Attach))) => return Class::Refused(Refusal::Attach),
-            // The writer has rules of its own: it runs a BEGIN that has its COMMIT, for instance.
-            Err(Unprepared::Denied(
-                Denied::Write | Denied::Pragma | Denied::Table(_) | Denied::Refused(Refusal::Transaction),
-            )) => {
-                return Class::Write;
+            Err(PrepareError::Denied(DenyReason::Forbidden(ForbiddenStatement::Attach))) => {
+                return SqlClass::Forbidden(ForbiddenStatement::Attach);
             }
-            Err(Unprepared::Statement(_)) if class == Class::Write => return class,
-            Err(Unprepared::Statement(error)) => return Class::Unprepared(error),
+            // Classify these statements as writes and leave the decision to the writer, which has its own rules. For
+            // example, the writer accepts a BEGIN with a matching COMMIT.
+            Err(PrepareError::Denied(
+                DenyReason::Write
+                | DenyReason::Pragma
+                | DenyReason::Table(_)
+                | DenyReason::Forbidden(ForbiddenStatement::Transaction),
+            )) => {
+                return SqlClass::Write;
+            }
+            Err(PrepareError::Statement(_)) if class == SqlClass::Write => return class,
+            Err(PrepareError::Statement(error)) => return SqlClass::Unprepared(error),
         };
         let Some(statement) = prepared.statement else {
             return class;
         };
         if is_write(&statement, prepared.is_pragma) {
-            class = Class::Write;
-        } else if class == Class::Empty {
-            class = Class::Read;
+            class = SqlClass::Write;
+        } else if class == SqlClass::Empty {
+            class = SqlClass::Read;
         }
         rest = prepared.tail;
     }
 }
 
-/// Describes the first statement of `sql`.
-///
-/// # Errors
-///
-/// SQLite's, when it cannot be prepared against the database that `cached_connection` sees.
+/// Describes the first statement of `sql`. Fails if SQLite cannot prepare it against the current schema.
 pub(crate) fn describe(
     cached_connection: &CachedConnection,
-    guard: &Guard,
+    authorizer: &ReadAuthorizer,
     sql: &str,
-) -> Result<StatementDescription, StatementError> {
-    let prepared = match guard.prepare(cached_connection, sql) {
+) -> Result<StatementDescription, SqlError> {
+    let prepared = match authorizer.prepare(cached_connection, sql) {
         Ok(prepared) => prepared,
-        Err(Unprepared::Statement(error)) => return Err(error),
-        // Only the writer runs it, such as `PRAGMA user_version=1`: it has neither parameters nor columns.
-        Err(Unprepared::Denied(_)) => return Ok(StatementDescription::default()),
+        Err(PrepareError::Statement(error)) => return Err(error),
+        // Statements that only the writer can run, such as `PRAGMA user_version=1`, have no parameters or columns.
+        Err(PrepareError::Denied(_)) => return Ok(StatementDescription::default()),
     };
     let Some(mut statement) = prepared.statement else {
         return Ok(StatementDescription::default());
     };
     let (is_explain, is_readonly) = (statement.is_explain(), !is_write(&statement, prepared.is_pragma));
     let mut execution = statement.begin();
-    let names = 1..=execution.parameter_count();
+    let parameter_indexes = 1..=execution.parameter_count();
     Ok(StatementDescription {
-        parameters: names.map(|index| execution.parameter_name(index)).collect(),
+        parameters: parameter_indexes.map(|index| execution.parameter_name(index)).collect(),
         columns: Columns::clone(&execution.columns()),
         is_explain,
         is_readonly,
     })
 }
 
-/// Checks whether a statement that the guard has let pass is a write. A PRAGMA is none then, whatever `stmt_readonly`
-/// says.
-pub(crate) fn is_write(statement: &Statement<'_>, is_pragma: bool) -> bool {
+/// Returns whether an authorized statement is a write. A PRAGMA that passed the authorizer is never a write, regardless
+/// of `sqlite3_stmt_readonly`.
+pub(crate) fn is_write(statement: &CachedStatement<'_>, is_pragma: bool) -> bool {
     !statement.is_readonly() && !statement.is_explain() && !is_pragma
 }
 
-impl Guard {
-    /// Installs the authorizer of `connection`.
+impl ReadAuthorizer {
+    /// Installs an authorizer on `connection`.
     pub(crate) fn install(connection: &mut Connection) -> Result<Arc<Self>, Error> {
-        let guard = Arc::new(Self {
-            seen: Mutex::default(),
+        let authorizer = Arc::new(Self {
+            state: Mutex::default(),
             tables: OnceLock::new(),
         });
-        let asked = Arc::clone(&guard);
+        let shared = Arc::clone(&authorizer);
         connection
             .authorizer(Some(move |context: AuthContext<'_>| {
-                let mut seen = asked.seen.lock();
-                match asked.tables.get() {
-                    Some(tables) if !seen.is_own => seen.decide_table(tables, &context.action),
-                    Some(_) | None => seen.decide(&context.action),
+                let mut state = shared.state.lock();
+                match shared.tables.get() {
+                    Some(tables) if !state.is_internal => state.authorize_restricted(tables, &context.action),
+                    Some(_) | None => state.authorize(&context.action),
                 }
             }))
-            .map_err(Error::sqlite("guard a connection"))?;
-        Ok(guard)
+            .map_err(Error::sqlite("install the read authorizer"))?;
+        Ok(authorizer)
     }
 
-    /// Lets the connection read only `tables` from now on, so that it serves no other query. Statements that were
-    /// prepared before are not checked again.
-    pub(crate) fn restrict(&self, tables: &Arc<[String]>) {
-        self.seen.lock().is_soiled = true;
+    /// Permanently restricts the connection to reading `tables`, and marks it as not reusable. Statements that are
+    /// already prepared are not checked again.
+    pub(crate) fn restrict_to_tables(&self, tables: &Arc<[String]>) {
+        self.state.lock().is_tainted = true;
         self.tables.get_or_init(|| Arc::clone(tables));
     }
 
-    /// Sets whether the tables in which `quorlite run` keeps the files of applications may be read.
-    pub(crate) fn open_application_tables(&self, is_open: bool) {
-        self.seen.lock().application_tables = is_open;
+    /// Sets whether statements may read the tables in which `quorlite run` stores application files.
+    pub(crate) fn allow_application_tables(&self, is_allowed: bool) {
+        self.state.lock().allows_application_tables = is_allowed;
     }
 
     /// Prepares the first statement of `sql`.
@@ -302,54 +304,56 @@ impl Guard {
         &self,
         cached_connection: &'s CachedConnection,
         sql: &'q str,
-    ) -> Result<Prepared<'s, 'q>, Unprepared> {
+    ) -> Result<AuthorizedStatement<'s, 'q>, PrepareError> {
         {
-            let mut seen = self.seen.lock();
-            *seen = Seen {
-                is_soiled: seen.is_soiled,
-                application_tables: seen.application_tables,
-                ..Seen::default()
+            let mut state = self.state.lock();
+            *state = AuthorizerState {
+                is_tainted: state.is_tainted,
+                allows_application_tables: state.allows_application_tables,
+                ..AuthorizerState::default()
             };
         }
         let prepared = cached_connection.prepare(sql);
-        let seen = self.seen.lock();
+        let state = self.state.lock();
         match prepared {
             Ok((mut statement, tail)) => {
-                if seen.has_pragma || seen.has_application_table {
-                    // A PRAGMA took effect when it was prepared, so a cached one would have no effect. And the next client may not
-                    // read the tables of applications.
-                    statement.iter_mut().for_each(Statement::release);
+                if state.has_pragma || state.has_application_table {
+                    // Do not cache these statements, because a cached statement is not prepared or authorized again. A
+                    // PRAGMA takes effect when it is prepared, so a cached PRAGMA would do nothing. A cached read of
+                    // application tables could be run by a client that may not read them.
+                    statement.iter_mut().for_each(CachedStatement::exclude_from_cache);
                 }
-                Ok(Prepared {
+                Ok(AuthorizedStatement {
                     statement,
                     tail,
-                    is_pragma: seen.has_pragma && !seen.has_other,
+                    is_pragma: state.has_pragma && !state.has_non_pragma_action,
                 })
             }
-            Err(error) => Err(match &seen.denied {
-                Some(denied) if error.primary() == ffi::SQLITE_AUTH => Unprepared::Denied(denied.clone()),
-                Some(_) | None => Unprepared::Statement(error),
+            Err(error) => Err(match &state.denied {
+                Some(denied) if error.primary_code() == ffi::SQLITE_AUTH => PrepareError::Denied(denied.clone()),
+                Some(_) | None => PrepareError::Statement(error),
             }),
         }
     }
 
-    /// Runs `run`, whose statements are ours and may do anything.
-    pub(crate) fn own<T>(&self, run: impl FnOnce() -> T) -> T {
-        self.seen.lock().is_own = true;
+    /// Calls `run` with authorization disabled, for internal statements.
+    pub(crate) fn bypass<T>(&self, run: impl FnOnce() -> T) -> T {
+        self.state.lock().is_internal = true;
         let result = run();
-        self.seen.lock().is_own = false;
+        self.state.lock().is_internal = false;
         result
     }
 
-    /// Checks whether a setting was changed that would affect the next query.
-    pub(crate) fn is_soiled(&self) -> bool {
-        self.seen.lock().is_soiled
+    /// Returns whether a changed setting or a table restriction would affect the next query, so that the connection
+    /// must not be reused.
+    pub(crate) fn is_tainted(&self) -> bool {
+        self.state.lock().is_tainted
     }
 }
 
-impl Seen {
-    fn decide(&mut self, action: &AuthAction<'_>) -> Authorization {
-        if self.is_own {
+impl AuthorizerState {
+    fn authorize(&mut self, action: &AuthAction<'_>) -> Authorization {
+        if self.is_internal {
             return Authorization::Allow;
         }
         match action {
@@ -358,71 +362,73 @@ impl Seen {
                 pragma_value,
             } => {
                 self.has_pragma = true;
-                return self.decide_pragma(pragma_name, pragma_value.is_some());
+                return self.authorize_pragma(pragma_name, pragma_value.is_some());
             }
             AuthAction::Transaction { .. } | AuthAction::Savepoint { .. } => {
-                return self.deny(Denied::Refused(Refusal::Transaction));
+                return self.deny(DenyReason::Forbidden(ForbiddenStatement::Transaction));
             }
             AuthAction::Attach { .. } | AuthAction::Detach { .. } => {
-                return self.deny(Denied::Refused(Refusal::Attach));
+                return self.deny(DenyReason::Forbidden(ForbiddenStatement::Attach));
             }
             // rusqlite reports an ATTACH whose file name is an expression as unknown.
             AuthAction::Unknown { code, .. } if [ffi::SQLITE_ATTACH, ffi::SQLITE_DETACH].contains(code) => {
-                return self.deny(Denied::Refused(Refusal::Attach));
+                return self.deny(DenyReason::Forbidden(ForbiddenStatement::Attach));
             }
-            AuthAction::Read { table_name, .. } if limits::table(table_name) == AllowedOn::Nobody => {
-                return self.deny(Denied::Table((*table_name).to_owned()));
+            AuthAction::Read { table_name, .. } if limits::table_allowed_on(table_name) == AllowedOn::Neither => {
+                return self.deny(DenyReason::Table((*table_name).to_owned()));
             }
             AuthAction::Read { table_name, .. } if system_tables::is_application_table(table_name) => {
                 self.has_application_table = true;
-                if !self.application_tables {
-                    return self.deny(Denied::Table((*table_name).to_owned()));
+                if !self.allows_application_tables {
+                    return self.deny(DenyReason::Table((*table_name).to_owned()));
                 }
             }
-            AuthAction::Function { function_name } if limits::function(function_name) == AllowedOn::Nobody => {
+            AuthAction::Function { function_name }
+                if limits::function_allowed_on(function_name) == AllowedOn::Neither =>
+            {
                 return Authorization::Deny;
             }
             _ => {}
         }
-        self.has_other = true;
+        self.has_non_pragma_action = true;
         Authorization::Allow
     }
 
-    /// Decides on an action where only `tables` may be read.
+    /// Authorizes an action on a connection that may read only `tables`.
     ///
-    /// The tables of a view must be in the list as well. SQLite distinguishes the reads of a view from those of a
-    /// subquery only by a name, and the author of the query chooses the name of the subquery. PRAGMAs are denied, since
-    /// they report on all tables.
-    fn decide_table(&mut self, tables: &[String], action: &AuthAction<'_>) -> Authorization {
+    /// To read a view, its underlying tables must be listed too. The authorizer cannot safely exempt reads through a
+    /// view: SQLite identifies the view only by name, and a query could give a subquery the same name. PRAGMAs are
+    /// denied because they can report on any table.
+    fn authorize_restricted(&mut self, tables: &[String], action: &AuthAction<'_>) -> Authorization {
         match action {
             AuthAction::Read { table_name, .. }
                 if !tables.iter().any(|table| table.eq_ignore_ascii_case(table_name)) =>
             {
-                self.deny(Denied::Table((*table_name).to_owned()))
+                self.deny(DenyReason::Table((*table_name).to_owned()))
             }
-            AuthAction::Pragma { .. } => self.deny(Denied::Pragma),
-            action => self.decide(action),
+            AuthAction::Pragma { .. } => self.deny(DenyReason::Pragma),
+            action => self.authorize(action),
         }
     }
 
-    fn decide_pragma(&mut self, name: &str, has_value: bool) -> Authorization {
+    fn authorize_pragma(&mut self, name: &str, has_value: bool) -> Authorization {
         let is_in = |names: &[&str]| names.iter().any(|known| name.eq_ignore_ascii_case(known));
-        if is_in(&PRAGMAS_THAT_ACT) || has_value && is_in(&PRAGMAS_THAT_CHANGE) {
-            self.deny(Denied::Write)
-        } else if name.eq_ignore_ascii_case("shrink_memory") || has_value && is_in(&PRAGMAS_WITHOUT_EFFECT) {
+        if is_in(&MAINTENANCE_PRAGMAS) || has_value && is_in(&DATABASE_PRAGMAS) {
+            self.deny(DenyReason::Write)
+        } else if name.eq_ignore_ascii_case("shrink_memory") || has_value && is_in(&IGNORED_PRAGMAS) {
             Authorization::Ignore
-        } else if has_value && is_in(&PRAGMAS_THAT_SET) {
-            self.is_soiled = true;
+        } else if has_value && is_in(&CONNECTION_PRAGMAS) {
+            self.is_tainted = true;
             Authorization::Allow
-        } else if has_value && !is_in(&PRAGMAS_THAT_TELL) {
-            self.deny(Denied::Pragma)
+        } else if has_value && !is_in(&REPORTING_PRAGMAS) {
+            self.deny(DenyReason::Pragma)
         } else {
             Authorization::Allow
         }
     }
 
-    fn deny(&mut self, why: Denied) -> Authorization {
-        self.denied = Some(why);
+    fn deny(&mut self, reason: DenyReason) -> Authorization {
+        self.denied = Some(reason);
         Authorization::Deny
     }
 }

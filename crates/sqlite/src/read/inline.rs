@@ -1,21 +1,23 @@
-//! Runs short queries on the calling thread, and learns from earlier runs which queries are short.
+//! The fast path for reads: runs short queries inline on the calling thread, and learns which queries are short.
 //!
-//! Handing a query to another thread costs several times as much as a point read. So a statement that is known to be
-//! brief runs on the thread that received it, within a quantum of steps and time. If it exceeds the quantum, it is
-//! broken off, and the caller runs it again on another thread, from the start. The readers of one database share their
-//! verdicts on texts:
+//! Handing a query to another thread costs several times as much as a point read such as `SELECT name FROM users WHERE
+//! id = ?`. A statement that is known to be short therefore runs on the thread that received it, limited to a *quantum*
+//! of VM steps and time. If the statement exceeds the quantum, it is interrupted, and the caller reruns it from the
+//! start on another thread.
+//!
+//! All readers of a database share a cost profile for each SQL string:
 //!
 //! ```text
-//!  new ──run──► seen ──run, program read──► brief ◄──few steps── long
-//!                        │                    └──quantum used up──▲
-//!                        └── one step may take any time ──► unbounded
+//!  new ──run──► seen ──run, inspect bytecode──► short ◄──few steps── long
+//!                        │                        └──quantum exceeded──▲
+//!                        └── a step may take unbounded time ──► unbounded
 //! ```
 //!
 //! Invariants:
-//! * A text whose program SQLite has compiled again loses its verdict.
-//! * A statement is brief only if each of its steps takes time that is linear in the values it reads: the quantum is
-//!   checked between steps.
-//! * A query on the calling thread never waits, neither for a lock nor for a connection.
+//! * A statement's profile is discarded when SQLite recompiles the statement.
+//! * A statement is short only if each of its steps takes time linear in the size of the values that the step reads,
+//!   because the quantum can be checked only between steps.
+//! * An inline query never waits for a lock or a connection.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};
@@ -29,232 +31,236 @@ use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::error::Error;
-use crate::limits::{self, Accounting};
-use crate::read::reader::{Bounds, QueryOptions, Reader, Ready, STEPS_BETWEEN_QUESTIONS, StepQuantum};
+use crate::limits::{self, MemoryScope};
+use crate::read::reader::{QueryLimits, QueryOptions, Reader, ReadyStatement, STEPS_PER_PROGRESS_CALL, StepQuantum};
 
 #[cfg(test)]
 mod tests;
 
-/// Calls of SQLite's progress handler in one quantum: 1,500 to 2,000 steps, some tens of microseconds when pages are in
-/// memory.
-const QUANTUM_QUESTIONS: u32 = 4;
+/// Progress handler calls per quantum. This allows 1,500 to 2,000 steps, which take tens of microseconds if the pages
+/// are cached.
+const QUANTUM_PROGRESS_CALLS: u32 = 4;
 
-/// Time of one quantum. Pages that are not in memory use it up before the steps.
+/// Time limit of a quantum. A query that reads pages from disk reaches this limit before the step limit.
 const QUANTUM_TIME: Duration = Duration::from_millis(1);
 
-/// A run of at most this many steps is brief. It is half a quantum, so that the next run fits as well.
-const BRIEF_STEPS_MAX: u32 = QUANTUM_QUESTIONS * STEPS_BETWEEN_QUESTIONS as u32 / 2;
+/// Maximum number of VM steps for a run to count as short. This is half a quantum, so that the next run is likely to
+/// fit into a quantum too.
+const SHORT_STEPS_MAX: u32 = QUANTUM_PROGRESS_CALLS * STEPS_PER_PROGRESS_CALL as u32 / 2;
 
-/// Queries with more statements never run at once: each is looked up before the first runs.
-const STATEMENTS_MAX: usize = 16;
+/// Maximum number of statements in an inline query. The limit bounds the time spent looking up their profiles, which
+/// happens before the first statement runs.
+const INLINE_STATEMENTS_MAX: usize = 16;
 
-/// Number of texts with a verdict. The text whose verdict is oldest is dropped first.
-const VERDICTS_MAX: usize = 512;
+/// Maximum number of profiles. The least recently updated profile is evicted first.
+const PROFILES_MAX: usize = 512;
 
-/// Longer texts get no verdict, so that all verdicts take at most a megabyte.
-const VERDICT_TEXT_BYTES_MAX: usize = 2048;
+/// Longer SQL strings are not profiled, which limits the profiles to one megabyte in total.
+const PROFILED_SQL_BYTES_MAX: usize = 2048;
 
-/// Longer programs, in opcodes, are taken for unbounded.
-const PROGRAM_MAX: usize = 1000;
+/// Programs with more opcodes than this are treated as unbounded.
+const PROGRAM_OPCODES_MAX: usize = 1000;
 
-/// Opcodes that may do any amount of work in one step. Those of virtual tables begin with `V` and are refused as such.
-const UNBOUNDED: [&str; 4] = ["Count", "IntegrityCk", "LoadAnalysis", "ParseSchema"];
+/// Opcodes that can do unlimited work in a single step. Virtual table opcodes can too, and are detected by their `V`
+/// prefix.
+const UNBOUNDED_OPCODES: [&str; 4] = ["Count", "IntegrityCk", "LoadAnalysis", "ParseSchema"];
 
-/// Result of a query that was to run at once.
+/// The outcome of trying to run a query inline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AtOnce {
-    /// The query ran; its sink has all of the answer.
+pub(crate) enum InlineOutcome {
+    /// The query completed, and the sink has received all of its results.
     Done,
-    /// The query must run elsewhere, from the start; what its sink has received does not count.
+    /// The query must be rerun on another thread. Anything that the sink has received must be discarded.
     Declined,
 }
 
-/// Verdict on a text, from its earlier runs and its program.
+/// The expected cost of a SQL string, based on its earlier runs and its bytecode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verdict {
-    /// The text ran once.
+enum CostProfile {
+    /// The statement has run once, and its bytecode has not been inspected yet.
     Seen,
-    /// The last run of the text was brief.
-    Brief,
-    /// The last run of the text was not brief.
+    /// The statement's last run took at most [`SHORT_STEPS_MAX`] steps.
+    Short,
+    /// The statement's last run took more steps, or could not be completed inline.
     Long,
-    /// The text may run for any time between two steps.
+    /// A single step may take unbounded time.
     Unbounded,
 }
 
-/// Verdicts on texts, shared by the readers of one database.
+/// The cost profiles of SQL strings, shared by all readers of one database.
 pub(crate) struct StatementProfiles {
-    verdicts: Mutex<LruCache<Verdict>>,
-    /// SQLite found damaged pages.
-    is_suspect: AtomicBool,
+    profiles: Mutex<LruCache<CostProfile>>,
+    /// Set when SQLite has reported a corrupt page.
+    saw_corruption: AtomicBool,
 }
 
 impl Default for StatementProfiles {
     fn default() -> Self {
         Self {
-            verdicts: Mutex::new(LruCache::new(VERDICTS_MAX)),
-            is_suspect: AtomicBool::new(false),
+            profiles: Mutex::new(LruCache::new(PROFILES_MAX)),
+            saw_corruption: AtomicBool::new(false),
         }
     }
 }
 
 impl StatementProfiles {
-    /// Checks whether all of `statements` are known to be brief, and so to be reads, and whether `options` let them run
-    /// at once.
-    pub(crate) fn all_brief(&self, statements: &[request::Statement], options: &QueryOptions) -> bool {
-        // One statement sees one snapshot in any case.
+    /// Returns whether all `statements` are known to be short reads and `options` allow running them inline.
+    pub(crate) fn can_run_inline(&self, statements: &[request::Statement], options: &QueryOptions) -> bool {
+        // A single statement always sees one snapshot, so it needs no explicit transaction.
         let is_one_snapshot = statements.len() <= 1 || !options.transaction;
         let is_restricted = options.tables.is_some() || options.application_tables;
-        if !is_one_snapshot || statements.len() > STATEMENTS_MAX || is_restricted {
+        if !is_one_snapshot || statements.len() > INLINE_STATEMENTS_MAX || is_restricted {
             return false;
         }
-        let verdicts = self.verdicts.lock();
+        let profiles = self.profiles.lock();
         statements
             .iter()
-            .all(|statement| statement.sql.is_empty() || verdicts.get(&statement.sql) == Some(&Verdict::Brief))
+            .all(|statement| statement.sql.is_empty() || profiles.get(&statement.sql) == Some(&CostProfile::Short))
     }
 
-    /// Records that SQLite has reported damaged pages to one of the readers.
-    pub(crate) fn suspect(&self) {
-        self.is_suspect.store(true, Ordering::Relaxed);
+    /// Records that SQLite has reported a corrupt page to one of the readers.
+    pub(crate) fn report_corruption(&self) {
+        self.saw_corruption.store(true, Ordering::Relaxed);
     }
 
-    /// Returns whether [`Self::suspect`] was called since the last call of this.
-    pub(crate) fn take_suspicion(&self) -> bool {
-        self.is_suspect.swap(false, Ordering::Relaxed)
+    /// Returns whether [`Self::report_corruption`] has been called, and resets the flag.
+    pub(crate) fn take_corruption_flag(&self) -> bool {
+        self.saw_corruption.swap(false, Ordering::Relaxed)
     }
 
-    fn verdict(&self, sql: &str) -> Option<Verdict> {
-        self.verdicts.lock().get(sql).copied()
+    fn profile(&self, sql: &str) -> Option<CostProfile> {
+        self.profiles.lock().get(sql).copied()
     }
 
-    fn set_verdict(&self, sql: &str, verdict: Verdict) {
-        if sql.len() > VERDICT_TEXT_BYTES_MAX {
+    fn set_profile(&self, sql: &str, profile: CostProfile) {
+        if sql.len() > PROFILED_SQL_BYTES_MAX {
             return;
         }
-        let mut verdicts = self.verdicts.lock();
-        let key = verdicts.take(sql).map_or_else(|| Arc::from(sql), |(key, _)| key);
-        verdicts.put(key, verdict);
+        let mut profiles = self.profiles.lock();
+        let key = profiles.take(sql).map_or_else(|| Arc::from(sql), |(key, _)| key);
+        profiles.put(key, profile);
     }
 
-    fn forget(&self, sql: &str) {
-        self.verdicts.lock().take(sql);
+    fn remove_profile(&self, sql: &str) {
+        self.profiles.lock().take(sql);
     }
 }
 
 impl Reader {
-    /// Runs `statements` on this thread, with the results of [`Self::query`]. [`StatementProfiles::all_brief`] must be
-    /// true of them.
+    /// Runs `statements` inline, with the same results as [`Self::query`]. The caller must have checked them with
+    /// [`StatementProfiles::can_run_inline`].
     ///
-    /// Takes some tens of microseconds, and at most about a millisecond; never waits for a lock.
+    /// Typically takes tens of microseconds, and at most about a millisecond. Never waits for a lock.
     ///
     /// # Errors
     ///
-    /// Those of [`Self::query`], which will return the same.
-    pub(crate) fn query_at_once(
+    /// Fails in the same cases as [`Self::query`].
+    pub(crate) fn query_inline(
         &mut self,
         statements: &[request::Statement],
         options: &QueryOptions,
         sink: &mut dyn RowSink,
-    ) -> Result<AtOnce, Error> {
-        let accounting = Accounting::read();
+    ) -> Result<InlineOutcome, Error> {
+        let memory_scope = MemoryScope::for_read();
         self.set_busy_timeout(Duration::ZERO)?;
-        self.reuse_snapshot()?;
-        self.watch.begin(Bounds {
+        self.reuse_or_release_snapshot()?;
+        self.monitor.set_limits(QueryLimits {
             cancel: None,
             deadline: options.deadline,
             age_limit: None,
             quantum: Some(StepQuantum {
-                questions: QUANTUM_QUESTIONS,
-                time: QUANTUM_TIME,
-                until: None,
+                progress_calls: QUANTUM_PROGRESS_CALLS,
+                time_budget: QUANTUM_TIME,
+                expires_at: None,
             }),
         });
-        let result = self.elements(statements, options, sink);
-        self.watch.end();
-        self.cached_connection.count_retained(&accounting);
+        let result = self.run_inline_statements(statements, options, sink);
+        self.monitor.clear_limits();
+        self.cached_connection.reserve_retained_memory(&memory_scope);
         match result {
-            Ok(AtOnce::Done) => Ok(AtOnce::Done),
-            broken_off => self.release_snapshot().and(broken_off),
+            Ok(InlineOutcome::Done) => Ok(InlineOutcome::Done),
+            aborted => self.release_snapshot().and(aborted),
         }
     }
 
-    fn elements(
+    fn run_inline_statements(
         &mut self,
         statements: &[request::Statement],
         options: &QueryOptions,
         sink: &mut dyn RowSink,
-    ) -> Result<AtOnce, Error> {
+    ) -> Result<InlineOutcome, Error> {
         for statement in statements.iter().filter(|statement| !statement.sql.is_empty()) {
-            match self.element(statement, options, sink) {
+            match self.run_and_report_result(statement, options, sink) {
                 Ok(flow) if flow.is_continue() => {}
-                // The sink is full, or the quantum is used up.
+                // The sink is full, or the query has exceeded its quantum.
                 Ok(_) | Err(Error::Interrupted) => {
-                    self.statement_profiles.set_verdict(&statement.sql, Verdict::Long);
-                    return Ok(AtOnce::Declined);
+                    self.statement_profiles.set_profile(&statement.sql, CostProfile::Long);
+                    return Ok(InlineOutcome::Declined);
                 }
                 Err(error) => return Err(error),
             }
         }
-        Ok(AtOnce::Done)
+        Ok(InlineOutcome::Done)
     }
 
-    /// Updates the verdict on a statement that ran to its end in `steps`. `is_new` says that SQLite has compiled it
-    /// again.
-    pub(super) fn learn(&self, ready: &Ready<'_, '_>, steps: u32, is_new: bool) {
+    /// Updates the profile of a statement that ran to completion in `steps` VM steps. `was_recompiled` is set if SQLite
+    /// recompiled the statement during this run.
+    pub(super) fn update_profile(&self, ready: &ReadyStatement<'_, '_>, steps: u32, was_recompiled: bool) {
         if !ready.statement.is_cached() {
             return;
         }
-        if is_new {
-            self.statement_profiles.forget(ready.text);
+        if was_recompiled {
+            self.statement_profiles.remove_profile(ready.text);
             return;
         }
-        if self.watch.is_hasty() {
+        // A statement that completed inline is still short, so its profile needs no update.
+        if self.monitor.is_inline() {
             return;
         }
-        let by_steps = if steps <= BRIEF_STEPS_MAX {
-            Verdict::Brief
+        let profile_from_steps = if steps <= SHORT_STEPS_MAX {
+            CostProfile::Short
         } else {
-            Verdict::Long
+            CostProfile::Long
         };
-        let known = self.statement_profiles.verdict(ready.text);
-        let verdict = match known {
-            None => Verdict::Seen,
-            // The program is read at the second run: a text that runs once is not worth it.
-            Some(Verdict::Seen) if self.is_bounded(ready.text) => by_steps,
-            Some(Verdict::Seen | Verdict::Unbounded) => Verdict::Unbounded,
-            Some(Verdict::Brief | Verdict::Long) => by_steps,
+        let known = self.statement_profiles.profile(ready.text);
+        let profile = match known {
+            None => CostProfile::Seen,
+            // Inspect the bytecode only on the second run. Inspection is not worth its cost for one-off statements.
+            Some(CostProfile::Seen) if self.has_only_bounded_steps(ready.text) => profile_from_steps,
+            Some(CostProfile::Seen | CostProfile::Unbounded) => CostProfile::Unbounded,
+            Some(CostProfile::Short | CostProfile::Long) => profile_from_steps,
         };
-        if known != Some(verdict) {
-            self.statement_profiles.set_verdict(ready.text, verdict);
+        if known != Some(profile) {
+            self.statement_profiles.set_profile(ready.text, profile);
         }
     }
 
-    /// Reads the program of `sql`, and checks whether each step takes time that is linear in the values that it reads.
-    fn is_bounded(&self, sql: &str) -> bool {
-        let judged = self.guard.own(|| -> rusqlite::Result<bool> {
+    /// Inspects the bytecode of `sql`, and returns whether each step takes time linear in the size of the values that
+    /// the step reads.
+    fn has_only_bounded_steps(&self, sql: &str) -> bool {
+        let inspected = self.authorizer.bypass(|| -> rusqlite::Result<bool> {
             let mut program = self.connection().prepare(&format!("EXPLAIN {sql}"))?;
-            // EXPLAIN lists the program and does not run it, so no values are bound.
+            // EXPLAIN lists the program without running it, so parameters do not need to be bound.
             let mut rows = program.raw_query();
             let mut length = 0;
             while let Some(row) = rows.next()? {
                 length += 1;
                 let opcode = row.get_ref(1)?.as_str()?;
                 let operand = row.get_ref(5)?.as_str_or_null()?.unwrap_or_default();
-                if length > PROGRAM_MAX || !is_step_bounded(opcode, operand) {
+                if length > PROGRAM_OPCODES_MAX || !is_step_bounded(opcode, operand) {
                     return Ok(false);
                 }
             }
             Ok(true)
         });
-        // A statement that EXPLAIN refuses is not brief.
-        judged.unwrap_or(false)
+        // If EXPLAIN fails, treat the statement as unbounded.
+        inspected.unwrap_or(false)
     }
 }
 
-/// Checks whether a step with `opcode` takes bounded time; `operand` names the function that the step calls, if any.
+/// Returns whether a step with `opcode` takes bounded time. For a function call, `operand` contains the function name.
 fn is_step_bounded(opcode: &str, operand: &str) -> bool {
-    let calls = [
+    let function_opcodes = [
         "Function",
         "PureFunc",
         "AggStep",
@@ -263,34 +269,34 @@ fn is_step_bounded(opcode: &str, operand: &str) -> bool {
         "AggValue",
         "AggFinal",
     ];
-    if calls.contains(&opcode) {
+    if function_opcodes.contains(&opcode) {
         let name = operand.split_once('(').map_or(operand, |(name, _)| name);
-        return limits::is_linear(name);
+        return limits::is_linear_function(name);
     }
     let is_virtual = opcode.starts_with('V') && opcode != "Variable";
-    !is_virtual && !UNBOUNDED.contains(&opcode)
+    !is_virtual && !UNBOUNDED_OPCODES.contains(&opcode)
 }
 
-/// A cache of values by text, which drops the value that was put in least recently. Prepared statements are cached in
-/// it, too.
+/// A cache keyed by SQL string that evicts the least recently inserted value. To mark a value as used,
+/// [`take`](Self::take) it and [`put`](Self::put) it back. Stores cost profiles and prepared statements.
 pub(crate) struct LruCache<T> {
-    /// Each value with the number of its [`put`](Self::put).
+    /// Each value with the sequence number of its [`put`](Self::put).
     by_text: HashMap<Arc<str>, (u64, T), BuildHasherDefault<TextHasher>>,
-    puts: u64,
-    max: usize,
+    put_count: u64,
+    capacity: usize,
 }
 
-/// A fast hash without a seed. The cache is so small that texts which collide on purpose gain nothing.
+/// A fast, unseeded hasher. The cache is too small for deliberate collisions to do any harm.
 #[derive(Default)]
 struct TextHasher(u64);
 
 impl<T> LruCache<T> {
-    /// Creates a cache for at most `max` values.
-    pub(crate) fn new(max: usize) -> Self {
+    /// Creates a cache for at most `capacity` values.
+    pub(crate) fn new(capacity: usize) -> Self {
         Self {
             by_text: HashMap::default(),
-            puts: 0,
-            max,
+            put_count: 0,
+            capacity,
         }
     }
 
@@ -298,29 +304,28 @@ impl<T> LruCache<T> {
         self.by_text.get(text).map(|(_, value)| value)
     }
 
-    /// Removes a value, and returns it with its key for the next [`Self::put`].
+    /// Removes a value. Also returns its key, so that the next [`Self::put`] can reuse the allocation.
     pub(crate) fn take(&mut self, text: &str) -> Option<(Arc<str>, T)> {
         let (key, (_, value)) = self.by_text.remove_entry(text)?;
         Some((key, value))
     }
 
-    /// Inserts a value; drops the oldest one if the cache is full.
+    /// Inserts a value, evicting the oldest value if the cache is full.
     pub(crate) fn put(&mut self, key: Arc<str>, value: T) {
-        if self.max == 0 {
+        if self.capacity == 0 {
             return;
         }
-        if self.by_text.len() >= self.max {
-            // The numbers are unique, so the choice does not depend on the order of the map.
+        if self.by_text.len() >= self.capacity {
+            // Sequence numbers are unique, so eviction does not depend on the map's iteration order.
             let oldest = self.by_text.iter().min_by_key(|(_, (number, _))| *number);
             if let Some(key) = oldest.map(|(key, _)| Arc::clone(key)) {
                 self.by_text.remove(&key);
             }
         }
-        self.puts += 1;
-        self.by_text.insert(key, (self.puts, value));
+        self.put_count += 1;
+        self.by_text.insert(key, (self.put_count, value));
     }
 
-    /// Drops all values.
     pub(crate) fn clear(&mut self) {
         self.by_text.clear();
     }
@@ -331,7 +336,7 @@ impl Hasher for TextHasher {
         self.0 = xxh3_64_with_seed(bytes, self.0);
     }
 
-    /// Ignores the byte that ends a text: each text is hashed by itself.
+    /// Ignores the terminator byte that `str` adds. It is not needed, because each key is a single string.
     fn write_u8(&mut self, _: u8) {}
 
     fn finish(&self) -> u64 {

@@ -1,4 +1,4 @@
-//! Streams the results of read-only statements, scheduled behind writes.
+//! The read path: runs read-only statements and streams their results, at a lower priority than writes.
 
 pub(crate) mod authorizer;
 pub(crate) mod inline;

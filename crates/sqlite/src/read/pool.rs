@@ -1,16 +1,18 @@
-//! Pools the readers of the current database.
+//! A pool of read-only connections to the current database.
 //!
-//! Readers are opened when a query needs them, up to a bound, and a few stay open.
+//! Readers are opened on demand, up to a limit, and a few are kept open while idle. Each database generation has its
+//! own pool. When a load or snapshot replaces the database, running queries finish on the old generation, and new
+//! queries use the new one.
 //!
 //! ```text
-//!  Readers ── current ──► Pool ── idle, or opened ──► ReaderLease ── dropped ──► idle again, or closed
-//!                          │                            │
-//!                          └──────── Generation ◄───────┘   its folder is deleted with the last of them
+//!  ReaderPool ── current ──► GenerationPool ── idle or new ──► ReaderLease ── dropped ──► idle or closed
+//!                                 │                                │
+//!                                 └────────── Generation ◄─────────┘  its directory is deleted with the last reference
 //! ```
 //!
 //! Invariants:
-//! * A lease given after [`Readers::switch`] returned reads the new database (D8).
-//! * A reader whose settings were changed, or that is inside a transaction, is closed instead of kept.
+//! * A lease that is acquired after [`ReaderPool::switch`] has returned reads the new database (D8).
+//! * A reader with modified settings or an open transaction is closed instead of being reused.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -20,91 +22,97 @@ use command::request;
 use command::rows::RowSink;
 use parking_lot::{Condvar, Mutex, RwLock};
 
-use crate::content_hash::Content;
+use crate::content_hash::ContentSnapshot;
 use crate::error::Error;
 use crate::generations::Generation;
-use crate::limits::{self, Accounting};
-use crate::open::{self, Options};
-use crate::read::inline::{AtOnce, StatementProfiles};
-use crate::read::reader::{Clock, QueryOptions, Reader};
+use crate::limits::{self, MemoryScope};
+use crate::open::{self, DatabaseOptions};
+use crate::read::inline::{InlineOutcome, StatementProfiles};
+use crate::read::reader::{MonotonicClock, QueryOptions, Reader};
 use crate::read::scheduler::QueryScheduler;
 use crate::transfer::stream::SnapshotLimits;
 
 #[cfg(test)]
 mod tests;
 
-/// Limits on the number of readers, and on the time of their queries.
+/// Limits on the number of readers and the duration of their queries.
 #[derive(Clone, Copy, Debug)]
-pub struct ReadersOptions {
-    /// Most connections open at once; 0 = no limit. Beyond it a query waits. Brief queries have connections of their
-    /// own, one for each thread that runs them.
+pub struct ReaderPoolOptions {
+    /// Maximum number of open connections, or 0 for no limit. Further queries wait. Inline queries do not count: they
+    /// have separate connections, one for each thread that runs them.
     pub connections_max: usize,
-    /// Most connections kept open while they are idle: each has its page cache.
+    /// Maximum number of idle connections to keep. Each has its own page cache.
     pub idle_max: usize,
-    /// Most queries that run at the same time, without the brief ones. If there are more, they take turns.
+    /// Maximum number of queries that run concurrently, excluding inline queries. If there are more queries, they share
+    /// the slots through time slicing.
     pub running_max: usize,
-    /// Longest wait for a connection.
+    /// Maximum time to wait for a connection.
     pub wait_max: Duration,
-    /// Longest time that one snapshot is held (D10).
+    /// Maximum time that a query may keep a snapshot open (D10).
     pub read_age_max: Duration,
 }
 
-/// The readers of the current database. Threads share it by reference.
-pub struct Readers {
-    current: RwLock<Arc<Pool>>,
-    database: Options,
-    options: ReadersOptions,
-    clock: Clock,
+/// A thread-safe pool of readers for the current database.
+pub struct ReaderPool {
+    current: RwLock<Arc<GenerationPool>>,
+    database: DatabaseOptions,
+    options: ReaderPoolOptions,
+    clock: MonotonicClock,
     scheduler: Arc<QueryScheduler>,
 }
 
-/// A reader on loan, which returns to its pool when this is dropped.
+/// A reader that has been checked out. Dropping the lease returns the reader to its pool.
 pub struct ReaderLease {
-    /// `None` only while it is being dropped.
+    /// `None` only during `drop`.
     reader: Option<Reader>,
-    pool: Arc<Pool>,
+    pool: Arc<GenerationPool>,
 }
 
 /// The readers of one generation.
-struct Pool {
+struct GenerationPool {
     generation: Generation,
-    /// Revision of the extensions that the readers have loaded.
-    revision: u64,
-    options: ReadersOptions,
+    /// The revision of the extension set that these readers have loaded.
+    extensions_revision: u64,
+    options: ReaderPoolOptions,
     statement_profiles: Arc<StatementProfiles>,
     state: Mutex<PoolState>,
-    /// Notified when a reader came back or was closed.
-    freed: Condvar,
+    /// Notified when a reader is returned or closed.
+    reader_available: Condvar,
 }
 
 #[derive(Default)]
 struct PoolState {
     idle: Vec<Reader>,
-    /// Idle readers for brief queries. They are apart from the others, so that no long query takes them.
-    idle_for_brief: Vec<Reader>,
-    /// Number of readers that are idle or on loan, without those for brief queries.
+    /// Idle readers reserved for inline queries. They are kept separately, so that long queries cannot use them up.
+    idle_inline: Vec<Reader>,
+    /// Number of idle and leased readers, excluding readers for inline queries.
     open: usize,
-    /// Set once another pool is the current one.
+    /// Set once this pool has been replaced.
     is_retired: bool,
 }
 
-impl Default for ReadersOptions {
+impl Default for ReaderPoolOptions {
     fn default() -> Self {
         Self {
             connections_max: 256,
             idle_max: 16,
-            running_max: running_max_of_this_machine(),
+            running_max: default_running_max(),
             wait_max: Duration::from_secs(5),
             read_age_max: Duration::from_secs(60),
         }
     }
 }
 
-impl Readers {
-    /// Creates the pool for `generation`, without a reader yet.
-    pub fn new(generation: Generation, database: Options, options: ReadersOptions, clock: Clock) -> Self {
+impl ReaderPool {
+    /// Creates an empty pool for `generation`.
+    pub fn new(
+        generation: Generation,
+        database: DatabaseOptions,
+        options: ReaderPoolOptions,
+        clock: MonotonicClock,
+    ) -> Self {
         Self {
-            current: RwLock::new(Pool::new(generation, database.extensions.revision(), options)),
+            current: RwLock::new(GenerationPool::new(generation, database.extensions.revision(), options)),
             database,
             options,
             scheduler: QueryScheduler::new(options.running_max, Arc::clone(&clock)),
@@ -112,71 +120,74 @@ impl Readers {
         }
     }
 
-    /// Lends a reader. While all are on loan, blocks for at most `wait`, or [`ReadersOptions::wait_max`] if that is
-    /// shorter.
+    /// Checks out a reader. If all readers are in use, blocks for at most `wait` or [`ReaderPoolOptions::wait_max`],
+    /// whichever is shorter.
     ///
     /// # Errors
     ///
-    /// [`Error::Busy`] when none came back in time, or there is no memory for another; [`Error::Sqlite`] when one cannot be opened.
+    /// Returns [`Error::Busy`] on timeout or if there is not enough memory for another reader, and [`Error::Sqlite`] if
+    /// a connection cannot be opened.
     pub fn check_out(&self, wait: Duration) -> Result<ReaderLease, Error> {
-        let pool = self.current();
+        let pool = self.current_pool();
         if let Some(reader) = pool.take_idle(wait.min(self.options.wait_max))? {
             return Ok(ReaderLease::new(reader, pool));
         }
-        match self.open(&pool) {
+        match self.open_reader(&pool) {
             Ok(reader) => Ok(ReaderLease::new(reader, pool)),
             Err(error) => {
-                pool.closed();
+                pool.release_slot();
                 Err(error)
             }
         }
     }
 
-    /// Runs `statements` on this thread if all are known to be brief. Returns false if they must run on another thread,
-    /// from the start; the caller then discards what `sink` has received.
+    /// Runs `statements` on the current thread if they are all known to be short. If this returns `false`, the caller
+    /// must discard anything that `sink` has received and rerun the statements on another thread.
     ///
-    /// Takes some tens of microseconds, and at most about a millisecond. Never waits for a lock or for a reader on
-    /// loan.
-    pub fn query_at_once(
+    /// Typically takes tens of microseconds, and at most about a millisecond. Never waits for a lock or for a leased
+    /// reader.
+    pub fn query_inline(
         &self,
         statements: &[request::Statement],
         options: &QueryOptions,
         sink: &mut dyn RowSink,
     ) -> bool {
-        let pool = self.current();
-        if !pool.statement_profiles.all_brief(statements, options) {
+        let pool = self.current_pool();
+        if !pool.statement_profiles.can_run_inline(statements, options) {
             return false;
         }
-        let idle = pool.state.lock().idle_for_brief.pop();
+        let idle = pool.state.lock().idle_inline.pop();
         if idle.is_none() && limits::is_read_memory_scarce() {
             return false;
         }
-        // Opening one is rare: they stay open, as many as threads have been here at the same time.
-        let Ok(mut reader) = idle.map_or_else(|| self.open(&pool), Ok) else {
+        // Opening a reader here is rare, because readers for inline queries stay open. The pool ends up with as many of
+        // these readers as the peak number of concurrent inline queries.
+        let Ok(mut reader) = idle.map_or_else(|| self.open_reader(&pool), Ok) else {
             return false;
         };
-        // A failure is not reported here, but by the other thread, where it occurs again.
-        let is_done = matches!(reader.query_at_once(statements, options, sink), Ok(AtOnce::Done));
-        pool.give_back_brief(reader);
+        // Ignore errors here. The rerun on another thread will hit the same error and report it.
+        let is_done = matches!(reader.query_inline(statements, options, sink), Ok(InlineOutcome::Done));
+        pool.check_in_inline(reader);
         is_done
     }
 
-    /// Checks whether all of `statements` are known to be brief reads, which [`Self::query_at_once`] would run.
-    pub fn are_brief(&self, statements: &[request::Statement]) -> bool {
-        let pool = self.current();
-        pool.statement_profiles.all_brief(statements, &QueryOptions::default())
+    /// Returns whether all `statements` are known to be short reads, which [`Self::query_inline`] would run.
+    pub fn are_all_short(&self, statements: &[request::Statement]) -> bool {
+        let pool = self.current_pool();
+        pool.statement_profiles
+            .can_run_inline(statements, &QueryOptions::default())
     }
 
-    /// Releases the snapshots that idle readers keep open for the next brief query.
+    /// Releases the snapshots that idle readers keep open for the next inline query. Does not block.
     ///
-    /// Call it several times a second: until then an idle reader keeps the WAL from starting over. Does not block.
-    pub fn release_snapshot(&self) {
-        self.current().release_snapshot();
+    /// Call this several times per second, because an open snapshot prevents the WAL from restarting.
+    pub fn release_idle_snapshots(&self) {
+        self.current_pool().release_idle_snapshots();
     }
 
-    /// Switches to another generation. Readers of the old one finish their query, then close.
+    /// Switches to a new generation. Readers of the old generation finish their queries and then close.
     pub fn switch(&self, generation: Generation) {
-        let next = Pool::new(generation, self.database.extensions.revision(), self.options);
+        let next = GenerationPool::new(generation, self.database.extensions.revision(), self.options);
         let mut current = self.current.write();
         let previous = std::mem::replace(&mut *current, next);
         drop(current);
@@ -185,50 +196,51 @@ impl Readers {
 
     /// Returns the generation that new leases read.
     pub fn generation(&self) -> Generation {
-        self.current().generation.clone()
+        self.current_pool().generation.clone()
     }
 
-    /// Takes a snapshot of the current content, to be hashed, on a connection of its own.
-    ///
-    /// # Errors
-    ///
-    /// Those of opening the connection and of reading.
-    pub fn pin_content(&self, bounds: SnapshotLimits) -> Result<Content, Error> {
-        Content::pin(&self.generation(), &self.database, Arc::clone(&self.clock), bounds)
+    /// Takes a snapshot of the current database on a dedicated connection, so that its content can be hashed.
+    pub fn pin_content(&self, snapshot_limits: SnapshotLimits) -> Result<ContentSnapshot, Error> {
+        ContentSnapshot::pin(
+            &self.generation(),
+            &self.database,
+            Arc::clone(&self.clock),
+            snapshot_limits,
+        )
     }
 
-    /// Returns whether SQLite has reported damaged pages to a reader of the current generation since the last call.
-    pub fn take_suspicion(&self) -> bool {
-        self.current().statement_profiles.take_suspicion()
+    /// Returns whether SQLite has reported a corrupt page to a reader of the current generation since the last call.
+    pub fn take_corruption_flag(&self) -> bool {
+        self.current_pool().statement_profiles.take_corruption_flag()
     }
 
-    /// Returns the number of open connections to the current generation, without those for brief queries.
+    /// Returns the number of open connections to the current generation, excluding connections for inline queries.
     pub fn open_count(&self) -> usize {
-        self.current().state.lock().open
+        self.current_pool().state.lock().open
     }
 
-    /// Returns the limits.
-    pub fn options(&self) -> &ReadersOptions {
+    /// Returns the pool's limits.
+    pub fn options(&self) -> &ReaderPoolOptions {
         &self.options
     }
 
-    fn current(&self) -> Arc<Pool> {
+    fn current_pool(&self) -> Arc<GenerationPool> {
         let pool = Arc::clone(&self.current.read());
-        if pool.revision == self.database.extensions.revision() {
+        if pool.extensions_revision == self.database.extensions.revision() {
             return pool;
         }
-        self.reopen(&pool)
+        self.replace_stale_pool(&pool)
     }
 
-    /// Replaces the pool `stale`, whose readers have loaded other extensions than those in force now.
-    fn reopen(&self, stale: &Arc<Pool>) -> Arc<Pool> {
-        let next = Pool::new(
+    /// Replaces the `stale` pool, whose readers were opened with a different set of extensions than is now enabled.
+    fn replace_stale_pool(&self, stale: &Arc<GenerationPool>) -> Arc<GenerationPool> {
+        let next = GenerationPool::new(
             stale.generation.clone(),
             self.database.extensions.revision(),
             self.options,
         );
         let mut current = self.current.write();
-        // Another thread may have replaced it already, or switched to another generation.
+        // Another thread may already have replaced the pool or switched to a new generation.
         let is_stale = Arc::ptr_eq(&current, stale);
         if is_stale {
             *current = next;
@@ -241,43 +253,49 @@ impl Readers {
         pool
     }
 
-    fn open(&self, pool: &Pool) -> Result<Reader, Error> {
-        // Each connection reads the whole schema.
-        let accounting = Accounting::read();
+    fn open_reader(&self, pool: &GenerationPool) -> Result<Reader, Error> {
+        // Account for the memory of the schema, which each connection parses in full.
+        let memory_scope = MemoryScope::for_read();
         let reader = open::open_reader(&pool.generation.database(), &self.database)
             .and_then(|connection| Reader::new(connection, Arc::clone(&self.clock), self.options.read_age_max))
-            .map_err(limits::busy_if_refused)?;
-        reader.cached_connection.count_retained(&accounting);
-        Ok(reader.sharing(Arc::clone(&pool.statement_profiles), Arc::clone(&self.scheduler)))
+            .map_err(limits::busy_if_out_of_memory)?;
+        reader.cached_connection.reserve_retained_memory(&memory_scope);
+        Ok(reader.with_shared_state(Arc::clone(&pool.statement_profiles), Arc::clone(&self.scheduler)))
     }
 }
 
-/// Returns two for each processor, since one query may wait for the disk; and at least four, since a step may take
-/// long.
-fn running_max_of_this_machine() -> usize {
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    (2 * processors).max(4)
+/// Returns the default for [`ReaderPoolOptions::running_max`]: two queries per CPU, because one of the two may be
+/// waiting for the disk. The minimum is four, because a query cannot yield its slot during a long SQLite step, and a
+/// few such queries must not block all others.
+fn default_running_max() -> usize {
+    let cpus = std::thread::available_parallelism().map_or(1, usize::from);
+    (2 * cpus).max(4)
 }
 
-impl Pool {
-    fn new(generation: Generation, revision: u64, options: ReadersOptions) -> Arc<Self> {
+impl GenerationPool {
+    fn new(generation: Generation, revision: u64, options: ReaderPoolOptions) -> Arc<Self> {
         Arc::new(Self {
             generation,
-            revision,
+            extensions_revision: revision,
             options,
             statement_profiles: Arc::default(),
             state: Mutex::default(),
-            freed: Condvar::new(),
+            reader_available: Condvar::new(),
         })
     }
 
-    /// Takes the idle reader that was used last. `None` lets the caller open another one, which is counted already.
+    /// Takes the most recently used idle reader. `None` means that the caller should open a new reader, whose slot has
+    /// already been reserved.
     fn take_idle(&self, wait: Duration) -> Result<Option<Reader>, Error> {
         let is_full = |state: &mut PoolState| {
             state.idle.is_empty() && self.options.connections_max != 0 && state.open >= self.options.connections_max
         };
         let mut state = self.state.lock();
-        if self.freed.wait_while_for(&mut state, is_full, wait).timed_out() {
+        if self
+            .reader_available
+            .wait_while_for(&mut state, is_full, wait)
+            .timed_out()
+        {
             return Err(Error::Busy);
         }
         let reader = state.idle.pop();
@@ -287,69 +305,72 @@ impl Pool {
         Ok(reader)
     }
 
-    fn give_back(&self, reader: Reader) {
+    fn check_in(&self, reader: Reader) {
         let mut state = self.state.lock();
-        let idle_max = if reader.cached_connection.is_costly() {
+        // If the node is short of memory for reads and this connection has reserved some, keep the reader only if no
+        // other reader is idle.
+        let idle_max = if reader.cached_connection.should_close() {
             1
         } else {
             usize::MAX
         };
-        if state.is_retired || state.idle.len() >= self.options.idle_max.min(idle_max) || !reader.is_clean() {
+        if state.is_retired || state.idle.len() >= self.options.idle_max.min(idle_max) || !reader.is_reusable() {
             drop(state);
-            // Closing may touch the disk: outside the lock.
+            // Close the reader outside the lock, because closing may access the disk.
             drop(reader);
-            self.closed();
+            self.release_slot();
         } else {
             state.idle.push(reader);
             drop(state);
-            self.freed.notify_one();
+            self.reader_available.notify_one();
         }
     }
 
-    /// Takes back a reader for brief queries.
-    fn give_back_brief(&self, reader: Reader) {
+    /// Puts a reader that is reserved for inline queries back into the pool, or closes it if it cannot be reused.
+    fn check_in_inline(&self, reader: Reader) {
         let mut state = self.state.lock();
-        if state.is_retired || !reader.is_clean() || reader.cached_connection.is_costly() {
+        if state.is_retired || !reader.is_reusable() || reader.cached_connection.should_close() {
             drop(state);
             drop(reader);
         } else {
-            state.idle_for_brief.push(reader);
+            state.idle_inline.push(reader);
         }
     }
 
-    fn release_snapshot(&self) {
+    fn release_idle_snapshots(&self) {
         let mut state = self.state.lock();
         let closed: Vec<Reader> = state
-            .idle_for_brief
+            .idle_inline
             .extract_if(.., |reader| {
-                reader.release_snapshot().is_err() || reader.cached_connection.is_costly()
+                reader.release_snapshot().is_err() || reader.cached_connection.should_close()
             })
             .collect();
         drop(state);
-        // Outside the lock, as above.
+        // Close the readers outside the lock, because closing may access the disk.
         drop(closed);
     }
 
-    /// Counts a reader as closed.
-    fn closed(&self) {
+    /// Frees the slot of a reader that was closed or could not be opened.
+    fn release_slot(&self) {
         self.state.lock().open -= 1;
-        self.freed.notify_one();
+        self.reader_available.notify_one();
     }
 
+    /// Closes the idle readers of a pool that has been replaced. Leased readers are closed when they are returned.
     fn retire(&self) {
         let mut state = self.state.lock();
         state.is_retired = true;
         let idle = std::mem::take(&mut state.idle);
-        let brief = std::mem::take(&mut state.idle_for_brief);
+        let inline = std::mem::take(&mut state.idle_inline);
         state.open -= idle.len();
         drop(state);
-        drop((idle, brief));
-        self.freed.notify_all();
+        drop((idle, inline));
+        self.reader_available.notify_all();
     }
 }
 
 impl ReaderLease {
-    fn new(reader: Reader, pool: Arc<Pool>) -> Self {
+    fn new(reader: Reader, pool: Arc<GenerationPool>) -> Self {
         Self {
             reader: Some(reader),
             pool,
@@ -369,7 +390,7 @@ impl Deref for ReaderLease {
     fn deref(&self) -> &Reader {
         self.reader
             .as_ref()
-            .expect("a lease holds its reader until it is dropped")
+            .expect("a lease should hold its read connection until the lease is dropped")
     }
 }
 
@@ -378,14 +399,14 @@ impl DerefMut for ReaderLease {
     fn deref_mut(&mut self) -> &mut Reader {
         self.reader
             .as_mut()
-            .expect("a lease holds its reader until it is dropped")
+            .expect("a lease should hold its read connection until the lease is dropped")
     }
 }
 
 impl Drop for ReaderLease {
     fn drop(&mut self) {
         if let Some(reader) = self.reader.take() {
-            self.pool.give_back(reader);
+            self.pool.check_in(reader);
         }
     }
 }

@@ -1,24 +1,27 @@
-//! Runs queries on one read-only connection and streams their results.
+//! Runs queries on a read-only connection and streams their results.
 //!
-//! Results are never collected: cells go from SQLite to the sink without a copy (D12).
+//! Results are never buffered here. Cells are passed from SQLite to the sink without copying (D12).
+//!
+//! A query is a list of SQL strings, each of which produces one result. A string may contain several statements. For
+//! example, `SELECT 1; SELECT 2` runs both statements but returns only the rows of the second.
 //!
 //! ```text
-//!  text ──► statement ──► statement ──► last statement ──rows──► sink
-//!             run, rows dropped              │
-//!                                            └── on failure the text's element has the error, and the next text runs
+//!  SQL ──► statement ──► statement ──► last statement ──rows──► sink
+//!           run, rows discarded             │
+//!                                           └── on failure, the result is the error and the next SQL string runs
 //! ```
 //!
 //! Invariants:
-//! * A snapshot is taken at a statement's first step, which is after [`Reader::query`] was called (D8).
-//! * Between two queries a reader holds no snapshot and no lock, except between brief ones: see [`SnapshotReuse`].
-//! * A statement's failure is a result; a failure of disk or memory is an [`Error`] as well (D4).
+//! * The snapshot is taken at a statement's first step, which is after [`Reader::query`] was called (D8).
+//! * A reader holds no snapshot or lock between queries, except between inline queries (see [`SnapshotReuse`]).
+//! * A statement error is a result. A disk or memory failure is additionally returned as an [`Error`] (D4).
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use command::rows::{Columns, End, RowSink};
+use command::rows::{Columns, ResultEnd, RowSink};
 use command::{fault, request};
 use parking_lot::Mutex;
 use rusqlite::{Connection, ffi};
@@ -27,13 +30,15 @@ use crate::disk;
 use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::file::WalState;
-use crate::ffi::statement::{CachedConnection, Control, Statement, StatementError, Step};
-use crate::limits::{self, Accounting};
-use crate::open::READER_BUSY;
-use crate::read::authorizer::{self, Class, Denied, Guard, Prepared, StatementDescription, Unprepared};
+use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus};
+use crate::limits::{self, MemoryScope};
+use crate::open::READER_BUSY_TIMEOUT;
+use crate::read::authorizer::{
+    self, AuthorizedStatement, DenyReason, PrepareError, ReadAuthorizer, SqlClass, StatementDescription,
+};
 use crate::read::inline::StatementProfiles;
 use crate::read::scheduler::{self, QueryScheduler};
-use crate::write::values::{Bindings, Got};
+use crate::write::values::{Bindings, ReportedCount};
 
 #[cfg(test)]
 pub(crate) mod tests {
@@ -41,111 +46,108 @@ pub(crate) mod tests {
     mod snapshot_reuse;
 }
 
-/// Prepared statements that one reader caches: enough for those that an application repeats.
+/// Prepared statement cache size for each reader. Enough for the statements that an application typically repeats.
 const CACHED_STATEMENTS_MAX: usize = 64;
 
-/// Rows between two checks of a query's bounds, once that many rows were checked one by one. A check costs as much as a
-/// cell.
+/// Number of rows between two checks of a query's limits. In addition, the limits are checked after each of the first
+/// 16 rows. A check costs about as much as reading one cell.
 const ROWS_BETWEEN_CHECKS: u64 = 16;
 
-/// Steps of SQLite's virtual machine between two calls of the progress handler: some microseconds. The calls take about
-/// a hundredth of the time.
-pub(crate) const STEPS_BETWEEN_QUESTIONS: i32 = 500;
+/// VM steps between progress handler calls. This many steps take a few microseconds, and the calls add about 1%
+/// overhead.
+pub(crate) const STEPS_PER_PROGRESS_CALL: i32 = 500;
 
-/// Message for a user who writes through a read path.
-const WRITE_THROUGH_READ: &str = "attempt to change database via query operation";
+/// Error message for a write that was sent as a query.
+const WRITE_IN_QUERY_MESSAGE: &str = "attempt to change database via query operation";
 
-/// Message for a PRAGMA that no client may use.
-const DISALLOWED_PRAGMA: &str = "disallowed pragma";
+/// Error message for a PRAGMA that clients may not use.
+const DISALLOWED_PRAGMA_MESSAGE: &str = "disallowed pragma";
 
-/// Message for a statement that `db_timeout` stopped.
-const TIMEOUT: &str = "query timeout";
+/// Error message for a statement that exceeded `db_timeout`.
+const QUERY_TIMEOUT_MESSAGE: &str = "query timeout";
 
-/// Message for a read that this node had no room for.
-const NO_ROOM: &str = "this node has no room for what the query sorts or keeps; free some, or ask another node";
+/// Error message for a query that ran out of disk space, memory or file descriptors.
+const OUT_OF_RESOURCES_MESSAGE: &str = "this node ran out of resources for the query's temporary data; free up disk space or memory on this node, or \
+     query another node";
 
 /// A read-only connection that runs queries.
 pub struct Reader {
     pub(super) cached_connection: CachedConnection,
-    pub(crate) watch: Arc<Watch>,
-    pub(crate) guard: Arc<Guard>,
+    pub(crate) monitor: Arc<QueryMonitor>,
+    pub(crate) authorizer: Arc<ReadAuthorizer>,
     pub(crate) statement_profiles: Arc<StatementProfiles>,
-    /// `None` for a reader that waits for no turn.
+    /// `None` if this reader's queries are not time-sliced.
     scheduler: Option<Arc<QueryScheduler>>,
     open_snapshot: SnapshotReuse,
-    /// Longest time that SQLite waits for a lock.
+    /// How long SQLite waits for a lock.
     busy_timeout: Duration,
-    /// Longest time that a snapshot is held.
+    /// Maximum time to keep a snapshot open.
     age_max: Duration,
 }
 
-/// Options of a query.
+/// Options for a query.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueryOptions {
-    /// All statements see one snapshot.
+    /// Runs all statements in one snapshot.
     pub transaction: bool,
-    /// Fills [`Columns::tables`].
+    /// Whether to report the source table of each result column in [`Columns::tables`].
     pub qualify_columns: bool,
-    /// The time at which running statements fail with `query timeout`, as do those that begin later.
+    /// After this time, running and subsequent statements fail with `query timeout`.
     pub deadline: Option<Instant>,
-    /// Runs only the first statement of each text.
+    /// Runs only the first statement of each SQL string.
     pub first_only: bool,
-    /// The tables and views that may be read; all when unset. The connection serves no other query then.
+    /// The tables and views that may be read, or `None` for all. If set, the connection is not reused afterward.
     pub tables: Option<Arc<[String]>>,
-    /// Whether the tables in which `quorlite run` keeps the files of applications may be read.
+    /// Whether the query may read the tables in which `quorlite run` stores application files.
     pub application_tables: bool,
 }
 
-/// The reason why a text ended early: a failure, or a sink that wants no more.
-enum Halt {
-    Statement(StatementError),
+/// Why execution of a SQL string stopped early.
+enum StopReason {
+    Statement(SqlError),
     Message(String),
-    Cut(CutReason),
-    /// The sink wants no more.
-    Broken,
+    Interrupted(InterruptReason),
+    /// The sink does not accept any more output.
+    SinkClosed,
 }
 
-/// A statement about to run.
-pub(crate) struct Ready<'s, 'q> {
-    pub(crate) statement: Statement<'s>,
-    /// The text that the statement was prepared from; more statements may follow in it.
+/// A prepared statement that is ready to run.
+pub(crate) struct ReadyStatement<'s, 'q> {
+    pub(crate) statement: CachedStatement<'s>,
+    /// The SQL that the statement was prepared from, including any statements that follow it.
     pub(crate) text: &'q str,
     is_write: bool,
 }
 
-impl From<StatementError> for Halt {
-    fn from(error: StatementError) -> Self {
+impl From<SqlError> for StopReason {
+    fn from(error: SqlError) -> Self {
         Self::Statement(error)
     }
 }
 
 impl Reader {
-    /// Makes a reader of a connection from [`open_reader`](crate::open::open_reader).
+    /// Wraps a connection from [`open_reader`](crate::open::open_reader).
     ///
-    /// `age_max` bounds how long one snapshot is held: past it the statement is cut (D10). A sink that blocks holds the
-    /// snapshot too, so it must not block for longer.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Sqlite`] when the watch cannot be installed.
-    pub fn new(mut connection: Connection, clock: Clock, age_max: Duration) -> Result<Self, Error> {
-        let watch = Watch::install(&mut connection, clock)?;
-        let guard = Guard::install(&mut connection)?;
+    /// A statement is canceled if its snapshot stays open for longer than `age_max` (D10). The snapshot also stays open
+    /// while the sink blocks, so sinks must not block for longer than that.
+    pub fn new(mut connection: Connection, clock: MonotonicClock, age_max: Duration) -> Result<Self, Error> {
+        let monitor = QueryMonitor::install(&mut connection, clock)?;
+        let authorizer = ReadAuthorizer::install(&mut connection)?;
         Ok(Self {
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
-            watch,
-            guard,
+            monitor,
+            authorizer,
             statement_profiles: Arc::default(),
             scheduler: None,
             open_snapshot: SnapshotReuse::default(),
-            busy_timeout: READER_BUSY,
+            busy_timeout: READER_BUSY_TIMEOUT,
             age_max,
         })
     }
 
-    /// Shares `statement_profiles` with the other readers of the database, and `scheduler` with all readers of the
-    /// node.
-    pub(crate) fn sharing(
+    /// Attaches the `statement_profiles` shared by the database's readers, and the `scheduler` shared by all of the
+    /// node's readers.
+    pub(crate) fn with_shared_state(
         mut self,
         statement_profiles: Arc<StatementProfiles>,
         scheduler: Arc<QueryScheduler>,
@@ -155,108 +157,109 @@ impl Reader {
         self
     }
 
-    /// Runs `statements` and passes their results to `sink`, one element for each text that is not exactly empty.
+    /// Runs `statements` and streams their results to `sink`. Each SQL string produces one result, except that
+    /// zero-length strings are skipped.
     ///
-    /// A statement that fails does not stop the next one. Ends early, with `Ok`, when the sink breaks. Blocks as long
-    /// as SQLite, the sink and the turns of other queries take. `elapsed` of an element includes the time of the sink.
+    /// A failed statement does not prevent the next statement from running. If the sink returns `ControlFlow::Break`,
+    /// this returns `Ok` early. Blocks on SQLite, the sink and the query scheduler. Each result's `elapsed` time
+    /// includes the time spent in the sink.
     ///
     /// # Errors
     ///
-    /// [`Error::Interrupted`] once `cancel` was used, without a last call to the sink. [`Error::Node`] when disk or
-    /// memory failed, or a page is damaged; the sink has received SQLite's text before.
+    /// Returns [`Error::Interrupted`] if the query is canceled through `cancel`, without a final call to the sink.
+    /// Returns [`Error::NodeFailure`] after a disk or memory failure and [`Error::CorruptDatabase`] for a corrupt page.
+    /// In those two cases, the sink has already received SQLite's error message.
     pub fn query(
         &mut self,
         statements: &[request::Statement],
         options: &QueryOptions,
         sink: &mut dyn RowSink,
-        cancel: &Cancel,
+        cancel: &QueryCancelToken,
     ) -> Result<(), Error> {
-        let accounting = Accounting::read();
-        // Waits before a snapshot is taken, which would have to wait as well.
-        let turn = self.scheduler.as_ref().map(QueryScheduler::take);
+        let memory_scope = MemoryScope::for_read();
+        // Wait for a slot before taking a snapshot, so that the snapshot is not open during the wait.
+        let permit = self.scheduler.as_ref().map(QueryScheduler::acquire);
         self.release_snapshot()?;
-        self.set_busy_timeout(READER_BUSY)?;
+        self.set_busy_timeout(READER_BUSY_TIMEOUT)?;
         if let Some(tables) = &options.tables {
-            // SQLite calls the authorizer while it prepares, so cached statements would not be checked.
-            self.cached_connection.forget();
-            self.guard.restrict(tables);
+            // SQLite calls the authorizer only while preparing, so cached statements would bypass the restriction.
+            self.cached_connection.clear_cache();
+            self.authorizer.restrict_to_tables(tables);
         }
-        self.guard.open_application_tables(options.application_tables);
-        let result = self.query_watched(statements, options, sink, cancel);
-        self.guard.open_application_tables(false);
-        self.watch.end();
-        let close = if options.transaction {
+        self.authorizer.allow_application_tables(options.application_tables);
+        let result = self.query_with_limits(statements, options, sink, cancel);
+        self.authorizer.allow_application_tables(false);
+        self.monitor.clear_limits();
+        let commit_result = if options.transaction {
             self.end_transaction()
         } else {
             Ok(())
         };
-        drop(turn);
-        self.cached_connection.count_retained(&accounting);
-        result.and(close)
+        drop(permit);
+        self.cached_connection.reserve_retained_memory(&memory_scope);
+        result.and(commit_result)
     }
 
-    /// Classifies `sql` against the database as it is now. The next write may change the result.
-    pub fn classify(&self, sql: &str) -> Class {
-        let accounting = Accounting::read();
-        let class = authorizer::classify(&self.cached_connection, &self.guard, sql);
-        self.cached_connection.count_retained(&accounting);
+    /// Classifies `sql` against the current schema. A later write may change the classification.
+    pub fn classify(&self, sql: &str) -> SqlClass {
+        let memory_scope = MemoryScope::for_read();
+        let class = authorizer::classify(&self.cached_connection, &self.authorizer, sql);
+        self.cached_connection.reserve_retained_memory(&memory_scope);
         class
     }
 
-    /// Describes the first statement of `sql`, as the database is now.
-    ///
-    /// # Errors
-    ///
-    /// SQLite's, when the statement cannot be prepared.
-    pub fn describe(&self, sql: &str) -> Result<StatementDescription, StatementError> {
-        let accounting = Accounting::read();
-        let described = authorizer::describe(&self.cached_connection, &self.guard, sql);
-        let described = described.map_err(|error| limits::memory_refusal().map_or(error, StatementError::new));
-        self.cached_connection.count_retained(&accounting);
+    /// Describes the first statement of `sql` against the current schema. Fails if SQLite cannot prepare it.
+    pub fn describe(&self, sql: &str) -> Result<StatementDescription, SqlError> {
+        let memory_scope = MemoryScope::for_read();
+        let described = authorizer::describe(&self.cached_connection, &self.authorizer, sql);
+        let described = described.map_err(|error| limits::take_memory_error().map_or(error, SqlError::new));
+        self.cached_connection.reserve_retained_memory(&memory_scope);
         described
     }
 
-    /// The connection underneath.
+    /// Returns the underlying SQLite connection.
     pub fn connection(&self) -> &Connection {
         self.cached_connection.connection()
     }
 
-    /// Checks whether the reader may serve another query: no setting was changed, and no transaction was left open.
-    pub(crate) fn is_clean(&self) -> bool {
+    /// Returns whether the reader can be reused for another client: no setting has changed, and no transaction is open
+    /// other than a snapshot kept for inline queries.
+    pub(crate) fn is_reusable(&self) -> bool {
         fault!(OldTransaction, return true);
-        !self.guard.is_soiled() && (self.connection().is_autocommit() || self.open_snapshot.is_open)
+        !self.authorizer.is_tainted() && (self.connection().is_autocommit() || self.open_snapshot.is_open)
     }
 
-    fn query_watched(
+    fn query_with_limits(
         &mut self,
         statements: &[request::Statement],
         options: &QueryOptions,
         sink: &mut dyn RowSink,
-        cancel: &Cancel,
+        cancel: &QueryCancelToken,
     ) -> Result<(), Error> {
-        self.begin_watch(options, cancel);
+        self.begin_monitoring(options, cancel);
         let begins = options.transaction;
         fault!(OldTransaction, let begins = begins && self.connection().is_autocommit());
         if begins {
-            self.control(Control::Begin)?;
+            self.run_control(ControlStatement::Begin)?;
         }
         for statement in statements.iter().filter(|statement| !statement.sql.is_empty()) {
+            // Without a transaction, each SQL string gets a new snapshot and therefore a new age limit.
             if !options.transaction {
-                self.begin_watch(options, cancel);
+                self.begin_monitoring(options, cancel);
             }
-            if self.element(statement, options, sink)?.is_break() {
+            if self.run_and_report_result(statement, options, sink)?.is_break() {
                 break;
             }
         }
         Ok(())
     }
 
-    /// Starts the age of a snapshot.
-    fn begin_watch(&self, options: &QueryOptions, cancel: &Cancel) {
-        self.watch.begin(Bounds {
+    /// Applies the query's limits and starts measuring the snapshot's age.
+    fn begin_monitoring(&self, options: &QueryOptions, cancel: &QueryCancelToken) {
+        self.monitor.set_limits(QueryLimits {
             cancel: Some(cancel.clone()),
             deadline: options.deadline,
-            age_limit: self.watch.now().checked_add(self.age_max),
+            age_limit: self.monitor.now().checked_add(self.age_max),
             quantum: None,
         });
     }
@@ -266,222 +269,233 @@ impl Reader {
         if self.connection().is_autocommit() {
             return Ok(());
         }
-        self.control(Control::Commit)
+        self.run_control(ControlStatement::Commit)
     }
 
-    fn control(&self, control: Control) -> Result<(), Error> {
-        let done = self.guard.own(|| self.cached_connection.control(control));
-        done.map_err(|error| Error::Sqlite {
-            what: "control a read transaction",
+    fn run_control(&self, control: ControlStatement) -> Result<(), Error> {
+        let result = self
+            .authorizer
+            .bypass(|| self.cached_connection.run_control_statement(control));
+        result.map_err(|error| Error::Sqlite {
+            what: "begin or end a read transaction",
             source: rusqlite::Error::SqliteFailure(ffi::Error::new(error.code), Some(error.message)),
         })
     }
 
     pub(crate) fn set_busy_timeout(&mut self, busy_timeout: Duration) -> Result<(), Error> {
         if self.busy_timeout != busy_timeout {
-            let set = self.connection().busy_timeout(busy_timeout);
-            set.map_err(Error::sqlite("set the busy timeout"))?;
+            let result = self.connection().busy_timeout(busy_timeout);
+            result.map_err(Error::sqlite("set the busy timeout"))?;
             self.busy_timeout = busy_timeout;
         }
         Ok(())
     }
 
-    /// Runs one text and passes its element to `sink`.
-    pub(crate) fn element(
+    /// Runs one SQL string and passes its result to `sink`.
+    pub(crate) fn run_and_report_result(
         &mut self,
         statement: &request::Statement,
         options: &QueryOptions,
         sink: &mut dyn RowSink,
     ) -> Result<ControlFlow<()>, Error> {
-        disk::forget();
-        let begun = self.watch.now();
-        let run = match self.watch.check_at(begun) {
-            Some(cut) => Err(Halt::Cut(cut)),
-            None => self.run_text(statement, options, sink),
+        disk::clear_failure();
+        let started = self.monitor.now();
+        let run = match self.monitor.check_at(started) {
+            Some(reason) => Err(StopReason::Interrupted(reason)),
+            None => self.run_sql(statement, options, sink),
         };
-        let elapsed = self.watch.now().saturating_duration_since(begun);
+        let elapsed = self.monitor.now().saturating_duration_since(started);
         match run {
-            Ok(()) => Ok(sink.end(End::Complete, elapsed)),
-            Err(Halt::Broken) => Ok(ControlFlow::Break(())),
-            Err(Halt::Message(message)) => Ok(sink.end(End::Failed(message), elapsed)),
-            Err(Halt::Cut(cut)) => Ok(sink.end(End::Failed(self.cut_message(cut)?), elapsed)),
-            Err(Halt::Statement(error)) => {
-                if let Some(message) = limits::memory_refusal() {
-                    return Ok(sink.end(End::Failed(message), elapsed));
+            Ok(()) => Ok(sink.end(ResultEnd::Complete, elapsed)),
+            Err(StopReason::SinkClosed) => Ok(ControlFlow::Break(())),
+            Err(StopReason::Message(message)) => Ok(sink.end(ResultEnd::Failed(message), elapsed)),
+            Err(StopReason::Interrupted(reason)) => {
+                Ok(sink.end(ResultEnd::Failed(self.interrupt_message(reason)?), elapsed))
+            }
+            Err(StopReason::Statement(error)) => {
+                // Running out of memory or disk space fails only this query. It does not mean that the node is faulty.
+                if let Some(message) = limits::take_memory_error() {
+                    return Ok(sink.end(ResultEnd::Failed(message), elapsed));
                 }
-                if let Some(message) = shortage_message(&error) {
-                    return Ok(sink.end(End::Failed(message), elapsed));
+                if let Some(message) = out_of_resources_message(&error) {
+                    return Ok(sink.end(ResultEnd::Failed(message), elapsed));
                 }
-                let message = self.message(&error)?;
-                let flow = sink.end(End::Failed(message), elapsed);
+                let message = self.error_message(&error)?;
+                let flow = sink.end(ResultEnd::Failed(message), elapsed);
                 let Some(failure) = node_failure(&error) else {
                     return Ok(flow);
                 };
-                if matches!(failure, Error::Unsound { .. }) {
-                    self.statement_profiles.suspect();
+                if matches!(failure, Error::CorruptDatabase { .. }) {
+                    self.statement_profiles.report_corruption();
                 }
                 Err(failure)
             }
         }
     }
 
-    /// Runs all statements of one text. They see one snapshot, and only the rows of the last one go to `sink`.
-    fn run_text(
+    /// Runs all statements in one SQL string against a single snapshot. Only the last statement's rows go to `sink`.
+    fn run_sql(
         &self,
         statement: &request::Statement,
         options: &QueryOptions,
         sink: &mut dyn RowSink,
-    ) -> Result<(), Halt> {
-        let mut bindings = Bindings::new(&statement.parameters, Got::Left)?;
-        let (first, tail) = self.next(&statement.sql)?;
+    ) -> Result<(), StopReason> {
+        let mut bindings = Bindings::new(&statement.parameters, ReportedCount::Remaining)?;
+        let (first, tail) = self.prepare_next(&statement.sql)?;
         let Some(first) = first else {
-            return broken(sink.columns(&Columns::default()));
+            return check_sink(sink.columns(&Columns::default()));
         };
         if tail.is_empty() || options.first_only {
-            return self.show(first, &mut bindings, options, sink);
+            return self.stream_rows(first, &mut bindings, options, sink);
         }
         let transaction = self
             .connection()
             .is_autocommit()
             .then(|| ReadTransaction::begin(self))
             .transpose()?;
-        let last = self.run_but_last(first, tail, &mut bindings)?;
-        self.show(last, &mut bindings, options, sink)?;
+        let last = self.run_all_but_last(first, tail, &mut bindings)?;
+        self.stream_rows(last, &mut bindings, options, sink)?;
         drop(transaction);
         Ok(())
     }
 
-    /// Runs the statements of a text except for the last one, and returns that one. To know which is the last, each is
-    /// prepared before its predecessor runs.
-    fn run_but_last<'s, 'q>(
+    /// Runs all statements except the last, and returns the last statement prepared but not yet run. Each statement is
+    /// prepared before its predecessor runs, because that is the only way to find out whether the predecessor is the
+    /// last statement.
+    fn run_all_but_last<'s, 'q>(
         &'s self,
-        first: Ready<'s, 'q>,
+        first: ReadyStatement<'s, 'q>,
         mut tail: &'q str,
         bindings: &mut Bindings<'_>,
-    ) -> Result<Ready<'s, 'q>, Halt> {
+    ) -> Result<ReadyStatement<'s, 'q>, StopReason> {
         let mut current = first;
         loop {
-            let (next, rest) = self.next(tail)?;
+            let (next, rest) = self.prepare_next(tail)?;
             let Some(next) = next else { return Ok(current) };
-            drain(current, bindings)?;
+            run_and_discard_rows(current, bindings)?;
             current = next;
             tail = rest;
         }
     }
 
-    /// Runs a statement and passes its rows to `sink`.
+    /// Runs a statement and streams its rows to `sink`.
     ///
-    /// The sink receives the columns first, even when binding or the first step fails. They are read after that step,
-    /// which may find the schema changed.
-    fn show(
+    /// The sink always receives the columns first, even if binding or the first step fails. The columns are read after
+    /// the first step, because that step may detect a schema change.
+    fn stream_rows(
         &self,
-        mut ready: Ready<'_, '_>,
+        mut ready: ReadyStatement<'_, '_>,
         bindings: &mut Bindings<'_>,
         options: &QueryOptions,
         sink: &mut dyn RowSink,
-    ) -> Result<(), Halt> {
-        let prepared = ready.statement.reprepared();
+    ) -> Result<(), StopReason> {
+        let reprepare_count = ready.statement.reprepare_count();
         let mut execution = ready.statement.begin();
-        execution.forget_steps();
+        execution.reset_steps();
         let mut step = match bindings.bind(&mut execution) {
-            Ok(()) if ready.is_write => Err(Halt::Message(WRITE_THROUGH_READ.to_owned())),
-            Ok(()) => execution.step().map_err(Halt::from),
-            Err(error) => Err(Halt::from(error)),
+            Ok(()) if ready.is_write => Err(StopReason::Message(WRITE_IN_QUERY_MESSAGE.to_owned())),
+            Ok(()) => execution.step().map_err(StopReason::from),
+            Err(error) => Err(StopReason::from(error)),
         };
-        if matches!(&step, Err(Halt::Statement(error)) if error.primary() == ffi::SQLITE_ERROR) {
-            // A cached statement must fail like a new one, which perhaps can no longer be prepared.
-            self.next(ready.text)?;
+        if matches!(&step, Err(StopReason::Statement(error)) if error.primary_code() == ffi::SQLITE_ERROR) {
+            // The schema may have changed since the statement was cached. Prepare the statement again, so that it fails
+            // in the same way as an uncached statement would.
+            self.prepare_next(ready.text)?;
         }
-        broken(if options.qualify_columns {
+        check_sink(if options.qualify_columns {
             sink.columns(&execution.columns_with_tables())
         } else {
             sink.columns(&execution.columns())
         })?;
-        let mut shown = 0_u64;
-        while step? == Step::Row {
-            broken(sink.row(execution.row()?))?;
-            shown += 1;
-            step = execution.step().map_err(Halt::from);
-            // The sink may have taken long, and SQLite calls the progress handler only every so many steps.
-            let is_due = shown <= ROWS_BETWEEN_CHECKS || shown.is_multiple_of(ROWS_BETWEEN_CHECKS);
-            if let (true, Ok(Step::Row)) = (is_due, &step)
-                && let Some(cut) = self.watch.check()
+        let mut row_count = 0_u64;
+        while step? == StepStatus::Row {
+            check_sink(sink.row(execution.row()?))?;
+            row_count += 1;
+            step = execution.step().map_err(StopReason::from);
+            // Check the limits between rows too. The sink may have been slow, and the progress handler is triggered by
+            // steps rather than by time.
+            let is_check_due = row_count <= ROWS_BETWEEN_CHECKS || row_count.is_multiple_of(ROWS_BETWEEN_CHECKS);
+            if let (true, Ok(StepStatus::Row)) = (is_check_due, &step)
+                && let Some(reason) = self.monitor.check()
             {
-                return Err(Halt::Cut(cut));
+                return Err(StopReason::Interrupted(reason));
             }
         }
         let steps = execution.steps();
         drop(execution);
-        self.learn(&ready, steps, ready.statement.reprepared() != prepared);
+        self.update_profile(&ready, steps, ready.statement.reprepare_count() != reprepare_count);
         Ok(())
     }
 
     /// Prepares the first statement of `sql`.
-    fn next<'s, 'q>(&'s self, sql: &'q str) -> Result<(Option<Ready<'s, 'q>>, &'q str), Halt> {
+    fn prepare_next<'s, 'q>(&'s self, sql: &'q str) -> Result<(Option<ReadyStatement<'s, 'q>>, &'q str), StopReason> {
         if sql.is_empty() {
             return Ok((None, ""));
         }
-        let mut prepared = self.guard.prepare(&self.cached_connection, sql);
-        let is_explain = |prepared: &Prepared<'_, '_>| prepared.statement.as_ref().is_some_and(Statement::is_explain);
+        let mut prepared = self.authorizer.prepare(&self.cached_connection, sql);
+        let is_explain = |prepared: &AuthorizedStatement<'_, '_>| {
+            prepared.statement.as_ref().is_some_and(CachedStatement::is_explain)
+        };
         if prepared.as_ref().is_ok_and(is_explain) {
             drop(prepared);
-            // SQLite notices a change of the schema only when a statement runs, and an explained one does not.
-            let looked = self
-                .guard
-                .own(|| self.connection().execute_batch("SELECT 1 FROM sqlite_schema LIMIT 1"));
-            looked.map_err(|error| Halt::Statement(error.into()))?;
-            prepared = self.guard.prepare(&self.cached_connection, sql);
+            // SQLite notices schema changes only when a statement runs, and EXPLAIN does not run its statement. Run a
+            // trivial query to reload the schema.
+            let reloaded = self
+                .authorizer
+                .bypass(|| self.connection().execute_batch("SELECT 1 FROM sqlite_schema LIMIT 1"));
+            reloaded.map_err(|error| StopReason::Statement(error.into()))?;
+            prepared = self.authorizer.prepare(&self.cached_connection, sql);
         }
         match prepared {
             Ok(prepared) => {
-                let ready = prepared.statement.map(|statement| Ready {
+                let ready = prepared.statement.map(|statement| ReadyStatement {
                     is_write: authorizer::is_write(&statement, prepared.is_pragma),
                     statement,
                     text: sql,
                 });
                 Ok((ready, prepared.tail))
             }
-            Err(Unprepared::Statement(error)) => Err(Halt::Statement(error)),
-            Err(Unprepared::Denied(denied)) => Err(Halt::Message(match denied {
-                Denied::Refused(refusal) => refusal.to_string(),
-                Denied::Write => WRITE_THROUGH_READ.to_owned(),
-                Denied::Pragma => DISALLOWED_PRAGMA.to_owned(),
-                Denied::Table(name) => format!("not authorized to read table {name}"),
+            Err(PrepareError::Statement(error)) => Err(StopReason::Statement(error)),
+            Err(PrepareError::Denied(denied)) => Err(StopReason::Message(match denied {
+                DenyReason::Forbidden(forbidden) => forbidden.to_string(),
+                DenyReason::Write => WRITE_IN_QUERY_MESSAGE.to_owned(),
+                DenyReason::Pragma => DISALLOWED_PRAGMA_MESSAGE.to_owned(),
+                DenyReason::Table(name) => format!("not authorized to read table {name}"),
             })),
         }
     }
 
-    /// Returns the message that the user gets for a failure: SQLite's text, except for failures that this crate causes.
-    fn message(&self, error: &StatementError) -> Result<String, Error> {
-        match (error.primary(), self.watch.check()) {
-            (ffi::SQLITE_READONLY, _) => Ok(WRITE_THROUGH_READ.to_owned()),
-            (ffi::SQLITE_INTERRUPT, Some(cut)) => self.cut_message(cut),
-            // A query that may wait for a lock does so within SQLite.
-            (ffi::SQLITE_BUSY, _) if self.watch.is_hasty() => Err(Error::Interrupted),
+    /// Returns the client-facing message for `error`. This is SQLite's message, unless this crate caused the error.
+    fn error_message(&self, error: &SqlError) -> Result<String, Error> {
+        match (error.primary_code(), self.monitor.check()) {
+            (ffi::SQLITE_READONLY, _) => Ok(WRITE_IN_QUERY_MESSAGE.to_owned()),
+            (ffi::SQLITE_INTERRUPT, Some(reason)) => self.interrupt_message(reason),
+            // An inline query must not wait for a lock. It is rerun on another thread, where SQLite can wait.
+            (ffi::SQLITE_BUSY, _) if self.monitor.is_inline() => Err(Error::Interrupted),
             _ => Ok(error.message.clone()),
         }
     }
 
-    fn cut_message(&self, cut: CutReason) -> Result<String, Error> {
-        match cut {
-            CutReason::Cancelled | CutReason::StepQuantum => Err(Error::Interrupted),
-            CutReason::Deadline => Ok(TIMEOUT.to_owned()),
-            CutReason::Age => Ok(format!(
-                "query cut: it held its snapshot for more than {:?}",
+    fn interrupt_message(&self, reason: InterruptReason) -> Result<String, Error> {
+        match reason {
+            InterruptReason::Cancelled | InterruptReason::StepQuantum => Err(Error::Interrupted),
+            InterruptReason::Deadline => Ok(QUERY_TIMEOUT_MESSAGE.to_owned()),
+            InterruptReason::SnapshotTooOld => Ok(format!(
+                "query canceled because its snapshot was open for more than {:?}",
                 self.age_max
             )),
         }
     }
 }
 
-/// A read transaction that gives all statements of one text the same snapshot.
+/// A read transaction that gives all statements in one SQL string the same snapshot.
 struct ReadTransaction<'r>(&'r Reader);
 
 impl<'r> ReadTransaction<'r> {
-    fn begin(reader: &'r Reader) -> Result<Self, Halt> {
-        match reader.control(Control::Begin) {
+    fn begin(reader: &'r Reader) -> Result<Self, StopReason> {
+        match reader.run_control(ControlStatement::Begin) {
             Ok(()) => Ok(Self(reader)),
-            Err(error) => Err(Halt::Message(error.to_string())),
+            Err(error) => Err(StopReason::Message(error.to_string())),
         }
     }
 }
@@ -489,188 +503,193 @@ impl<'r> ReadTransaction<'r> {
 impl Drop for ReadTransaction<'_> {
     fn drop(&mut self) {
         if let Err(error) = self.0.end_transaction() {
-            // The pool does not take back a reader that is in a transaction.
-            tracing::warn!(%error, "read transaction did not end");
+            // The pool closes a reader that is still in a transaction.
+            tracing::warn!(%error, "could not end read transaction");
         }
     }
 }
 
 /// Runs a statement and discards its rows.
-fn drain(mut ready: Ready<'_, '_>, bindings: &mut Bindings<'_>) -> Result<(), Halt> {
+fn run_and_discard_rows(mut ready: ReadyStatement<'_, '_>, bindings: &mut Bindings<'_>) -> Result<(), StopReason> {
     if ready.is_write {
-        return Err(Halt::Message(WRITE_THROUGH_READ.to_owned()));
+        return Err(StopReason::Message(WRITE_IN_QUERY_MESSAGE.to_owned()));
     }
     let mut execution = ready.statement.begin();
     bindings.bind(&mut execution)?;
-    while execution.step()? == Step::Row {}
+    while execution.step()? == StepStatus::Row {}
     Ok(())
 }
 
-/// Turns a break of the sink into [`Halt::Broken`].
-fn broken(flow: ControlFlow<()>) -> Result<(), Halt> {
+/// Converts a `Break` from the sink into [`StopReason::SinkClosed`].
+fn check_sink(flow: ControlFlow<()>) -> Result<(), StopReason> {
     match flow {
         ControlFlow::Continue(()) => Ok(()),
-        ControlFlow::Break(()) => Err(Halt::Broken),
+        ControlFlow::Break(()) => Err(StopReason::SinkClosed),
     }
 }
 
-/// Returns the message for a statement that had too little disk space, memory or descriptors. The node is sound then.
-fn shortage_message(error: &StatementError) -> Option<String> {
-    match error.primary() {
+/// Returns the error message if the statement ran out of disk space, memory or file descriptors. The node itself is
+/// still healthy in that case.
+fn out_of_resources_message(error: &SqlError) -> Option<String> {
+    match error.primary_code() {
         ffi::SQLITE_FULL | ffi::SQLITE_IOERR | ffi::SQLITE_CANTOPEN | ffi::SQLITE_NOMEM => {
-            let shortage = disk::take_shortage()?;
-            Some(format!("{}: {NO_ROOM}: {shortage}", error.message))
+            let cause = disk::take_exhaustion()?;
+            Some(format!("{}: {OUT_OF_RESOURCES_MESSAGE}: {cause}", error.message))
         }
         _ => None,
     }
 }
 
-/// Returns the failure of disk or memory behind `error`, if it is one: no statement can cause these. A wrong command to
-/// a virtual table can cause its "corrupt", which is none.
-pub(crate) fn node_failure(error: &StatementError) -> Option<Error> {
+/// Returns the node-level failure behind `error`, if any: corruption, an I/O error or a memory failure. SQL alone
+/// cannot cause these. `SQLITE_CORRUPT_VTAB` is excluded, because an invalid command to a virtual table can cause it.
+pub(crate) fn node_failure(error: &SqlError) -> Option<Error> {
     let (what, message) = ("read the database".to_owned(), error.message.clone());
-    match error.primary() {
+    match error.primary_code() {
         ffi::SQLITE_CORRUPT if error.code == ffi::SQLITE_CORRUPT_VTAB => None,
-        ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => Some(Error::Unsound { what, message }),
-        ffi::SQLITE_IOERR | ffi::SQLITE_NOMEM => Some(Error::Node { what, message }),
+        ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => Some(Error::CorruptDatabase { what, message }),
+        ffi::SQLITE_IOERR | ffi::SQLITE_NOMEM => Some(Error::NodeFailure { what, message }),
         _ => None,
     }
 }
 
-/// The monotonic clock, an argument so that a simulator can replace it.
-pub type Clock = Arc<dyn Fn() -> Instant + Send + Sync>;
+/// A monotonic clock, injected so that the simulator can replace it.
+pub type MonotonicClock = Arc<dyn Fn() -> Instant + Send + Sync>;
 
-/// A handle by which another thread stops a query; cheap to clone.
+/// Lets another thread cancel a query. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub struct Cancel {
-    asked: Arc<AtomicBool>,
+pub struct QueryCancelToken {
+    is_canceled: Arc<AtomicBool>,
 }
 
-/// The reason why a statement was cut short.
+/// Why a statement was interrupted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CutReason {
-    /// [`Cancel::cancel`] was called.
+pub(crate) enum InterruptReason {
+    /// [`QueryCancelToken::cancel`] was called.
     Cancelled,
     /// The deadline has passed.
     Deadline,
-    /// The read transaction has reached its greatest age.
-    Age,
-    /// The statement was expected to be short, and has used up its quantum.
+    /// The snapshot has reached its maximum age.
+    SnapshotTooOld,
+    /// An inline statement has exceeded its quantum.
     StepQuantum,
 }
 
-/// Bounds on what runs on a connection.
+/// The conditions that interrupt the statements on a connection.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Bounds {
-    pub(crate) cancel: Option<Cancel>,
+pub(crate) struct QueryLimits {
+    pub(crate) cancel: Option<QueryCancelToken>,
     pub(crate) deadline: Option<Instant>,
     pub(crate) age_limit: Option<Instant>,
     pub(crate) quantum: Option<StepQuantum>,
 }
 
-/// Steps and time that a statement may take when it runs where others wait for the thread.
+/// The step and time budget of an inline query. The budget is needed because the query blocks other work on its thread.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StepQuantum {
-    /// Calls of the progress handler that are left, one for each [`STEPS_BETWEEN_QUESTIONS`] steps.
-    pub(crate) questions: u32,
-    /// Time that the statement may take, from the first check on.
-    pub(crate) time: Duration,
-    /// The end of that time; `None` before the first check.
-    pub(crate) until: Option<Instant>,
+    /// Remaining progress handler calls. There is one call every [`STEPS_PER_PROGRESS_CALL`] steps.
+    pub(crate) progress_calls: u32,
+    /// The time budget, measured from the first check.
+    pub(crate) time_budget: Duration,
+    /// When the time budget expires, or `None` before the first check.
+    pub(crate) expires_at: Option<Instant>,
 }
 
-/// Stops a read whose client has gone, whose deadline has passed, or whose snapshot has grown too old (D10).
+/// Interrupts a read if it is canceled, its deadline passes, or its snapshot becomes too old (D10).
 ///
-/// SQLite's progress handler checks the bounds every few hundred steps. No other thread interrupts the connection, so a
-/// cut that was meant for one query never hits the next one. The handler also lets other queries run
-/// ([`scheduler::pass_on`]).
-pub(crate) struct Watch {
-    state: Mutex<WatchState>,
-    clock: Clock,
+/// SQLite's progress handler checks the limits every few hundred steps. No other thread interrupts the connection, so a
+/// cancellation that was meant for one query can never hit the next one. The handler is also where long queries yield
+/// to each other ([`scheduler::yield_if_expired`]).
+pub(crate) struct QueryMonitor {
+    state: Mutex<MonitorState>,
+    clock: MonotonicClock,
 }
 
 #[derive(Default)]
-struct WatchState {
-    bounds: Bounds,
-    cut: Option<CutReason>,
+struct MonitorState {
+    query_limits: QueryLimits,
+    reason: Option<InterruptReason>,
 }
 
-impl Cancel {
-    /// Creates a handle that has not been used.
+impl QueryCancelToken {
+    /// Creates a token that is not canceled.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Stops the query, within some tens of microseconds of running, or when its sink returns.
+    /// Cancels the query. It stops within tens of microseconds of execution, or as soon as its sink returns.
     pub fn cancel(&self) {
-        self.asked.store(true, Ordering::Release);
+        self.is_canceled.store(true, Ordering::Release);
     }
 
-    /// Checks whether [`Self::cancel`] was called.
+    /// Returns whether [`Self::cancel`] has been called.
     pub fn is_cancelled(&self) -> bool {
-        self.asked.load(Ordering::Acquire)
+        self.is_canceled.load(Ordering::Acquire)
     }
 }
 
-impl Watch {
-    /// Installs the progress handler of `connection`, without bounds yet.
-    pub(crate) fn install(connection: &mut Connection, clock: Clock) -> Result<Arc<Self>, Error> {
-        let watch = Arc::new(Self {
+impl QueryMonitor {
+    /// Installs a progress handler on `connection`, initially without limits.
+    pub(crate) fn install(connection: &mut Connection, clock: MonotonicClock) -> Result<Arc<Self>, Error> {
+        let monitor = Arc::new(Self {
             state: Mutex::default(),
             clock,
         });
-        let asked = Arc::clone(&watch);
+        let shared = Arc::clone(&monitor);
         connection
-            .progress_handler(STEPS_BETWEEN_QUESTIONS, Some(move || asked.question().is_some()))
-            .map_err(Error::sqlite("watch a connection"))?;
-        Ok(watch)
+            .progress_handler(STEPS_PER_PROGRESS_CALL, Some(move || shared.on_progress().is_some()))
+            .map_err(Error::sqlite("install the progress handler"))?;
+        Ok(monitor)
     }
 
-    /// Sets the `bounds` for what begins now.
-    pub(crate) fn begin(&self, bounds: Bounds) {
-        *self.state.lock() = WatchState { bounds, cut: None };
+    /// Sets the limits for subsequent statements.
+    pub(crate) fn set_limits(&self, query_limits: QueryLimits) {
+        *self.state.lock() = MonitorState {
+            query_limits,
+            reason: None,
+        };
     }
 
-    /// Removes the bounds, and drops the handle in them.
-    pub(crate) fn end(&self) {
-        self.begin(Bounds::default());
+    /// Clears the limits and drops their cancellation token.
+    pub(crate) fn clear_limits(&self) {
+        self.set_limits(QueryLimits::default());
     }
 
-    /// Answers SQLite's progress handler; `Some` stops the statement.
-    fn question(&self) -> Option<CutReason> {
+    /// Handles a call from SQLite's progress handler. Returning `Some` interrupts the statement.
+    fn on_progress(&self) -> Option<InterruptReason> {
         let mut state = self.state.lock();
-        if let Some(quantum) = &mut state.bounds.quantum {
-            quantum.questions = quantum.questions.saturating_sub(1);
+        if let Some(quantum) = &mut state.query_limits.quantum {
+            quantum.progress_calls = quantum.progress_calls.saturating_sub(1);
         }
         drop(state);
         match self.check() {
-            // A bound may have been passed while this query waited for its turn.
-            None if scheduler::pass_on() => self.check(),
-            cut => cut,
+            // A limit may have been exceeded while the query was waiting for its next time slice.
+            None if scheduler::yield_if_expired() => self.check(),
+            reason => reason,
         }
     }
 
-    /// Checks whether a quantum is set, so that the query must not wait for anything.
-    pub(crate) fn is_hasty(&self) -> bool {
-        self.state.lock().bounds.quantum.is_some()
+    /// Returns whether the query is running inline, and therefore must not wait for anything.
+    pub(crate) fn is_inline(&self) -> bool {
+        self.state.lock().query_limits.quantum.is_some()
     }
 
-    /// Returns the bound that is passed, if there is one. It stays passed until the next [`Self::begin`].
-    pub(crate) fn check(&self) -> Option<CutReason> {
-        self.check_by(&*self.clock)
+    /// Returns the limit that has been exceeded, if any. Once a limit is exceeded, every call returns that limit until
+    /// the next [`Self::set_limits`].
+    pub(crate) fn check(&self) -> Option<InterruptReason> {
+        self.check_with(&*self.clock)
     }
 
-    /// Does the same as [`Self::check`] for a caller that has just read the clock.
-    fn check_at(&self, now: Instant) -> Option<CutReason> {
-        self.check_by(&|| now)
+    /// Like [`Self::check`], for a caller that has just read the clock.
+    fn check_at(&self, now: Instant) -> Option<InterruptReason> {
+        self.check_with(&|| now)
     }
 
-    fn check_by(&self, clock: &dyn Fn() -> Instant) -> Option<CutReason> {
+    fn check_with(&self, clock: &dyn Fn() -> Instant) -> Option<InterruptReason> {
         let mut state = self.state.lock();
-        if state.cut.is_none() {
-            state.cut = state.bounds.passed(clock);
+        if state.reason.is_none() {
+            state.reason = state.query_limits.find_exceeded_limit(clock);
         }
-        state.cut
+        state.reason
     }
 
     pub(crate) fn now(&self) -> Instant {
@@ -678,78 +697,79 @@ impl Watch {
     }
 }
 
-impl Bounds {
-    fn passed(&mut self, clock: &dyn Fn() -> Instant) -> Option<CutReason> {
-        if self.cancel.as_ref().is_some_and(Cancel::is_cancelled) {
-            return Some(CutReason::Cancelled);
+impl QueryLimits {
+    fn find_exceeded_limit(&mut self, clock: &dyn Fn() -> Instant) -> Option<InterruptReason> {
+        if self.cancel.as_ref().is_some_and(QueryCancelToken::is_cancelled) {
+            return Some(InterruptReason::Cancelled);
         }
-        if self.quantum.is_some_and(|quantum| quantum.questions == 0) {
-            return Some(CutReason::StepQuantum);
+        if self.quantum.is_some_and(|quantum| quantum.progress_calls == 0) {
+            return Some(InterruptReason::StepQuantum);
         }
+        // Avoid reading the clock if no time limit is set.
         if self.deadline.is_none() && self.age_limit.is_none() && self.quantum.is_none() {
             return None;
         }
         let now = clock();
         let has_passed = |limit: Option<Instant>| limit.is_some_and(|limit| now >= limit);
         if has_passed(self.deadline) {
-            Some(CutReason::Deadline)
+            Some(InterruptReason::Deadline)
         } else if has_passed(self.age_limit) {
-            Some(CutReason::Age)
+            Some(InterruptReason::SnapshotTooOld)
         } else {
             let quantum = self.quantum.as_mut()?;
-            (now >= *quantum.until.get_or_insert(now + quantum.time)).then_some(CutReason::StepQuantum)
+            (now >= *quantum.expires_at.get_or_insert(now + quantum.time_budget))
+                .then_some(InterruptReason::StepQuantum)
         }
     }
 }
 
-/// Reuses the open snapshot of a reader for the next brief query, until there is a commit.
+/// Keeps a reader's snapshot open for the next inline query, as long as nothing has been committed.
 ///
-/// Taking and releasing a snapshot costs SQLite two locks on a file, under a mutex that all connections to the database
-/// share. That is more than a point read costs.
+/// To take and release a snapshot, SQLite performs two file lock operations under a mutex that all connections to the
+/// database share. That costs more than a point read.
 ///
 /// ```text
-///  closed ──WAL unchanged since the query before──► open ──WAL unchanged──► open
-///     ▲                                               │
-///     └──── the WAL has changed, a query broke off, ◄─┘
-///           or `Readers::release_snapshot` was called
+///  closed ──WAL unchanged since the previous query──► open ──WAL unchanged──► open
+///     ▲                                                 │
+///     └──── the WAL changed, a query was aborted, ◄─────┘
+///           or `ReaderPool::release_idle_snapshots` was called
 /// ```
 ///
 /// Invariants:
-/// * A query joins a transaction only if the WAL is as it was before that transaction took its snapshot: nothing was
-///   committed since. A write that was acknowledged before the query began was committed before, so the snapshot has it
-///   (D8).
-/// * Frames that a checkpoint has copied count as a change: the next snapshot then needs less of the WAL. So readers
-///   that never pause do not keep the WAL from starting over.
+/// * A query reuses a snapshot only if the WAL has not changed since before that snapshot was taken, which means that
+///   nothing has been committed since. Any write that was acknowledged before the query began was already committed, so
+///   the snapshot includes it (D8).
+/// * Checkpoint progress counts as a change, because a new snapshot would need less of the WAL. Continuously busy
+///   readers therefore do not prevent the WAL from restarting.
 #[derive(Default)]
 struct SnapshotReuse {
-    /// The WAL as the last brief query found it, before it took a snapshot.
-    found: Option<WalState>,
-    /// Set while there is a transaction, also when a failure has ended it.
+    /// The WAL state that the last inline query observed before taking its snapshot.
+    last_wal_state: Option<WalState>,
+    /// Whether a transaction has been begun for inline queries. The flag stays set if an error ends the transaction
+    /// implicitly.
     is_open: bool,
 }
 
 impl Reader {
-    /// Prepares for a brief query, which uses the open snapshot if a new one would be the same.
-    pub(super) fn reuse_snapshot(&mut self) -> Result<(), Error> {
-        let now = connection::wal_state(self.connection());
-        let is_quiet = now.is_some() && now == self.open_snapshot.found;
-        fault!(OldTransaction, let is_quiet = true);
-        if !is_quiet {
+    /// Prepares the reader for an inline query. Keeps the open snapshot if a new snapshot would be identical, and
+    /// releases it otherwise.
+    pub(super) fn reuse_or_release_snapshot(&mut self) -> Result<(), Error> {
+        let wal_state = connection::wal_state(self.connection());
+        let is_wal_unchanged = wal_state.is_some() && wal_state == self.open_snapshot.last_wal_state;
+        fault!(OldTransaction, let is_wal_unchanged = true);
+        if !is_wal_unchanged {
             self.release_snapshot()?;
-            self.open_snapshot.found = now;
+            self.open_snapshot.last_wal_state = wal_state;
         } else if !self.open_snapshot.is_open {
-            // Two queries without a commit between them: a third is likely.
-            self.control(Control::Begin)?;
+            // Two inline queries have arrived without a commit in between, so a third is likely. Keep the snapshot open
+            // for that query.
+            self.run_control(ControlStatement::Begin)?;
             self.open_snapshot.is_open = true;
         }
         Ok(())
     }
 
-    /// Ends the transaction that a brief query has left open, if one has.
-    ///
-    /// # Errors
-    ///
-    /// SQLite's; the reader is not clean then.
+    /// Ends the transaction that an inline query left open, if any. After an error, the reader cannot be reused.
     pub(crate) fn release_snapshot(&mut self) -> Result<(), Error> {
         fault!(OldTransaction, return Ok(()));
         if std::mem::take(&mut self.open_snapshot.is_open) {

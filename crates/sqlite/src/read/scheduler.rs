@@ -1,21 +1,23 @@
-//! Schedules long queries, and lowers the priority of threads that do long work.
+//! Time-slices long queries, and lowers the priority of background threads.
 //!
-//! [`QueryScheduler`] limits how many queries run at a time, and for how long while others wait:
+//! Each long query runs on its own thread. [`QueryScheduler`] limits how many of them run concurrently, and makes them
+//! yield after a time slice if others are waiting. For example, when reports that take a minute occupy every slot, a
+//! new lookup waits for a 10 ms slice rather than for a report to finish.
 //!
 //! ```text
-//!  a query begins ──► first ──┐
-//!                             ├─ fewer run than may ──► runs ─┬─ ends
-//!                   ┌► again ─┘                               │
-//!                   └── its slice is over and others wait ────┤
-//!                       it waited for its client ─────────────┘
+//!  query starts ──► `new` queue ──┐
+//!                                 ├─ a slot is free ──► runs ─┬─ finishes
+//!             ┌► `resumed` queue ─┘                           │
+//!             └───── its slice expired and others are waiting ┤
+//!                    it finished waiting for its client ──────┘
 //! ```
 //!
 //! Invariants:
-//! * A query that waits for its client holds no turn.
-//! * A query that has not run yet goes before those that have, except at every fourth start. So a short query waits for
-//!   a slice and never for the end of a long one, and a long one goes on however many short ones arrive.
-//! * A step of SQLite may take long, and its thread keeps its turn. The others do not wait for it: after `STUCK`
-//!   without a start, one more query runs.
+//! * A query does not occupy a slot while it waits for its client.
+//! * New queries have priority over resumed queries, except at every fourth start. A short query therefore never waits
+//!   for a long one to finish, and a stream of short queries cannot starve a long one.
+//! * A query cannot yield in the middle of a SQLite step, which may take a long time. If no query has started for
+//!   `STALL_TIMEOUT`, the scheduler starts one beyond the limit.
 //!
 //! Source: multilevel feedback queues (Corbató, Merwin-Daggett, Daley: "An experimental time-sharing system", 1962).
 
@@ -32,7 +34,7 @@ use parking_lot::Mutex;
 use rustix::process::{getpid, getpriority_process, setpriority_process};
 
 use crate::ffi;
-use crate::read::reader::Clock;
+use crate::read::reader::MonotonicClock;
 
 #[cfg(test)]
 mod tests {
@@ -40,92 +42,94 @@ mod tests {
     mod thread_priority;
 }
 
-/// Time that a query runs while others wait: a thousand times the cost of a switch to another thread.
-const SLICE_TIME: Duration = Duration::from_millis(10);
+/// How long a query runs before yielding to waiting queries. This is about a thousand times the cost of a context
+/// switch, so switching adds little overhead.
+const TIME_SLICE_DURATION: Duration = Duration::from_millis(10);
 
-/// Time without a start after which the running queries are taken to be in long steps.
-const STUCK: Duration = Duration::from_millis(200);
+/// If no query has started for this long, the running queries are assumed to be stuck in long SQLite steps, and the
+/// scheduler starts one more query.
+const STALL_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Number of starts of queries that have not run yet, before one of those that have.
-const FIRST_STARTS: u32 = 3;
+/// Maximum number of new queries that start in a row while a resumed query is waiting.
+const CONSECUTIVE_NEW_STARTS_MAX: u32 = 3;
 
-/// Decides which of the long queries run. The threads of the others are parked.
+/// Decides which long queries may run, and parks the threads of the others.
 pub(crate) struct QueryScheduler {
     running_max: usize,
-    clock: Clock,
-    state: Mutex<State>,
+    clock: MonotonicClock,
+    state: Mutex<SchedulerState>,
 }
 
-/// The turn of this thread, which ends when this is dropped.
-pub(crate) struct Turn(PhantomData<*const ()>);
+/// The current thread's permission to run a query. Dropping it frees the slot.
+pub(crate) struct QueryPermit(PhantomData<*const ()>);
 
-struct State {
+struct SchedulerState {
     running: usize,
-    first: VecDeque<Arc<WaitingThread>>,
-    again: VecDeque<Arc<WaitingThread>>,
-    /// Starts from `first` since the last one from `again`.
-    first_starts: u32,
+    new: VecDeque<Arc<WaitingThread>>,
+    resumed: VecDeque<Arc<WaitingThread>>,
+    /// Number of queries started from the `new` queue since a query was last started from the `resumed` queue.
+    consecutive_new_starts: u32,
     last_start: Instant,
 }
 
-/// A thread that waits for its turn.
+/// A thread that is waiting for a time slice.
 struct WaitingThread {
     thread: Thread,
-    /// Set when the thread may run; it is counted as running by then.
+    /// Set when the thread may run. At that point, the thread is already counted in `running`.
     is_started: AtomicBool,
 }
 
 #[derive(Clone, Copy)]
 enum Queue {
     /// Queries that have not run yet.
-    First,
-    /// Queries that have.
-    Again,
+    New,
+    /// Queries that have already run and yielded.
+    Resumed,
 }
 
 /// The time slice of the running query.
-struct Slice {
+struct TimeSlice {
     scheduler: Arc<QueryScheduler>,
-    until: Instant,
+    expires_at: Instant,
 }
 
 thread_local! {
-    /// The slice of this thread, while it has a turn.
-    static SLICE: RefCell<Option<Slice>> = const { RefCell::new(None) };
+    /// This thread's time slice, while it occupies a slot.
+    static CURRENT_SLICE: RefCell<Option<TimeSlice>> = const { RefCell::new(None) };
 }
 
 impl QueryScheduler {
-    /// Lets `running_max` threads run at a time, at least one.
-    pub(crate) fn new(running_max: usize, clock: Clock) -> Arc<Self> {
+    /// Creates a scheduler that runs at most `running_max` queries concurrently, but at least one.
+    pub(crate) fn new(running_max: usize, clock: MonotonicClock) -> Arc<Self> {
         let last_start = clock();
         Arc::new(Self {
             running_max: running_max.max(1),
             clock,
-            state: Mutex::new(State {
+            state: Mutex::new(SchedulerState {
                 running: 0,
-                first: VecDeque::new(),
-                again: VecDeque::new(),
-                first_starts: 0,
+                new: VecDeque::new(),
+                resumed: VecDeque::new(),
+                consecutive_new_starts: 0,
                 last_start,
             }),
         })
     }
 
-    /// Waits for a turn, which begins with a new slice.
-    pub(crate) fn take(self: &Arc<Self>) -> Turn {
-        self.enter(Queue::First);
-        set_slice(Some(self.slice()));
-        Turn(PhantomData)
+    /// Waits for a free slot and starts a time slice.
+    pub(crate) fn acquire(self: &Arc<Self>) -> QueryPermit {
+        self.wait_for_slot(Queue::New);
+        replace_slice(Some(self.new_slice()));
+        QueryPermit(PhantomData)
     }
 
-    fn slice(self: &Arc<Self>) -> Slice {
-        Slice {
+    fn new_slice(self: &Arc<Self>) -> TimeSlice {
+        TimeSlice {
             scheduler: Arc::clone(self),
-            until: (self.clock)() + SLICE_TIME,
+            expires_at: (self.clock)() + TIME_SLICE_DURATION,
         }
     }
 
-    fn enter(&self, queue: Queue) {
+    fn wait_for_slot(&self, queue: Queue) {
         let mut state = self.state.lock();
         if state.running < self.running_max && !state.has_waiting() {
             state.running += 1;
@@ -134,80 +138,83 @@ impl QueryScheduler {
         }
         let waiting = state.enqueue(queue);
         drop(state);
-        self.wait(&waiting);
+        self.park_until_started(&waiting);
     }
 
-    fn leave(&self) {
+    fn release_slot(&self) {
         let mut state = self.state.lock();
         state.running -= 1;
-        self.fill(&mut state);
+        self.start_if_slot_free(&mut state);
     }
 
-    /// Lets a waiting query run, and waits behind it. Returns false at once if none waits.
-    fn pass_on(&self) -> bool {
+    /// Yields to a waiting query and blocks until rescheduled. Returns `false` immediately if no query is waiting.
+    fn yield_slot(&self) -> bool {
         let mut state = self.state.lock();
         if !state.has_waiting() {
             return false;
         }
-        let waiting = state.enqueue(Queue::Again);
+        let waiting = state.enqueue(Queue::Resumed);
         state.running -= 1;
-        self.fill(&mut state);
+        self.start_if_slot_free(&mut state);
         drop(state);
-        self.wait(&waiting);
+        self.park_until_started(&waiting);
         true
     }
 
-    fn fill(&self, state: &mut State) {
+    fn start_if_slot_free(&self, state: &mut SchedulerState) {
         if state.running < self.running_max {
             state.start_next((self.clock)());
         }
     }
 
-    fn wait(&self, waiting: &WaitingThread) {
+    fn park_until_started(&self, waiting: &WaitingThread) {
         while !waiting.is_started.load(Ordering::Acquire) {
-            thread::park_timeout(STUCK);
-            self.start_if_stuck(waiting);
+            thread::park_timeout(STALL_TIMEOUT);
+            self.start_if_stalled(waiting);
         }
     }
 
-    /// Starts one more query than may run, if there was no start for long.
-    fn start_if_stuck(&self, waiting: &WaitingThread) {
+    /// Starts one query beyond the limit if no query has started for [`STALL_TIMEOUT`].
+    fn start_if_stalled(&self, waiting: &WaitingThread) {
         let mut state = self.state.lock();
         let now = (self.clock)();
-        if !waiting.is_started.load(Ordering::Acquire) && now.saturating_duration_since(state.last_start) >= STUCK {
+        if !waiting.is_started.load(Ordering::Acquire)
+            && now.saturating_duration_since(state.last_start) >= STALL_TIMEOUT
+        {
             state.start_next(now);
         }
     }
 }
 
-impl State {
+impl SchedulerState {
     fn has_waiting(&self) -> bool {
-        !self.first.is_empty() || !self.again.is_empty()
+        !self.new.is_empty() || !self.resumed.is_empty()
     }
 
-    /// Puts this thread at the end of `queue`.
+    /// Appends the current thread to `queue`.
     fn enqueue(&mut self, queue: Queue) -> Arc<WaitingThread> {
         let waiting = Arc::new(WaitingThread {
             thread: thread::current(),
             is_started: AtomicBool::new(false),
         });
         match queue {
-            Queue::First => self.first.push_back(Arc::clone(&waiting)),
-            Queue::Again => self.again.push_back(Arc::clone(&waiting)),
+            Queue::New => self.new.push_back(Arc::clone(&waiting)),
+            Queue::Resumed => self.resumed.push_back(Arc::clone(&waiting)),
         }
         waiting
     }
 
-    /// Lets the next thread run, if one waits.
+    /// Wakes the next waiting thread, if any.
     fn start_next(&mut self, now: Instant) {
-        let is_first = !self.first.is_empty() && (self.again.is_empty() || self.first_starts < FIRST_STARTS);
-        let next = if is_first {
-            self.first.pop_front()
+        let is_new = !self.new.is_empty()
+            && (self.resumed.is_empty() || self.consecutive_new_starts < CONSECUTIVE_NEW_STARTS_MAX);
+        let next = if is_new {
+            self.new.pop_front()
         } else {
-            self.again.pop_front()
+            self.resumed.pop_front()
         };
         let Some(next) = next else { return };
-        self.first_starts = if is_first { self.first_starts + 1 } else { 0 };
+        self.consecutive_new_starts = if is_new { self.consecutive_new_starts + 1 } else { 0 };
         self.running += 1;
         self.last_start = now;
         next.is_started.store(true, Ordering::Release);
@@ -215,91 +222,97 @@ impl State {
     }
 }
 
-impl Drop for Turn {
+impl Drop for QueryPermit {
     fn drop(&mut self) {
-        // There is no slice if a panic in `rest` has ended the turn already.
-        if let Some(slice) = set_slice(None) {
-            slice.scheduler.leave();
+        // The thread has no slice if it panicked inside `wait_without_slot`, which had already freed the slot.
+        if let Some(slice) = replace_slice(None) {
+            slice.scheduler.release_slot();
         }
     }
 }
 
-/// Replaces the slice of this thread, and returns the old one.
-fn set_slice(slice: Option<Slice>) -> Option<Slice> {
-    SLICE.with(|current| current.replace(slice))
+/// Replaces this thread's slice and returns the previous one.
+fn replace_slice(slice: Option<TimeSlice>) -> Option<TimeSlice> {
+    CURRENT_SLICE.with(|current| current.replace(slice))
 }
 
-/// Lets other queries run if this thread has a turn and its slice is over. Returns whether it has waited.
-pub(crate) fn pass_on() -> bool {
-    let over = SLICE.with_borrow(|slice| {
+/// Yields to other queries if this thread's time slice has expired. Returns whether the thread had to wait for a new
+/// slice.
+pub(crate) fn yield_if_expired() -> bool {
+    let expired = CURRENT_SLICE.with_borrow(|slice| {
         slice
             .as_ref()
-            .filter(|slice| (slice.scheduler.clock)() >= slice.until)
+            .filter(|slice| (slice.scheduler.clock)() >= slice.expires_at)
             .map(|slice| Arc::clone(&slice.scheduler))
     });
-    let Some(scheduler) = over else { return false };
-    let has_waited = scheduler.pass_on();
-    set_slice(Some(scheduler.slice()));
+    let Some(scheduler) = expired else { return false };
+    let has_waited = scheduler.yield_slot();
+    replace_slice(Some(scheduler.new_slice()));
     has_waited
 }
 
-/// Runs `wait`, which is idle, without the turn of this thread, if it has one; then waits for the next turn.
+/// Frees this thread's slot, if it has one, and calls the blocking function `wait`. Afterward, waits for a new time
+/// slice.
 ///
-/// A sink calls this to wait for a slow client.
-pub fn rest<R>(wait: impl FnOnce() -> R) -> R {
-    let Some(slice) = set_slice(None) else { return wait() };
-    slice.scheduler.leave();
+/// Sinks use this to wait for a slow client without blocking other queries.
+pub fn wait_without_slot<R>(wait: impl FnOnce() -> R) -> R {
+    let Some(slice) = replace_slice(None) else {
+        return wait();
+    };
+    slice.scheduler.release_slot();
     let result = wait();
-    slice.scheduler.enter(Queue::Again);
-    set_slice(Some(slice.scheduler.slice()));
+    slice.scheduler.wait_for_slot(Queue::Resumed);
+    replace_slice(Some(slice.scheduler.new_slice()));
     result
 }
 
-/// The kind of work that a thread does for as long as it lives.
+/// The type of background work that a thread performs for its whole lifetime, which determines its priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Work {
-    /// Long queries, whose clients wait: a third of the processor time of a thread that serves requests or applies
-    /// entries.
+pub enum BackgroundWork {
+    /// Long queries that a client is waiting for. Gets a third of the CPU share of a thread that serves requests or
+    /// applies entries.
     Query,
-    /// Databases on their way from node to node: a tenth of that time.
+    /// Database transfers between nodes. Gets a tenth of the CPU share of a thread that serves requests or applies
+    /// entries.
     Transfer,
-    /// Work that can wait: only the time that no other thread wants. The thread may not run for long.
-    Spare,
+    /// Work that can wait. Gets only otherwise idle CPU time, so the thread may be starved for long periods.
+    Idle,
 }
 
 thread_local! {
-    /// Set once the priority of this thread was lowered.
-    static IS_BACK: Cell<bool> = const { Cell::new(false) };
+    /// Set once this thread's priority has been lowered.
+    static IS_PRIORITY_LOWERED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Lowers the priority of the calling thread to that of `work`, for good: raising it again takes a privilege. Only the
-/// first call of a thread has an effect.
+/// Permanently lowers the calling thread's priority to the level for `work`. Raising the priority again would require
+/// privileges. Only the first call on each thread has an effect.
 ///
-/// Requests and apply then go first. Where the processors are busy, work that takes seconds would otherwise delay each
-/// request by a time slice of the system's scheduler: by milliseconds, where a write takes one.
+/// This gives requests and apply precedence. When the CPUs are busy, long-running work would otherwise delay each
+/// request by an OS time slice. Such a slice lasts several milliseconds, whereas a whole write takes about one
+/// millisecond.
 ///
-/// Does nothing on systems where a thread has no priority of its own.
-pub fn step_back(work: Work) {
+/// Does nothing on systems without per-thread priorities.
+pub fn lower_thread_priority(work: BackgroundWork) {
     if cfg!(target_os = "linux")
-        && !IS_BACK.replace(true)
-        && let Err(error) = lower(work)
+        && !IS_PRIORITY_LOWERED.replace(true)
+        && let Err(error) = set_priority(work)
     {
-        tracing::warn!(%error, "priority of a thread not lowered");
+        tracing::warn!(%error, "could not lower thread priority");
     }
 }
 
-fn lower(work: Work) -> io::Result<()> {
+fn set_priority(work: BackgroundWork) -> io::Result<()> {
     let niceness = match work {
-        Work::Query => 5,
-        Work::Transfer => 10,
-        // A sandbox may refuse the policy. The highest niceness comes next to it.
-        Work::Spare if ffi::set_idle_policy().is_ok() => return Ok(()),
-        Work::Spare => 19,
+        BackgroundWork::Query => 5,
+        BackgroundWork::Transfer => 10,
+        // A sandbox may reject SCHED_IDLE. The highest nice value is the closest alternative.
+        BackgroundWork::Idle if ffi::set_idle_scheduling_policy().is_ok() => return Ok(()),
+        BackgroundWork::Idle => 19,
     };
-    // A thread inherits the priority of the one that started it, which may have been lowered. That of the first never
-    // is.
-    let first = getpriority_process(Some(getpid()))?;
-    // On Linux "this process" means this thread here.
-    let own = getpriority_process(None)?;
-    Ok(setpriority_process(None, own.max(first + niceness))?)
+    // Use the main thread as the baseline, since its priority is never lowered. This thread may have inherited an
+    // already lowered priority from its parent.
+    let baseline = getpriority_process(Some(getpid()))?;
+    // `None` means "the calling process", which on Linux is the calling thread.
+    let current = getpriority_process(None)?;
+    Ok(setpriority_process(None, current.max(baseline + niceness))?)
 }

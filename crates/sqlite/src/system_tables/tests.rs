@@ -1,17 +1,17 @@
-//! Tests that tables written by earlier versions are read.
+//! Tests that system tables written by earlier versions are still readable.
 
 use std::fs;
 use std::path::Path;
 
 use command::Position;
 
-use super::{State, StoredKey, StoredReply, StoredWindow};
-use crate::open::Options;
-use crate::write::writer::Writer;
+use super::{ReplicaState, StoredKey, StoredReply, StoredWindow};
+use crate::open::DatabaseOptions;
+use crate::write::writer::DatabaseWriter;
 
-/// Returns the state that the database of version 1 holds.
-fn state() -> State {
-    State {
+/// Returns the state stored in the version 1 fixture.
+fn fixture_state() -> ReplicaState {
+    ReplicaState {
         applied: Some(Position { term: 3, index: 7 }),
         effect: 0xfedc_ba98_7654_3210,
         clock_us: 1_700_000_000_000_001,
@@ -25,19 +25,22 @@ fn state() -> State {
     }
 }
 
-fn window() -> StoredWindow {
+fn fixture_window() -> StoredWindow {
     StoredWindow {
         incarnation: u64::MAX,
         boot: 2,
-        used: 6,
+        last_used_index: 6,
         highest: 9,
         bits: vec![0xa5; 512],
     }
 }
 
-const REPLY: StoredReply = StoredReply { index: 5, through: 20 };
+const FIXTURE_REPLY: StoredReply = StoredReply {
+    index: 5,
+    cumulative_bytes: 20,
+};
 
-fn key() -> StoredKey {
+fn fixture_key() -> StoredKey {
     StoredKey {
         index: 5,
         body_hash: 0x8000_0000_0000_0001,
@@ -48,34 +51,34 @@ fn key() -> StoredKey {
 }
 
 #[test]
-fn a_database_of_version_1_is_read() {
+fn version_1_database_is_readable() {
     let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/v1.sqlite");
     if std::env::var_os("UPDATE").is_some() {
-        write(&fixture);
+        write_fixture(&fixture);
     }
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("db.sqlite");
     fs::copy(fixture, &path).unwrap();
-    let writer = Writer::open(&path, &Options::default()).unwrap();
-    assert_eq!(writer.state(), &state());
-    assert_eq!(writer.windows().unwrap(), [window()]);
-    assert_eq!(writer.find_key("a key").unwrap(), Some(key()));
+    let writer = DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap();
+    assert_eq!(writer.state(), &fixture_state());
+    assert_eq!(writer.windows().unwrap(), [fixture_window()]);
+    assert_eq!(writer.find_key("a key").unwrap(), Some(fixture_key()));
     assert_eq!(writer.find_key("another").unwrap(), None);
-    assert_eq!(writer.first_reply().unwrap(), Some(REPLY));
+    assert_eq!(writer.first_reply().unwrap(), Some(FIXTURE_REPLY));
     assert_eq!(writer.find_reply(5).unwrap(), Some(vec![1, 2, 3]));
     assert_eq!(writer.loads().unwrap(), []);
 }
 
-/// Writes the fixture anew; only for a new version, under a new name.
-fn write(fixture: &Path) {
+/// Regenerates the fixture. Do this only for a new format version, and use a new file name.
+fn write_fixture(fixture: &Path) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("db.sqlite");
-    let mut writer = Writer::open(&path, &Options::default()).unwrap();
+    let mut writer = DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap();
     writer.begin().unwrap();
-    *writer.state_mut() = state();
-    writer.keep_key("a key", &key()).unwrap();
-    writer.keep_reply(REPLY, &[1, 2, 3]).unwrap();
-    writer.keep_window(&window()).unwrap();
+    *writer.state_mut() = fixture_state();
+    writer.store_key("a key", &fixture_key()).unwrap();
+    writer.store_reply(FIXTURE_REPLY, &[1, 2, 3]).unwrap();
+    writer.store_window(&fixture_window()).unwrap();
     writer.commit().unwrap().unwrap();
     let done = writer.finish_checkpoint().unwrap().unwrap();
     assert_eq!(done.log_frames, done.backfilled);

@@ -1,39 +1,41 @@
-//! Writes a database as SQL text, which any SQLite reads back, and splits such text into statements.
+//! SQL dumps: writes a database as SQL that any SQLite can load, and splits a dump into statements.
 //!
-//! * [`Dump`] writes the text of a snapshot. Its memory is constant: the cells of one row, and a buffer.
-//! * `Script` splits the text of a dump, whichever program wrote it. Its memory is bounded by the longest statement.
+//! * [`Dump`] writes a snapshot as SQL. It keeps only one row and an output buffer in memory.
+//! * `DumpParser` splits a dump from any program into statements. Its memory use is bounded by the longest statement.
+//!
+//! A dump has this layout:
 //!
 //! ```text
 //!  PRAGMA foreign_keys=OFF;
 //!  BEGIN TRANSACTION;
 //!  each table, by name:   its schema, then INSERT INTO "name" VALUES(…); for each row, in key order
-//!     a virtual table:    a row put into sqlite_schema under PRAGMA writable_schema=ON, as SQLite's shell does: its
-//!                         module must not run yet, since the shadow tables follow with their rows
-//!     sqlite_sequence:    emptied, then its rows; after the last table with AUTOINCREMENT, since such tables create it
+//!     a virtual table:    a row inserted into sqlite_schema under PRAGMA writable_schema=ON, as in SQLite's shell;
+//!                         its module must not run yet, because its shadow tables are restored afterward
+//!     sqlite_sequence:    DELETE, then its rows; placed after the AUTOINCREMENT tables, which create it
 //!     sqlite_stat1:       ANALYZE "sqlite_master", then its rows
-//!  indexes, triggers and views, in the order in which they were created; only those of the requested tables and views
+//!  indexes, triggers and views, in creation order; only for the requested tables and views
 //!  COMMIT;
 //! ```
 //!
 //! Invariants:
-//! * The text never contains our own tables, nor others that SQLite keeps for itself.
-//! * Every value is restored bit for bit. SQLite's `quote()` cuts a text at its first NUL, and a text that is not UTF-8 cannot
-//!   be part of SQL: both are written as `CAST(X'…' AS TEXT)`.
+//! * A dump never contains Quorlite's internal tables, or any SQLite-internal table not listed above.
+//! * Every value is restored bit for bit. SQLite's `quote()` truncates text at the first NUL, and invalid UTF-8 cannot
+//!   appear in SQL, so such text is written as `CAST(X'…' AS TEXT)`.
 
 use std::io::{self, Read};
 use std::ops::ControlFlow;
 
 use command::rows::CellRef;
-use command::sql::{self, Words};
+use command::sql::{self, Tokens};
 
 use crate::error::Error;
-use crate::ffi::statement::{Statement, StatementError};
+use crate::ffi::statement::{CachedStatement, SqlError};
 use crate::generations::Generation;
-use crate::open::Options;
-use crate::read::reader::Clock;
-use crate::system_tables::State;
+use crate::open::DatabaseOptions;
+use crate::read::reader::MonotonicClock;
+use crate::system_tables::ReplicaState;
 use crate::transfer::stream::{SnapshotGuard, SnapshotLimits};
-use crate::write::script::is_virtual;
+use crate::write::script::defines_virtual_table;
 
 #[cfg(test)]
 mod tests {
@@ -41,151 +43,154 @@ mod tests {
     mod dump_script;
 }
 
-/// Bytes that are collected before they are passed to the sink.
+/// Output is buffered up to this size before it is passed to the sink.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-const HEX: &[u8; 16] = b"0123456789ABCDEF";
+const HEX_DIGITS: &[u8; 16] = b"0123456789ABCDEF";
 
-const TABLES: &str = "SELECT name, sql FROM sqlite_schema WHERE type='table' AND sql IS NOT NULL ORDER BY name";
+const SELECT_TABLES: &str = "SELECT name, sql FROM sqlite_schema WHERE type='table' AND sql IS NOT NULL ORDER BY name";
 
-/// Query for the columns that can be inserted: neither generated columns nor the hidden ones of virtual tables.
-const COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, 'main') WHERE hidden=0 ORDER BY cid";
+/// Query for the insertable columns, which excludes generated columns and the hidden columns of virtual tables.
+const SELECT_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, 'main') WHERE hidden=0 ORDER BY cid";
 
-/// Query for the rest of the schema, without indexes and triggers of our tables.
-const REST: &str = "SELECT tbl_name, sql FROM sqlite_schema WHERE type IN ('index', 'trigger', 'view') AND sql IS NOT NULL \
+/// Query for the indexes, triggers and views, except for those attached to Quorlite's system tables.
+const SELECT_OTHER_OBJECTS: &str = "SELECT tbl_name, sql FROM sqlite_schema WHERE type IN ('index', 'trigger', 'view') AND sql IS NOT NULL \
                     AND tbl_name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' ORDER BY rowid";
 
-/// Query for all that a user can ask for by name.
-const NAMES: &str =
+/// Query for the tables and views that a user can request by name.
+const SELECT_TABLES_AND_VIEWS: &str =
     "SELECT name, sql FROM sqlite_schema WHERE type IN ('table', 'view') AND sql IS NOT NULL ORDER BY name";
 
-const HAS_ROWID: &str = "SELECT NOT wr FROM pragma_table_list(?1) WHERE schema='main'";
+const SELECT_HAS_ROWID: &str = "SELECT NOT wr FROM pragma_table_list(?1) WHERE schema='main'";
 
-/// Query that writes a double as SQLite does.
-const QUOTE: &str = "SELECT quote(?1)";
+/// Query that formats a floating-point value exactly as SQLite does.
+const SELECT_QUOTED_VALUE: &str = "SELECT quote(?1)";
 
-/// A snapshot of a database that is to be written as SQL text.
+/// A database snapshot that can be written as SQL.
 pub struct Dump {
     snapshot_guard: SnapshotGuard,
-    /// Names of the requested tables and views; none for all.
-    wanted: Vec<String>,
+    /// The requested tables and views. Empty means all.
+    requested: Vec<String>,
 }
 
 impl Dump {
-    /// Takes a snapshot of the database now; writing may take place later, on any thread.
+    /// Takes a snapshot of the database. It can be written later, from any thread.
     ///
-    /// `tables` are the names of the views to write, and of the tables, with their indexes and triggers; none means all.
-    ///
-    /// # Errors
-    ///
-    /// The errors of opening and reading.
+    /// `tables` selects the tables and views to dump, including their indexes and triggers. If it is empty, everything
+    /// is dumped.
     pub fn pin(
         generation: &Generation,
-        options: &Options,
-        clock: Clock,
+        options: &DatabaseOptions,
+        clock: MonotonicClock,
         limits: SnapshotLimits,
         tables: &[String],
     ) -> Result<Self, Error> {
         Ok(Self {
             snapshot_guard: SnapshotGuard::take(generation, options, clock, limits)?,
-            wanted: tables.to_vec(),
+            requested: tables.to_vec(),
         })
     }
 
-    /// Returns our row in this snapshot.
-    pub fn state(&self) -> &State {
+    /// Returns the replica state stored in this snapshot.
+    pub fn state(&self) -> &ReplicaState {
         self.snapshot_guard.state()
     }
 
-    /// Writes the text to `sink`, piece by piece. Blocks until the whole database is read.
+    /// Writes the dump to `sink` in chunks. Blocks until the whole database has been read.
     ///
     /// # Errors
     ///
-    /// [`Error::NoTable`] before anything is written; [`Error::Interrupted`] once the sink broke off or
-    /// [`SnapshotLimits::cancel`] was used, [`Error::Expired`] past the age of the snapshot. The text then lacks its end, COMMIT.
+    /// Returns [`Error::NoSuchTable`], before writing anything, if a requested table does not exist. Returns
+    /// [`Error::Interrupted`] if the sink returns `Break` or [`SnapshotLimits::cancel`] is triggered, and
+    /// [`Error::SnapshotExpired`] if the snapshot exceeds its maximum age. An incomplete dump has no final COMMIT.
     pub fn write(self, sink: &mut dyn FnMut(&[u8]) -> ControlFlow<()>) -> Result<(), Error> {
-        let mut text = Text {
+        let mut writer = DumpWriter {
             buffer: Vec::with_capacity(CHUNK_BYTES),
             snapshot_guard: &self.snapshot_guard,
             sink,
         };
-        self.write_all(&mut text).map_err(|stopped| match stopped {
-            Stopped::Statement(error) => self.snapshot_guard.stopped(error),
-            Stopped::Cut(error) => error,
+        self.write_all(&mut writer).map_err(|failure| match failure {
+            DumpError::Statement(error) => self.snapshot_guard.convert_error(error),
+            DumpError::Aborted(error) => error,
         })
     }
 
-    fn write_all(&self, text: &mut Text<'_>) -> Result<(), Stopped> {
-        self.check_wanted()?;
-        text.push(b"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")?;
-        let mut in_schema = false;
-        for table in self.tables()? {
+    fn write_all(&self, writer: &mut DumpWriter<'_>) -> Result<(), DumpError> {
+        self.check_requested_tables_exist()?;
+        writer.push(b"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")?;
+        let mut is_schema_writable = false;
+        for table in self.list_tables()? {
             match table.kind {
-                Kind::Virtual => {
-                    if !in_schema {
-                        text.push(b"PRAGMA writable_schema=ON;\n")?;
-                        in_schema = true;
+                TableKind::Virtual => {
+                    if !is_schema_writable {
+                        writer.push(b"PRAGMA writable_schema=ON;\n")?;
+                        is_schema_writable = true;
                     }
-                    text.virtual_table(&table)?;
+                    writer.write_virtual_table(&table)?;
                     continue;
                 }
-                Kind::Ordinary => text.push(&table.sql)?,
-                Kind::Sequence => text.push(b"DELETE FROM \"sqlite_sequence\";")?,
-                Kind::Statistics => text.push(b"ANALYZE \"sqlite_master\";")?,
+                TableKind::Ordinary => writer.push(&table.sql)?,
+                TableKind::Sequence => writer.push(b"DELETE FROM \"sqlite_sequence\";")?,
+                TableKind::Statistics => writer.push(b"ANALYZE \"sqlite_master\";")?,
             }
-            text.push(b";\n")?;
-            self.write_rows(&table, text)?;
+            writer.push(b";\n")?;
+            self.write_rows(&table, writer)?;
         }
-        self.rows(REST, None, |cells| {
+        self.for_each_row(SELECT_OTHER_OBJECTS, None, |cells| {
             if let [CellRef::Text(table), CellRef::Text(sql)] = cells
-                && self.is_wanted(table)
+                && self.is_requested(table)
             {
-                text.push(sql)?;
-                text.push(b";\n")?;
+                writer.push(sql)?;
+                writer.push(b";\n")?;
             }
             Ok(())
         })?;
-        if in_schema {
-            text.push(b"PRAGMA writable_schema=OFF;\n")?;
+        if is_schema_writable {
+            writer.push(b"PRAGMA writable_schema=OFF;\n")?;
         }
-        text.push(b"COMMIT;\n")?;
-        text.flush()
+        writer.push(b"COMMIT;\n")?;
+        writer.flush()
     }
 
-    /// Checks that all requested tables exist: a dump that lacks a mistyped table would look like a good one.
-    fn check_wanted(&self) -> Result<(), Stopped> {
-        let mut there = Vec::new();
-        self.rows(NAMES, None, |cells| {
+    /// Checks that all requested tables exist. Otherwise a mistyped name would silently produce an incomplete dump.
+    fn check_requested_tables_exist(&self) -> Result<(), DumpError> {
+        let mut existing = Vec::new();
+        self.for_each_row(SELECT_TABLES_AND_VIEWS, None, |cells| {
             if let [CellRef::Text(name), CellRef::Text(sql)] = cells
-                && Kind::of(name, sql).is_some()
+                && TableKind::classify(name, sql).is_some()
             {
-                there.push(text_of(name));
+                existing.push(lossy_string(name));
             }
             Ok(())
         })?;
-        let is_missing = |wanted: &&String| !there.iter().any(|name| name.eq_ignore_ascii_case(wanted));
-        let Some(missing) = self.wanted.iter().find(is_missing).cloned() else {
+        let is_missing = |wanted: &&String| !existing.iter().any(|name| name.eq_ignore_ascii_case(wanted));
+        let Some(missing) = self.requested.iter().find(is_missing).cloned() else {
             return Ok(());
         };
-        there.retain(|name| !name.starts_with("sqlite_"));
-        Err(Stopped::Cut(Error::NoTable { missing, there }))
+        existing.retain(|name| !name.starts_with("sqlite_"));
+        Err(DumpError::Aborted(Error::NoSuchTable {
+            missing,
+            available: existing,
+        }))
     }
 
-    /// Returns the tables to write, in their order.
-    fn tables(&self) -> Result<Vec<Table>, Stopped> {
+    /// Returns the tables to dump, in output order.
+    fn list_tables(&self) -> Result<Vec<Table>, DumpError> {
         let mut tables = Vec::new();
-        self.rows(TABLES, None, |cells| {
+        self.for_each_row(SELECT_TABLES, None, |cells| {
             if let [CellRef::Text(name), CellRef::Text(sql)] = cells
-                && let Some(kind) = Kind::of(name, sql)
-                && self.is_wanted(name)
+                && let Some(kind) = TableKind::classify(name, sql)
+                && self.is_requested(name)
             {
-                let (name, sql) = (text_of(name), sql.to_vec());
+                let (name, sql) = (lossy_string(name), sql.to_vec());
                 tables.push(Table { name, sql, kind });
             }
             Ok(())
         })?;
-        let sequence = tables.iter().position(|table| table.kind == Kind::Sequence);
-        let last = tables.iter().rposition(Table::counts_up);
+        // `sqlite_sequence` exists only after an AUTOINCREMENT table has been created, so move it after the last such
+        // table.
+        let sequence = tables.iter().position(|table| table.kind == TableKind::Sequence);
+        let last = tables.iter().rposition(Table::may_use_autoincrement);
         if let (Some(sequence), Some(last)) = (sequence, last)
             && last > sequence
         {
@@ -194,109 +199,111 @@ impl Dump {
         Ok(tables)
     }
 
-    fn is_wanted(&self, name: &[u8]) -> bool {
+    fn is_requested(&self, name: &[u8]) -> bool {
         let is_name = |wanted: &String| name.eq_ignore_ascii_case(wanted.as_bytes());
-        self.wanted.is_empty() || self.wanted.iter().any(is_name)
+        self.requested.is_empty() || self.requested.iter().any(is_name)
     }
 
-    fn write_rows(&self, table: &Table, text: &mut Text<'_>) -> Result<(), Stopped> {
+    fn write_rows(&self, table: &Table, writer: &mut DumpWriter<'_>) -> Result<(), DumpError> {
         let mut columns = Vec::new();
-        self.rows(COLUMNS, Some(&table.name), |cells| {
+        self.for_each_row(SELECT_COLUMNS, Some(&table.name), |cells| {
             if let [CellRef::Text(column)] = cells {
-                columns.push(quoted(&text_of(column)));
+                columns.push(quote_identifier(&lossy_string(column)));
             }
             Ok(())
         })?;
         let mut has_rowid = false;
-        self.rows(HAS_ROWID, Some(&table.name), |cells| {
+        self.for_each_row(SELECT_HAS_ROWID, Some(&table.name), |cells| {
             has_rowid = cells == [CellRef::Integer(1)];
             Ok(())
         })?;
-        // Without an index, SQLite reads a table in key order.
+        // NOT INDEXED makes SQLite scan the table in key order, rather than use a covering index.
         let not_indexed = if has_rowid { " NOT INDEXED" } else { "" };
-        let (columns, name) = (columns.join(","), quoted(&table.name));
+        let (columns, name) = (columns.join(","), quote_identifier(&table.name));
         let select = format!("SELECT {columns} FROM main.{name}{not_indexed}");
         let insert = format!("INSERT INTO {name} VALUES(");
-        let (Some(mut quote), _) = self.snapshot_guard.cached_connection().prepare(QUOTE)? else {
+        let (Some(mut quote), _) = self.snapshot_guard.cached_connection().prepare(SELECT_QUOTED_VALUE)? else {
             return Ok(());
         };
-        self.rows(&select, None, |cells| {
-            text.push(insert.as_bytes())?;
-            text.cells(cells, &mut quote)?;
-            text.push(b");\n")
+        self.for_each_row(&select, None, |cells| {
+            writer.push(insert.as_bytes())?;
+            writer.write_cells(cells, &mut quote)?;
+            writer.push(b");\n")
         })
     }
 
-    /// Runs a statement like [`SnapshotGuard::rows`], which also ends when `show` was stopped.
-    fn rows(
+    /// Calls [`SnapshotGuard::for_each_row`] with [`DumpError`] as the error type.
+    fn for_each_row(
         &self,
         sql: &str,
         parameter: Option<&str>,
-        show: impl FnMut(&[CellRef<'_>]) -> Result<(), Stopped>,
-    ) -> Result<(), Stopped> {
-        self.snapshot_guard.rows(sql, parameter, show)
+        visit: impl FnMut(&[CellRef<'_>]) -> Result<(), DumpError>,
+    ) -> Result<(), DumpError> {
+        self.snapshot_guard.for_each_row(sql, parameter, visit)
     }
 }
 
-/// The reason why writing ended early.
-enum Stopped {
+/// Why a dump stopped early.
+enum DumpError {
     /// SQLite reported an error.
-    Statement(StatementError),
-    /// The snapshot reached its limits, the sink broke off, or a table is missing.
-    Cut(Error),
+    Statement(SqlError),
+    /// The snapshot exceeded its limits, the sink returned `Break`, or a requested table does not exist.
+    Aborted(Error),
 }
 
-impl From<StatementError> for Stopped {
-    fn from(error: StatementError) -> Self {
+impl From<SqlError> for DumpError {
+    fn from(error: SqlError) -> Self {
         Self::Statement(error)
     }
 }
 
 /// The kind of a table, which determines how a dump writes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+enum TableKind {
     Ordinary,
     Virtual,
+    /// SQLite's `sqlite_sequence` table.
     Sequence,
+    /// SQLite's `sqlite_stat1` table.
     Statistics,
 }
 
-impl Kind {
-    /// Returns the kind of the table `name`; `None` for a table that no dump contains.
-    fn of(name: &[u8], sql: &[u8]) -> Option<Self> {
+impl TableKind {
+    /// Returns the kind of table `name`, or `None` if the table is never dumped.
+    fn classify(name: &[u8], sql: &[u8]) -> Option<Self> {
         match name.to_ascii_lowercase().as_slice() {
             b"sqlite_sequence" => Some(Self::Sequence),
             b"sqlite_stat1" => Some(Self::Statistics),
             name if name.starts_with(b"sqlite_") => None,
-            _ if is_virtual(sql) => Some(Self::Virtual),
+            _ if defines_virtual_table(sql) => Some(Self::Virtual),
             _ => Some(Self::Ordinary),
         }
     }
 }
 
-/// A table that is to be written.
+/// A table to dump.
 struct Table {
     name: String,
     sql: Vec<u8>,
-    kind: Kind,
+    kind: TableKind,
 }
 
 impl Table {
-    /// Checks whether the table may have AUTOINCREMENT, so that `sqlite_sequence` exists from here on.
-    fn counts_up(&self) -> bool {
-        self.kind == Kind::Ordinary && sql::mentions(&String::from_utf8_lossy(&self.sql), "autoincrement")
+    /// Returns whether the table may use AUTOINCREMENT, in which case creating it also creates `sqlite_sequence`.
+    fn may_use_autoincrement(&self) -> bool {
+        self.kind == TableKind::Ordinary && sql::contains_word(&String::from_utf8_lossy(&self.sql), "autoincrement")
     }
 }
 
-/// Collects text for the sink.
-struct Text<'s> {
+/// Buffers SQL output for the sink.
+struct DumpWriter<'s> {
     buffer: Vec<u8>,
     snapshot_guard: &'s SnapshotGuard,
     sink: &'s mut dyn FnMut(&[u8]) -> ControlFlow<()>,
 }
 
-impl Text<'_> {
-    fn push(&mut self, bytes: &[u8]) -> Result<(), Stopped> {
+impl DumpWriter<'_> {
+    fn push(&mut self, bytes: &[u8]) -> Result<(), DumpError> {
         self.buffer.extend_from_slice(bytes);
         if self.buffer.len() >= CHUNK_BYTES {
             self.flush()
@@ -305,38 +312,38 @@ impl Text<'_> {
         }
     }
 
-    fn flush(&mut self) -> Result<(), Stopped> {
+    fn flush(&mut self) -> Result<(), DumpError> {
         if (self.sink)(&self.buffer).is_break() {
-            return Err(Stopped::Cut(Error::Interrupted));
+            return Err(DumpError::Aborted(Error::Interrupted));
         }
         self.buffer.clear();
-        // The sink may have been slow.
-        self.snapshot_guard.check().map_err(Stopped::Cut)
+        // The sink may have blocked for long enough that the snapshot has expired.
+        self.snapshot_guard.check_limits().map_err(DumpError::Aborted)
     }
 
-    /// Writes the line that restores a virtual table without running its module.
-    fn virtual_table(&mut self, table: &Table) -> Result<(), Stopped> {
+    /// Writes the statement that restores a virtual table without running its module.
+    fn write_virtual_table(&mut self, table: &Table) -> Result<(), DumpError> {
         self.push(b"INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table',")?;
-        self.string(table.name.as_bytes())?;
+        self.write_string_literal(table.name.as_bytes())?;
         self.push(b",")?;
-        self.string(table.name.as_bytes())?;
+        self.write_string_literal(table.name.as_bytes())?;
         self.push(b",0,")?;
-        self.string(&table.sql)?;
+        self.write_string_literal(&table.sql)?;
         self.push(b");\n")
     }
 
-    /// Writes the values of a row; `quote` is [`QUOTE`].
-    fn cells(&mut self, cells: &[CellRef<'_>], quote: &mut Statement<'_>) -> Result<(), Stopped> {
-        for (place, cell) in cells.iter().enumerate() {
-            if place > 0 {
+    /// Writes the values of a row. `quote` is the prepared [`SELECT_QUOTED_VALUE`] statement.
+    fn write_cells(&mut self, cells: &[CellRef<'_>], quote: &mut CachedStatement<'_>) -> Result<(), DumpError> {
+        for (position, cell) in cells.iter().enumerate() {
+            if position > 0 {
                 self.push(b",")?;
             }
-            self.cell(*cell, quote)?;
+            self.write_cell(*cell, quote)?;
         }
         Ok(())
     }
 
-    fn cell(&mut self, cell: CellRef<'_>, quote: &mut Statement<'_>) -> Result<(), Stopped> {
+    fn write_cell(&mut self, cell: CellRef<'_>, quote: &mut CachedStatement<'_>) -> Result<(), DumpError> {
         match cell {
             CellRef::Null => self.push(b"NULL"),
             CellRef::Integer(value) => self.push(value.to_string().as_bytes()),
@@ -351,68 +358,69 @@ impl Text<'_> {
             }
             CellRef::Text(text) if text.contains(&0) || str::from_utf8(text).is_err() => {
                 self.push(b"CAST(")?;
-                self.blob(text)?;
+                self.write_blob_literal(text)?;
                 self.push(b" AS TEXT)")
             }
-            CellRef::Text(text) => self.string(text),
-            CellRef::Blob(bytes) => self.blob(bytes),
+            CellRef::Text(text) => self.write_string_literal(text),
+            CellRef::Blob(bytes) => self.write_blob_literal(bytes),
         }
     }
 
     /// Writes a string literal.
-    fn string(&mut self, text: &[u8]) -> Result<(), Stopped> {
+    fn write_string_literal(&mut self, text: &[u8]) -> Result<(), DumpError> {
         self.push(b"'")?;
-        for (place, part) in text.split(|byte| *byte == b'\'').enumerate() {
-            if place > 0 {
+        for (position, part) in text.split(|byte| *byte == b'\'').enumerate() {
+            if position > 0 {
                 self.push(b"''")?;
             }
-            for piece in part.chunks(CHUNK_BYTES) {
-                self.push(piece)?;
+            for chunk in part.chunks(CHUNK_BYTES) {
+                self.push(chunk)?;
             }
         }
         self.push(b"'")
     }
 
     /// Writes a BLOB literal.
-    fn blob(&mut self, bytes: &[u8]) -> Result<(), Stopped> {
+    fn write_blob_literal(&mut self, bytes: &[u8]) -> Result<(), DumpError> {
         self.push(b"X'")?;
-        for piece in bytes.chunks(CHUNK_BYTES / 2) {
-            let digits = piece.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-            self.buffer.extend(digits.map(|digit| HEX[usize::from(digit)]));
+        for chunk in bytes.chunks(CHUNK_BYTES / 2) {
+            let digits = chunk.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+            self.buffer.extend(digits.map(|digit| HEX_DIGITS[usize::from(digit)]));
+            // An empty push flushes the buffer if it is full.
             self.push(b"")?;
         }
         self.push(b"'")
     }
 }
 
-fn text_of(bytes: &[u8]) -> String {
+fn lossy_string(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// Returns `name` as a quoted identifier of SQL.
-pub(crate) fn quoted(name: &str) -> String {
+/// Quotes `name` as a SQL identifier.
+pub(crate) fn quote_identifier(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
 /// The byte order mark, in UTF-8.
 const BOM: &[u8] = "\u{feff}".as_bytes();
 
-/// Bytes read at a time, unless a statement is longer.
-const READ_BYTES: usize = 64 * 1024;
+/// Minimum number of bytes per read from the source. Reads are larger while a long statement is being parsed.
+const READ_BYTES_MIN: usize = 64 * 1024;
 
-/// Bytes at the start of a text in which the name of its program is looked for.
-const HEAD_BYTES: usize = 1024;
+/// Number of bytes at the start of a dump that are searched for [`FOREIGN_DUMP_HEADERS`].
+const DIALECT_DETECTION_BYTES: usize = 1024;
 
-/// First lines of the dumps of other databases, and the names of these databases.
-const DIALECTS: [(&str, &str); 4] = [
+/// Header comments that identify dumps from other database systems, and the names of those systems.
+const FOREIGN_DUMP_HEADERS: [(&str, &str); 4] = [
     ("-- MySQL dump", "MySQL"),
     ("-- MariaDB dump", "MariaDB"),
     ("-- phpMyAdmin SQL Dump", "MySQL"),
     ("-- PostgreSQL database dump", "PostgreSQL"),
 ];
 
-/// PRAGMAs that set how a database is stored, which a write may not change.
-const LOCAL_PRAGMAS: [&str; 6] = [
+/// PRAGMAs that control how a node stores its database. Writes may not change these settings.
+const STORAGE_PRAGMAS: [&str; 6] = [
     "auto_vacuum",
     "journal_mode",
     "page_size",
@@ -421,157 +429,163 @@ const LOCAL_PRAGMAS: [&str; 6] = [
     "wal_checkpoint",
 ];
 
-/// Splits the text of a dump into statements, however long it is.
+/// Splits a SQL dump of any size into statements.
 ///
-/// Statements end where they end in SQLite's shell. [`Special`] recognises those that only a dump may contain: PRAGMAs about the
-/// storage of a database, and the rows by which the shell writes virtual tables. All others are left to SQLite.
+/// Statement boundaries are the same as in SQLite's shell. [`DumpDirective`] recognizes the statements that only a dump
+/// may contain: storage PRAGMAs, and the schema rows that the shell writes for virtual tables. All other statements are
+/// left to SQLite.
 ///
-/// Source: `sqlite3_complete()`, whose states are those of [`ScriptState`].
-pub(crate) struct Script<'r> {
+/// Source: `sqlite3_complete()`, whose state machine [`ScriptState`] reproduces.
+pub(crate) struct DumpParser<'r> {
     source: &'r mut dyn Read,
     statement_bytes_max: usize,
     buffer: Vec<u8>,
-    /// Offset at which the current statement begins.
+    /// Buffer offset where the current statement starts.
     start: usize,
-    /// Offset up to which the end of the current statement was searched.
-    seen: usize,
+    /// Buffer offset up to which the current statement has been tokenized.
+    scanned: usize,
     state: ScriptState,
-    ended: bool,
-    /// Line breaks before `start`.
-    breaks: usize,
-    /// The line of the statement that was returned last, from 1.
+    at_eof: bool,
+    /// Number of newlines before `start`.
+    newlines: usize,
+    /// The 1-based line number of the most recently returned statement.
     line: usize,
-    /// The other database that wrote the text, if the text names it.
+    /// The database system that wrote the dump, if it was identified as something other than SQLite.
     dialect: Option<&'static str>,
 }
 
-/// The reason why there is no next statement.
+/// Why the next statement of a dump could not be read.
 #[derive(Debug)]
-pub(crate) enum Unreadable {
-    /// The text could not be read.
+pub(crate) enum DumpReadError {
+    /// Reading from the source failed.
     Io(io::Error),
-    /// The text is not UTF-8.
+    /// The dump is not valid UTF-8.
     Encoding,
-    /// The text has a NUL character, which SQLite would take for the end of the text.
+    /// The dump contains a NUL character, which SQLite would treat as the end of the SQL.
     Nul,
-    /// A statement is longer than any may be.
+    /// A statement exceeds the maximum length.
     TooLong,
 }
 
-impl<'r> Script<'r> {
-    /// Reads from `source`; no statement may be longer than `statement_bytes_max`.
+impl<'r> DumpParser<'r> {
+    /// Creates a parser that reads from `source` and limits statements to `statement_bytes_max`.
     pub(crate) fn new(source: &'r mut dyn Read, statement_bytes_max: usize) -> Self {
         Self {
             source,
             statement_bytes_max,
             buffer: Vec::new(),
             start: 0,
-            seen: 0,
+            scanned: 0,
             state: ScriptState::Start,
-            ended: false,
-            breaks: 0,
+            at_eof: false,
+            newlines: 0,
             line: 1,
             dialect: None,
         }
     }
 
-    /// Returns the end of an error message: the line of the last statement, and the other database that wrote the text.
-    pub(crate) fn place(&self) -> String {
+    /// Returns a suffix for error messages, with the line of the last statement and a hint if the dump is from another
+    /// database system.
+    pub(crate) fn error_suffix(&self) -> String {
         match (self.line, self.dialect) {
             (1, None) => String::new(),
             (line, None) => format!(" (line {line})"),
             (line, Some(dialect)) => {
                 format!(
-                    " (line {line}; this is a dump of {dialect}, whose SQL differs from SQLite's: convert it first)"
+                    " (line {line}; this is a dump of {dialect}, whose SQL dialect differs from SQLite's; convert \
+                     the dump to SQLite syntax first)"
                 )
             }
         }
     }
 
-    /// Returns the next statement, with the comments before it. Blanks alone are no statement, a comment at the end is one.
-    pub(crate) fn next(&mut self) -> Result<Option<&str>, Unreadable> {
+    /// Returns the next statement, including any comments before it, or `None` at the end of the dump. Trailing
+    /// whitespace is skipped, but a trailing comment is returned as a statement.
+    pub(crate) fn next_statement(&mut self) -> Result<Option<&str>, DumpReadError> {
         let end = loop {
-            if let Some(end) = self.find_end() {
+            if let Some(end) = self.find_statement_end() {
                 break end;
             }
-            if self.ended {
+            if self.at_eof {
                 break self.buffer.len();
             }
             self.read_more()?;
         };
         let begin = std::mem::replace(&mut self.start, end);
-        self.seen = end;
+        self.scanned = end;
         self.state = ScriptState::Start;
         let bytes = &self.buffer[begin..end];
-        self.line = 1 + self.breaks;
-        self.breaks += breaks(bytes);
-        let text = str::from_utf8(bytes).map_err(|_| Unreadable::Encoding)?;
-        let before = text.len() - sql::words(text).rest().len();
-        self.line += breaks(&bytes[..before]);
+        self.line = 1 + self.newlines;
+        self.newlines += count_newlines(bytes);
+        let text = str::from_utf8(bytes).map_err(|_| DumpReadError::Encoding)?;
+        let before = text.len() - sql::tokenize(text).rest().len();
+        self.line += count_newlines(&bytes[..before]);
         if text.contains('\0') {
-            return Err(Unreadable::Nul);
+            return Err(DumpReadError::Nul);
         }
         let is_blank = |character: char| character.is_whitespace() || character == ';';
         Ok((!text.trim_matches(is_blank).is_empty()).then_some(text))
     }
 
-    fn read_more(&mut self) -> Result<(), Unreadable> {
+    fn read_more(&mut self) -> Result<(), DumpReadError> {
         self.buffer.drain(..self.start);
-        self.seen -= self.start;
+        self.scanned -= self.start;
         self.start = 0;
         if self.buffer.len() > self.statement_bytes_max {
-            return Err(Unreadable::TooLong);
+            return Err(DumpReadError::TooLong);
         }
-        // A token is searched from its start again. To read twice as much each time keeps that linear.
-        let wanted = self.buffer.len().max(READ_BYTES) as u64;
+        // An incomplete token is rescanned from its start after each read. Doubling the buffer keeps the total time
+        // linear.
+        let read_bytes = self.buffer.len().max(READ_BYTES_MIN) as u64;
         let read = (&mut *self.source)
-            .take(wanted)
+            .take(read_bytes)
             .read_to_end(&mut self.buffer)
-            .map_err(Unreadable::Io)?;
-        self.ended = read == 0;
-        if self.breaks == 0 && self.dialect.is_none() {
-            let head = String::from_utf8_lossy(&self.buffer[..self.buffer.len().min(HEAD_BYTES)]);
-            let found = DIALECTS.iter().find(|(begin, _)| head.contains(begin));
+            .map_err(DumpReadError::Io)?;
+        self.at_eof = read == 0;
+        if self.newlines == 0 && self.dialect.is_none() {
+            let head = String::from_utf8_lossy(&self.buffer[..self.buffer.len().min(DIALECT_DETECTION_BYTES)]);
+            let found = FOREIGN_DUMP_HEADERS.iter().find(|(begin, _)| head.contains(begin));
             self.dialect = found.map(|(_, dialect)| *dialect);
         }
         Ok(())
     }
 
-    /// Returns the offset after the semicolon that ends the current statement.
-    fn find_end(&mut self) -> Option<usize> {
-        while self.seen < self.buffer.len() {
-            let (token, length) = token(&self.buffer[self.seen..], self.ended)?;
-            self.seen += length;
+    /// Returns the offset after the semicolon that ends the current statement, or `None` if it is not in the buffer
+    /// yet.
+    fn find_statement_end(&mut self) -> Option<usize> {
+        while self.scanned < self.buffer.len() {
+            let (token, length) = next_token(&self.buffer[self.scanned..], self.at_eof)?;
+            self.scanned += length;
             let was_empty = self.state == ScriptState::Start;
             self.state = self.state.after(token);
             match token {
-                // An empty statement: the next one begins here.
-                Token::Semicolon if was_empty => self.skip_blank(),
-                Token::Semicolon if self.state == ScriptState::Start => return Some(self.seen),
+                // Skip an empty statement.
+                Token::Semicolon if was_empty => self.skip_empty_statement(),
+                Token::Semicolon if self.state == ScriptState::Start => return Some(self.scanned),
                 _ => {}
             }
         }
         None
     }
 
-    /// Begins the next statement here, unless there is a comment before.
-    fn skip_blank(&mut self) {
-        let before = &self.buffer[self.start..self.seen];
+    /// Skips an empty statement by moving `start` to the scan position, unless that would drop a comment.
+    fn skip_empty_statement(&mut self) {
+        let before = &self.buffer[self.start..self.scanned];
         if before.iter().all(|byte| byte.is_ascii_whitespace() || *byte == b';') {
-            self.breaks += breaks(before);
-            self.start = self.seen;
+            self.newlines += count_newlines(before);
+            self.start = self.scanned;
         }
     }
 }
 
-/// State of the search for the end of a statement.
+/// The state machine that detects the end of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ScriptState {
     Start,
     Normal,
     Explain,
     Create,
-    /// Inside CREATE TRIGGER, whose body has semicolons.
+    /// Inside CREATE TRIGGER, whose body contains semicolons.
     Trigger,
     TriggerSemicolon,
     TriggerEnd,
@@ -581,7 +595,7 @@ impl ScriptState {
     /// Returns the state after `token`.
     fn after(self, token: Token) -> Self {
         match (self, token) {
-            (state, Token::Blank) => state,
+            (state, Token::Whitespace) => state,
             (Self::Trigger | Self::TriggerSemicolon, Token::Semicolon) => Self::TriggerSemicolon,
             (_, Token::Semicolon) => Self::Start,
             (Self::Start, Token::Explain) => Self::Explain,
@@ -596,11 +610,11 @@ impl ScriptState {
     }
 }
 
-/// A part of a text, as far as the end of a statement depends on it.
+/// The token classes that matter for finding the end of a statement.
 #[derive(Clone, Copy)]
 enum Token {
     Semicolon,
-    Blank,
+    Whitespace,
     Other,
     Explain,
     Create,
@@ -609,45 +623,46 @@ enum Token {
     End,
 }
 
-/// Returns the token at the start of `text`, and its length; `None` when the following text may belong to it.
-fn token(text: &[u8], ended: bool) -> Option<(Token, usize)> {
+/// Returns the token at the start of `text` and its length, or `None` if the token may continue in input that has not
+/// been read yet.
+fn next_token(text: &[u8], at_eof: bool) -> Option<(Token, usize)> {
     let first = *text.first()?;
-    let until = |end: Option<usize>| match end {
+    let end_or_eof = |end: Option<usize>| match end {
         Some(end) => Some(end),
-        None => ended.then_some(text.len()),
+        None => at_eof.then_some(text.len()),
     };
     match first {
         b';' => Some((Token::Semicolon, 1)),
-        b' ' | b'\t' | b'\n' | b'\r' | 0x0c => Some((Token::Blank, 1)),
+        b' ' | b'\t' | b'\n' | b'\r' | 0x0c => Some((Token::Whitespace, 1)),
         // A byte order mark.
-        0xef if text.starts_with(BOM) => Some((Token::Blank, BOM.len())),
-        b'/' | b'-' if text.len() == 1 && !ended => None,
+        0xef if text.starts_with(BOM) => Some((Token::Whitespace, BOM.len())),
+        b'/' | b'-' if text.len() == 1 && !at_eof => None,
         b'/' if text.get(1) == Some(&b'*') => {
-            let end = find(&text[2..], b"*/").map(|at| at + 4);
-            until(end).map(|length| (Token::Blank, length))
+            let end = find_bytes(&text[2..], b"*/").map(|at| at + 4);
+            end_or_eof(end).map(|length| (Token::Whitespace, length))
         }
         b'-' if text.get(1) == Some(&b'-') => {
             let end = text.iter().position(|byte| *byte == b'\n');
-            until(end).map(|length| (Token::Blank, length))
+            end_or_eof(end).map(|length| (Token::Whitespace, length))
         }
         b'[' => {
             let end = text.iter().position(|byte| *byte == b']').map(|at| at + 1);
-            until(end).map(|length| (Token::Other, length))
+            end_or_eof(end).map(|length| (Token::Other, length))
         }
         b'\'' | b'"' | b'`' => {
-            // A doubled quote is two strings side by side, which end in the same place.
+            // An escaped (doubled) quote is scanned as two adjacent strings, which end at the same offset.
             let end = text[1..].iter().position(|byte| *byte == first).map(|at| at + 2);
-            until(end).map(|length| (Token::Other, length))
+            end_or_eof(end).map(|length| (Token::Other, length))
         }
-        _ if is_word(first) => {
-            let end = text.iter().position(|byte| !is_word(*byte));
-            until(end).map(|length| (keyword(&text[..length]), length))
+        _ if is_word_byte(first) => {
+            let end = text.iter().position(|byte| !is_word_byte(*byte));
+            end_or_eof(end).map(|length| (classify_word(&text[..length]), length))
         }
         _ => Some((Token::Other, 1)),
     }
 }
 
-fn keyword(word: &[u8]) -> Token {
+fn classify_word(word: &[u8]) -> Token {
     match word.to_ascii_lowercase().as_slice() {
         b"explain" => Token::Explain,
         b"create" => Token::Create,
@@ -658,51 +673,51 @@ fn keyword(word: &[u8]) -> Token {
     }
 }
 
-fn is_word(byte: u8) -> bool {
+fn is_word_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'$' || byte >= 0x80
 }
 
 /// Counts the line breaks in `text`.
-fn breaks(text: &[u8]) -> usize {
+fn count_newlines(text: &[u8]) -> usize {
     text.iter().filter(|byte| **byte == b'\n').count()
 }
 
-fn find(text: &[u8], what: &[u8]) -> Option<usize> {
-    text.windows(what.len()).position(|window| window == what)
+fn find_bytes(text: &[u8], needle: &[u8]) -> Option<usize> {
+    text.windows(needle.len()).position(|window| window == needle)
 }
 
-/// A statement that has a special meaning in a dump.
+/// A statement that needs special handling when a dump is loaded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Special<'q> {
+pub(crate) enum DumpDirective<'q> {
     /// `PRAGMA writable_schema=…`.
     WritableSchema(bool),
-    /// VACUUM, or a PRAGMA that this cluster decides on: it changes no content.
-    Local,
-    /// `VALUES(…)`: a row of `sqlite_schema`.
+    /// VACUUM, or a PRAGMA for a storage setting that the cluster manages. Neither changes the content.
+    StorageOnly,
+    /// The `VALUES(…)` clause of an insert into `sqlite_schema`.
     SchemaRow(&'q str),
 }
 
-impl<'q> Special<'q> {
-    /// Returns the special meaning of `sql`, one statement, in a dump; `None` for an ordinary statement.
-    pub(crate) fn of(sql: &'q str) -> Option<Self> {
-        let mut words = sql::words(sql.trim_end_matches(|end: char| end.is_whitespace() || end == ';'));
+impl<'q> DumpDirective<'q> {
+    /// Parses the single statement `sql`. Returns `None` if it needs no special handling.
+    pub(crate) fn parse(sql: &'q str) -> Option<Self> {
+        let mut words = sql::tokenize(sql.trim_end_matches(|end: char| end.is_whitespace() || end == ';'));
         match words.next()?.to_ascii_lowercase().as_str() {
-            // VACUUM INTO names a file.
-            "vacuum" => (!words.any(|word| word.eq_ignore_ascii_case("into"))).then_some(Self::Local),
-            "pragma" => Self::pragma(words),
-            "insert" => Self::schema_row(words),
+            // VACUUM INTO writes to another file, so it cannot be ignored like a plain VACUUM.
+            "vacuum" => (!words.any(|word| word.eq_ignore_ascii_case("into"))).then_some(Self::StorageOnly),
+            "pragma" => Self::parse_pragma(words),
+            "insert" => Self::parse_schema_row(words),
             _ => None,
         }
     }
 
-    fn pragma(mut words: Words<'q>) -> Option<Self> {
+    fn parse_pragma(mut words: Tokens<'q>) -> Option<Self> {
         let mut name = words.next()?;
         if words.accept(".") {
             name = words.next()?;
         }
         let name = sql::unquoted(name).to_ascii_lowercase();
-        if LOCAL_PRAGMAS.contains(&name.as_str()) {
-            return Some(Self::Local);
+        if STORAGE_PRAGMAS.contains(&name.as_str()) {
+            return Some(Self::StorageOnly);
         }
         if name != "writable_schema" || !matches!(words.next()?, "=" | "(") {
             return None;
@@ -713,8 +728,8 @@ impl<'q> Special<'q> {
         Some(Self::WritableSchema(is_on))
     }
 
-    /// Recognises the row of a virtual table only in the form in which the shell writes it.
-    fn schema_row(mut words: Words<'q>) -> Option<Self> {
+    /// Recognizes a virtual table's schema row, but only in the exact form that SQLite's shell writes.
+    fn parse_schema_row(mut words: Tokens<'q>) -> Option<Self> {
         if !words.accept("into") || !(words.accept("sqlite_schema") || words.accept("sqlite_master")) {
             return None;
         }

@@ -1,19 +1,21 @@
-//! Receives a SQLite file that a user loads, validates it, and makes it the next database.
+//! Receives a SQLite file that a user loads, validates it, and turns it into the next database.
 //!
-//! There are two steps, so that the long one can run before the load is in the log: [`validate`] reads the whole file and depends
-//! on its bytes alone; `adopt` changes a few pages. Neither touches the current database. A file comes as a whole ([`Upload`]), or
-//! in chunks through the log ([`LoadFiles`]).
+//! There are two steps, so that the slow step can run before the load is in the Raft log. [`validate`] reads the whole
+//! file, and its result depends only on the file's content. `adopt` then adds this cluster's internal tables, which
+//! changes just a few pages. Neither step touches the current database. The file arrives either directly
+//! ([`DatabaseUpload`]) or in chunks through the Raft log ([`LoadFiles`]).
 //!
 //! ```text
-//!  Upload ──write──► a file beside ──validate──► sound, and nothing in it that would stop a replica
-//!                                 ──bring──► db/8/db.sqlite, linked
-//!                                 ──adopt──► its WAL: a foreign sqlite_quorlite removed, ours created with our row
-//!                                               └──► GenerationStore::switch
+//!  upload ──write──► temporary file ──validate──► intact, with nothing that would stop a replica
+//!                                   ──link──► db/8/db.sqlite
+//!                                   ──adopt──► its WAL: existing sqlite_quorlite tables replaced with this cluster's
+//!                                                 └──► GenerationStore::switch
 //! ```
 //!
 //! Invariants:
-//! * Every replica accepts the same files (D3).
-//! * An adopted file is flushed. It is as it was received, but for the two bytes that say how it is opened.
+//! * All replicas accept the same files (D3).
+//! * An adopted file is durable. It is identical to the received file, except for the two header bytes that select the
+//!   journal mode. All other changes are in its WAL.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -29,16 +31,16 @@ use rusqlite::types::Value;
 use rusqlite::{Connection, ErrorCode};
 use rustix::fs::{Advice, fadvise};
 
-use crate::check::{self, Depth, STEPS_PER_TICK};
-use crate::disk::{self, PacedFlush};
+use crate::check::{self, CheckDepth, STEPS_PER_PROGRESS_CALLBACK};
+use crate::disk::{self, IncrementalSync};
 use crate::error::{self, Error};
 use crate::ffi::connection;
-use crate::generations::Building;
-use crate::open::{self, Options};
-use crate::system_tables::{self, State};
-use crate::transfer::stream::{Journal, VERSIONS_AT};
+use crate::generations::PendingGeneration;
+use crate::open::{self, DatabaseOptions};
+use crate::system_tables::{self, ReplicaState};
+use crate::transfer::stream::{FORMAT_VERSIONS_OFFSET, JournalMode};
 use crate::transfer::strip;
-use crate::write::writer::Writer;
+use crate::write::writer::DatabaseWriter;
 use crate::{content_hash, limits, wal};
 
 #[cfg(test)]
@@ -47,57 +49,55 @@ mod tests {
     mod load_files;
 }
 
-/// Bytes with which a body must begin to be taken for a SQLite file.
-const HEAD: &[u8] = b"SQLite format";
-const MAGIC: &[u8] = b"SQLite format 3\0";
-const HEADER_BYTES: usize = 100;
+/// The prefix that identifies a request body as a SQLite file.
+const SQLITE_MAGIC_PREFIX: &[u8] = b"SQLite format";
+const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
+const DATABASE_HEADER_BYTES: usize = 100;
 
-/// Query for a table whose foreign key refers to one of ours.
-const OWN_REFERENCES: &str = "SELECT s.name FROM sqlite_schema AS s, pragma_foreign_key_list(s.name) AS f \
+/// Query for a user table with a foreign key that references an internal table.
+const SELECT_INTERNAL_REFERENCE: &str = "SELECT s.name FROM sqlite_schema AS s, pragma_foreign_key_list(s.name) AS f \
                               WHERE s.type='table' AND f.\"table\" LIKE 'sqlite\\_quorlite%' ESCAPE '\\' \
                               AND s.name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' LIMIT 1";
 
-/// Advice for the owner of a damaged file.
-const CURE: &str = "`sqlite3 FILE REINDEX` makes damaged indexes anew; if it fails, `sqlite3 FILE .recover | sqlite3 NEW_FILE` \
-                    saves what can still be read";
+/// A hint on how to repair a corrupt file.
+const REPAIR_HINT: &str = "run `sqlite3 FILE REINDEX` to rebuild corrupt indexes; if that fails, run `sqlite3 FILE .recover | sqlite3 \
+     NEW_FILE` to salvage the readable data";
 
-/// Our tables whose rows outlive a load: without keys and windows a retried write would run a second time.
-const KEPT_TABLES: [&str; 4] = [
+/// Internal tables whose rows are carried over into a loaded database. Without the idempotency state in these tables, a
+/// write that is retried after the load would run twice.
+const PRESERVED_TABLES: [&str; 4] = [
     "sqlite_quorlite_keys",
     "sqlite_quorlite_replies",
     "sqlite_quorlite_windows",
     "sqlite_quorlite_loads",
 ];
 
-/// A file that is being received, to be loaded as a whole. It is removed when this is dropped before [`Upload::finish`].
-pub struct Upload {
+/// A database file that is being received for a load. The file is deleted if the `DatabaseUpload` is dropped before
+/// [`DatabaseUpload::finish`] succeeds.
+pub struct DatabaseUpload {
     path: PathBuf,
     file: File,
-    pieces: PacedFlush,
+    incremental_sync: IncrementalSync,
     bytes: u64,
-    is_kept: bool,
+    is_finished: bool,
 }
 
-/// Checks whether `body` is a SQLite file rather than SQL text; its first 14 bytes are enough.
+/// Returns whether `body` is a SQLite file rather than SQL text. Only the first 14 bytes are needed.
 pub fn is_database(body: &[u8]) -> bool {
-    body.len() > HEAD.len() && body.starts_with(HEAD)
+    body.len() > SQLITE_MAGIC_PREFIX.len() && body.starts_with(SQLITE_MAGIC_PREFIX)
 }
 
-impl Upload {
-    /// Creates the file at `path`, where none exists yet.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
+impl DatabaseUpload {
+    /// Creates the file at `path`, which must not exist.
     pub fn new(path: PathBuf) -> Result<Self, Error> {
-        let created = disk::open(&path, OpenOptions::new().write(true).create_new(true));
+        let created = disk::open_file(&path, OpenOptions::new().write(true).create_new(true));
         let file = created.map_err(Error::io(format!("create {}", path.display())))?;
         Ok(Self {
             path,
             file,
-            pieces: PacedFlush::default(),
+            incremental_sync: IncrementalSync::default(),
             bytes: 0,
-            is_kept: false,
+            is_finished: false,
         })
     }
 
@@ -106,104 +106,108 @@ impl Upload {
         self.bytes
     }
 
-    /// Writes the next bytes; blocks on the disk.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`]: the received bytes cannot be used any more.
+    /// Appends `chunk` to the file. Blocks on the disk. After an error, the upload cannot be continued.
     pub fn write(&mut self, chunk: &[u8]) -> Result<(), Error> {
         disk::write_at(&self.file, &self.path, self.bytes, chunk)
-            .and_then(|()| self.pieces.wrote(&self.file, chunk.len()))
-            .map_err(Error::io("write a database to load"))?;
+            .and_then(|()| self.incremental_sync.record_write(&self.file, chunk.len()))
+            .map_err(Error::io("write the uploaded database"))?;
         self.bytes += chunk.len() as u64;
         Ok(())
     }
 
-    /// Validates the file, and makes it durable. Blocks until all of it is checked.
+    /// Validates the file and makes it durable. Blocks until the whole file has been checked.
     ///
     /// # Errors
     ///
-    /// As [`validate`]; the file is removed then.
+    /// Fails in the same cases as [`validate`], and then deletes the file.
     pub fn finish(
         mut self,
-        options: &Options,
-        ticker: impl FnMut() -> bool + Send + 'static,
+        options: &DatabaseOptions,
+        should_continue: impl FnMut() -> bool + Send + 'static,
     ) -> Result<PathBuf, Error> {
-        validate(&self.path, options, ticker)?;
+        validate(&self.path, options, should_continue)?;
         disk::sync_file(&self.path)
-            .and_then(|()| disk::sync_folder_of(&self.path, disk::watcher(&self.path).as_deref()))
-            .map_err(Error::io(format!("flush {}", self.path.display())))?;
-        self.is_kept = true;
+            .and_then(|()| disk::sync_parent_dir(&self.path, disk::injector_for(&self.path).as_deref()))
+            .map_err(Error::io(format!("fsync {}", self.path.display())))?;
+        self.is_finished = true;
         Ok(self.path.clone())
     }
 }
 
-impl Drop for Upload {
+impl Drop for DatabaseUpload {
     fn drop(&mut self) {
-        if self.is_kept {
+        if self.is_finished {
             return;
         }
-        for path in [self.path.clone(), disk::beside(&self.path, "-journal")] {
-            if let Err(error) = disk::remove_if_there(&path) {
-                tracing::warn!(%error, "a database that was not loaded is left over");
+        for path in [self.path.clone(), disk::sidecar_path(&self.path, "-journal")] {
+            if let Err(error) = disk::remove_if_exists(&path) {
+                tracing::warn!(%error, "could not remove abandoned database upload");
             }
         }
     }
 }
 
-/// Checks that the file at `path`, which no other connection has open, can be the database of every replica. Calls `ticker` now
-/// and then, and ends early once that returns `false`.
+/// Checks that the file at `path` is safe to use as the database on every replica. No other connection may have the
+/// file open. Calls `should_continue` periodically, and stops early if that returns `false`.
 ///
-/// Writes trust every page and every index, and a replica with a damaged index stops at the first write that finds the damage. All
-/// replicas would have the same damage. So this is SQLite's deepest check: it reads the whole file, and looks up each row in each
-/// index. It marks the file to be opened without a WAL, and changes nothing else.
+/// A replica with a corrupt page or index stops at the first write that encounters the corruption. All replicas would
+/// have the same corruption, so the whole cluster would stop. This function therefore runs SQLite's full integrity
+/// check, which reads the whole file and looks up each row in each index. The file is not modified, except that it is
+/// switched to rollback journal mode.
 ///
 /// # Errors
 ///
-/// [`Error::Unfit`] with the reason, and how to repair a damaged file; [`Error::Io`].
+/// Returns [`Error::InvalidDatabase`] with the reason if the file is invalid, including a repair hint if it is corrupt.
 pub fn validate(
     path: &Path,
-    options: &Options,
-    mut ticker: impl FnMut() -> bool + Send + 'static,
+    options: &DatabaseOptions,
+    mut should_continue: impl FnMut() -> bool + Send + 'static,
 ) -> Result<(), Error> {
     check_header(path)?;
-    set_journal(path, Journal::Rollback)?;
-    let mut connection = open_unchecked(path, options)?;
+    set_journal_mode(path, JournalMode::Rollback)?;
+    let mut connection = open_for_validation(path, options)?;
     connection
-        .progress_handler(STEPS_PER_TICK, Some(move || !ticker()))
-        .map_err(Error::sqlite("watch a check"))?;
-    // The owner of a database may have stored rows that break a CHECK.
-    open::pragma(&connection, "ignore_check_constraints", "ON")?;
-    connection::stand_in(&connection);
-    let checked = check::check(&connection, Depth::Indexes, 1).map_err(|error| match error.sqlite_error_code() {
-        Some(ErrorCode::DatabaseCorrupt) => Error::Unfit(format!("{}; {CURE}", error::text(&error))),
-        _ => unfit(error),
+        .progress_handler(STEPS_PER_PROGRESS_CALLBACK, Some(move || !should_continue()))
+        .map_err(Error::sqlite("install the progress handler"))?;
+    // Rows that violate a CHECK constraint are not corruption. The database's owner may have stored them deliberately.
+    open::set_pragma(&connection, "ignore_check_constraints", "ON")?;
+    connection::use_placeholder_collations(&connection);
+    let checked = check::check_integrity(&connection, CheckDepth::Indexes, 1).map_err(|error| {
+        match error.sqlite_error_code() {
+            Some(ErrorCode::DatabaseCorrupt) => {
+                Error::InvalidDatabase(format!("{}; {REPAIR_HINT}", error::sqlite_message(&error)))
+            }
+            _ => classify_error(error),
+        }
     })?;
-    if let Some(fault) = checked.damage.into_iter().next() {
-        return Err(Error::Unfit(format!("{fault}; {CURE}")));
+    if let Some(problem) = checked.corruption.into_iter().next() {
+        return Err(Error::InvalidDatabase(format!("{problem}; {REPAIR_HINT}")));
     }
-    for fault in checked.virtual_tables {
+    for problem in checked.virtual_table_problems {
         tracing::warn!(
-            fault,
-            "a virtual table of a file to load contradicts itself: INSERT INTO t(t) VALUES('rebuild') mends a full-text index"
+            problem,
+            "a virtual table in the loaded database is inconsistent; to repair a full-text index, run INSERT INTO \
+             t(t) VALUES('rebuild'), where t is the name of the table"
         );
     }
-    if let Some(table) = text(&connection, OWN_REFERENCES)? {
-        return Err(Error::Unfit(format!(
+    if let Some(table) = query_text(&connection, SELECT_INTERNAL_REFERENCE)? {
+        return Err(Error::InvalidDatabase(format!(
             "a foreign key of table {table} refers to sqlite_quorlite"
         )));
     }
-    if let Some(view) = limits::deepest_view(&connection).map_err(unfit)? {
-        return Err(Error::Unfit(format!("view {view} nests too deeply")));
+    if let Some(view) = limits::find_too_deep_view(&connection).map_err(classify_error)? {
+        return Err(Error::InvalidDatabase(format!("view {view} is nested too deeply")));
     }
-    for (table, rowid) in content_hash::rowid_tables(&connection).map_err(unfit)? {
-        let last = format!(
+    // Once a table contains the maximum rowid, SQLite picks new rowids at random, which would make replicas diverge
+    // (D3).
+    for (table, rowid) in content_hash::list_rowid_tables(&connection).map_err(classify_error)? {
+        let max_rowid_query = format!(
             "SELECT 1 WHERE (SELECT max({rowid}) FROM main.{table} NOT INDEXED)={}",
             i64::MAX
         );
-        if text(&connection, &last)?.is_some() {
-            return Err(Error::Unfit(format!(
-                "table {table} has a row at rowid {}: after it SQLite picks rowids at random",
+        if query_text(&connection, &max_rowid_query)?.is_some() {
+            return Err(Error::InvalidDatabase(format!(
+                "table {table} has a row at rowid {}, which makes SQLite pick new rowids at random",
                 i64::MAX
             )));
         }
@@ -211,70 +215,81 @@ pub fn validate(
     Ok(())
 }
 
-/// Opens a file to be loaded, and refuses it if its schema is too large. SQLite parses the whole schema when it opens the file.
-fn open_unchecked(path: &Path, options: &Options) -> Result<Connection, Error> {
-    let accounting = limits::Accounting::read();
-    let connection = open::open_private(path, options).map_err(|error| match limits::memory_refusal() {
-        Some(_) => Error::Unfit("its schema takes more memory than this node has left for reads".to_owned()),
-        None => unfit_if_sqlite(error),
+/// Opens a file to be loaded, and rejects it if its schema is too large. SQLite parses the whole schema when it opens a
+/// file.
+fn open_for_validation(path: &Path, options: &DatabaseOptions) -> Result<Connection, Error> {
+    let memory_scope = limits::MemoryScope::for_read();
+    let connection = open::open_private(path, options).map_err(|error| match limits::take_memory_error() {
+        Some(_) => Error::InvalidDatabase(
+            "the file's schema needs more memory than this node has available for reads".to_owned(),
+        ),
+        None => classify_if_sqlite(error),
     })?;
-    drop(accounting);
-    let size = limits::check_schema_size(&connection).map_err(unfit)?;
-    size.map_err(|message| Error::Unfit(message.to_owned()))?;
+    drop(memory_scope);
+    let size = limits::check_schema_size(&connection).map_err(classify_error)?;
+    size.map_err(|message| Error::InvalidDatabase(message.to_owned()))?;
     Ok(connection)
 }
 
-impl Writer {
-    /// Makes the file at `path`, which was [validated](validate), a database of ours with the state of this one: our row, keys,
-    /// windows and loads, including the changes of the running transaction. All changes are in a WAL beside the file, so that an
-    /// interrupted adoption can be repeated. A high-water mark says that the WAL is needed.
+impl DatabaseWriter {
+    /// Turns the [validated](validate) file at `path` into a Quorlite database. Copies this database's replica state,
+    /// idempotency state and loads in progress into the file, including uncommitted changes from the current
+    /// transaction.
     ///
-    /// The files are flushed on return; their folder is not. If the file was flushed before, its size does not matter.
+    /// All changes go to the file's WAL, so an interrupted adoption can be repeated. The WAL floor is raised to cover
+    /// the changes, so that the file is never opened without them.
+    ///
+    /// The file and its WAL are fsynced before this returns, but their directory is not. If the file was already
+    /// fsynced, the cost does not depend on its size.
     ///
     /// # Errors
     ///
-    /// [`Error::Unfit`] when its schema prevents the change; [`Error::Io`]; [`Error::Sqlite`]. After a shortage the same file must be
-    /// [brought](bring) and adopted again.
-    pub fn adopt(&self, path: &Path, options: &Options) -> Result<(), Error> {
-        disk::forget();
-        self.past_authorizer(|current| adopt(path, self.state(), Some(current), options))
-            .map_err(|error| disk::explain("make a loaded file the database", error))
+    /// Returns [`Error::InvalidDatabase`] if the file's schema prevents the change. After running out of disk space or
+    /// memory, the same file must be [linked](link_or_copy) and adopted again.
+    pub fn adopt(&self, path: &Path, options: &DatabaseOptions) -> Result<(), Error> {
+        disk::clear_failure();
+        self.without_authorizer(|current| adopt(path, self.state(), Some(current), options))
+            .map_err(|error| disk::take_exhaustion_error_or("prepare the loaded database for replication", error))
     }
 }
 
-/// Adopts a file as [`Writer::adopt`] does, with the keys, windows and loads of the database `current`.
-pub(crate) fn adopt(path: &Path, state: &State, current: Option<&Connection>, options: &Options) -> Result<(), Error> {
-    set_journal(path, Journal::Wal)?;
+/// Implements [`DatabaseWriter::adopt`]. If `current` is given, the rows of [`PRESERVED_TABLES`] are copied from that
+/// database.
+pub(crate) fn adopt(
+    path: &Path,
+    state: &ReplicaState,
+    current: Option<&Connection>,
+    options: &DatabaseOptions,
+) -> Result<(), Error> {
+    set_journal_mode(path, JournalMode::Wal)?;
     let connection = open::open_private(path, options)?;
-    open::pragma(&connection, "wal_autocheckpoint", "0")?;
-    strip::strip(&connection).map_err(unfit_if_sqlite)?;
+    open::set_pragma(&connection, "wal_autocheckpoint", "0")?;
+    strip::drop_internal_tables(&connection).map_err(classify_if_sqlite)?;
     system_tables::create(&connection, state)?;
     if let Some(current) = current {
-        copy_kept_tables(current, &connection)?;
+        copy_preserved_tables(current, &connection)?;
     }
     connection
         .close()
         .map_err(|(_, error)| Error::sqlite("close a loaded database")(error))?;
-    for file in [path.to_owned(), disk::beside(path, "-wal")] {
-        // Never retried, whatever the reason (D5).
-        let flushed = disk::sync_file(&file).map_err(Error::io(format!("flush {}", file.display())));
-        flushed.map_err(Error::lasting)?;
+    for file in [path.to_owned(), disk::sidecar_path(path, "-wal")] {
+        // A failed fsync is never retried, regardless of the cause (D5).
+        let synced = disk::sync_file(&file).map_err(Error::io(format!("fsync {}", file.display())));
+        synced.map_err(Error::into_fatal)?;
     }
-    // Without the frames of the WAL, the file has none of our tables.
-    wal::raise_to_end(path)
+    // The internal tables exist only in the WAL, so the file must never be opened without those frames.
+    wal::raise_floor_to_end(path)
 }
 
-/// Brings the file at `path` into `building`, whose folder is on the same file system. The file also keeps its old name.
+/// Installs the file at `path` as the database file of the pending generation, which must be on the same file system.
+/// The file also remains at `path`.
 ///
-/// Links the file, unless it `is_used` elsewhere or the file system has no links: then it is copied.
-///
-/// # Errors
-///
-/// [`Error::Io`].
-pub fn bring(path: &Path, building: &Building, is_used: bool) -> Result<(), Error> {
-    let database = building.database();
+/// Creates a hard link if possible. Makes a copy instead if the file is open elsewhere (`is_in_use`) or the file system
+/// does not support links.
+pub fn link_or_copy(path: &Path, pending: &PendingGeneration, is_in_use: bool) -> Result<(), Error> {
+    let database = pending.database();
     let copy = || fs::copy(path, &database).map(drop);
-    let brought = if is_used {
+    let result = if is_in_use {
         copy()
     } else {
         fs::hard_link(path, &database).or_else(|error| match error.kind() {
@@ -282,19 +297,19 @@ pub fn bring(path: &Path, building: &Building, is_used: bool) -> Result<(), Erro
             _ => Err(error),
         })
     };
-    if let Some(watcher) = disk::watcher(path) {
-        watcher.linked(path, &database);
+    if let Some(injector) = disk::injector_for(path) {
+        injector.after_link(path, &database);
     }
-    brought.map_err(Error::io(format!("bring {} into place", path.display())))
+    result.map_err(Error::io(format!("link or copy {}", path.display())))
 }
 
-/// Copies the rows of [`KEPT_TABLES`].
-fn copy_kept_tables(from: &Connection, to: &Connection) -> Result<(), Error> {
+/// Copies the rows of [`PRESERVED_TABLES`].
+fn copy_preserved_tables(from: &Connection, to: &Connection) -> Result<(), Error> {
     let copy = |table: &str| -> rusqlite::Result<()> {
         let mut rows = from.prepare(&format!("SELECT * FROM {table}"))?;
         let width = rows.column_count();
-        let places = vec!["?"; width].join(",");
-        let mut insert = to.prepare(&format!("INSERT INTO {table} VALUES({places})"))?;
+        let placeholders = vec!["?"; width].join(",");
+        let mut insert = to.prepare(&format!("INSERT INTO {table} VALUES({placeholders})"))?;
         let mut rows = rows.query([])?;
         while let Some(row) = rows.next()? {
             let values: Vec<Value> = (0..width).map(|column| row.get(column)).collect::<Result<_, _>>()?;
@@ -304,40 +319,42 @@ fn copy_kept_tables(from: &Connection, to: &Connection) -> Result<(), Error> {
     };
     let copy_all = || -> rusqlite::Result<()> {
         to.execute_batch("BEGIN")?;
-        KEPT_TABLES.iter().try_for_each(|table| copy(table))?;
+        PRESERVED_TABLES.iter().try_for_each(|table| copy(table))?;
         to.execute_batch("COMMIT")
     };
-    copy_all().map_err(Error::sqlite("copy what is remembered of keys"))
+    copy_all().map_err(Error::sqlite("copy the idempotency keys"))
 }
 
-/// Refuses files that SQLite would refuse with a less helpful message, or only at the first write.
+/// Rejects files that SQLite would reject with a less helpful message, or only on the first write.
 fn check_header(path: &Path) -> Result<(), Error> {
     let file = File::open(path).map_err(Error::io(format!("open {}", path.display())))?;
-    let mut header = [0; HEADER_BYTES];
-    if file.read_exact_at(&mut header, 0).is_err() || !header.starts_with(MAGIC) {
-        return Err(Error::Unfit("not a SQLite database".to_owned()));
+    let mut header = [0; DATABASE_HEADER_BYTES];
+    if file.read_exact_at(&mut header, 0).is_err() || !header.starts_with(SQLITE_MAGIC) {
+        return Err(Error::InvalidDatabase("not a SQLite database".to_owned()));
     }
-    if header[VERSIONS_AT..VERSIONS_AT + 2]
+    if header[FORMAT_VERSIONS_OFFSET..FORMAT_VERSIONS_OFFSET + 2]
         .iter()
         .any(|version| !(1..=2).contains(version))
     {
-        return Err(Error::Unfit("its format is newer than this SQLite".to_owned()));
+        return Err(Error::InvalidDatabase(
+            "its file format is newer than this SQLite version supports".to_owned(),
+        ));
     }
     Ok(())
 }
 
-/// Marks the file at `path` to be opened with `journal`, and removes old journals beside it.
-fn set_journal(path: &Path, journal: Journal) -> Result<(), Error> {
+/// Sets the journal mode in the header of the file at `path`, and deletes any old journal files.
+fn set_journal_mode(path: &Path, journal: JournalMode) -> Result<(), Error> {
     for suffix in ["-wal", "-shm", "-journal"] {
-        disk::remove_if_there(&disk::beside(path, suffix))?;
+        disk::remove_if_exists(&disk::sidecar_path(path, suffix))?;
     }
-    disk::open(path, OpenOptions::new().write(true))
-        .and_then(|file| disk::write_at(&file, path, VERSIONS_AT as u64, &journal.versions()))
+    disk::open_file(path, OpenOptions::new().write(true))
+        .and_then(|file| disk::write_at(&file, path, FORMAT_VERSIONS_OFFSET as u64, &journal.versions()))
         .map_err(Error::io(format!("write {}", path.display())))
 }
 
 /// Returns the first column of the first row, as text.
-fn text(connection: &Connection, sql: &str) -> Result<Option<String>, Error> {
+fn query_text(connection: &Connection, sql: &str) -> Result<Option<String>, Error> {
     let row = connection.prepare(sql).and_then(|mut statement| {
         let mut rows = statement.query([])?;
         let value = rows.next()?.map(|row| row.get::<_, Value>(0)).transpose()?;
@@ -346,11 +363,11 @@ fn text(connection: &Connection, sql: &str) -> Result<Option<String>, Error> {
             other => format!("{other:?}"),
         }))
     });
-    row.map_err(unfit)
+    row.map_err(classify_error)
 }
 
-/// Converts an error of SQLite into a fault of the file, unless the disk or the memory failed (D4).
-fn unfit(error: rusqlite::Error) -> Error {
+/// Attributes a SQLite error to the loaded file, unless it is a local failure such as a disk or memory error (D4).
+fn classify_error(error: rusqlite::Error) -> Error {
     match error.sqlite_error_code() {
         Some(
             ErrorCode::SystemIoFailure
@@ -358,191 +375,182 @@ fn unfit(error: rusqlite::Error) -> Error {
             | ErrorCode::DiskFull
             | ErrorCode::CannotOpen
             | ErrorCode::DatabaseBusy,
-        ) => Error::sqlite("check a database to load")(error),
-        Some(_) | None => Error::Unfit(error::text(&error)),
+        ) => Error::sqlite("validate the database to load")(error),
+        Some(_) | None => Error::InvalidDatabase(error::sqlite_message(&error)),
     }
 }
 
-/// Converts an error of ours like [`unfit`], if it comes from SQLite.
-fn unfit_if_sqlite(error: Error) -> Error {
+/// Applies [`classify_error`] to errors that come from SQLite, and returns other errors unchanged.
+fn classify_if_sqlite(error: Error) -> Error {
     match error {
-        Error::Sqlite { source, .. } => unfit(source),
+        Error::Sqlite { source, .. } => classify_error(source),
         other => other,
     }
 }
 
-/// Prefix of the names of the files of loads. The number of the load follows, in hexadecimal.
-const PREFIX: &str = "load-";
+/// File name prefix for loads in progress. It is followed by the load ID in hexadecimal.
+const STAGING_FILE_PREFIX: &str = "load-";
 
-const LOADS: &str = "SELECT id, bytes, used FROM sqlite_quorlite_loads ORDER BY id";
-const KEEP_LOAD: &str = "REPLACE INTO sqlite_quorlite_loads(id, bytes, used) VALUES(?1,?2,?3)";
-const FORGET_LOAD: &str = "DELETE FROM sqlite_quorlite_loads WHERE id=?1";
+const SELECT_LOADS: &str = "SELECT id, bytes, used FROM sqlite_quorlite_loads ORDER BY id";
+const UPSERT_LOAD: &str = "REPLACE INTO sqlite_quorlite_loads(id, bytes, used) VALUES(?1,?2,?3)";
+const DELETE_LOAD: &str = "DELETE FROM sqlite_quorlite_loads WHERE id=?1";
 
-/// A load under way, as recorded in the database.
+/// A load in progress, as recorded in the database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoredLoad {
-    /// Number of the load, random.
+    /// The randomly generated load ID.
     pub id: u64,
     /// Number of bytes received.
     pub bytes: u64,
-    /// The log index of its last chunk.
-    pub used: u64,
+    /// The log index of the load's most recent chunk.
+    pub last_index: u64,
 }
 
-/// The loads under way.
-impl Writer {
-    /// Returns the loads under way, including the changes of the running transaction.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
+/// Tracking of loads in progress.
+impl DatabaseWriter {
+    /// Returns the loads in progress, including uncommitted changes from the current transaction.
     pub fn loads(&self) -> Result<Vec<StoredLoad>, Error> {
         let mut loads = Vec::new();
-        self.visit_own(LOADS, &[], |row| {
+        self.query_internal(SELECT_LOADS, &[], |row| {
             if let [CellRef::Integer(id), CellRef::Integer(bytes), CellRef::Integer(used)] = *row {
                 loads.push(StoredLoad {
                     id: id as u64,
                     bytes: bytes as u64,
-                    used: used as u64,
+                    last_index: used as u64,
                 });
             }
         })?;
         Ok(loads)
     }
 
-    /// Records the progress of a load, within the transaction.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
-    pub fn keep_load(&self, load: &StoredLoad) -> Result<(), Error> {
-        let values = [load.id, load.bytes, load.used].map(|number| CellRef::Integer(number as i64));
-        self.run_own(KEEP_LOAD, &values)
+    /// Records the progress of a load in the current transaction.
+    pub fn save_load(&self, load: &StoredLoad) -> Result<(), Error> {
+        let values = [load.id, load.bytes, load.last_index].map(|number| CellRef::Integer(number as i64));
+        self.run_internal(UPSERT_LOAD, &values)
     }
 
-    /// Forgets a load, within the transaction.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
-    pub fn forget_load(&self, id: u64) -> Result<(), Error> {
-        self.run_own(FORGET_LOAD, &[CellRef::Integer(id as i64)])
+    /// Deletes the record of a load in the current transaction.
+    pub fn delete_load(&self, id: u64) -> Result<(), Error> {
+        self.run_internal(DELETE_LOAD, &[CellRef::Integer(id as i64)])
     }
 }
 
-/// Number of times that the file of each load is open outside of the apply core, by path.
-static USES: Mutex<BTreeMap<PathBuf, usize>> = Mutex::new(BTreeMap::new());
+/// For each load staging file, the number of existing [`LoadFileGuard`]s, i.e. of open handles outside the applier.
+static OPEN_COUNTS: Mutex<BTreeMap<PathBuf, usize>> = Mutex::new(BTreeMap::new());
 
-/// Marks the file of a load as open outside of the apply core, until this is dropped.
+/// Marks a load staging file as open outside the applier until this guard is dropped. [`LoadFiles`] explains why this
+/// is needed.
 #[derive(Debug)]
-pub struct Use {
+pub struct LoadFileGuard {
     path: PathBuf,
 }
 
-impl Use {
-    /// Marks the file at `path`, which the caller opens afterwards. Blocks while a file becomes the database.
-    pub fn begin(path: &Path) -> Self {
-        *USES.lock().entry(path.to_owned()).or_default() += 1;
+impl LoadFileGuard {
+    /// Marks the file at `path` as in use. Call this before opening the file. Blocks during [`with_exclusive_access`],
+    /// i.e. while any staging file is being installed as the database.
+    pub fn acquire(path: &Path) -> Self {
+        *OPEN_COUNTS.lock().entry(path.to_owned()).or_default() += 1;
         Self { path: path.to_owned() }
     }
 }
 
-impl Drop for Use {
+impl Drop for LoadFileGuard {
     fn drop(&mut self) {
-        let mut uses = USES.lock();
-        if let Some(count) = uses.get_mut(&self.path) {
+        let mut open_counts = OPEN_COUNTS.lock();
+        if let Some(count) = open_counts.get_mut(&self.path) {
             *count -= 1;
             if *count == 0 {
-                uses.remove(&self.path);
+                open_counts.remove(&self.path);
             }
         }
     }
 }
 
-/// Runs `act` while no [`Use`] can begin. Its argument says whether the file at `path` is in use.
-pub fn exclusively<T>(path: &Path, act: impl FnOnce(bool) -> T) -> T {
-    let uses = USES.lock();
-    act(uses.contains_key(path))
+/// Calls `action` while preventing new [`LoadFileGuard`]s from being created. `action` receives whether the file at
+/// `path` is currently in use.
+pub fn with_exclusive_access<T>(path: &Path, action: impl FnOnce(bool) -> T) -> T {
+    let open_counts = OPEN_COUNTS.lock();
+    action(open_counts.contains_key(path))
 }
 
-/// The files in which a node collects the chunks of each load, until it is loaded (docs/internals/design-decisions.md#load-databases-through-the-log-in-chunks).
+/// The staging files in which a node collects the chunks of each load
+/// (docs/internals/design-decisions.md#load-databases-through-the-log-in-chunks).
 ///
-/// Owns the files `db/load-…`, whatever they contain. The database records how many bytes of a file are valid ([`StoredLoad`]), in
-/// the transaction of the chunk. A file may be longer than that, never shorter.
+/// This type owns all files named `db/load-…`, regardless of their content. The database records how many bytes of each
+/// file are valid ([`StoredLoad`]), in the same transaction that applies the chunk. A file may be longer than that, but
+/// never shorter.
 ///
-/// A file becomes the database without being copied, so it must not be open anywhere else by then: closing it would release the
-/// locks that SQLite holds on it for this process. All parts but the apply core mark the files that they open by a [`Use`].
+/// A staging file becomes the database without being copied, so it must not be open anywhere else by then. Closing any
+/// descriptor for it would release the POSIX locks that SQLite holds in this process. All components other than the
+/// applier therefore mark the files that they open with a [`LoadFileGuard`].
 ///
 /// Invariants:
-/// * Writing a chunk again changes nothing.
-/// * After [`LoadFiles::flush`] all earlier writes are durable, so that the log may be purged (D6).
+/// * Writing a chunk is idempotent.
+/// * After [`LoadFiles::sync`], all earlier writes are durable, so the log may be purged (D6).
 #[derive(Debug)]
 pub struct LoadFiles {
-    folder: PathBuf,
-    /// True for the apply core, whose open files need no [`Use`].
-    is_owner: bool,
-    /// The open files, by the numbers of the loads.
-    files: BTreeMap<u64, OpenFile>,
+    dir: PathBuf,
+    /// True for the applier, which needs no [`LoadFileGuard`] for its files.
+    is_applier: bool,
+    /// The open files, by load ID.
+    files: BTreeMap<u64, OpenStagingFile>,
 }
 
-/// The open file of a load.
+/// An open staging file.
 #[derive(Debug)]
-struct OpenFile {
-    // Before `_use`, so that it is closed first.
+struct OpenStagingFile {
+    // Declared before `_guard`, so that it is closed first.
     file: File,
-    is_flushed: bool,
-    _use: Option<Use>,
+    is_synced: bool,
+    _guard: Option<LoadFileGuard>,
 }
 
 impl LoadFiles {
-    /// Manages the files in `folder`, which exists, for the apply core.
-    pub fn new(folder: &Path) -> Self {
+    /// Manages the staging files in the existing directory `dir` on behalf of the applier.
+    pub fn new(dir: &Path) -> Self {
         Self {
-            folder: folder.to_owned(),
-            is_owner: true,
+            dir: dir.to_owned(),
+            is_applier: true,
             files: BTreeMap::new(),
         }
     }
 
-    /// Manages the files in `folder` for another part, which marks each open file by a [`Use`].
-    pub fn visiting(folder: &Path) -> Self {
+    /// Manages the staging files in `dir` on behalf of another component. Each open file is marked with a
+    /// [`LoadFileGuard`].
+    pub fn with_guards(dir: &Path) -> Self {
         Self {
-            is_owner: false,
-            ..Self::new(folder)
+            is_applier: false,
+            ..Self::new(dir)
         }
     }
 
-    /// Closes the file of `load`: it is to become the database.
+    /// Closes the file for `load`, e.g. before the file becomes the database.
     pub fn close(&mut self, load: u64) {
         self.files.remove(&load);
     }
 
-    /// Returns the path of the file of `load`, whether or not the file exists.
+    /// Returns the path of the file for `load`, which may not exist.
     pub fn path(&self, load: u64) -> PathBuf {
-        path(&self.folder, load)
+        staging_path(&self.dir, load)
     }
 
-    /// Checks whether there is no file of a load.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
+    /// Returns whether there are no staging files.
     pub fn is_empty(&self) -> Result<bool, Error> {
         Ok(self.list()?.is_empty())
     }
 
-    /// Writes a chunk at `offset`. It is not durable on return.
+    /// Writes a chunk at `offset`, without making it durable.
     ///
     /// # Errors
     ///
-    /// [`Error::Io`]: the node must stop.
+    /// After an [`Error::Io`], the node must stop.
     pub fn write(&mut self, load: u64, offset: u64, chunk: &[u8]) -> Result<(), Error> {
         let path = self.path(load);
-        let written = self.open(load).and_then(|open| {
-            open.is_flushed = false;
+        let written = self.open_staging_file(load).and_then(|open| {
+            open.is_synced = false;
             disk::write_at(&open.file, &path, offset, chunk)?;
-            // The next flush then takes less time.
-            begin_writing(&open.file, offset, chunk.len());
+            // Start writeback now, so that the next fsync is faster.
+            start_writeback(&open.file, offset, chunk.len());
             Ok(())
         });
         written.map_err(Error::io(format!("write {}", path.display())))
@@ -552,95 +560,88 @@ impl LoadFiles {
     ///
     /// # Errors
     ///
-    /// [`Error::Io`]; never retried (D5).
-    pub fn flush(&mut self) -> Result<(), Error> {
-        let dirty = self.files.iter_mut().filter(|(_, open)| !open.is_flushed);
-        let mut flushed = None;
+    /// After an [`Error::Io`], the fsync must not be retried (D5).
+    pub fn sync(&mut self) -> Result<(), Error> {
+        let dirty = self.files.iter_mut().filter(|(_, open)| !open.is_synced);
+        let mut last_synced_path = None;
         for (load, open) in dirty {
-            let path = path(&self.folder, *load);
-            disk::sync_by(&path, || open.file.sync_all()).map_err(Error::io("flush what is gathered to be loaded"))?;
-            open.is_flushed = true;
-            flushed = Some(path);
+            let path = staging_path(&self.dir, *load);
+            disk::sync_with(&path, || open.file.sync_all()).map_err(Error::io("fsync a load staging file"))?;
+            open.is_synced = true;
+            last_synced_path = Some(path);
         }
-        let Some(path) = flushed else { return Ok(()) };
-        disk::sync_folder_of(&path, disk::watcher(&path).as_deref()).map_err(Error::io("flush the folder of loads"))
+        let Some(path) = last_synced_path else { return Ok(()) };
+        disk::sync_parent_dir(&path, disk::injector_for(&path).as_deref())
+            .map_err(Error::io("fsync the directory of the load staging files"))
     }
 
-    /// Removes the file of `load`, if there is one.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
+    /// Deletes the file for `load`, if it exists.
     pub fn remove(&mut self, load: u64) -> Result<(), Error> {
         self.close(load);
         let path = self.path(load);
         let mut removed = Ok(());
         let remove = || {
-            removed = disk::remove_if_there(&path);
+            removed = disk::remove_if_exists(&path);
             Ok(())
         };
-        disk::act(disk::watcher(&path).as_deref(), |it| it.on_delete(&path), remove)
+        disk::with_faults(disk::injector_for(&path).as_deref(), |it| it.on_delete(&path), remove)
             .map_err(Error::io(format!("remove {}", path.display())))?;
         removed
     }
 
-    /// Returns the numbers of the loads that have files.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
+    /// Returns the IDs of the loads that have a staging file.
     pub fn list(&self) -> Result<Vec<u64>, Error> {
-        let what = || format!("list {}", self.folder.display());
+        let what = || format!("list {}", self.dir.display());
         let mut loads = Vec::new();
-        for entry in fs::read_dir(&self.folder).map_err(Error::io(what()))? {
+        for entry in fs::read_dir(&self.dir).map_err(Error::io(what()))? {
             let name = entry.map_err(Error::io(what()))?.file_name();
-            loads.extend(number(&name.to_string_lossy()));
+            loads.extend(parse_load_id(&name.to_string_lossy()));
         }
         Ok(loads)
     }
 
-    /// Returns the open file of `load`, which is created when there is none.
-    fn open(&mut self, load: u64) -> io::Result<&mut OpenFile> {
+    /// Returns the file for `load`, opening or creating it if necessary.
+    fn open_staging_file(&mut self, load: u64) -> io::Result<&mut OpenStagingFile> {
         let path = self.path(load);
         Ok(match self.files.entry(load) {
             Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(entry) => entry.insert(OpenFile {
-                _use: (!self.is_owner).then(|| Use::begin(&path)),
-                file: disk::open(&path, OpenOptions::new().create(true).truncate(false).write(true))?,
-                is_flushed: false,
+            Entry::Vacant(entry) => entry.insert(OpenStagingFile {
+                _guard: (!self.is_applier).then(|| LoadFileGuard::acquire(&path)),
+                file: disk::open_file(&path, OpenOptions::new().create(true).truncate(false).write(true))?,
+                is_synced: false,
             }),
         })
     }
 }
 
-/// Returns the path of the file of `load` in `folder`, whether or not the file exists.
-pub fn path(folder: &Path, load: u64) -> PathBuf {
-    folder.join(format!("{PREFIX}{load:016x}"))
+/// Returns the path of the file for `load` in `dir`. The file may not exist.
+pub fn staging_path(dir: &Path, load: u64) -> PathBuf {
+    dir.join(format!("{STAGING_FILE_PREFIX}{load:016x}"))
 }
 
-/// Returns the number of the load whose file is called `name`; `None` for any other file.
-pub fn number(name: &str) -> Option<u64> {
-    u64::from_str_radix(name.strip_prefix(PREFIX)?, 16).ok()
+/// Returns the load ID in a staging file's name, or `None` for any other file.
+pub fn parse_load_id(name: &str) -> Option<u64> {
+    u64::from_str_radix(name.strip_prefix(STAGING_FILE_PREFIX)?, 16).ok()
 }
 
-/// Reads the loads under way from a snapshot.
+/// Reads the loads in progress from a snapshot.
 pub(crate) fn read_loads(snapshot: &Connection) -> Result<Vec<StoredLoad>, Error> {
     let read = || -> rusqlite::Result<Vec<StoredLoad>> {
-        let mut statement = snapshot.prepare(LOADS)?;
+        let mut statement = snapshot.prepare(SELECT_LOADS)?;
         let loads = statement.query_map([], |row| {
             Ok(StoredLoad {
                 id: row.get::<_, i64>(0)? as u64,
                 bytes: row.get::<_, i64>(1)? as u64,
-                used: row.get::<_, i64>(2)? as u64,
+                last_index: row.get::<_, i64>(2)? as u64,
             })
         });
         loads?.collect()
     };
-    read().map_err(Error::sqlite("read the loads under way"))
+    read().map_err(Error::sqlite("read the loads in progress"))
 }
 
-/// Asks the operating system to write these bytes to the disk soon; it may decline.
-fn begin_writing(file: &File, offset: u64, length: usize) {
-    // This is only a hint: the flush writes the rest.
+/// Advises the operating system to start writing this range to disk.
+fn start_writeback(file: &File, offset: u64, length: usize) {
+    // This is only a hint. The fsync writes whatever remains.
     let _ = fadvise(file, offset, NonZeroU64::new(length as u64), Advice::DontNeed);
 }

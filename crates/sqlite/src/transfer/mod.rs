@@ -1,4 +1,4 @@
-//! Moves whole databases out of a node and into it: snapshots as streams of pages, backups, dumps, loads.
+//! Transfers whole databases into and out of a node: Raft snapshots, backups, SQL dumps and loads.
 
 pub(crate) mod dump;
 pub mod load;

@@ -1,19 +1,25 @@
-//! Streams a whole database as bytes, and builds it again from them.
+//! Streams a whole database as bytes, and reconstructs it on the receiver.
 //!
-//! * [`DatabaseStream`] reads the bytes of one snapshot: for another node, or for a backup.
-//! * [`Incoming`] writes what arrives, checks it, and makes it a database that can be switched to.
-//! * `SnapshotGuard` holds the snapshot, also for dumps and hashes.
+//! * [`DatabaseStream`] reads the pages of one snapshot, for another node or a backup.
+//! * [`DatabaseReceiver`] writes the received bytes, verifies them, and produces a database that the node can switch
+//!   to.
+//! * `SnapshotGuard` keeps the snapshot open. Dumps and content hashes use it too.
+//!
+//! An open snapshot prevents the WAL from restarting, so a slow receiver could make the WAL grow without bound. The
+//! sender can then *spill*: it copies the rest of the stream to a temporary file at disk speed, releases the snapshot,
+//! and continues from that file.
 //!
 //! ```text
-//!  sender:    pin ──► page, page, page … ──► Digest        held for too long?  spill: the rest goes to a file at disk speed,
-//!               └─ released after the last one             the snapshot is released, and the stream goes on from there
+//!  sender:    pin ──► page, page, page … ──► digest        (the snapshot is released after the last page)
 //!
-//!  receiver:  Incoming ──write──► db/8/db.sqlite ──finish(Digest)──► flushed, checked ──► GenerationStore::switch
+//!  receiver:  write ──► db/8/db.sqlite ──finish(digest)──► fsynced, verified ──► GenerationStore::switch
 //! ```
 //!
 //! Invariants:
-//! * The bytes are one snapshot: the state at [`DatabaseStream::position`], which was read in the same transaction.
-//! * A received database is used only if its length and its XXH3 are the sender's, and SQLite's own check finds no fault (D7).
+//! * The bytes come from a single snapshot. They are the state at [`DatabaseStream::position`], which is read in the
+//!   same transaction.
+//! * A received database is used only if its length and XXH3 hash match the sender's and it passes SQLite's integrity
+//!   check (D7).
 
 use std::fs::File;
 use std::io::{Read, Seek, Write};
@@ -27,77 +33,79 @@ use command::rows::CellRef;
 use rusqlite::Connection;
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::check::{self, Depth};
-use crate::disk::{self, PacedFlush, Scratch, TemporaryFile, nameless_file};
+use crate::check::{self, CheckDepth};
+use crate::disk::{self, IncrementalSync, ScratchDir, TemporaryFile, create_unlinked_file};
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::ffi::statement::{CachedConnection, StatementError, Step};
-use crate::generations::{Building, Generation};
-use crate::open::{self, Options};
-use crate::read::reader::{self, Bounds, Cancel, Clock, CutReason, Watch};
-use crate::system_tables::{self, State};
-use crate::transfer::load::{self, StoredLoad, Use};
-use crate::transfer::strip::{self, Stripped};
+use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
+use crate::generations::{Generation, PendingGeneration};
+use crate::open::{self, DatabaseOptions};
+use crate::read::reader::{self, InterruptReason, MonotonicClock, QueryCancelToken, QueryLimits, QueryMonitor};
+use crate::system_tables::{self, ReplicaState};
+use crate::transfer::load::{self, LoadFileGuard, StoredLoad};
+use crate::transfer::strip::{self, StrippedPages};
 
 #[cfg(test)]
 mod tests;
 
-/// Offset in the header of a database of [`Journal::versions`].
-pub(crate) const VERSIONS_AT: usize = 18;
+/// Offset of the [`JournalMode::versions`] bytes in the database header.
+pub(crate) const FORMAT_VERSIONS_OFFSET: usize = 18;
 
-/// Offset of the byte that SQLite locks. Its page is never used, and reads as zeros whatever the file contains.
-const LOCKED_BYTE: u64 = 1 << 30;
+/// Offset of SQLite's lock byte. SQLite never stores data in the page that contains this byte, and returns zeros for
+/// the page regardless of the file's content.
+const LOCK_BYTE_OFFSET: u64 = 1 << 30;
 
-const READ_PAGE: &str = "SELECT data FROM sqlite_dbpage WHERE pgno=?1";
+const SELECT_PAGE: &str = "SELECT data FROM sqlite_dbpage WHERE pgno=?1";
 
-/// Steps of SQLite's virtual machine between two checks whether a VACUUM is cancelled.
-const STEPS_PER_CHECK: i32 = 10_000;
+/// VM steps between cancellation checks during a VACUUM.
+const STEPS_PER_CANCEL_CHECK: i32 = 10_000;
 
-/// Bytes moved at a time when a snapshot is spilled.
-const SPILL_BYTES: usize = 1 << 20;
+/// Buffer size for spilling a snapshot.
+const SPILL_BUFFER_BYTES: usize = 1 << 20;
 
-/// Greatest size of a WAL that a stream may hold, however much is left of the stream: the next checkpoint flushes all of it at
-/// once.
-const HELD_WAL_MAX: u64 = 64 << 20;
+/// WAL size at which a stream spills, regardless of how much of the stream remains. The limit exists because the first
+/// checkpoint after the snapshot is released has to fsync the whole backlog at once.
+const PINNED_WAL_BYTES_MAX: u64 = 64 << 20;
 
-/// A snapshot of a database, streamed from its first byte to its last.
+/// A database snapshot that is read sequentially as a byte stream.
 ///
-/// Never copies a database into memory, and never opens its file beside SQLite, which would drop SQLite's locks. Most pages come
-/// from the database file in long runs, through SQLite's own handle ([`SnapshotGuard`] says why they are those of the snapshot).
-/// Pages that the WAL may hold come through `sqlite_dbpage`, one by one.
+/// The database is never copied into memory. Its file is never opened outside SQLite either, because closing that
+/// descriptor would release SQLite's locks. Most pages are read from the database file in large runs through SQLite's
+/// own file handle ([`SnapshotGuard`] explains why this is safe). Pages that may be in the WAL are read individually
+/// through `sqlite_dbpage`.
 pub struct DatabaseStream {
-    source: Source,
-    state: State,
+    source: StreamSource,
+    state: ReplicaState,
     page_size: usize,
     page_count: u64,
     /// Number of bytes read so far.
     offset: u64,
-    /// `None` for a stream without a digest.
+    /// `None` if the stream has no digest.
     hasher: Option<Xxh3>,
-    gathered: Vec<Gathered>,
+    pending_loads: Vec<PendingLoad>,
 }
 
-/// The origin of the next bytes of a stream.
-enum Source {
-    /// The snapshot.
-    Pinned(Box<Pages>),
-    /// The rest of the stream, in a file without a name.
+/// Where the next bytes of a stream come from.
+enum StreamSource {
+    /// The open snapshot.
+    Pinned(Box<PageReader>),
+    /// An unlinked temporary file that contains the rest of the stream.
     Spilled(TemporaryFile),
-    /// Nothing: all of it was read.
+    /// The whole stream has been read.
     Drained,
 }
 
-/// The journal that the streamed file is to be opened with.
+/// The journal mode to set in the header of a streamed file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Journal {
-    /// WAL, for a node.
+pub enum JournalMode {
+    /// WAL mode, for use by a node.
     Wal,
-    /// A rollback journal, for a backup that any tool opens, also in a read-only folder.
+    /// Rollback journal mode, for backups. Any tool can open such a file, even in a read-only directory.
     Rollback,
 }
 
-impl Journal {
-    /// Returns the two bytes in the header of a database that say how it is written and read.
+impl JournalMode {
+    /// Returns the write and read format versions that select this mode in the database header.
     pub(crate) fn versions(self) -> [u8; 2] {
         match self {
             Self::Rollback => [1, 1],
@@ -106,264 +114,268 @@ impl Journal {
     }
 }
 
-/// Length and hash of a whole stream.
+/// The length and hash of a complete stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Digest {
-    /// Length of the stream.
+pub struct StreamDigest {
+    /// Length in bytes.
     pub bytes: u64,
     /// XXH3-64 of the stream.
     pub hash: u64,
 }
 
 impl DatabaseStream {
-    /// Takes a snapshot of the database now.
-    ///
-    /// # Errors
-    ///
-    /// The errors of opening and reading.
+    /// Takes a snapshot of the database for streaming.
     pub fn pin(
         generation: &Generation,
-        options: &Options,
-        clock: Clock,
+        options: &DatabaseOptions,
+        clock: MonotonicClock,
         limits: SnapshotLimits,
-        journal: Journal,
+        journal: JournalMode,
     ) -> Result<Self, Error> {
         let snapshot_guard = SnapshotGuard::take(generation, options, clock, limits)?;
-        let page_count = strip::number(snapshot_guard.connection(), "PRAGMA page_count")?;
-        let mut gathered = Vec::new();
+        let page_count = strip::query_number(snapshot_guard.connection(), "PRAGMA page_count")?;
+        let mut pending_loads = Vec::new();
         for load in load::read_loads(snapshot_guard.connection())? {
-            let path = load::path(generation.home(), load.id);
-            let _use = Use::begin(&path);
+            let path = load::staging_path(generation.db_dir(), load.id);
+            let _guard = LoadFileGuard::acquire(&path);
             let file = File::open(&path).map_err(Error::io(format!("open {}", path.display())))?;
-            gathered.push(Gathered { load, file, _use });
+            pending_loads.push(PendingLoad { load, file, _guard });
         }
-        let mut stream = Self::of(snapshot_guard, None, page_count, journal)?;
+        let mut stream = Self::from_snapshot(snapshot_guard, None, page_count, journal)?;
         stream.hasher = Some(Xxh3::new());
-        stream.gathered = gathered;
+        stream.pending_loads = pending_loads;
         Ok(stream)
     }
 
-    /// Takes a snapshot of the database now, to stream it without our tables, as a plain database of SQLite. The stream has no
+    /// Takes a snapshot for streaming as a plain SQLite database, without the internal tables. The stream has no
     /// [`Self::digest`].
     ///
-    /// Needs room beside the generations for the pages of our tables and of the schema, or for the whole database if it has
-    /// `auto_vacuum`. The files there have no names once this returns.
-    ///
-    /// # Errors
-    ///
-    /// The errors of opening, reading and writing.
+    /// This creates temporary files in the `db` directory. They are as large as the internal tables and the schema, or
+    /// as large as the whole database if it uses `auto_vacuum`. The temporary files are unlinked before this returns.
     pub fn pin_stripped(
         generation: &Generation,
-        options: &Options,
-        clock: Clock,
+        options: &DatabaseOptions,
+        clock: MonotonicClock,
         limits: SnapshotLimits,
-        journal: Journal,
+        journal: JournalMode,
     ) -> Result<Self, Error> {
         let snapshot_guard = SnapshotGuard::take(generation, options, clock, limits)?;
-        let stripped = Stripped::of(&snapshot_guard, generation.home(), options)?;
+        let stripped = StrippedPages::build(&snapshot_guard, generation.db_dir(), options)?;
         let page_count = stripped.page_count();
-        Self::of(snapshot_guard, Some(stripped), page_count, journal)
+        Self::from_snapshot(snapshot_guard, Some(stripped), page_count, journal)
     }
 
-    fn of(
+    fn from_snapshot(
         snapshot_guard: SnapshotGuard,
-        stripped: Option<Stripped>,
+        stripped: Option<StrippedPages>,
         page_count: u64,
-        journal: Journal,
+        journal: JournalMode,
     ) -> Result<Self, Error> {
-        let page_size = strip::number(snapshot_guard.connection(), "PRAGMA page_size")?;
-        let apart = snapshot_guard.pages_in_wal().map(|mut apart| {
-            apart.extend([1, (LOCKED_BYTE / page_size) as u32 + 1]);
-            apart.extend(stripped.iter().flat_map(Stripped::changed));
-            apart.sort_unstable();
-            apart.dedup();
-            apart
+        let page_size = strip::query_number(snapshot_guard.connection(), "PRAGMA page_size")?;
+        let indirect_pages = snapshot_guard.pages_in_wal().map(|mut indirect_pages| {
+            // Page 1 needs its journal mode patched, and the lock byte page must read as zeros.
+            indirect_pages.extend([1, (LOCK_BYTE_OFFSET / page_size) as u32 + 1]);
+            indirect_pages.extend(stripped.iter().flat_map(StrippedPages::changed_pages));
+            indirect_pages.sort_unstable();
+            indirect_pages.dedup();
+            indirect_pages
         });
         Ok(Self {
             state: snapshot_guard.state().clone(),
-            source: Source::Pinned(Box::new(Pages {
+            source: StreamSource::Pinned(Box::new(PageReader {
                 snapshot_guard,
                 stripped,
-                apart,
+                indirect_pages,
                 journal,
                 page_size: page_size as usize,
-                number: 0,
+                page_number: 0,
                 page: Vec::new(),
             })),
             page_size: page_size as usize,
             page_count,
             offset: 0,
             hasher: None,
-            gathered: Vec::new(),
+            pending_loads: Vec::new(),
         })
     }
 
-    /// Returns the files of the loads under way, as recorded in this snapshot.
-    pub fn gathered(&self) -> &[Gathered] {
-        &self.gathered
+    /// Returns the staging files of the loads that are in progress in this snapshot.
+    pub fn pending_loads(&self) -> &[PendingLoad] {
+        &self.pending_loads
     }
 
-    /// Returns the position of the last entry that was applied in this snapshot.
+    /// Returns the position of the last applied entry in this snapshot.
     pub fn position(&self) -> Option<Position> {
         self.state.applied
     }
 
-    /// Returns our row in this snapshot.
-    pub fn state(&self) -> &State {
+    /// Returns the replica state stored in this snapshot.
+    pub fn state(&self) -> &ReplicaState {
         &self.state
     }
 
-    /// Returns the size of a page.
+    /// Returns the page size in bytes.
     pub fn page_size(&self) -> usize {
         self.page_size
     }
 
-    /// Returns the number of pages of the database.
+    /// Returns the number of pages in the database.
     pub fn page_count(&self) -> u64 {
         self.page_count
     }
 
-    /// Returns the length of the whole stream.
+    /// Returns the total length of the stream in bytes.
     pub fn bytes(&self) -> u64 {
         self.page_count * self.page_size as u64
     }
 
-    /// Checks whether this still holds the snapshot, which keeps the WAL from starting over.
+    /// Returns whether the snapshot is still open, which prevents the WAL from restarting.
     pub fn is_pinned(&self) -> bool {
-        matches!(self.source, Source::Pinned(_))
+        matches!(self.source, StreamSource::Pinned(_))
     }
 
-    /// Fills `buffer` with the next bytes of the stream and returns how many; 0 only at the end. Reads the disk.
+    /// Fills `buffer` with the next bytes of the stream and returns their count, which is 0 only at the end. Blocks on
+    /// the disk.
     ///
     /// # Errors
     ///
-    /// [`Error::Expired`] and [`Error::Interrupted`]: the stream cannot go on. The errors of reading.
+    /// After [`Error::SnapshotExpired`] or [`Error::Interrupted`], the stream cannot be continued.
     pub fn read_chunk(&mut self, buffer: &mut [u8]) -> Result<usize, Error> {
-        let filled = self.fill(buffer)?;
+        let filled = self.fill_buffer(buffer)?;
         if let Some(hasher) = &mut self.hasher {
             hasher.update(&buffer[..filled]);
         }
         if self.offset == self.bytes() {
-            self.source = Source::Drained;
+            self.source = StreamSource::Drained;
         }
         Ok(filled)
     }
 
-    /// Returns the length and hash of the whole stream; `None` until all of it was read.
-    pub fn digest(&self) -> Option<Digest> {
+    /// Returns the stream's length and hash, or `None` until it has been read completely.
+    pub fn digest(&self) -> Option<StreamDigest> {
         let hasher = self.hasher.as_ref().filter(|_| self.offset == self.bytes())?;
-        Some(Digest {
+        Some(StreamDigest {
             bytes: self.offset,
             hash: hasher.digest(),
         })
     }
 
-    /// Checks whether [`Self::spill`] costs less by now than to go on holding the snapshot: the WAL, which cannot start over
-    /// meanwhile, is longer than the rest of the stream, or than 64 MiB; or half of the greatest age has passed.
+    /// Returns whether calling [`Self::spill`] is now cheaper than keeping the snapshot open, which prevents the WAL
+    /// from restarting. This is the case once any of these is true:
+    /// * The WAL is at least as large as the rest of the stream.
+    /// * The WAL has reached 64 MiB.
+    /// * The snapshot has reached half of its maximum age.
     ///
-    /// So a slow receiver costs nothing while nothing is written, and never much more than necessary.
-    pub fn is_costly(&self) -> bool {
-        let Source::Pinned(pages) = &self.source else {
+    /// A slow receiver therefore causes no extra I/O while there are few writes, and it cannot make the WAL grow much.
+    pub fn should_spill(&self) -> bool {
+        let StreamSource::Pinned(pages) = &self.source else {
             return false;
         };
-        let worth = HELD_WAL_MAX.min(self.bytes() - self.offset);
-        let held = pages
+        let threshold = PINNED_WAL_BYTES_MAX.min(self.bytes() - self.offset);
+        let wal_bytes = pages
             .snapshot_guard
-            .frames_held()
+            .wal_frames()
             .map(|frames| u64::from(frames) * self.page_size as u64);
-        pages.snapshot_guard.is_old() || held.is_none_or(|held| held >= worth)
+        pages.snapshot_guard.is_half_expired() || wal_bytes.is_none_or(|wal_bytes| wal_bytes >= threshold)
     }
 
-    /// Copies the rest of the stream into a file without a name in `folder`, at the speed of the disk, and releases the snapshot.
-    /// The stream goes on from there. Does nothing when the snapshot is released already.
+    /// Copies the rest of the stream to an unlinked file in `dir` at disk speed, and releases the snapshot. Later reads
+    /// continue from that file. Does nothing if the snapshot has already been released.
     ///
     /// # Errors
     ///
-    /// As [`Self::read_chunk`], and [`Error::Io`]: the snapshot is still held, and the stream can be read on or spilled again.
-    pub fn spill(&mut self, folder: &Path) -> Result<(), Error> {
+    /// Fails like [`Self::read_chunk`], or with [`Error::Io`]. After an I/O error the snapshot is still open, so the
+    /// caller can keep reading or retry the spill.
+    pub fn spill(&mut self, dir: &Path) -> Result<(), Error> {
         if !self.is_pinned() {
             return Ok(());
         }
-        let what = || format!("spill a snapshot to {}", folder.display());
-        let mut file = nameless_file(folder).map_err(Error::io(what()))?;
+        let what = || format!("copy a database snapshot to a temporary file in {}", dir.display());
+        let mut file = create_unlinked_file(dir).map_err(Error::io(what()))?;
         let resume_at = self.offset;
-        let copied = self.copy_rest(&mut file, &what());
+        let copied = self.copy_remaining_bytes(&mut file, &what());
         self.offset = resume_at;
         copied?;
         file.rewind().map_err(Error::io(what()))?;
-        self.source = Source::Spilled(file);
+        self.source = StreamSource::Spilled(file);
         Ok(())
     }
 
-    /// Rebuilds the database without free pages, in a file without a name in `folder`; the stream is then that file, in
-    /// which the journal is [`Journal::Rollback`]. Releases the snapshot as soon as it is copied, at the speed of the disk.
+    /// Vacuums the snapshot into an unlinked file in `dir`, and streams that file instead. The result has no free pages
+    /// and uses [`JournalMode::Rollback`]. The snapshot is first copied at disk speed and then released.
     ///
-    /// Must be called before the stream is read. Needs room in `folder` for two copies. Blocks for as long as SQLite takes;
-    /// `cancel` ends it.
+    /// Must be called before the first read. Needs disk space in `dir` for two copies of the database. Blocks until the
+    /// VACUUM finishes or `cancel` is triggered.
     ///
     /// # Errors
     ///
-    /// As [`Self::read_chunk`], [`Error::Io`] and [`Error::Sqlite`]: the stream cannot be used any more.
-    pub fn vacuum(&mut self, folder: &Path, options: &Options, cancel: Cancel) -> Result<(), Error> {
-        assert!(self.offset == 0, "a database is rebuilt before it is streamed");
-        let scratch = Scratch::new(folder)?;
-        let (whole, compact) = (scratch.file("whole.sqlite"), scratch.file("compact.sqlite"));
-        let what = "copy a database to rebuild it";
-        // Dropped after the connection that reads it.
-        let mut copy = TemporaryFile::new(File::create_new(&whole).map_err(Error::io(what))?);
-        self.copy_rest(&mut copy, what)?;
-        self.source = Source::Drained;
-        let mut connection = open::open_private(&whole, options)?;
-        let watched = cancel.clone();
+    /// After any error, the stream is unusable.
+    pub fn vacuum(&mut self, dir: &Path, options: &DatabaseOptions, cancel: QueryCancelToken) -> Result<(), Error> {
+        assert!(
+            self.offset == 0,
+            "vacuum() must be called before any data is read from the snapshot stream"
+        );
+        let scratch = ScratchDir::new(dir)?;
+        let (original, vacuumed) = (scratch.file_path("whole.sqlite"), scratch.file_path("compact.sqlite"));
+        let what = "copy the database for VACUUM";
+        // `copy` is declared before the connection that reads the file, so that it is dropped after the connection.
+        let mut copy = TemporaryFile::new(File::create_new(&original).map_err(Error::io(what))?);
+        self.copy_remaining_bytes(&mut copy, what)?;
+        self.source = StreamSource::Drained;
+        let mut connection = open::open_private(&original, options)?;
+        let token = cancel.clone();
         connection
-            .progress_handler(STEPS_PER_CHECK, Some(move || watched.is_cancelled()))
-            .map_err(Error::sqlite("watch a VACUUM"))?;
-        let done = connection.execute("VACUUM INTO ?1", [compact.to_string_lossy()]);
-        // Opened before any return, so that the file of a cancelled VACUUM is deleted in pieces, too.
+            .progress_handler(STEPS_PER_CANCEL_CHECK, Some(move || token.is_cancelled()))
+            .map_err(Error::sqlite("install the progress handler"))?;
+        let vacuum_result = connection.execute("VACUUM INTO ?1", [vacuumed.to_string_lossy()]);
+        // Open the output before any early return, so that a canceled VACUUM's file is also deleted incrementally.
         let rebuilt = File::options()
             .read(true)
             .write(true)
-            .open(&compact)
+            .open(&vacuumed)
             .map(TemporaryFile::new);
         if cancel.is_cancelled() {
             return Err(Error::Interrupted);
         }
-        done.map_err(Error::sqlite("rebuild a database"))?;
-        let file = rebuilt.map_err(Error::io("open a rebuilt database"))?;
-        let bytes = file.metadata().map_err(Error::io("measure a rebuilt database"))?.len();
+        vacuum_result.map_err(Error::sqlite("vacuum the database"))?;
+        let file = rebuilt.map_err(Error::io("open the vacuumed database"))?;
+        let bytes = file
+            .metadata()
+            .map_err(Error::io("read the size of the vacuumed database"))?
+            .len();
         self.offset = 0;
         self.page_count = bytes / self.page_size as u64;
-        self.source = Source::Spilled(file);
+        self.source = StreamSource::Spilled(file);
         Ok(())
     }
 
-    fn copy_rest(&mut self, file: &mut File, what: &str) -> Result<(), Error> {
-        let mut buffer = vec![0; SPILL_BYTES];
-        let mut pieces = PacedFlush::default();
+    fn copy_remaining_bytes(&mut self, file: &mut File, what: &str) -> Result<(), Error> {
+        let mut buffer = vec![0; SPILL_BUFFER_BYTES];
+        let mut incremental_sync = IncrementalSync::default();
         loop {
-            let filled = self.fill(&mut buffer)?;
+            let filled = self.fill_buffer(&mut buffer)?;
             if filled == 0 {
                 return Ok(());
             }
             file.write_all(&buffer[..filled])
-                .and_then(|()| pieces.wrote(file, filled))
+                .and_then(|()| incremental_sync.record_write(file, filled))
                 .map_err(Error::io(what))?;
         }
     }
 
-    fn fill(&mut self, buffer: &mut [u8]) -> Result<usize, Error> {
+    fn fill_buffer(&mut self, buffer: &mut [u8]) -> Result<usize, Error> {
         let left = usize::try_from(self.bytes() - self.offset).unwrap_or(usize::MAX);
         let wanted = buffer.len().min(left);
         let mut filled = 0;
         while filled < wanted {
             let read = match &mut self.source {
-                Source::Pinned(pages) => pages.read(self.offset, &mut buffer[filled..wanted])?,
-                Source::Spilled(file) => file
+                StreamSource::Pinned(pages) => pages.read(self.offset, &mut buffer[filled..wanted])?,
+                StreamSource::Spilled(file) => file
                     .read(&mut buffer[filled..wanted])
-                    .map_err(Error::io("read a spilled snapshot"))?,
-                Source::Drained => 0,
+                    .map_err(Error::io("read the temporary copy of a database snapshot"))?,
+                StreamSource::Drained => 0,
             };
-            assert!(read > 0, "a snapshot does not end before its length");
+            assert!(read > 0, "snapshot ended before its expected length");
             self.offset += read as u64;
             filled += read;
         }
@@ -371,58 +383,57 @@ impl DatabaseStream {
     }
 }
 
-/// The file of a load under way, as recorded in a snapshot. It is sent along with the database.
-pub struct Gathered {
-    /// The load, with the number of valid bytes of its file.
+/// The staging file of a load that is in progress in a snapshot. It is sent along with the database.
+pub struct PendingLoad {
+    /// The load, including how many bytes of its file are valid.
     pub load: StoredLoad,
-    // Before `_use`, so that it is closed first.
+    // Declared before `_guard`, so that it is closed first.
     file: File,
-    _use: Use,
+    _guard: LoadFileGuard,
 }
 
-impl Gathered {
-    /// Fills `buffer` from `offset` on, up to the end of the load, and returns the number of bytes. Reads the disk.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
+impl PendingLoad {
+    /// Reads the load's valid data at `offset` into `buffer`, and returns the number of bytes read. Blocks on the disk.
     pub fn read(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, Error> {
         let left = self.load.bytes.saturating_sub(offset);
         let length = usize::try_from(left).unwrap_or(usize::MAX).min(buffer.len());
         self.file
             .read_exact_at(&mut buffer[..length], offset)
-            .map_err(Error::io("read what is gathered to be loaded"))?;
+            .map_err(Error::io("read a load staging file"))?;
         Ok(length)
     }
 }
 
-/// The pages of a snapshot.
-struct Pages {
+/// Reads the pages of an open snapshot.
+struct PageReader {
     snapshot_guard: SnapshotGuard,
-    /// The pages that differ because our tables are left out.
-    stripped: Option<Stripped>,
-    /// The pages that are read through SQLite, in order; all others are read from the database file. `None` for all pages.
-    apart: Option<Vec<u32>>,
-    journal: Journal,
+    /// The pages that differ because the internal tables are omitted.
+    stripped: Option<StrippedPages>,
+    /// The sorted numbers of the pages that must be read through SQLite. All others are read directly from the database
+    /// file. `None` means that every page is read through SQLite.
+    indirect_pages: Option<Vec<u32>>,
+    journal: JournalMode,
     page_size: usize,
-    /// The page read last; 0 for none.
-    number: u64,
+    /// The number of the page buffered in `page`, or 0 for none.
+    page_number: u64,
     page: Vec<u8>,
 }
 
-impl Pages {
-    /// Reads from `offset` on: whole pages from the database file, as many as `buffer` takes; or the rest of one page.
+impl PageReader {
+    /// Reads at `offset` into `buffer`, and returns the number of bytes read. Reads either consecutive whole pages
+    /// directly from the database file, or the rest of a single page through SQLite.
     fn read(&mut self, offset: u64, buffer: &mut [u8]) -> Result<usize, Error> {
-        let run = self.run_at(offset, buffer.len());
-        if run > 0 {
-            self.snapshot_guard.check()?;
-            if self.snapshot_guard.read_file(offset, &mut buffer[..run]) {
-                return Ok(run);
+        let direct_bytes = self.direct_read_bytes(offset, buffer.len());
+        if direct_bytes > 0 {
+            self.snapshot_guard.check_limits()?;
+            if self.snapshot_guard.read_file(offset, &mut buffer[..direct_bytes]) {
+                return Ok(direct_bytes);
             }
-            self.apart = None;
+            // The direct read failed. Read all further pages through SQLite, which returns the data or a proper error.
+            self.indirect_pages = None;
         }
         let number = offset / self.page_size as u64 + 1;
-        if self.number != number {
+        if self.page_number != number {
             self.read_page(number)?;
         }
         let rest = &self.page[(offset % self.page_size as u64) as usize..];
@@ -431,87 +442,89 @@ impl Pages {
         Ok(taken)
     }
 
-    /// Returns the number of bytes from `offset` on that can be read from the database file: whole pages, `bytes_max` at most.
-    fn run_at(&self, offset: u64, bytes_max: usize) -> usize {
+    /// Returns how many bytes at `offset` can be read directly from the database file, in whole pages and up to
+    /// `bytes_max`.
+    fn direct_read_bytes(&self, offset: u64, bytes_max: usize) -> usize {
         let page_size = self.page_size as u64;
-        let Some(apart) = self.apart.as_ref().filter(|_| offset.is_multiple_of(page_size)) else {
+        let Some(indirect_pages) = self
+            .indirect_pages
+            .as_ref()
+            .filter(|_| offset.is_multiple_of(page_size))
+        else {
             return 0;
         };
         let number = offset / page_size + 1;
-        let next = apart.partition_point(|page| u64::from(*page) < number);
-        let free = apart.get(next).map_or(u64::MAX, |page| u64::from(*page) - number);
-        free.min(bytes_max as u64 / page_size) as usize * self.page_size
+        let next = indirect_pages.partition_point(|page| u64::from(*page) < number);
+        let direct_pages = indirect_pages
+            .get(next)
+            .map_or(u64::MAX, |page| u64::from(*page) - number);
+        direct_pages.min(bytes_max as u64 / page_size) as usize * self.page_size
     }
 
     /// Reads page `number` through SQLite.
     fn read_page(&mut self, number: u64) -> Result<(), Error> {
-        self.snapshot_guard.check()?;
-        self.number = 0;
-        let holder = self.stripped.as_ref().and_then(|stripped| stripped.holder_of(number));
+        self.snapshot_guard.check_limits()?;
+        self.page_number = 0;
+        let connection = self
+            .stripped
+            .as_ref()
+            .and_then(|stripped| stripped.connection_for(number));
         read_page(
-            holder.unwrap_or(self.snapshot_guard.cached_connection()),
+            connection.unwrap_or(self.snapshot_guard.cached_connection()),
             number,
             &mut self.page,
         )
-        .map_err(|error| self.snapshot_guard.stopped(error))?;
-        assert_eq!(
-            self.page.len(),
-            self.page_size,
-            "all pages of a database are equally long"
-        );
+        .map_err(|error| self.snapshot_guard.convert_error(error))?;
+        assert_eq!(self.page.len(), self.page_size, "all pages must have the same size");
         if number == 1 {
-            self.page[VERSIONS_AT..VERSIONS_AT + 2].copy_from_slice(&self.journal.versions());
+            self.page[FORMAT_VERSIONS_OFFSET..FORMAT_VERSIONS_OFFSET + 2].copy_from_slice(&self.journal.versions());
         }
-        self.number = number;
+        self.page_number = number;
         Ok(())
     }
 }
 
 /// Reads page `number` of the database as `connection` sees it.
-pub(crate) fn read_page(connection: &CachedConnection, number: u64, page: &mut Vec<u8>) -> Result<(), StatementError> {
+pub(crate) fn read_page(connection: &CachedConnection, number: u64, page: &mut Vec<u8>) -> Result<(), SqlError> {
     page.clear();
-    system_tables::visit(connection, READ_PAGE, &[CellRef::Integer(number as i64)], |row| {
+    system_tables::for_each_row(connection, SELECT_PAGE, &[CellRef::Integer(number as i64)], |row| {
         if let [CellRef::Blob(bytes)] = row {
             page.extend_from_slice(bytes);
         }
     })?;
     if page.is_empty() {
-        return Err(StatementError::new(format!("page {number} is missing")));
+        return Err(SqlError::new(format!("page {number} is missing")));
     }
     Ok(())
 }
 
 /// A database that is being received.
-pub struct Incoming {
-    building: Building,
+pub struct DatabaseReceiver {
+    pending: PendingGeneration,
     file: File,
-    pieces: PacedFlush,
+    incremental_sync: IncrementalSync,
     bytes: u64,
     hasher: Xxh3,
 }
 
-/// The sender's description of what it sent.
+/// The sender's description of a stream, which the receiver verifies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Sent {
-    /// [`DatabaseStream::digest`].
-    pub digest: Digest,
-    /// [`DatabaseStream::position`].
+pub struct StreamSummary {
+    /// The sender's [`DatabaseStream::digest`].
+    pub digest: StreamDigest,
+    /// The sender's [`DatabaseStream::position`].
     pub position: Option<Position>,
 }
 
-impl Incoming {
-    /// Begins to receive into `building`, which is empty.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
-    pub fn new(building: Building) -> Result<Self, Error> {
-        let path = building.database();
+impl DatabaseReceiver {
+    /// Starts receiving a database into the generation `pending`, which must be empty.
+    pub fn new(pending: PendingGeneration) -> Result<Self, Error> {
+        let path = pending.database();
         let file = File::create_new(&path).map_err(Error::io(format!("create {}", path.display())))?;
         Ok(Self {
-            building,
+            pending,
             file,
-            pieces: PacedFlush::default(),
+            incremental_sync: IncrementalSync::default(),
             bytes: 0,
             hasher: Xxh3::new(),
         })
@@ -522,150 +535,154 @@ impl Incoming {
         self.bytes
     }
 
-    /// Writes the next bytes of the stream; blocks on the disk.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`]: the received bytes cannot be used any more.
+    /// Appends the next bytes of the stream. Blocks on the disk. After an error, the transfer cannot be continued.
     pub fn write(&mut self, chunk: &[u8]) -> Result<(), Error> {
         self.file
             .write_all(chunk)
-            .and_then(|()| self.pieces.wrote(&self.file, chunk.len()))
+            .and_then(|()| self.incremental_sync.record_write(&self.file, chunk.len()))
             .map_err(Error::io("write a received database"))?;
         self.hasher.update(chunk);
         self.bytes += chunk.len() as u64;
         Ok(())
     }
 
-    /// Checks that the received database is the one that was sent, and sound, and flushes it. It can then be switched to.
+    /// Verifies that the received database is intact and matches what was sent, and fsyncs it. The node can then switch
+    /// to it.
     ///
-    /// Blocks until all of it is read. On failure the received database is removed.
+    /// Blocks while it reads the whole database. On failure, the received database is deleted.
     ///
     /// # Errors
     ///
-    /// [`Error::Transfer`] when it differs or is damaged; [`Error::Io`]; the errors of opening it.
-    pub fn finish(self, sent: Sent, options: &Options) -> Result<Building, Error> {
-        let digest = Digest {
+    /// Returns [`Error::Transfer`] if the database is corrupt or differs from `sent`.
+    pub fn finish(self, sent: StreamSummary, options: &DatabaseOptions) -> Result<PendingGeneration, Error> {
+        let digest = StreamDigest {
             bytes: self.bytes,
             hash: self.hasher.digest(),
         };
         if digest != sent.digest {
-            let Digest { bytes, hash } = sent.digest;
+            let StreamDigest { bytes, hash } = sent.digest;
             return Err(Error::Transfer(format!(
-                "{} bytes with the hash {:016x} arrived, {bytes} with {hash:016x} were sent",
+                "received {} bytes with hash {:016x}, but {bytes} bytes with hash {hash:016x} were sent",
                 digest.bytes, digest.hash
             )));
         }
-        self.file.sync_all().map_err(Error::io("flush a received database"))?;
+        self.file.sync_all().map_err(Error::io("fsync a received database"))?;
         drop(self.file);
-        let database = self.building.database();
-        check(&database, sent.position, options)?;
+        let database = self.pending.database();
+        verify_database(&database, sent.position, options)?;
         for suffix in ["-wal", "-shm"] {
-            disk::remove_if_there(&disk::beside(&database, suffix))?;
+            disk::remove_if_exists(&disk::sidecar_path(&database, suffix))?;
         }
-        Ok(self.building)
+        Ok(self.pending)
     }
 }
 
-/// Has SQLite check the whole file, and checks that it is the state at `position`.
-fn check(database: &Path, position: Option<Position>, options: &Options) -> Result<(), Error> {
+/// Runs `PRAGMA quick_check` on the whole file, and verifies that its applied position is `position`.
+fn verify_database(database: &Path, position: Option<Position>, options: &DatabaseOptions) -> Result<(), Error> {
     let connection = open::open_reader(database, options)?;
-    connection::stand_in(&connection);
-    let checked = check::check(&connection, Depth::Pages, 1).map_err(Error::sqlite("check a received database"))?;
-    if let Some(fault) = checked.damage.into_iter().next() {
-        return Err(Error::Transfer(fault));
+    connection::use_placeholder_collations(&connection);
+    let checked = check::check_integrity(&connection, CheckDepth::Pages, 1)
+        .map_err(Error::sqlite("check a received database"))?;
+    if let Some(problem) = checked.corruption.into_iter().next() {
+        return Err(Error::Transfer(problem));
     }
-    let found = system_tables::read(&connection)?.applied;
+    let found = system_tables::read_state(&connection)?.applied;
     if found != position {
-        let text = |at: Option<Position>| at.map_or_else(|| "nothing".to_owned(), |at| format!("entries through {at}"));
+        let text =
+            |at: Option<Position>| at.map_or_else(|| "no entries".to_owned(), |at| format!("entries through {at}"));
         let (found, sent) = (text(found), text(position));
-        return Err(Error::Transfer(format!("it holds {found}, and {sent} was sent")));
+        return Err(Error::Transfer(format!(
+            "the received database contains {found}, but the sender reported {sent}"
+        )));
     }
     Ok(())
 }
 
-/// Number of statements that are kept: one at a time is in use.
-const STATEMENTS_KEPT: usize = 2;
+/// Statement cache size. Only one statement is in use at a time.
+const CACHED_STATEMENTS_MAX: usize = 2;
 
-/// Limits on holding a snapshot.
+/// Limits on how long a snapshot stays open.
 #[derive(Clone, Debug)]
 pub struct SnapshotLimits {
-    /// Longest time that it is held.
+    /// The maximum age of the snapshot.
     pub age_max: Duration,
-    /// Ends the work early.
-    pub cancel: Cancel,
+    /// Cancels the work that uses the snapshot.
+    pub cancel: QueryCancelToken,
 }
 
-/// A snapshot of the database that is held open for long work beside the writer: to send, dump or hash it.
+/// A long-lived database snapshot for streaming, dumping or hashing while the writer continues.
 ///
-/// It has a connection of its own, inside a read transaction. The WAL cannot start over while it is held, so it has a greatest age
-/// (D10).
+/// The snapshot is a read transaction on a dedicated connection. It prevents the WAL from restarting, so it has a
+/// maximum age (D10).
 ///
-/// Pages that are not in the WAL can be read straight from the database file, many at a time ([`SnapshotGuard::read_file`]). They
-/// are those of the snapshot, beside any checkpoint and any writer, for these reasons:
-/// * SQLite itself reads a page from the file when none of the frames that the snapshot may use holds it. So only the pages of
-///   these frames must be known; [`SnapshotGuard::pages_in_wal`] returns them, or more.
-/// * A snapshot that uses the WAL holds a lock on a read mark, which is at or before its last frame. A checkpoint copies
-///   nothing beyond the lowest mark that is locked (`walCheckpoint`), so it writes only pages of the snapshot's own frames. It
-///   cuts the file only when it copies up to the last commit, which then is the snapshot's. And the WAL does not start over,
-///   which takes all the marks (`walRestartLog`): the frames and their numbers stay.
-/// * A snapshot that needs nothing of the WAL holds mark 0 instead. Every checkpoint that copies needs that one for itself, so
-///   the whole file is the snapshot's, and a page that is taken for one of the WAL is only read more slowly.
-/// * Frames that were copied before the snapshot was taken need not count, and they may be the whole of a long WAL. They are
-///   known when the index of the WAL was the same before and after. If not, all frames count: a later checkpoint may have skipped
-///   a page of an early frame, because the database no longer has that page or a later frame has it.
+/// Pages that are not in the WAL can be read in bulk directly from the database file ([`SnapshotGuard::read_file`]).
+/// They match the snapshot despite concurrent writes and checkpoints, for these reasons:
+/// * SQLite itself reads a page from the file if none of the WAL frames visible to the snapshot contains it. It is
+///   therefore enough to know the pages in those frames. [`SnapshotGuard::pages_in_wal`] returns a superset of them.
+/// * A snapshot that uses the WAL holds a lock on a read mark at or before its last frame. A checkpoint copies nothing
+///   beyond the lowest locked mark (`walCheckpoint`), so it writes only pages from the snapshot's own frames. It
+///   truncates the file only if it copies up to the last commit, which must then be the snapshot's commit. Restarting
+///   the WAL requires all marks (`walRestartLog`), so the frames and their numbers remain valid.
+/// * A snapshot that needs nothing from the WAL holds mark 0 instead. A checkpoint needs that mark exclusively to copy
+///   anything, so the whole file matches the snapshot. A page that is wrongly assumed to be in the WAL is merely read
+///   more slowly.
+/// * Frames that were checkpointed before the snapshot was taken can be ignored, and they may make up all of a long
+///   WAL. Their number is known if the WAL index was the same before and after taking the snapshot. Otherwise all
+///   frames must be considered: a later checkpoint may have skipped the page in an early frame, because the database no
+///   longer has that page or because a later frame contains it.
 ///
-/// Source: <https://sqlite.org/walformat.html#wal_locks>, and the functions of SQLite's `wal.c` named above.
+/// Source: <https://sqlite.org/walformat.html#wal_locks>, and the functions in SQLite's `wal.c` named above.
 pub(crate) struct SnapshotGuard {
     cached_connection: CachedConnection,
-    watch: Arc<Watch>,
-    state: State,
+    monitor: Arc<QueryMonitor>,
+    state: ReplicaState,
     age_max: Duration,
-    /// Time at which half of `age_max` has passed.
-    old_at: Option<Instant>,
-    /// Number of frames of the WAL that are known to have been copied to the database file before the snapshot was taken.
-    copied: u32,
-    /// Keeps the folder of the database from being removed.
+    /// The time at which the snapshot reaches half of `age_max`.
+    half_expired_at: Option<Instant>,
+    /// Number of WAL frames that are known to have been checkpointed before the snapshot was taken.
+    checkpointed_frames: u32,
+    /// Prevents the database's directory from being deleted.
     _generation: Generation,
 }
 
 impl SnapshotGuard {
-    /// Takes the snapshot: it has all entries that were applied before this call, and none that is applied after its return.
+    /// Takes a snapshot. It includes every entry that was applied before this call, and none that is applied after it
+    /// returns.
     pub(crate) fn take(
         generation: &Generation,
-        options: &Options,
-        clock: Clock,
+        options: &DatabaseOptions,
+        clock: MonotonicClock,
         limits: SnapshotLimits,
     ) -> Result<Self, Error> {
         let mut connection = open::open_reader(&generation.database(), options)?;
-        connection::stand_in(&connection);
-        let watch = Watch::install(&mut connection, clock)?;
+        connection::use_placeholder_collations(&connection);
+        let monitor = QueryMonitor::install(&mut connection, clock)?;
         let before = connection::wal_state(&connection);
-        let now = watch.now();
-        watch.begin(Bounds {
+        let now = monitor.now();
+        monitor.set_limits(QueryLimits {
             cancel: Some(limits.cancel),
             age_limit: now.checked_add(limits.age_max),
-            ..Bounds::default()
+            ..QueryLimits::default()
         });
         connection
             .execute_batch("BEGIN")
             .map_err(Error::sqlite("begin a read transaction"))?;
-        // The first read takes the snapshot, so the state is the snapshot's own.
-        let state = system_tables::read(&connection)?;
+        // The first read starts the snapshot, so `state` is consistent with it.
+        let state = system_tables::read_state(&connection)?;
         let unchanged = before.filter(|_| before == connection::wal_state(&connection));
         Ok(Self {
-            cached_connection: CachedConnection::new(connection, STATEMENTS_KEPT),
-            watch,
+            cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
+            monitor,
             state,
             age_max: limits.age_max,
-            old_at: now.checked_add(limits.age_max / 2),
-            copied: unchanged.map_or(0, |wal| wal.backfilled()),
+            half_expired_at: now.checked_add(limits.age_max / 2),
+            checkpointed_frames: unchanged.map_or(0, |wal| wal.backfilled()),
             _generation: generation.clone(),
         })
     }
 
-    /// Returns our row in this snapshot.
-    pub(crate) fn state(&self) -> &State {
+    /// Returns the replica state stored in this snapshot.
+    pub(crate) fn state(&self) -> &ReplicaState {
         &self.state
     }
 
@@ -677,71 +694,76 @@ impl SnapshotGuard {
         self.cached_connection.connection()
     }
 
-    /// Returns the pages that may not be read from the database file; `None` when they are not known. They are in no order, some
-    /// are repeated, and some could be read from the file.
+    /// Returns the pages that must not be read directly from the database file, or `None` if they are unknown. The list
+    /// is unsorted, and may contain duplicates and extra pages.
     pub(crate) fn pages_in_wal(&self) -> Option<Vec<u32>> {
         let wal = connection::wal_state(self.connection())?;
-        connection::pages_in_wal(self.connection(), self.copied..wal.frames())
+        connection::pages_in_wal(self.connection(), self.checkpointed_frames..wal.frames())
     }
 
-    /// Returns the number of frames that the WAL has now; `None` when it is not known. The WAL cannot start over while this is held.
-    fn frames_held(&self) -> Option<u32> {
+    /// Returns the current number of WAL frames, or `None` if it is unknown. The number only grows while the snapshot
+    /// prevents the WAL from restarting.
+    fn wal_frames(&self) -> Option<u32> {
         connection::wal_state(self.connection()).map(|wal| wal.frames())
     }
 
-    /// Checks whether half of the greatest age has passed.
-    fn is_old(&self) -> bool {
-        self.old_at.is_some_and(|old| self.watch.now() >= old)
+    /// Returns whether the snapshot has reached half of its maximum age.
+    fn is_half_expired(&self) -> bool {
+        self.half_expired_at
+            .is_some_and(|half_expired_at| self.monitor.now() >= half_expired_at)
     }
 
-    /// Fills `buffer` from the database file. Returns `false` when not all of it could be read: reading through SQLite then gives
-    /// the bytes or the error.
+    /// Fills `buffer` directly from the database file. Returns `false` if the read was incomplete; reading through
+    /// SQLite then yields the data or the error.
     fn read_file(&self, offset: u64, buffer: &mut [u8]) -> bool {
-        // A failure within SQLite may have ended the transaction. The file is not that of the snapshot then.
-        !self.connection().is_autocommit() && connection::read_database(self.connection(), offset, buffer)
+        // An error inside SQLite may have ended the transaction, in which case the file may no longer match the
+        // snapshot.
+        !self.connection().is_autocommit() && connection::read_database_file(self.connection(), offset, buffer)
     }
 
-    /// Runs a statement of ours with at most one parameter, and passes each row to `show`.
-    pub(crate) fn rows<E: From<StatementError>>(
+    /// Runs an internal statement with at most one parameter, and passes each row to `visit`.
+    pub(crate) fn for_each_row<E: From<SqlError>>(
         &self,
         sql: &str,
         parameter: Option<&str>,
-        mut show: impl FnMut(&[CellRef<'_>]) -> Result<(), E>,
+        mut visit: impl FnMut(&[CellRef<'_>]) -> Result<(), E>,
     ) -> Result<(), E> {
         let (Some(mut statement), _) = self.cached_connection.prepare(sql)? else {
             return Ok(());
         };
-        statement.release();
+        statement.exclude_from_cache();
         let mut execution = statement.begin();
         if let Some(text) = parameter {
             execution.bind(1, CellRef::Text(text.as_bytes()))?;
         }
-        while execution.step()? == Step::Row {
-            show(execution.row()?)?;
+        while execution.step()? == StepStatus::Row {
+            visit(execution.row()?)?;
         }
         Ok(())
     }
 
-    /// Checks that the work may go on.
+    /// Checks that the snapshot may still be used.
     ///
     /// # Errors
     ///
-    /// [`Error::Interrupted`] when it was cancelled, [`Error::Expired`] past the greatest age.
-    pub(crate) fn check(&self) -> Result<(), Error> {
-        match self.watch.check() {
+    /// Returns [`Error::Interrupted`] if it was canceled, and [`Error::SnapshotExpired`] if it has exceeded its maximum
+    /// age.
+    pub(crate) fn check_limits(&self) -> Result<(), Error> {
+        match self.monitor.check() {
             None => Ok(()),
-            Some(CutReason::Cancelled) => Err(Error::Interrupted),
-            Some(CutReason::Age | CutReason::Deadline | CutReason::StepQuantum) => {
-                Err(Error::Expired { age_max: self.age_max })
+            Some(InterruptReason::Cancelled) => Err(Error::Interrupted),
+            Some(InterruptReason::SnapshotTooOld | InterruptReason::Deadline | InterruptReason::StepQuantum) => {
+                Err(Error::SnapshotExpired { age_max: self.age_max })
             }
         }
     }
 
-    /// Returns the reason why the work stopped when SQLite reports `error`.
-    pub(crate) fn stopped(&self, error: StatementError) -> Error {
-        match self.check() {
-            Err(stopped) => stopped,
-            Ok(()) => reader::node_failure(&error).unwrap_or_else(|| Error::Node {
+    /// Converts a SQLite `error` into an [`Error`]. Cancellation and expiry of the snapshot take precedence, since they
+    /// may have caused the SQLite error.
+    pub(crate) fn convert_error(&self, error: SqlError) -> Error {
+        match self.check_limits() {
+            Err(limit_error) => limit_error,
+            Ok(()) => reader::node_failure(&error).unwrap_or_else(|| Error::NodeFailure {
                 what: "read a snapshot".to_owned(),
                 message: error.message,
             }),

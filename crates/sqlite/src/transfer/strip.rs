@@ -1,20 +1,21 @@
-//! Removes our own tables from a database for a backup, without copying the database.
+//! Removes Quorlite's internal tables from a backup without copying the database.
 //!
-//! A snapshot cannot be written to, and to strip a copy would cost its size in disk writes. So SQLite drops our tables in a
-//! sparse file, which holds only the pages that this takes: those of the schema, of our tables, of the planner's statistics and
-//! of the list of free pages. The changed pages stay in the WAL of that file, and replace those of the snapshot in the stream.
+//! A snapshot is read-only, and stripping a full copy would write the whole database to disk. Instead, SQLite drops the
+//! internal tables in a sparse scratch file that contains only the pages needed to do so: the schema, the internal
+//! tables, the planner statistics and the freelist. The modified pages end up in the scratch file's WAL, and replace
+//! the snapshot's pages in the stream.
 //!
 //! ```text
-//!  snapshot   1 2 3 4 5 6 7 8 …          scratch file   1 . . 4 5 . . .     the rest a hole
+//!  snapshot   1 2 3 4 5 6 7 8 …          scratch file   1 . . 4 5 . . .     other pages are holes
 //!                                          its WAL      1 . . 4 5           after the drop
 //!  stream     1'2 3 4'5'6 7 8 …
 //! ```
 //!
-//! In a database with `auto_vacuum`, dropping a table moves pages. There the scratch file is a whole copy.
+//! With `auto_vacuum`, dropping a table relocates other pages, so the scratch file has to be a full copy.
 //!
 //! Invariants:
-//! * The scratch file is private, and has no name once it is stripped: a crash after that leaves nothing of it.
-//! * The rows of our tables are overwritten with zeros: pages that become free hold no replies to clients.
+//! * The scratch file is private, and is unlinked once it has been stripped. A later crash leaves nothing behind.
+//! * The rows of the internal tables are overwritten with zeros, so freed pages do not leak stored write replies.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -26,61 +27,59 @@ use command::rows::CellRef;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use crate::disk::Scratch;
+use crate::disk::ScratchDir;
 use crate::error::Error;
-use crate::ffi::statement::{CachedConnection, StatementError};
-use crate::open::{self, Options};
+use crate::ffi::statement::{CachedConnection, SqlError};
+use crate::open::{self, DatabaseOptions};
 use crate::system_tables;
 use crate::transfer::stream::{self, SnapshotGuard};
-use crate::wal::{FRAME_HEADER_BYTES, HEADER_BYTES, big_endian};
+use crate::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES, read_u32_be};
 
 #[cfg(test)]
 mod tests;
 
-/// Number of statements that are kept: one at a time is in use.
-const STATEMENTS_KEPT: usize = 2;
+/// Statement cache size. Only one statement is in use at a time.
+const CACHED_STATEMENTS_MAX: usize = 2;
 
-/// Query for the b-trees whose pages SQLite may read to drop our tables.
-const B_TREES: &str = "SELECT name FROM sqlite_schema WHERE rootpage>0 AND (name LIKE 'sqlite\\_quorlite%' ESCAPE '\\' \
+/// Query for the b-trees that SQLite may read while dropping the internal tables.
+const SELECT_B_TREES: &str = "SELECT name FROM sqlite_schema WHERE rootpage>0 AND (name LIKE 'sqlite\\_quorlite%' ESCAPE '\\' \
                        OR tbl_name LIKE 'sqlite\\_quorlite%' ESCAPE '\\' OR tbl_name LIKE 'sqlite\\_stat%' ESCAPE '\\') \
                        UNION SELECT 'sqlite_schema'";
-/// Query for the pages of a b-tree. `dbstat` reads only the one that is named.
-const PAGES: &str = "SELECT pageno FROM dbstat WHERE name=?1";
+/// Query for the pages of a b-tree. `dbstat` reads only the named b-tree.
+const SELECT_B_TREE_PAGES: &str = "SELECT pageno FROM dbstat WHERE name=?1";
 
-/// Offset in the header of a database of the first page of its free list; 0 stands for none.
-const FREE_LIST_AT: usize = 32;
+/// Offset of the first freelist trunk page number in the database header. The number is 0 if the freelist is empty.
+const FREELIST_OFFSET: usize = 32;
 
-/// Condition for the rows of the schema that are ours, or belong to a table of ours, whoever created them.
-const OURS: &str = "name LIKE 'sqlite\\_quorlite%' ESCAPE '\\' OR tbl_name LIKE 'sqlite\\_quorlite%' ESCAPE '\\'";
+/// SQL condition that matches the schema rows for internal objects and for anything attached to an internal table,
+/// regardless of who created them.
+const INTERNAL_OBJECT_FILTER: &str =
+    "name LIKE 'sqlite\\_quorlite%' ESCAPE '\\' OR tbl_name LIKE 'sqlite\\_quorlite%' ESCAPE '\\'";
 
-/// The pages of a snapshot that differ once our tables are gone.
-pub(crate) struct Stripped {
+/// The pages of a snapshot that change when the internal tables are dropped.
+pub(crate) struct StrippedPages {
     /// Connection to the scratch file.
     connection: CachedConnection,
     changed: BTreeSet<u64>,
     page_count: u64,
 }
 
-impl Stripped {
-    /// Drops our tables from the snapshot, in a scratch file within `folder`.
-    ///
-    /// # Errors
-    ///
-    /// The errors of reading the snapshot; [`Error::Io`] and [`Error::Sqlite`] about the scratch file.
-    pub(crate) fn of(snapshot_guard: &SnapshotGuard, folder: &Path, options: &Options) -> Result<Self, Error> {
-        let scratch = Scratch::new(folder)?;
-        let path = scratch.file("stripped.sqlite");
-        let page_size = number(snapshot_guard.connection(), "PRAGMA page_size")?;
+impl StrippedPages {
+    /// Drops the internal tables from the snapshot, using a scratch file in `dir`.
+    pub(crate) fn build(snapshot_guard: &SnapshotGuard, dir: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
+        let scratch = ScratchDir::new(dir)?;
+        let path = scratch.file_path("stripped.sqlite");
+        let page_size = query_number(snapshot_guard.connection(), "PRAGMA page_size")?;
         copy_pages(snapshot_guard, &path, page_size)?;
         let connection = open::open_private(&path, options)?;
-        open::pragma(&connection, "journal_mode", "WAL")?;
-        open::pragma(&connection, "wal_autocheckpoint", "0")?;
-        strip(&connection)?;
-        let changed = changed_pages(&scratch.file("stripped.sqlite-wal"), page_size)
-            .map_err(Error::io("read the WAL of a stripped database"))?;
-        let page_count = number(&connection, "PRAGMA page_count")?;
+        open::set_pragma(&connection, "journal_mode", "WAL")?;
+        open::set_pragma(&connection, "wal_autocheckpoint", "0")?;
+        drop_internal_tables(&connection)?;
+        let changed = read_wal_page_numbers(&scratch.file_path("stripped.sqlite-wal"), page_size)
+            .map_err(Error::io("read the WAL of a temporary database copy"))?;
+        let page_count = query_number(&connection, "PRAGMA page_count")?;
         Ok(Self {
-            connection: CachedConnection::new(connection, STATEMENTS_KEPT),
+            connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             changed,
             page_count,
         })
@@ -91,114 +90,115 @@ impl Stripped {
         self.page_count
     }
 
-    /// Returns the pages that differ from those of the snapshot.
-    pub(crate) fn changed(&self) -> impl Iterator<Item = u32> {
-        // Page numbers have 32 bits in the file.
+    /// Returns the numbers of the pages that differ from the snapshot.
+    pub(crate) fn changed_pages(&self) -> impl Iterator<Item = u32> {
+        // Page numbers are 32 bits in the file format.
         self.changed.iter().map(|page| *page as u32)
     }
 
-    /// Returns the connection to read `page` from; `None` if the page is that of the snapshot.
-    pub(crate) fn holder_of(&self, page: u64) -> Option<&CachedConnection> {
+    /// Returns the connection to read `page` from, or `None` if the page is unchanged.
+    pub(crate) fn connection_for(&self, page: u64) -> Option<&CachedConnection> {
         self.changed.contains(&page).then_some(&self.connection)
     }
 }
 
-/// Removes our tables from a database that no other connection has open, whatever they look like and whoever created them.
+/// Removes the internal tables from a database, regardless of their definition or origin. No other connection may have
+/// the database open.
 ///
-/// Each of their b-trees becomes a table whose name no user can choose and SQLite lets us drop, so that its pages are freed
-/// properly. SQLite frees a page by its own kind, not by the schema.
-///
-/// # Errors
-///
-/// [`Error::Sqlite`] when the schema cannot be read or changed.
-pub(crate) fn strip(connection: &Connection) -> Result<(), Error> {
-    let what = "remove sqlite_quorlite";
-    let set = |setting: DbConfig, on: bool| {
-        let set = connection.set_db_config(setting, on);
-        set.map(drop).map_err(Error::sqlite(what))
+/// SQLite does not allow dropping tables with reserved names. Each of their b-trees is therefore first redefined as a
+/// table named `sqlite_parameters_N`. SQLite allows dropping a table with that prefix, but users cannot create one, so
+/// the name cannot collide. Dropping the table frees the pages properly, even for an index, because SQLite frees a page
+/// according to the page's own type rather than the schema.
+pub(crate) fn drop_internal_tables(connection: &Connection) -> Result<(), Error> {
+    let what = "remove the system tables from a database copy";
+    let set_config = |setting: DbConfig, on: bool| {
+        let set_config = connection.set_db_config(setting, on);
+        set_config.map(drop).map_err(Error::sqlite(what))
     };
-    set(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, false)?;
-    set(DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, true)?;
-    open::pragma(connection, "secure_delete", "ON")?;
+    set_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, false)?;
+    set_config(DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, true)?;
+    open::set_pragma(connection, "secure_delete", "ON")?;
     let roots: Vec<i64> = connection
         .prepare(&format!(
-            "SELECT rootpage FROM sqlite_schema WHERE rootpage>0 AND ({OURS})"
+            "SELECT rootpage FROM sqlite_schema WHERE rootpage>0 AND ({INTERNAL_OBJECT_FILTER})"
         ))
         .and_then(|mut statement| statement.query_map([], |row| row.get(0))?.collect())
         .map_err(Error::sqlite(what))?;
-    let disguise = format!(
+    let redefine = format!(
         "BEGIN;
-         DELETE FROM sqlite_schema WHERE ifnull(rootpage, 0)<=0 AND ({OURS});
+         DELETE FROM sqlite_schema WHERE ifnull(rootpage, 0)<=0 AND ({INTERNAL_OBJECT_FILTER});
          UPDATE sqlite_schema SET type='table', name='sqlite_parameters_' || rootpage,
            tbl_name='sqlite_parameters_' || rootpage, sql='CREATE TABLE sqlite_parameters_' || rootpage || '(x)'
-           WHERE {OURS};
+           WHERE {INTERNAL_OBJECT_FILTER};
          COMMIT;
          PRAGMA writable_schema=RESET"
     );
-    connection.execute_batch(&disguise).map_err(Error::sqlite(what))?;
+    connection.execute_batch(&redefine).map_err(Error::sqlite(what))?;
     for root in roots {
         connection
             .execute_batch(&format!("DROP TABLE sqlite_parameters_{root}"))
             .map_err(Error::sqlite(what))?;
     }
-    set(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)
+    set_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)
 }
 
-/// Writes the scratch file: as long as the snapshot, with the pages that SQLite may read to drop our tables.
+/// Creates a sparse scratch file of the snapshot's size, containing the pages that SQLite may read while dropping the
+/// internal tables.
 fn copy_pages(snapshot_guard: &SnapshotGuard, path: &Path, page_size: u64) -> Result<(), Error> {
     let failed = |error| Error::io(format!("write {}", path.display()))(error);
-    let page_count = number(snapshot_guard.connection(), "PRAGMA page_count")?;
+    let page_count = query_number(snapshot_guard.connection(), "PRAGMA page_count")?;
     let file = File::create_new(path).map_err(failed)?;
     file.set_len(page_count * page_size).map_err(failed)?;
-    let moves_pages = number(snapshot_guard.connection(), "PRAGMA auto_vacuum")? != 0;
-    let wanted = if moves_pages {
+    let uses_auto_vacuum = query_number(snapshot_guard.connection(), "PRAGMA auto_vacuum")? != 0;
+    let required = if uses_auto_vacuum {
         (1..=page_count).collect()
     } else {
-        pages_read(snapshot_guard).map_err(|error| snapshot_guard.stopped(error))?
+        list_required_pages(snapshot_guard).map_err(|error| snapshot_guard.convert_error(error))?
     };
     let mut page = Vec::new();
-    for number in wanted {
-        snapshot_guard.check()?;
+    for number in required {
+        snapshot_guard.check_limits()?;
         stream::read_page(snapshot_guard.cached_connection(), number, &mut page)
-            .map_err(|error| snapshot_guard.stopped(error))?;
+            .map_err(|error| snapshot_guard.convert_error(error))?;
         file.write_all_at(&page, (number - 1) * page_size).map_err(failed)?;
     }
     Ok(())
 }
 
-/// Returns the pages that SQLite may read to drop our tables.
-fn pages_read(snapshot_guard: &SnapshotGuard) -> Result<BTreeSet<u64>, StatementError> {
+/// Returns the pages that SQLite may read while dropping the internal tables.
+fn list_required_pages(snapshot_guard: &SnapshotGuard) -> Result<BTreeSet<u64>, SqlError> {
     let connection = snapshot_guard.cached_connection();
     let mut names = Vec::new();
-    system_tables::visit(connection, B_TREES, &[], |row| {
+    system_tables::for_each_row(connection, SELECT_B_TREES, &[], |row| {
         if let [CellRef::Text(name)] = row {
             names.push(name.to_vec());
         }
     })?;
     let mut pages = BTreeSet::new();
     for name in names {
-        system_tables::visit(connection, PAGES, &[CellRef::Text(&name)], |row| {
+        system_tables::for_each_row(connection, SELECT_B_TREE_PAGES, &[CellRef::Text(&name)], |row| {
             if let [CellRef::Integer(number)] = row {
                 pages.insert(*number as u64);
             }
         })?;
     }
+    // Freeing pages updates the freelist, so include its chain of trunk pages.
     let mut page = Vec::new();
     stream::read_page(connection, 1, &mut page)?;
-    let mut trunk = u64::from(big_endian(&page, FREE_LIST_AT));
+    let mut trunk = u64::from(read_u32_be(&page, FREELIST_OFFSET));
     while trunk > 0 && pages.insert(trunk) {
         stream::read_page(connection, trunk, &mut page)?;
-        trunk = u64::from(big_endian(&page, 0));
+        trunk = u64::from(read_u32_be(&page, 0));
     }
     Ok(pages)
 }
 
-/// Returns the pages in a WAL that was never started over. The header of a frame begins with the number of its page.
-fn changed_pages(wal: &Path, page_size: u64) -> io::Result<BTreeSet<u64>> {
+/// Returns the numbers of the pages in a WAL that has never restarted. Each frame header starts with the page number.
+fn read_wal_page_numbers(wal: &Path, page_size: u64) -> io::Result<BTreeSet<u64>> {
     let file = File::open(wal)?;
     let bytes = file.metadata()?.len();
     let mut changed = BTreeSet::new();
-    let mut offset = HEADER_BYTES;
+    let mut offset = WAL_HEADER_BYTES;
     while offset < bytes {
         let mut number = [0; 4];
         file.read_exact_at(&mut number, offset)?;
@@ -208,10 +208,10 @@ fn changed_pages(wal: &Path, page_size: u64) -> io::Result<BTreeSet<u64>> {
     Ok(changed)
 }
 
-/// Returns the number that a PRAGMA finds, such as `PRAGMA page_count`.
-pub(crate) fn number(connection: &Connection, sql: &str) -> Result<u64, Error> {
+/// Runs a query that returns a single integer, such as `PRAGMA page_count`.
+pub(crate) fn query_number(connection: &Connection, sql: &str) -> Result<u64, Error> {
     connection
         .query_row(sql, [], |row| row.get::<_, i64>(0))
         .map(|number| number as u64)
-        .map_err(Error::sqlite("measure a database"))
+        .map_err(Error::sqlite("query the database's page layout"))
 }

@@ -1,24 +1,29 @@
-//! Runs `ALTER TABLE … ALTER COLUMN … TO …`, which libSQL has and SQLite lacks. `drizzle-kit push` sends it.
+//! Implements `ALTER TABLE … ALTER COLUMN … TO …`, a libSQL extension that `drizzle-kit push` relies on.
 //!
-//! Replaces the definition of a column in the text of its table:
+//! SQLite does not support this statement, so we replace the column's definition in the table's stored SQL:
 //!
 //! ```text
-//!  CREATE TABLE t(a TEXT, b)  ──  ALTER TABLE t ALTER COLUMN b TO b INT DEFAULT 7  ──►  CREATE TABLE t(a TEXT, b INT DEFAULT 7)
+//!  before     CREATE TABLE t(a TEXT, b)
+//!  statement  ALTER TABLE t ALTER COLUMN b TO b INT DEFAULT 7
+//!  after      CREATE TABLE t(a TEXT, b INT DEFAULT 7)
 //! ```
 //!
-//! All writes wait meanwhile, so the rows are read or written only where the change needs it:
+//! The statement blocks all other writes, so rows are read or rewritten only when necessary:
 //!
-//! | the new definition has | work on the rows |
+//! | Change | Work on existing rows |
 //! | --- | --- |
-//! | another DEFAULT | one read. If rows are older than the column, SQLite took its value from the DEFAULT: then all are written |
-//! | NOT NULL, and had not | one read, up to the first NULL |
-//! | a CHECK | one check |
-//! | another type | values of another kind are converted, as an UPDATE does; the table's indexes are built anew, and it is checked |
-//! | another COLLATE | the same without the conversion |
+//! | different DEFAULT | One scan. If any row predates the column, and so reads the default, all rows are rewritten. |
+//! | different DEFAULT, WITHOUT ROWID table | All rows are always rewritten. |
+//! | added NOT NULL | One scan, up to the first NULL. |
+//! | new definition has a CHECK | Rows are validated. |
+//! | different type affinity | Values are converted as by UPDATE, indexes are rebuilt, and rows are validated. |
+//! | different COLLATE | Indexes are rebuilt and rows are validated. |
+//!
+//! A type change that keeps the affinity, e.g. from `INT` to `BIGINT`, does not touch any rows.
 //!
 //! Invariants:
-//! * Only a text that SQLite has read as a table comes into the schema. A schema that it cannot read would stop every node.
-//! * The rows fit the new definition, or the statement fails.
+//! * A definition enters the schema only after SQLite has parsed it. An unparsable schema would stop every node.
+//! * Existing rows satisfy the new definition, or the statement fails.
 
 use std::ops::Range;
 
@@ -27,38 +32,39 @@ use command::sql::{self, unquoted};
 use rusqlite::config::DbConfig;
 
 use crate::error::Error;
-use crate::ffi::statement::StatementError;
+use crate::ffi::statement::SqlError;
 use crate::system_tables;
-use crate::transfer::dump::quoted;
+use crate::transfer::dump::quote_identifier;
 use crate::write::engine::{Engine, StatementFlags};
-use crate::write::execute::{Answer, Entry, Failed, Guard, UNIT};
+use crate::write::execute::{EntryExecutor, StatementFailure, StatementOutput, UNIT_SAVEPOINT, UnitSavepoint};
 
 #[cfg(test)]
 mod tests;
 
-/// Words of a definition that make an index or a hidden column, which the schema's text alone cannot.
-const FIXED: [&str; 4] = ["PRIMARY", "UNIQUE", "GENERATED", "AS"];
+/// Keywords that create an index or a generated column, which cannot be done by editing the stored SQL.
+const UNSUPPORTED_KEYWORDS: [&str; 4] = ["PRIMARY", "UNIQUE", "GENERATED", "AS"];
 
-/// Words that begin a constraint of the whole table, where a column could stand.
-const TABLE_CONSTRAINTS: [&str; 5] = ["CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN"];
+/// Keywords that start a table constraint instead of a column definition.
+const TABLE_CONSTRAINT_KEYWORDS: [&str; 5] = ["CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN"];
 
-/// The name under which the new text is tried.
-const TRIAL: &str = "quorlite_altered";
+/// The table name under which the new definition is prepared, to test whether the definition parses.
+const TRIAL_TABLE_NAME: &str = "quorlite_altered";
 
-const FIXED_COLUMN: &str = "ALTER COLUMN cannot change a column that is, or becomes, PRIMARY KEY, UNIQUE or GENERATED: create \
-                            a new table, and copy the rows";
-const RENAMES: &str = "ALTER COLUMN keeps the name of the column: use ALTER TABLE … RENAME COLUMN … TO … as well";
+const UNSUPPORTED_COLUMN_MESSAGE: &str = "ALTER COLUMN cannot change a column that is or would become PRIMARY KEY, UNIQUE or GENERATED; create a new \
+     table and copy the rows";
+const RENAME_UNSUPPORTED_MESSAGE: &str = "ALTER COLUMN cannot rename a column; use ALTER TABLE … RENAME COLUMN … TO …";
 
-const TEXT_OF_TABLE: &str = "SELECT name, sql FROM sqlite_schema WHERE type='table' AND name=?1 COLLATE NOCASE";
-const SET_TEXT: &str = "UPDATE sqlite_schema SET sql=?2 WHERE type='table' AND name=?1";
-const COLUMN: &str = "SELECT type, \"notnull\", ifnull(dflt_value, 'NULL') FROM pragma_table_xinfo(?1) \
+const SELECT_TABLE_SQL: &str = "SELECT name, sql FROM sqlite_schema WHERE type='table' AND name=?1 COLLATE NOCASE";
+const UPDATE_TABLE_SQL: &str = "UPDATE sqlite_schema SET sql=?2 WHERE type='table' AND name=?1";
+const SELECT_COLUMN_PROPERTIES: &str = "SELECT type, \"notnull\", ifnull(dflt_value, 'NULL') FROM pragma_table_xinfo(?1) \
                       WHERE name=?2 COLLATE NOCASE";
-const CHECK_ROWS: &str = "SELECT quick_check FROM pragma_quick_check(?1) WHERE quick_check<>'ok' LIMIT 1";
+const SELECT_FIRST_VIOLATION: &str = "SELECT quick_check FROM pragma_quick_check(?1) WHERE quick_check<>'ok' LIMIT 1";
 
-/// A default that no row has stored: who reads it reads a row that is older than the column.
-const PROBE: &str = "x'71756f726c6974652070726f6265'";
+/// A sentinel default value that no row is expected to store. A row that returns the sentinel has no stored value for
+/// the column, so the row was written before the column was added.
+const SENTINEL_DEFAULT: &str = "x'71756f726c6974652070726f6265'";
 
-/// A change of a column's definition.
+/// A parsed ALTER COLUMN statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AlterColumn<'q> {
     table: &'q str,
@@ -68,9 +74,9 @@ pub(crate) struct AlterColumn<'q> {
 }
 
 impl<'q> AlterColumn<'q> {
-    /// Reads a text that is this statement and nothing else.
-    pub(crate) fn of(text: &'q str) -> Option<Self> {
-        let mut words = sql::words(text);
+    /// Parses `text`. Returns `None` unless it consists of exactly one ALTER COLUMN statement.
+    pub(crate) fn parse(text: &'q str) -> Option<Self> {
+        let mut words = sql::tokenize(text);
         if !(words.accept("ALTER") && words.accept("TABLE")) {
             return None;
         }
@@ -87,122 +93,131 @@ impl<'q> AlterColumn<'q> {
             return None;
         }
         let definition = words.rest();
-        let items = items(definition, 0)?;
+        let items = split_list(definition, 0)?;
         let [item] = items.items.as_slice() else { return None };
         let rest = &definition[items.end..];
-        (sql::words(rest).next().is_none()).then_some(Self {
+        (sql::tokenize(rest).next().is_none()).then_some(Self {
             table: unquoted(table),
             column: unquoted(column),
             definition: &definition[item.clone()],
         })
     }
 
-    /// Changes the schema, and the rows where they need it. The caller undoes a failure.
+    /// Updates the schema and, where necessary, the rows. The caller must roll back on failure.
     ///
-    /// # Errors
-    ///
-    /// The node's; the inner error is the statement's.
-    pub(crate) fn run(&self, engine: &Engine<'_>) -> Result<Result<(), StatementError>, Error> {
-        let done = self.try_run(engine);
-        match done {
-            Err(Stopped::Node(error)) => Err(error),
-            Err(Stopped::Statement(error)) => {
-                engine.judge(&error)?;
+    /// The outer error is a node failure, and the inner error is the statement's result.
+    pub(crate) fn run(&self, engine: &Engine<'_>) -> Result<Result<(), SqlError>, Error> {
+        let result = self.try_run(engine);
+        match result {
+            Err(AlterError::Node(error)) => Err(error),
+            Err(AlterError::Statement(error)) => {
+                engine.check_node_failure(&error)?;
                 Ok(Err(error))
             }
             Ok(()) => Ok(Ok(())),
         }
     }
 
-    fn try_run(&self, engine: &Engine<'_>) -> Result<(), Stopped> {
+    fn try_run(&self, engine: &Engine<'_>) -> Result<(), AlterError> {
         let table = Table::find(engine, self.table)?;
-        let (trial, text) = self.replace(&table.text).map_err(StatementError::new)?;
-        match engine.prepare(&trial)? {
-            (Some(mut statement), _, tail) if tail.trim().is_empty() => statement.release(),
-            _ => return Err(StatementError::new(FIXED_COLUMN).into()),
+        let (trial_sql, text) = self.replace_definition(&table.original_sql).map_err(SqlError::new)?;
+        // Prepare the new definition under a placeholder name, so that SQLite validates it before it enters the schema.
+        match engine.prepare(&trial_sql)? {
+            (Some(mut statement), _, tail) if tail.trim().is_empty() => statement.exclude_from_cache(),
+            _ => return Err(SqlError::new(UNSUPPORTED_COLUMN_MESSAGE).into()),
         }
-        let before = table.column(self.column)?;
-        table.set_text(&text)?;
-        let after = table.column(self.column)?;
-        let column = quoted(self.column);
+        let before = table.read_column(self.column)?;
+        table.set_sql(&text)?;
+        let after = table.read_column(self.column)?;
+        let column = quote_identifier(self.column);
+        // Rows written before ADD COLUMN store no value for the column and read its current default. Detect such rows
+        // with a sentinel default, and store the old default in them so that their values do not change.
         if before.default != after.default {
-            let definition = format!("{column} ANY DEFAULT {PROBE}");
+            let definition = format!("{column} ANY DEFAULT {SENTINEL_DEFAULT}");
             let probe = AlterColumn {
                 definition: &definition,
                 ..*self
             };
-            let (_, probe) = probe.replace(&table.text).map_err(StatementError::new)?;
-            table.set_text(&probe)?;
-            // SQLite reads an index for a table without rowids, whatever it is told. Its values are no defaults.
-            let has_older_rows = table.has_no_rowids() || table.has_row(&format!("{column} IS {PROBE}"))?;
+            let (_, probe) = probe.replace_definition(&table.original_sql).map_err(SqlError::new)?;
+            table.set_sql(&probe)?;
+            // For a WITHOUT ROWID table, SQLite may use an index despite NOT INDEXED. An index stores actual values
+            // instead of defaults, so the scan would never see the sentinel. Assume that such a table has older rows.
+            let has_older_rows =
+                table.is_without_rowid() || table.has_matching_row(&format!("{column} IS {SENTINEL_DEFAULT}"))?;
             if has_older_rows {
-                table.set_text(&table.text)?;
-                table.store(&column, "1")?;
+                table.set_sql(&table.original_sql)?;
+                table.rewrite_column(&column, "1")?;
             }
-            table.set_text(&text)?;
+            table.set_sql(&text)?;
         }
-        let old = self.old(&table.text).map_err(StatementError::new)?;
-        let has_other_order = collation(&table.text[old]) != collation(self.definition);
-        let has_other_type = before.affinity() != after.affinity();
-        if has_other_order || has_other_type {
-            table.change(&format!("REINDEX {}", table.name))?;
+        let old = self.definition_range(&table.original_sql).map_err(SqlError::new)?;
+        let collation_changed = parse_collation(&table.original_sql[old]) != parse_collation(self.definition);
+        let affinity_changed = before.affinity() != after.affinity();
+        if collation_changed || affinity_changed {
+            table.execute(&format!("REINDEX {}", table.name))?;
         }
-        if has_other_type {
-            table.store(
+        if affinity_changed {
+            table.rewrite_column(
                 &column,
-                &format!("typeof({column}) IN ({})", after.affinity().foreign_types()),
+                &format!("typeof({column}) IN ({})", after.affinity().converted_types()),
             )?;
         }
-        if has_other_order
-            || has_other_type
-            || words_at_top(self.definition).any(|word| word.eq_ignore_ascii_case("CHECK"))
+        if collation_changed
+            || affinity_changed
+            || top_level_words(self.definition).any(|word| word.eq_ignore_ascii_case("CHECK"))
         {
-            table.check()?;
-        } else if after.is_not_null && !before.is_not_null && table.has_row(&format!("typeof({column}) = 'null'"))? {
-            // SQLite would not look for `IS NULL` any more.
-            return Err(table.objection(&format!("NULL value in {}.{}", self.table, self.column)));
+            table.validate_rows()?;
+        } else if after.is_not_null
+            && !before.is_not_null
+            && table.has_matching_row(&format!("typeof({column}) = 'null'"))?
+        {
+            // The query uses `typeof` because SQLite optimizes `IS NULL` away for a NOT NULL column.
+            return Err(table.violation_error(&format!("NULL value in {}.{}", self.table, self.column)));
         }
         Ok(())
     }
 
-    /// Returns the text of the table with the new definition: under the name of the trial, and under its own.
-    fn replace(&self, text: &str) -> Result<(String, String), String> {
-        let old = self.old(text)?;
-        let mut words = sql::words(self.definition);
+    /// Substitutes the new column definition into `text`, the table's stored SQL. Returns two versions of the result:
+    /// one with the table renamed to [`TRIAL_TABLE_NAME`] for a trial parse, and one with the real name.
+    fn replace_definition(&self, text: &str) -> Result<(String, String), String> {
+        let old = self.definition_range(text)?;
+        let mut words = sql::tokenize(self.definition);
         if !words
             .next()
             .is_some_and(|name| unquoted(name).eq_ignore_ascii_case(self.column))
         {
-            return Err(RENAMES.to_owned());
+            return Err(RENAME_UNSUPPORTED_MESSAGE.to_owned());
         }
-        if is_fixed(&text[old.clone()]) || is_fixed(self.definition) {
-            return Err(FIXED_COLUMN.to_owned());
+        if has_unsupported_keyword(&text[old.clone()]) || has_unsupported_keyword(self.definition) {
+            return Err(UNSUPPORTED_COLUMN_MESSAGE.to_owned());
         }
-        let name = name_of(text).ok_or_else(|| self.unreadable())?;
+        let name = table_name_range(text).ok_or_else(|| self.unparsable_table_message())?;
         let replaced = format!("{}{}{}", &text[..old.start], self.definition, &text[old.end..]);
-        let trial = format!("{}{TRIAL}{}", &replaced[..name.start], &replaced[name.end..]);
-        Ok((trial, replaced))
+        let trial_sql = format!("{}{TRIAL_TABLE_NAME}{}", &replaced[..name.start], &replaced[name.end..]);
+        Ok((trial_sql, replaced))
     }
 
-    fn unreadable(&self) -> String {
-        format!("cannot read the definition of {}", self.table)
+    fn unparsable_table_message(&self) -> String {
+        format!("could not parse the definition of table {}", self.table)
     }
 
-    /// Returns the place of the column's definition in the text of the table.
-    fn old(&self, text: &str) -> Result<Range<usize>, String> {
-        let changed = || self.unreadable();
-        let open = text.find('(').ok_or_else(changed)?;
-        // The name may be quoted, and have a parenthesis.
-        let name = name_of(text).ok_or_else(changed)?;
+    /// Returns the byte range of the column's current definition in the table's SQL.
+    fn definition_range(&self, text: &str) -> Result<Range<usize>, String> {
+        let parse_error = || self.unparsable_table_message();
+        let open = text.find('(').ok_or_else(parse_error)?;
+        // A quoted table name can contain a parenthesis.
+        let name = table_name_range(text).ok_or_else(parse_error)?;
         let open = if open < name.end {
-            name.end + text[name.end..].find('(').ok_or_else(changed)?
+            name.end + text[name.end..].find('(').ok_or_else(parse_error)?
         } else {
             open
         };
-        let columns = items(text, open + 1).ok_or_else(changed)?;
+        let columns = split_list(text, open + 1).ok_or_else(parse_error)?;
         let is_column = |item: &&Range<usize>| {
-            let first = sql::words(&text[(*item).clone()]).next().unwrap_or_default();
-            let is_constraint = TABLE_CONSTRAINTS.iter().any(|word| first.eq_ignore_ascii_case(word));
+            let first = sql::tokenize(&text[(*item).clone()]).next().unwrap_or_default();
+            let is_constraint = TABLE_CONSTRAINT_KEYWORDS
+                .iter()
+                .any(|word| first.eq_ignore_ascii_case(word));
             !is_constraint && unquoted(first).eq_ignore_ascii_case(self.column)
         };
         let old = columns.items.iter().find(is_column).cloned();
@@ -210,45 +225,45 @@ impl<'q> AlterColumn<'q> {
     }
 }
 
-/// The reason why the statement ended early.
-enum Stopped {
-    /// The node failed.
+/// Why ALTER COLUMN failed.
+enum AlterError {
     Node(Error),
-    /// The statement failed, unless the engine judges otherwise.
-    Statement(StatementError),
+    /// The statement's result, unless [`Engine::check_node_failure`] finds that a disk or memory failure on this node
+    /// caused the error.
+    Statement(SqlError),
 }
 
-impl From<Error> for Stopped {
+impl From<Error> for AlterError {
     fn from(error: Error) -> Self {
         Self::Node(error)
     }
 }
 
-impl From<StatementError> for Stopped {
-    fn from(error: StatementError) -> Self {
+impl From<SqlError> for AlterError {
+    fn from(error: SqlError) -> Self {
         Self::Statement(error)
     }
 }
 
-/// The table that is changed.
+/// The table being altered.
 struct Table<'e, 'c> {
     engine: &'e Engine<'c>,
-    /// The name, in quotes.
+    /// The quoted name.
     name: String,
-    /// The name as the schema has it.
-    plain_name: Vec<u8>,
-    /// The text before the change.
-    text: String,
+    /// The name as stored in the schema.
+    unquoted_name: Vec<u8>,
+    /// The table's SQL before the change.
+    original_sql: String,
 }
 
-/// A column as SQLite knows it.
+/// A column as reported by `pragma_table_xinfo`.
 struct Column {
-    kind: String,
+    declared_type: String,
     is_not_null: bool,
     default: String,
 }
 
-/// The kind of values that a column prefers.
+/// SQLite's type affinity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Affinity {
     Text,
@@ -259,75 +274,78 @@ enum Affinity {
 }
 
 impl<'e, 'c> Table<'e, 'c> {
-    fn find(engine: &'e Engine<'c>, name: &str) -> Result<Self, Stopped> {
+    fn find(engine: &'e Engine<'c>, name: &str) -> Result<Self, AlterError> {
         let mut found = None;
-        engine.ours("read the schema", |connection| {
-            system_tables::visit(connection, TEXT_OF_TABLE, &[CellRef::Text(name.as_bytes())], |row| {
+        engine.with_internal("read the schema", |connection| {
+            system_tables::for_each_row(connection, SELECT_TABLE_SQL, &[CellRef::Text(name.as_bytes())], |row| {
                 if let [CellRef::Text(name), CellRef::Text(sql)] = row {
                     found = Some((name.to_vec(), String::from_utf8_lossy(sql).into_owned()));
                 }
             })
         })?;
-        let is_protected = system_tables::is_own_table(name) || system_tables::is_application_table(name);
+        let is_protected = system_tables::is_system_table(name) || system_tables::is_application_table(name);
         let found = found.filter(|_| !is_protected);
-        let (plain_name, text) = found.ok_or_else(|| StatementError::new(format!("no such table: {name}")))?;
+        let (unquoted_name, text) = found.ok_or_else(|| SqlError::new(format!("no such table: {name}")))?;
         Ok(Self {
             engine,
-            name: quoted(&String::from_utf8_lossy(&plain_name)),
-            plain_name,
-            text,
+            name: quote_identifier(&String::from_utf8_lossy(&unquoted_name)),
+            unquoted_name,
+            original_sql: text,
         })
     }
 
-    /// Puts another text in the place of the table's, and reads the schema again.
-    fn set_text(&self, text: &str) -> Result<(), Error> {
-        open_schema(self.engine, true)?;
-        let values = [CellRef::Text(&self.plain_name), CellRef::Text(text.as_bytes())];
-        let set = self.engine.own_with(SET_TEXT, &values).and_then(|()| self.announce());
-        open_schema(self.engine, false)?;
+    /// Replaces the table's SQL in `sqlite_schema` and reloads the schema.
+    fn set_sql(&self, text: &str) -> Result<(), Error> {
+        set_schema_writable(self.engine, true)?;
+        let values = [CellRef::Text(&self.unquoted_name), CellRef::Text(text.as_bytes())];
+        let set = self
+            .engine
+            .run_internal_with_values(UPDATE_TABLE_SQL, &values)
+            .and_then(|()| self.bump_schema_version());
+        set_schema_writable(self.engine, false)?;
         set?;
         self.engine.reload_schema(StatementFlags::SCHEMA)
     }
 
-    /// Has other connections read the schema again.
-    fn announce(&self) -> Result<(), Error> {
-        self.engine.ours("raise the schema's version", |connection| {
+    /// Increments the schema version, so that other connections reload the schema.
+    fn bump_schema_version(&self) -> Result<(), Error> {
+        self.engine.with_internal("increment the schema version", |connection| {
             let mut version = 0;
-            system_tables::visit(connection, "PRAGMA schema_version", &[], |row| {
+            system_tables::for_each_row(connection, "PRAGMA schema_version", &[], |row| {
                 if let [CellRef::Integer(found)] = row {
                     version = *found;
                 }
             })?;
-            // A number of 32 bits, which may begin anew.
+            // The version is a 32-bit integer that can wrap around.
             let next = (version as i32).wrapping_add(1);
-            system_tables::run(connection, &format!("PRAGMA schema_version={next}"), &[])
+            system_tables::run_statement(connection, &format!("PRAGMA schema_version={next}"), &[])
         })
     }
 
-    fn column(&self, name: &str) -> Result<Column, Stopped> {
+    fn read_column(&self, name: &str) -> Result<Column, AlterError> {
         let mut column = None;
-        let values = [CellRef::Text(&self.plain_name), CellRef::Text(name.as_bytes())];
-        self.engine.ours("read the column", |connection| {
-            system_tables::visit(connection, COLUMN, &values, |row| {
+        let values = [CellRef::Text(&self.unquoted_name), CellRef::Text(name.as_bytes())];
+        self.engine.with_internal("read the column", |connection| {
+            system_tables::for_each_row(connection, SELECT_COLUMN_PROPERTIES, &values, |row| {
                 if let [
-                    CellRef::Text(kind),
+                    CellRef::Text(declared_type),
                     CellRef::Integer(is_not_null),
                     CellRef::Text(default),
                 ] = row
                 {
                     column = Some(Column {
-                        kind: String::from_utf8_lossy(kind).to_ascii_uppercase(),
+                        declared_type: String::from_utf8_lossy(declared_type).to_ascii_uppercase(),
                         is_not_null: *is_not_null != 0,
                         default: String::from_utf8_lossy(default).into_owned(),
                     });
                 }
             })
         })?;
-        Ok(column.ok_or_else(|| StatementError::new(format!("no such column: \"{name}\"")))?)
+        Ok(column.ok_or_else(|| SqlError::new(format!("no such column: \"{name}\"")))?)
     }
 
-    fn has_no_rowids(&self) -> bool {
-        let mut words = sql::words(&self.text);
+    fn is_without_rowid(&self) -> bool {
+        let mut words = sql::tokenize(&self.original_sql);
         while let Some(word) = words.next() {
             if word.eq_ignore_ascii_case("WITHOUT") && words.accept("ROWID") {
                 return true;
@@ -336,17 +354,18 @@ impl<'e, 'c> Table<'e, 'c> {
         false
     }
 
-    /// Checks whether a row has this property, by the rows themselves and not by an index, if the table has rowids.
-    fn has_row(&self, property: &str) -> Result<bool, StatementError> {
-        let sql = format!("SELECT 1 FROM {} NOT INDEXED WHERE {property} LIMIT 1", self.name);
+    /// Returns whether any row matches `predicate`. The query uses NOT INDEXED to force a table scan, but SQLite may
+    /// still use an index if the table is WITHOUT ROWID.
+    fn has_matching_row(&self, predicate: &str) -> Result<bool, SqlError> {
+        let sql = format!("SELECT 1 FROM {} NOT INDEXED WHERE {predicate} LIMIT 1", self.name);
         let mut is_found = false;
         self.engine
-            .unwatched(|connection| system_tables::visit(connection, &sql, &[], |_| is_found = true))?;
+            .without_authorizer(|connection| system_tables::for_each_row(connection, &sql, &[], |_| is_found = true))?;
         Ok(is_found)
     }
 
-    /// Has rows with this property store the value of `column` as it is read now. No trigger sees it.
-    fn store(&self, column: &str, property: &str) -> Result<(), Stopped> {
+    /// Rewrites `column` with its current value in the rows that match `predicate`, without firing triggers.
+    fn rewrite_column(&self, column: &str, predicate: &str) -> Result<(), AlterError> {
         let set = |is_on| {
             let set = self
                 .engine
@@ -355,46 +374,52 @@ impl<'e, 'c> Table<'e, 'c> {
             set.map(drop).map_err(Error::sqlite("configure the writer"))
         };
         set(false)?;
-        let stored = self.change(&format!("UPDATE {} SET {column}={column} WHERE {property}", self.name));
+        let stored = self.execute(&format!("UPDATE {} SET {column}={column} WHERE {predicate}", self.name));
         set(true)?;
         Ok(stored?)
     }
 
-    fn change(&self, sql: &str) -> Result<(), StatementError> {
+    fn execute(&self, sql: &str) -> Result<(), SqlError> {
         self.engine
-            .unwatched(|connection| system_tables::run(connection, sql, &[]))
+            .without_authorizer(|connection| system_tables::run_statement(connection, sql, &[]))
     }
 
-    /// Checks the rows against the types, NOT NULL and CHECK of the table. All else that SQLite finds is damage of this node.
-    fn check(&self) -> Result<(), Stopped> {
-        let mut objection = None;
-        self.engine.ours("check the rows", |connection| {
-            system_tables::visit(connection, CHECK_ROWS, &[CellRef::Text(&self.plain_name)], |row| {
-                if let [CellRef::Text(text)] = row {
-                    objection = Some(String::from_utf8_lossy(text).into_owned());
-                }
-            })
+    /// Validates the rows against the table's types and its NOT NULL and CHECK constraints with `PRAGMA quick_check`.
+    /// Any other problem that the check reports means that this node's database is corrupt.
+    fn validate_rows(&self) -> Result<(), AlterError> {
+        let mut violation = None;
+        self.engine.with_internal("check the rows", |connection| {
+            system_tables::for_each_row(
+                connection,
+                SELECT_FIRST_VIOLATION,
+                &[CellRef::Text(&self.unquoted_name)],
+                |row| {
+                    if let [CellRef::Text(text)] = row {
+                        violation = Some(String::from_utf8_lossy(text).into_owned());
+                    }
+                },
+            )
         })?;
-        match objection {
+        match violation {
             None => Ok(()),
             Some(text) if text.contains(" value in ") || text.starts_with("CHECK constraint") => {
-                Err(self.objection(&text))
+                Err(self.violation_error(&text))
             }
-            Some(message) => Err(Stopped::Node(Error::Unsound {
+            Some(message) => Err(AlterError::Node(Error::CorruptDatabase {
                 what: "check the rows".to_owned(),
                 message,
             })),
         }
     }
 
-    fn objection(&self, text: &str) -> Stopped {
-        let name = String::from_utf8_lossy(&self.plain_name);
-        StatementError::new(format!("the rows of {name} do not fit the new definition: {text}")).into()
+    fn violation_error(&self, text: &str) -> AlterError {
+        let name = String::from_utf8_lossy(&self.unquoted_name);
+        SqlError::new(format!("existing rows in {name} violate the new definition: {text}")).into()
     }
 }
 
 impl Column {
-    /// Returns the affinity by SQLite's rules, which look for parts of the type's name in this order.
+    /// Returns the affinity according to SQLite's rules, which match substrings of the type name in this order.
     fn affinity(&self) -> Affinity {
         const RULES: [(&[&str], Affinity); 4] = [
             (&["INT"], Affinity::Integer),
@@ -402,19 +427,20 @@ impl Column {
             (&["BLOB"], Affinity::Blob),
             (&["REAL", "FLOA", "DOUB"], Affinity::Real),
         ];
-        let has = |parts: &[&str]| parts.iter().any(|part| self.kind.contains(part));
+        let has = |parts: &[&str]| parts.iter().any(|part| self.declared_type.contains(part));
         let rule = RULES.iter().find(|(parts, _)| has(parts));
         match rule {
             Some((_, affinity)) => *affinity,
-            None if self.kind.is_empty() => Affinity::Blob,
+            None if self.declared_type.is_empty() => Affinity::Blob,
             None => Affinity::Numeric,
         }
     }
 }
 
 impl Affinity {
-    /// Returns the types of values that a column of this affinity converts when they are stored.
-    fn foreign_types(self) -> &'static str {
+    /// Returns the types of the values that SQLite converts when it stores them in a column with this affinity. The
+    /// result is an SQL list of `typeof()` names.
+    fn converted_types(self) -> &'static str {
         match self {
             Self::Text => "'integer', 'real'",
             Self::Blob => "''",
@@ -423,10 +449,10 @@ impl Affinity {
     }
 }
 
-/// Returns the words of a definition that stand in no parentheses, without the column's name.
-fn words_at_top(definition: &str) -> impl Iterator<Item = &str> {
+/// Returns the tokens of a column definition that are outside parentheses, skipping the column name.
+fn top_level_words(definition: &str) -> impl Iterator<Item = &str> {
     let mut depth = 0_usize;
-    sql::words(definition).skip(1).filter(move |word| {
+    sql::tokenize(definition).skip(1).filter(move |word| {
         match *word {
             "(" => depth += 1,
             ")" => depth = depth.saturating_sub(1),
@@ -436,46 +462,47 @@ fn words_at_top(definition: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Returns the order of a column's values, in upper case.
-fn collation(definition: &str) -> String {
-    let mut words = words_at_top(definition).skip_while(|word| !word.eq_ignore_ascii_case("COLLATE"));
+/// Returns the collation named in a column definition, in uppercase, or `BINARY` if there is no COLLATE clause.
+fn parse_collation(definition: &str) -> String {
+    let mut words = top_level_words(definition).skip_while(|word| !word.eq_ignore_ascii_case("COLLATE"));
     unquoted(words.nth(1).unwrap_or("BINARY")).to_ascii_uppercase()
 }
 
-impl Entry<'_> {
-    /// Runs `sql` if it is this statement. Opens a savepoint, unless `inside` says that the caller has; the caller undoes a
+impl EntryExecutor<'_> {
+    /// Executes `sql` if it is an ALTER COLUMN statement, and otherwise returns `None`. Unless the caller already has a
+    /// savepoint (`in_savepoint`), opens [`UNIT_SAVEPOINT`] and marks `savepoint` as open. The caller must roll back on
     /// failure.
     pub(super) fn alter_column(
         &mut self,
         sql: &str,
-        inside: bool,
-        guard: &mut Guard,
-    ) -> Result<Option<Result<Answer, Failed>>, Error> {
-        let Some(change) = AlterColumn::of(sql) else {
+        in_savepoint: bool,
+        savepoint: &mut UnitSavepoint,
+    ) -> Result<Option<Result<StatementOutput, StatementFailure>>, Error> {
+        let Some(change) = AlterColumn::parse(sql) else {
             return Ok(None);
         };
-        if !inside {
-            self.engine.own(UNIT.open)?;
-            (guard.is_open, guard.has_several) = (true, true);
+        if !in_savepoint {
+            self.engine.run_internal(UNIT_SAVEPOINT.open)?;
+            (savepoint.is_open, savepoint.is_multi_statement) = (true, true);
         }
-        let flags = StatementFlags::SCHEMA.and(StatementFlags::REFERENCES);
-        self.flags = self.flags.and(flags);
+        let flags = StatementFlags::SCHEMA.union(StatementFlags::ADDS_FOREIGN_KEY);
+        self.flags = self.flags.union(flags);
         Ok(Some(match change.run(&self.engine)? {
             Ok(()) => {
-                let mut answer = Answer::nothing();
-                answer.flags = flags;
-                Ok(answer)
+                let mut output = StatementOutput::empty();
+                output.flags = flags;
+                Ok(output)
             }
             Err(error) => Err(error.into()),
         }))
     }
 }
 
-/// Lets our own statements write into the schema, or forbids it again.
-fn open_schema(engine: &Engine<'_>, open: bool) -> Result<(), Error> {
+/// Allows or forbids internal writes to `sqlite_schema`.
+fn set_schema_writable(engine: &Engine<'_>, writable: bool) -> Result<(), Error> {
     for (setting, is_on) in [
-        (DbConfig::SQLITE_DBCONFIG_DEFENSIVE, !open),
-        (DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, open),
+        (DbConfig::SQLITE_DBCONFIG_DEFENSIVE, !writable),
+        (DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, writable),
     ] {
         let set = engine.connection().set_db_config(setting, is_on);
         set.map(drop).map_err(Error::sqlite("configure the writer"))?;
@@ -483,9 +510,9 @@ fn open_schema(engine: &Engine<'_>, open: bool) -> Result<(), Error> {
     Ok(())
 }
 
-/// Returns the place of the table's name in the text that SQLite keeps of it, which always begins with `CREATE TABLE`.
-fn name_of(text: &str) -> Option<Range<usize>> {
-    let mut words = sql::words(text);
+/// Returns the byte range of the table name in its stored SQL, which always begins with `CREATE TABLE`.
+fn table_name_range(text: &str) -> Option<Range<usize>> {
+    let mut words = sql::tokenize(text);
     if !(words.accept("CREATE") && words.accept("TABLE")) {
         return None;
     }
@@ -494,22 +521,26 @@ fn name_of(text: &str) -> Option<Range<usize>> {
     Some(start..start + name.len())
 }
 
-/// Checks whether a definition needs more than its text.
-fn is_fixed(definition: &str) -> bool {
-    words_at_top(definition).any(|word| FIXED.iter().any(|fixed| word.eq_ignore_ascii_case(fixed)))
+/// Returns whether a column definition contains one of the [`UNSUPPORTED_KEYWORDS`].
+fn has_unsupported_keyword(definition: &str) -> bool {
+    top_level_words(definition).any(|word| {
+        UNSUPPORTED_KEYWORDS
+            .iter()
+            .any(|keyword| word.eq_ignore_ascii_case(keyword))
+    })
 }
 
-/// Items that are separated by commas.
-struct Items {
+/// The byte ranges of the items in a comma-separated list.
+struct ListItems {
     items: Vec<Range<usize>>,
-    /// The place behind the last one: that of a closing parenthesis, of a semicolon, or the end of the text.
+    /// Where the list ends: at a closing parenthesis, after a semicolon, or at the end of the text.
     end: usize,
 }
 
-/// Splits `text` from `start` on at its commas, except for those in parentheses. `None` if an item is empty or a parenthesis is
-/// left open.
-fn items(text: &str, start: usize) -> Option<Items> {
-    let mut words = sql::words(&text[start..]);
+/// Splits `text`, starting at `start`, on commas outside parentheses. Returns `None` if an item is empty or a
+/// parenthesis is unclosed.
+fn split_list(text: &str, start: usize) -> Option<ListItems> {
+    let mut words = sql::tokenize(&text[start..]);
     let mut items = Vec::new();
     let mut item: Option<Range<usize>> = None;
     let mut depth = 0_usize;
@@ -522,7 +553,7 @@ fn items(text: &str, start: usize) -> Option<Items> {
                 items.push(item.take()?);
                 if word != Some(",") {
                     let end = if word == Some(";") { at + 1 } else { at };
-                    return Some(Items { items, end });
+                    return Some(ListItems { items, end });
                 }
             }
             None => return None,

@@ -1,11 +1,12 @@
-//! Decides what a user's statement may do on the writer, and sets its [`StatementFlags`].
+//! Decides what a user statement may do on the write connection, and collects the statement's [`StatementFlags`].
 //!
-//! SQLite calls the authorizer for each action of a statement while it prepares it. Refused is what would make replicas
-//! differ, leave the database, or touch our own tables. Other refusals are SQLite's own, such as dropping or indexing a
-//! `sqlite_` table.
+//! While SQLite prepares a statement, it calls the authorizer for each action in the statement. The authorizer denies
+//! anything that could make replicas diverge, reach outside the database, or access Quorlite's system tables. For
+//! example, `INSERT INTO t SELECT page_count FROM pragma_page_count` would store a different value on each node. SQLite
+//! enforces its own restrictions as well, e.g. against dropping or indexing a `sqlite_` table.
 //!
-//! A PRAGMA that would change results on its connection alone is refused, or holds until its log entry ends: see
-//! [`Setting`].
+//! A PRAGMA that would change results on one connection only is either denied, or takes effect only until the end of
+//! its log entry; see [`Setting`].
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -14,87 +15,89 @@ use rusqlite::hooks::{AuthAction, AuthContext, Authorization, TransactionOperati
 
 use crate::limits::{self, AllowedOn};
 use crate::system_tables;
-use crate::write::engine::{Context, StatementFlags};
+use crate::write::engine::{StatementFlags, WriterContext};
 
 #[cfg(test)]
 mod tests;
 
-const ATTACH: &str = "ATTACH, DETACH and VACUUM INTO are not supported";
-const TEMP: &str = "TEMP objects are not supported: they would exist on one connection only";
-const SAVEPOINT: &str = "SAVEPOINT, RELEASE and ROLLBACK TO need a transaction over several requests: a single one is undone as a whole when it fails";
-const OWN_SAVEPOINT: &str = "names of savepoints that begin with quorlite_ are reserved: choose another";
-const OWN_TABLE: &str = "table sqlite_quorlite is Quorlite's own: writes cannot use it";
-const PHYSICAL: &str = "this table shows how one node stores its data: writes cannot use it";
-const MODULE: &str = "this virtual table module cannot be used in a replicated schema";
+const ATTACH_UNSUPPORTED_MESSAGE: &str = "ATTACH, DETACH and VACUUM INTO are not supported";
+const TEMP_UNSUPPORTED_MESSAGE: &str =
+    "TEMP objects are not supported: they would exist on only one connection and cannot be replicated";
+const SAVEPOINT_NEEDS_TRANSACTION_MESSAGE: &str = "SAVEPOINT, RELEASE and ROLLBACK TO require an interactive transaction; a single request is rolled back as a \
+     whole if it fails";
+const RESERVED_SAVEPOINT_MESSAGE: &str = "savepoint names that begin with quorlite_ are reserved; choose another name";
+const RESERVED_TABLE_MESSAGE: &str = "table sqlite_quorlite is reserved for Quorlite and cannot be used in a write";
+const NODE_LOCAL_TABLE_MESSAGE: &str = "this table describes one node's physical storage and cannot be used in a write";
+const UNSUPPORTED_MODULE_MESSAGE: &str = "this virtual table module cannot be used in a replicated schema";
 
-/// Names of the schema's own table, to which only changes of the schema write.
-const SCHEMA_TABLES: &[&str] = &["sqlite_master", "sqlite_schema"];
-/// The pragma by which ALTER TABLE ADD COLUMN checks whether the rows fit a constraint, in that statement and while it
-/// runs.
-const ALTER_ASKS: &str = "quick_check";
-/// Pragmas that modules read while a statement runs: FTS5 the first, R-Tree and Geopoly the second. A user's statement
-/// that reads them was refused when it was prepared.
-const MODULES_ASK: &[&str] = &["data_version", "page_size"];
+/// The two names of SQLite's schema table. Only schema changes write to this table.
+const SCHEMA_TABLE_NAMES: &[&str] = &["sqlite_master", "sqlite_schema"];
+/// The pragma that ALTER TABLE ADD COLUMN uses internally to validate existing rows against a constraint. The
+/// authorizer sees the pragma both while ALTER TABLE is prepared and while it runs.
+const ALTER_TABLE_PRAGMA: &str = "quick_check";
+/// Pragmas that virtual table modules read during execution: `data_version` for FTS5, and `page_size` for R-Tree and
+/// Geopoly. Allowing these pragmas during execution is safe, because a user statement that could store their values was
+/// already denied at prepare time.
+const VIRTUAL_TABLE_PRAGMAS: &[&str] = &["data_version", "page_size"];
 
-/// Decides on one action of a statement. The reason of a refusal is stored in `context`.
-pub(crate) fn judge(context: &Context, action: &AuthContext<'_>) -> Authorization {
-    if context.ours.load(Relaxed) {
+/// The authorizer callback. Allows or denies one action, and stores the reason for a denial in `context`.
+pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Authorization {
+    if context.is_internal.load(Relaxed) {
         return Authorization::Allow;
     }
-    match decide(context, action) {
+    match authorize_action(context, action) {
         Ok(authorization) => authorization,
-        Err(why) => {
-            context.refuse(why);
+        Err(reason) => {
+            context.set_denial_reason(reason);
             Authorization::Deny
         }
     }
 }
 
-fn decide(context: &Context, asked: &AuthContext<'_>) -> Result<Authorization, &'static str> {
-    let vacuuming = context.vacuuming.load(Relaxed);
-    protect_applications(context, &asked.action, vacuuming)?;
-    match asked.action {
+fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Result<Authorization, &'static str> {
+    let is_vacuuming = context.is_vacuuming.load(Relaxed);
+    check_application_tables(context, &request.action, is_vacuuming)?;
+    let unsplittable_ddl = StatementFlags::SCHEMA.union(StatementFlags::UNSPLITTABLE_DDL);
+    match request.action {
         AuthAction::Insert { table_name }
         | AuthAction::Delete { table_name }
-        | AuthAction::Update { table_name, .. } => modify(context, asked, table_name)?,
+        | AuthAction::Update { table_name, .. } => authorize_write(context, request, table_name)?,
         AuthAction::Read {
             table_name,
             column_name,
-        } => read(context, table_name, column_name)?,
+        } => authorize_read(context, table_name, column_name)?,
         AuthAction::Select | AuthAction::Recursive => {}
-        AuthAction::Function { function_name } => return Ok(function(context, function_name)),
+        AuthAction::Function { function_name } => return Ok(authorize_function(context, function_name)),
         AuthAction::Pragma {
             pragma_name,
             pragma_value,
-        } => return pragma(context, pragma_name, pragma_value),
+        } => return authorize_pragma(context, pragma_name, pragma_value),
         AuthAction::CreateTable { .. }
         | AuthAction::CreateIndex { .. }
         | AuthAction::CreateTrigger { .. }
         | AuthAction::CreateView { .. }
         | AuthAction::CreateVtable { .. }
-            if asked.database_name == Some("temp") =>
+            if request.database_name == Some("temp") =>
         {
-            return Err(TEMP);
+            return Err(TEMP_UNSUPPORTED_MESSAGE);
         }
-        AuthAction::CreateTable { .. } => context.add_flags(StatementFlags::SCHEMA.and(StatementFlags::REFERENCES)),
+        AuthAction::CreateTable { .. } => {
+            context.add_flags(StatementFlags::SCHEMA.union(StatementFlags::ADDS_FOREIGN_KEY))
+        }
         AuthAction::AlterTable { .. } => {
-            context.add_flags(StatementFlags::REFERENCES.and(StatementFlags::ALTERS));
-            context.add_flags(StatementFlags::SCHEMA.and(StatementFlags::INDIVISIBLE));
+            context.add_flags(StatementFlags::ADDS_FOREIGN_KEY.union(StatementFlags::ALTER_TABLE));
+            context.add_flags(unsplittable_ddl);
         }
         AuthAction::Analyze { .. } => {
             context.add_flags(StatementFlags::STATISTICS);
-            context.add_flags(StatementFlags::SCHEMA.and(StatementFlags::INDIVISIBLE));
+            context.add_flags(unsplittable_ddl);
         }
-        AuthAction::DropTable { table_name } => return Ok(drop_table(context, table_name)),
-        AuthAction::CreateVtable { module_name, .. } if limits::table(module_name) != AllowedOn::Both => {
-            return Err(MODULE);
+        AuthAction::DropTable { table_name } => return Ok(authorize_drop_table(context, table_name)),
+        AuthAction::CreateVtable { module_name, .. } if limits::table_allowed_on(module_name) != AllowedOn::Both => {
+            return Err(UNSUPPORTED_MODULE_MESSAGE);
         }
         AuthAction::CreateView { .. } => {
-            context.add_flags(
-                StatementFlags::SCHEMA
-                    .and(StatementFlags::INDIVISIBLE)
-                    .and(StatementFlags::VIEWS),
-            );
+            context.add_flags(unsplittable_ddl.union(StatementFlags::CREATE_VIEW));
         }
         AuthAction::CreateIndex { .. }
         | AuthAction::CreateTrigger { .. }
@@ -103,7 +106,7 @@ fn decide(context: &Context, asked: &AuthContext<'_>) -> Result<Authorization, &
         | AuthAction::DropTrigger { .. }
         | AuthAction::DropView { .. }
         | AuthAction::DropVtable { .. }
-        | AuthAction::Reindex { .. } => context.add_flags(StatementFlags::SCHEMA.and(StatementFlags::INDIVISIBLE)),
+        | AuthAction::Reindex { .. } => context.add_flags(unsplittable_ddl),
         AuthAction::CreateTempIndex { .. }
         | AuthAction::CreateTempTable { .. }
         | AuthAction::CreateTempTrigger { .. }
@@ -111,22 +114,23 @@ fn decide(context: &Context, asked: &AuthContext<'_>) -> Result<Authorization, &
         | AuthAction::DropTempIndex { .. }
         | AuthAction::DropTempTable { .. }
         | AuthAction::DropTempTrigger { .. }
-        | AuthAction::DropTempView { .. } => return Err(TEMP),
-        // VACUUM attaches a nameless database and begins a transaction of its own.
-        AuthAction::Attach { filename: "" } | AuthAction::Transaction { .. } if vacuuming => {}
-        AuthAction::Transaction { operation } => return Ok(transaction(context, operation)),
-        AuthAction::Savepoint { .. } => savepoint(context, &asked.action)?,
-        AuthAction::Attach { .. } | AuthAction::Detach { .. } => return Err(ATTACH),
-        AuthAction::Unknown { code, .. } if code == ffi::SQLITE_ATTACH => return Err(ATTACH),
+        | AuthAction::DropTempView { .. } => return Err(TEMP_UNSUPPORTED_MESSAGE),
+        // VACUUM attaches an unnamed database and begins its own transaction.
+        AuthAction::Attach { filename: "" } | AuthAction::Transaction { .. } if is_vacuuming => {}
+        AuthAction::Transaction { operation } => return Ok(authorize_transaction(context, operation)),
+        AuthAction::Savepoint { .. } => authorize_savepoint(context, &request.action)?,
+        AuthAction::Attach { .. } | AuthAction::Detach { .. } => return Err(ATTACH_UNSUPPORTED_MESSAGE),
+        AuthAction::Unknown { code, .. } if code == ffi::SQLITE_ATTACH => return Err(ATTACH_UNSUPPORTED_MESSAGE),
         AuthAction::Unknown { .. } => {}
-        // rusqlite may add actions to the enum: unknown ones are denied.
+        // rusqlite may add variants to this enum. Deny them by default.
         _ => return Ok(Authorization::Deny),
     }
     Ok(Authorization::Allow)
 }
 
-/// Returns the table that an action reads, changes, creates or drops. ANALYZE and REINDEX, which do all tables, show no rows.
-fn table_of<'t>(action: &AuthAction<'t>) -> Option<&'t str> {
+/// Returns the table that an action reads, modifies, creates or drops. Returns `None` for ANALYZE and REINDEX, because
+/// they visit every table and expose no rows.
+fn affected_table<'t>(action: &AuthAction<'t>) -> Option<&'t str> {
     match *action {
         AuthAction::Insert { table_name }
         | AuthAction::Delete { table_name }
@@ -143,76 +147,84 @@ fn table_of<'t>(action: &AuthAction<'t>) -> Option<&'t str> {
     }
 }
 
-/// Checks that a statement that names a table of `quorlite run` may do so.
-fn protect_applications(context: &Context, action: &AuthAction<'_>, vacuuming: bool) -> Result<(), &'static str> {
-    if table_of(action).is_some_and(system_tables::is_application_table) {
-        context.add_flags(StatementFlags::APPLICATIONS);
-        if !vacuuming && !context.application_tables.load(Relaxed) {
-            return Err(system_tables::APPLICATION_TABLES_REFUSAL);
+/// Denies access to the tables in which `quorlite run` stores application files, unless the request's
+/// `allows_application_tables` flag is set.
+fn check_application_tables(
+    context: &WriterContext,
+    action: &AuthAction<'_>,
+    is_vacuuming: bool,
+) -> Result<(), &'static str> {
+    if affected_table(action).is_some_and(system_tables::is_application_table) {
+        context.add_flags(StatementFlags::APPLICATION_TABLES);
+        if !is_vacuuming && !context.allows_application_tables.load(Relaxed) {
+            return Err(system_tables::APPLICATION_TABLES_ERROR);
         }
     }
     Ok(())
 }
 
-fn modify(context: &Context, asked: &AuthContext<'_>, table: &str) -> Result<(), &'static str> {
-    if system_tables::is_own_table(table) {
-        let copy = asked.database_name.is_some_and(|name| name.starts_with("vacuum_"));
-        return if copy && context.vacuuming.load(Relaxed) {
+fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &str) -> Result<(), &'static str> {
+    if system_tables::is_system_table(table) {
+        let is_vacuum_copy = request.database_name.is_some_and(|name| name.starts_with("vacuum_"));
+        return if is_vacuum_copy && context.is_vacuuming.load(Relaxed) {
             Ok(())
         } else {
-            Err(OWN_TABLE)
+            Err(RESERVED_TABLE_MESSAGE)
         };
     }
-    // Ignores the statements that a virtual table prepares while it is connected.
-    if !context.preparing.load(Relaxed) || context.is_shadow(table) {
+    // Do not collect flags from the statements that a virtual table module prepares internally.
+    if !context.is_preparing.load(Relaxed) || context.is_shadow_table(table) {
         return Ok(());
     }
-    if SCHEMA_TABLES.iter().any(|name| table.eq_ignore_ascii_case(name)) {
-        // The only action of CREATE VIRTUAL TABLE IF NOT EXISTS where the table exists: it changes no row.
+    if SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name)) {
+        // A write to the schema table is the only action that SQLite reports for CREATE VIRTUAL TABLE IF NOT EXISTS
+        // when the table exists. That statement must not be treated as DML.
         context.add_flags(StatementFlags::SCHEMA);
         return Ok(());
     }
-    if context.is_virtual(table) {
+    if context.is_virtual_table(table) {
         context.add_flags(StatementFlags::VIRTUAL);
     }
-    if strip_prefix(table, "sqlite_stat").is_some() {
+    if strip_prefix_ignore_case(table, "sqlite_stat").is_some() {
         context.add_flags(StatementFlags::STATISTICS);
     }
-    // A trigger's rows are not the statement's own.
-    match (asked.accessor, &asked.action) {
-        (None, _) => context.add_flags(StatementFlags::COUNTS),
-        (Some(_), AuthAction::Delete { .. }) => context.add_flags(StatementFlags::CLEARS),
+    // `accessor` names the trigger, if any. Rows modified by a trigger do not count toward `changes()`.
+    match (request.accessor, &request.action) {
+        (None, _) => context.add_flags(StatementFlags::DML),
+        (Some(_), AuthAction::Delete { .. }) => context.add_flags(StatementFlags::TRIGGER_DELETES),
         (Some(_), _) => {}
     }
     Ok(())
 }
 
-/// Decides on DROP TABLE. Tools drop all tables that they find, so it does nothing to those that must stay.
-fn drop_table(context: &Context, table: &str) -> Authorization {
-    context.add_flags(StatementFlags::SCHEMA.and(StatementFlags::INDIVISIBLE));
-    if system_tables::is_own_table(table) || table.eq_ignore_ascii_case("sqlite_sequence") {
+/// Authorizes DROP TABLE. Some tools drop every table they find, so dropping a system table or `sqlite_sequence` is a
+/// no-op instead of an error.
+fn authorize_drop_table(context: &WriterContext, table: &str) -> Authorization {
+    context.add_flags(StatementFlags::SCHEMA.union(StatementFlags::UNSPLITTABLE_DDL));
+    if system_tables::is_system_table(table) || table.eq_ignore_ascii_case("sqlite_sequence") {
         return Authorization::Ignore;
     }
-    if context.preparing.load(Relaxed) {
-        context.add_flags(StatementFlags::DROPS);
-        context.dropped.set_table(table);
+    if context.is_preparing.load(Relaxed) {
+        context.add_flags(StatementFlags::DROP_TABLE);
+        context.dropped_table.set_table(table);
     }
     Authorization::Allow
 }
 
-/// Lets BEGIN, COMMIT and ROLLBACK do nothing in SQLite: the entry runs in a transaction already, and does it by
-/// savepoints.
-fn transaction(context: &Context, operation: TransactionOperation) -> Authorization {
+/// Turns BEGIN, COMMIT and ROLLBACK into no-ops. The log entry already runs in a transaction, so the executor emulates
+/// these statements with savepoints.
+fn authorize_transaction(context: &WriterContext, operation: TransactionOperation) -> Authorization {
     context.add_flags(match operation {
-        TransactionOperation::Begin => StatementFlags::BEGINS,
-        TransactionOperation::Rollback => StatementFlags::ROLLS_BACK,
-        _ => StatementFlags::COMMITS,
+        TransactionOperation::Begin => StatementFlags::BEGIN,
+        TransactionOperation::Rollback => StatementFlags::ROLLBACK,
+        _ => StatementFlags::COMMIT,
     });
     Authorization::Ignore
 }
 
-/// Decides on SAVEPOINT, RELEASE and ROLLBACK TO. Our own savepoints are around those of users.
-fn savepoint(context: &Context, action: &AuthAction<'_>) -> Result<(), &'static str> {
+/// Authorizes SAVEPOINT, RELEASE and ROLLBACK TO. Names that begin with `quorlite_` are reserved, so that users cannot
+/// release or roll back to the internal savepoints that enclose their own.
+fn authorize_savepoint(context: &WriterContext, action: &AuthAction<'_>) -> Result<(), &'static str> {
     let AuthAction::Savepoint {
         operation,
         savepoint_name,
@@ -220,125 +232,132 @@ fn savepoint(context: &Context, action: &AuthAction<'_>) -> Result<(), &'static 
     else {
         return Ok(());
     };
-    if !context.has_savepoints.load(Relaxed) {
-        return Err(SAVEPOINT);
+    if !context.allows_savepoints.load(Relaxed) {
+        return Err(SAVEPOINT_NEEDS_TRANSACTION_MESSAGE);
     }
-    if strip_prefix(savepoint_name, "quorlite_").is_some() {
-        return Err(OWN_SAVEPOINT);
+    if strip_prefix_ignore_case(savepoint_name, "quorlite_").is_some() {
+        return Err(RESERVED_SAVEPOINT_MESSAGE);
     }
     context.add_flags(StatementFlags::SAVEPOINT);
     if *operation == TransactionOperation::Rollback {
-        context.add_flags(StatementFlags::ROLLS_BACK_TO);
+        context.add_flags(StatementFlags::ROLLBACK_TO);
     }
     Ok(())
 }
 
-fn read(context: &Context, table: &str, column: &str) -> Result<(), &'static str> {
-    if system_tables::is_own_table(table) && !context.vacuuming.load(Relaxed) {
-        return Err(OWN_TABLE);
+fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<(), &'static str> {
+    if system_tables::is_system_table(table) && !context.is_vacuuming.load(Relaxed) {
+        return Err(RESERVED_TABLE_MESSAGE);
     }
-    if let Some(name) = strip_prefix(table, "pragma_") {
-        if name.eq_ignore_ascii_case(ALTER_ASKS) && context.has_flags(StatementFlags::ALTERS) {
+    if let Some(name) = strip_prefix_ignore_case(table, "pragma_") {
+        if name.eq_ignore_ascii_case(ALTER_TABLE_PRAGMA) && context.has_flags(StatementFlags::ALTER_TABLE) {
             return Ok(());
         }
-        if let Verdict::Refuse(why) = judge_pragma(name, None, Form::Table) {
-            return Err(why);
+        if let PragmaDecision::Deny(reason) = decide_pragma(name, None, PragmaForm::Table) {
+            return Err(reason);
         }
     }
-    if !system_tables::is_own_table(table) && limits::table(table) != AllowedOn::Both {
-        return Err(PHYSICAL);
+    if !system_tables::is_system_table(table) && limits::table_allowed_on(table) != AllowedOn::Both {
+        return Err(NODE_LOCAL_TABLE_MESSAGE);
     }
-    if column.eq_ignore_ascii_case("rootpage") && SCHEMA_TABLES.iter().any(|name| table.eq_ignore_ascii_case(name)) {
-        context.add_flags(StatementFlags::LOCAL);
+    if column.eq_ignore_ascii_case("rootpage") && SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name))
+    {
+        context.add_flags(StatementFlags::NODE_LOCAL);
     }
-    if context.preparing.load(Relaxed) && context.is_virtual(table) {
+    if context.is_preparing.load(Relaxed) && context.is_virtual_table(table) {
         context.add_flags(StatementFlags::VIRTUAL);
         if column.eq_ignore_ascii_case("rank") {
-            context.add_flags(StatementFlags::RANKS);
+            context.add_flags(StatementFlags::FTS_RANK);
         }
     }
     Ok(())
 }
 
-fn function(context: &Context, name: &str) -> Authorization {
-    if limits::function(name) != AllowedOn::Both {
+fn authorize_function(context: &WriterContext, name: &str) -> Authorization {
+    if limits::function_allowed_on(name) != AllowedOn::Both {
         return Authorization::Deny;
     }
     if name.eq_ignore_ascii_case("bm25") {
-        context.add_flags(StatementFlags::RANKS);
+        context.add_flags(StatementFlags::FTS_RANK);
     }
     if name.eq_ignore_ascii_case("changes") || name.eq_ignore_ascii_case("total_changes") {
-        context.add_flags(StatementFlags::ASKS_CHANGES);
+        context.add_flags(StatementFlags::READS_CHANGE_COUNT);
     }
     Authorization::Allow
 }
 
-fn pragma(context: &Context, name: &str, value: Option<&str>) -> Result<Authorization, &'static str> {
-    let form = if context.preparing.load(Relaxed) {
-        Form::Statement
+fn authorize_pragma(context: &WriterContext, name: &str, value: Option<&str>) -> Result<Authorization, &'static str> {
+    let form = if context.is_preparing.load(Relaxed) {
+        PragmaForm::Statement
     } else {
-        let is_asked = MODULES_ASK.iter().any(|asked| name.eq_ignore_ascii_case(asked)) && value.is_none();
-        if is_asked || name.eq_ignore_ascii_case(ALTER_ASKS) {
+        let is_module_read = VIRTUAL_TABLE_PRAGMAS
+            .iter()
+            .any(|known| name.eq_ignore_ascii_case(known))
+            && value.is_none();
+        if is_module_read || name.eq_ignore_ascii_case(ALTER_TABLE_PRAGMA) {
             return Ok(Authorization::Allow);
         }
-        Form::Table
+        PragmaForm::Table
     };
     context.add_flags(StatementFlags::PRAGMA);
     if name.eq_ignore_ascii_case("defer_foreign_keys") {
-        context.add_flags(StatementFlags::DEFERS);
+        context.add_flags(StatementFlags::DEFERS_FOREIGN_KEYS);
     }
-    if value.is_none() && is_local(name) {
-        context.add_flags(StatementFlags::LOCAL);
+    if value.is_none() && is_node_local_pragma(name) {
+        context.add_flags(StatementFlags::NODE_LOCAL);
     }
-    match judge_pragma(name, value, form) {
-        Verdict::Allow => Ok(Authorization::Allow),
-        Verdict::Ignore => Ok(Authorization::Ignore),
-        Verdict::Set(setting, on) => {
-            context.add_flags(StatementFlags::SETS);
+    match decide_pragma(name, value, form) {
+        PragmaDecision::Allow => Ok(Authorization::Allow),
+        PragmaDecision::Ignore => Ok(Authorization::Ignore),
+        PragmaDecision::Set(setting, on) => {
+            context.add_flags(StatementFlags::CHANGES_SETTING);
             if setting == Setting::ForeignKeys {
-                // While they are off, SQLite does not notice when a violation that it has counted before is repaired.
-                context.add_flags(StatementFlags::DEFERS);
+                // While foreign keys are off, SQLite does not decrement its count of deferred violations when a
+                // statement fixes one. This flag makes the executor reset the count afterward.
+                context.add_flags(StatementFlags::DEFERS_FOREIGN_KEYS);
             }
-            context.want(setting, on);
+            context.request_setting(setting, on);
             Ok(Authorization::Ignore)
         }
-        Verdict::Refuse(why) => Err(why),
+        PragmaDecision::Deny(reason) => Err(reason),
     }
 }
 
-/// Returns `name` without `prefix`, ignoring case; `None` if it does not begin with it.
-fn strip_prefix<'n>(name: &'n str, prefix: &str) -> Option<&'n str> {
+/// A case-insensitive version of `str::strip_prefix`.
+fn strip_prefix_ignore_case<'n>(name: &'n str, prefix: &str) -> Option<&'n str> {
     let (head, tail) = name.split_at_checked(prefix.len())?;
     head.eq_ignore_ascii_case(prefix).then_some(tail)
 }
 
-/// The decision about a pragma on the writer.
+/// How the writer handles a pragma.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verdict {
+enum PragmaDecision {
     /// The pragma runs.
     Allow,
     /// The pragma is accepted and does nothing.
     Ignore,
-    /// The pragma turns a setting on or off until the entry ends.
+    /// The pragma enables or disables a setting until the end of the entry.
     Set(Setting, bool),
-    /// The statement fails with this text.
-    Refuse(&'static str),
+    /// The statement fails with this message.
+    Deny(&'static str),
 }
 
-/// The form in which the pragma was written.
+/// How a pragma is invoked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
+enum PragmaForm {
     /// `PRAGMA name`, as a statement.
     Statement,
-    /// `pragma_name(…)`, in the FROM of a statement, which may store the result.
+    /// The table-valued function `pragma_name(…)`, whose result the enclosing statement could store.
     Table,
 }
 
-const DISALLOWED: &str = "disallowed pragma";
-const LOCAL: &str = "what this pragma answers differs between nodes: it cannot be used in a write";
+const DISALLOWED_PRAGMA_MESSAGE: &str = "disallowed pragma";
+const NODE_LOCAL_PRAGMA_MESSAGE: &str =
+    "the result of this pragma differs between nodes, so it cannot be used in a write";
 
-/// Pragmas whose result depends on the schema and the data alone. An argument names a table or bounds the work.
-const INTROSPECTION: &[&str] = &[
+/// Pragmas whose result depends only on the schema and the data. Their argument, e.g. a table name, only selects what
+/// to report and does not change a setting.
+const INTROSPECTION_PRAGMAS: &[&str] = &[
     "collation_list",
     "foreign_key_check",
     "foreign_key_list",
@@ -351,12 +370,12 @@ const INTROSPECTION: &[&str] = &[
     "table_list",
     "table_xinfo",
 ];
-/// Pragmas that read and write parts of the database.
-const CONTENT: &[&str] = &["application_id", "defer_foreign_keys", "user_version"];
-/// Pragmas that move pages, and change no content.
-const MAINTENANCE: &[&str] = &["incremental_vacuum"];
-/// Pragmas whose result holds for this node alone. They cannot be set.
-const FIXED: &[&str] = &[
+/// Pragmas that read or write part of the database's content.
+const CONTENT_PRAGMAS: &[&str] = &["application_id", "defer_foreign_keys", "user_version"];
+/// Pragmas that move pages without changing the content.
+const MAINTENANCE_PRAGMAS: &[&str] = &["incremental_vacuum"];
+/// Pragmas that users may read but not set. Their result is specific to this node.
+const READ_ONLY_PRAGMAS: &[&str] = &[
     "auto_vacuum",
     "data_version",
     "database_list",
@@ -367,8 +386,8 @@ const FIXED: &[&str] = &[
     "page_size",
     "schema_version",
 ];
-/// Settings of a connection that change no result: setting them has no effect.
-const INERT: &[&str] = &[
+/// Connection settings that do not affect results. Users may read these pragmas, and assignments are silently ignored.
+const IGNORED_PRAGMAS: &[&str] = &[
     "analysis_limit",
     "busy_timeout",
     "cache_size",
@@ -382,54 +401,66 @@ const INERT: &[&str] = &[
     "temp_store",
     "threads",
 ];
-/// Pragmas that rqlite refuses to set, with the same text.
-const REFUSED_BY_RQLITE: &[&str] = &["journal_mode", "query_only", "synchronous", "wal_autocheckpoint"];
+/// Pragmas that rqlite does not allow users to set. Quorlite returns the same error message.
+const PRAGMAS_DENIED_BY_RQLITE: &[&str] = &["journal_mode", "query_only", "synchronous", "wal_autocheckpoint"];
 
-/// Checks whether the value of a pragma may differ between nodes.
-fn is_local(name: &str) -> bool {
-    let lists = [FIXED, INERT, REFUSED_BY_RQLITE, &["compile_options"]];
+/// Returns whether a pragma's value can differ between nodes.
+fn is_node_local_pragma(name: &str) -> bool {
+    let lists = [
+        READ_ONLY_PRAGMAS,
+        IGNORED_PRAGMAS,
+        PRAGMAS_DENIED_BY_RQLITE,
+        &["compile_options"],
+    ];
     lists.concat().iter().any(|known| name.eq_ignore_ascii_case(known))
 }
 
-/// Decides on `PRAGMA name` or `PRAGMA name=value`. A pragma that is in no list is refused.
-fn judge_pragma(name: &str, value: Option<&str>, form: Form) -> Verdict {
+/// Decides how to handle `PRAGMA name` or `PRAGMA name=value`. Unlisted pragmas are denied.
+fn decide_pragma(name: &str, value: Option<&str>, form: PragmaForm) -> PragmaDecision {
     let name = name.to_ascii_lowercase();
-    let listed = |list: &[&str]| list.contains(&name.as_str());
-    if listed(INTROSPECTION) {
-        return Verdict::Allow;
+    let is_listed = |list: &[&str]| list.contains(&name.as_str());
+    if is_listed(INTROSPECTION_PRAGMAS) {
+        return PragmaDecision::Allow;
     }
-    if (listed(CONTENT) || listed(MAINTENANCE)) && (form == Form::Statement || value.is_none()) {
-        return Verdict::Allow;
+    if (is_listed(CONTENT_PRAGMAS) || is_listed(MAINTENANCE_PRAGMAS))
+        && (form == PragmaForm::Statement || value.is_none())
+    {
+        return PragmaDecision::Allow;
     }
-    // `module_list` contains a `pragma_…` table only once the connection has used it.
+    // These results differ between nodes. For example, `module_list` includes a `pragma_…` table only after the
+    // connection has used that table.
     if name == "integrity_check" || name == "quick_check" || name == "module_list" {
-        return Verdict::Refuse(LOCAL);
+        return PragmaDecision::Deny(NODE_LOCAL_PRAGMA_MESSAGE);
     }
     if name == "wal_checkpoint" {
-        return Verdict::Refuse(DISALLOWED);
+        return PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE);
     }
-    if form == Form::Table {
-        return Verdict::Refuse(LOCAL);
+    if form == PragmaForm::Table {
+        return PragmaDecision::Deny(NODE_LOCAL_PRAGMA_MESSAGE);
     }
-    let setting = Setting::named(&name);
+    let setting = Setting::from_name(&name);
     match value {
-        // It would analyse tables by the statements that the connection has run.
-        _ if name == "optimize" => Verdict::Ignore,
-        None if setting.is_some() => Verdict::Allow,
-        None if listed(FIXED) || listed(INERT) || listed(REFUSED_BY_RQLITE) || name == "compile_options" => {
-            Verdict::Allow
+        // `optimize` picks tables to analyze from the connection's query history, which differs between nodes.
+        _ if name == "optimize" => PragmaDecision::Ignore,
+        None if setting.is_some() => PragmaDecision::Allow,
+        None if is_listed(READ_ONLY_PRAGMAS)
+            || is_listed(IGNORED_PRAGMAS)
+            || is_listed(PRAGMAS_DENIED_BY_RQLITE)
+            || name == "compile_options" =>
+        {
+            PragmaDecision::Allow
         }
-        None => Verdict::Refuse(DISALLOWED),
-        Some(_) if listed(INERT) => Verdict::Ignore,
+        None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
+        Some(_) if is_listed(IGNORED_PRAGMAS) => PragmaDecision::Ignore,
         Some(value) => match setting {
-            Some(setting) => Verdict::Set(setting, is_on(value)),
-            None => Verdict::Refuse(DISALLOWED),
+            Some(setting) => PragmaDecision::Set(setting, parse_bool(value)),
+            None => PragmaDecision::Deny(DISALLOWED_PRAGMA_MESSAGE),
         },
     }
 }
 
-/// Parses a boolean like SQLite does in a pragma.
-fn is_on(value: &str) -> bool {
+/// Parses a boolean pragma argument like SQLite does.
+fn parse_bool(value: &str) -> bool {
     let word = value.trim_matches(['\'', '"']).to_ascii_lowercase();
     match word.parse::<i64>() {
         Ok(number) => number != 0,
@@ -437,12 +468,13 @@ fn is_on(value: &str) -> bool {
     }
 }
 
-/// A setting of SQLite that changes the results of statements, and that a request may change for itself by PRAGMA.
+/// A SQLite setting that affects statement results, and that a request can override for itself with a PRAGMA.
 ///
-/// SQLite keeps it for a connection, across transactions. Here it holds from the PRAGMA to the end of the log entry,
-/// also when statements before the PRAGMA are undone ([`Engine::set`](crate::write::engine::Engine::set)).
+/// SQLite keeps these settings per connection, across transactions. In Quorlite, an override lasts from the PRAGMA
+/// until the end of the log entry, even if the SQL string that contains the PRAGMA is rolled back
+/// ([`Engine::apply_settings`](crate::write::engine::Engine::apply_settings)).
 ///
-/// Invariant: between two entries the connection has the cluster's own settings (D3).
+/// Invariant: between entries, the connection uses the cluster's settings (D3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Setting {
     CaseSensitiveLike,
@@ -452,9 +484,9 @@ pub(crate) enum Setting {
     RecursiveTriggers,
 }
 
-/// The set of settings that are on.
+/// A bit set of enabled [`Setting`]s.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Settings(pub(crate) u8);
+pub(crate) struct EnabledSettings(pub(crate) u8);
 
 impl Setting {
     pub(crate) const ALL: [Self; 5] = [
@@ -465,8 +497,8 @@ impl Setting {
         Self::RecursiveTriggers,
     ];
 
-    /// Returns the setting that `PRAGMA name` changes; `name` is in lower case.
-    fn named(name: &str) -> Option<Self> {
+    /// Returns the setting that `PRAGMA name` changes. `name` must be lowercase.
+    fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|setting| setting.name() == name)
     }
 
@@ -481,13 +513,13 @@ impl Setting {
     }
 }
 
-impl Settings {
-    /// Checks whether `setting` is on.
+impl EnabledSettings {
+    /// Returns whether `setting` is enabled.
     pub(crate) fn has(self, setting: Setting) -> bool {
         self.0 & 1 << setting as u8 != 0
     }
 
-    /// Returns the same settings with `setting` on or off.
+    /// Returns a copy with `setting` enabled or disabled.
     pub(crate) fn with(self, setting: Setting, on: bool) -> Self {
         let bit = 1 << setting as u8;
         Self(if on { self.0 | bit } else { self.0 & !bit })

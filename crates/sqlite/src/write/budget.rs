@@ -1,4 +1,4 @@
-//! Counts the steps and bytes that a write may still use, and stops it when they are used up (D13).
+//! Limits the VM steps and bytes that a write can use, and stops the write when it exceeds them (D13).
 
 use std::cell::Cell;
 use std::sync::atomic::Ordering::Relaxed;
@@ -11,210 +11,219 @@ use crate::limits;
 use crate::write::engine::StatementFlags;
 use crate::write::writer::Interrupt;
 
-/// Virtual-machine steps between two checks of the budget.
+/// Number of VM steps between budget checks. One such interval is called a *tick*.
 pub(crate) const STEPS_PER_TICK: i32 = 4096;
-/// Bytes that each statement of a write may store for each step that the write may take.
+/// Ratio of the byte budget to the step budget. For example, if a write has a budget of 1,000 steps, each of its
+/// statements may store 10,000 bytes (or the configured minimum, if that is larger).
 const BYTES_PER_STEP: u64 = 10;
-/// Cost of a byte that goes into a virtual table, in bytes of an ordinary one: full-text search indexes every word.
-const VIRTUAL_BYTE_COST: u64 = 16;
-/// Times that a statement may take longer than its steps say.
-const SLOWNESS_MAX: u64 = 3;
-/// Length, in pages, from which the values count that a statement holds. It is more than anything else that SQLite
-/// allocates for a running statement: 20 pages for a cache that is still empty, which is so on some replicas only.
-const LONG_VALUE_PAGES: u64 = 32;
-
-/// Message for a write that has used up its steps.
-const TOO_MANY_STEPS: &str =
-    "statement stopped: it took more virtual-machine steps than a write may; a longer db_timeout allows more";
-/// Message for a write that has used up the steps which its client has set by `db_timeout`.
-pub(super) const EXECUTE_TIMEOUT: &str = "execute timeout";
-/// Message for a write with a statement that stored too much.
-const TOO_MANY_BYTES: &str = "statement stopped: it stored more bytes than a write may at once; do it in parts, or allow more by a \
-                              longer db_timeout";
-/// Message for a write with a statement that held too many long values at once.
-const TOO_LONG_VALUES: &str =
-    "statement stopped: its long values take more memory at once than those of a write may; work on fewer at a time";
-
-/// The virtual-machine steps and the bytes that a write may still use. A write that has used them up is stopped (D13).
+/// Cost multiplier for bytes stored in a virtual table, because full-text search indexes every word.
+const VIRTUAL_TABLE_BYTE_MULTIPLIER: u64 = 16;
+/// Safety factor for the time limit. A write may run this many times longer than its step budget would take at
+/// [`STEPS_PER_US`].
+const TIME_LIMIT_SAFETY_FACTOR: u64 = 3;
+/// Minimum size, in pages, of an allocation that counts as a large value toward a statement's memory limit.
 ///
-/// Steps count, and never time. Being stopped is a result, so it must happen at the same step on every replica. SQLite
-/// calls the progress handler every [`STEPS_PER_TICK`] steps of a statement, counted from zero for each run.
+/// The size exceeds every other allocation that SQLite makes for a running statement. In particular, it exceeds the 20
+/// pages for an empty page cache, which only some replicas allocate and which therefore must not be counted.
+const LARGE_VALUE_PAGES_MIN: u64 = 32;
+
+const STEP_LIMIT_MESSAGE: &str = "statement stopped: it exceeded the limit on virtual machine steps for a write; increase db_timeout to raise \
+     the limit";
+/// The error for a write that exceeded the step budget derived from its `db_timeout`.
+pub(super) const EXECUTE_TIMEOUT_MESSAGE: &str = "execute timeout";
+const BYTE_LIMIT_MESSAGE: &str = "statement stopped: it stored more bytes than the limit for a write; split it into smaller writes, or increase \
+     db_timeout";
+const LARGE_VALUE_LIMIT_MESSAGE: &str = "statement stopped: its long values (text and BLOBs) exceeded the memory limit for a write; process fewer long \
+     values at a time";
+
+/// The VM steps and bytes that a write may still use. A write that exceeds its budget is stopped (D13).
 ///
-/// A step may store a value of any length, so bytes count as well. Counting them takes time, and hardly any statement
-/// stores so many. So a statement first runs without the count, until it has written half as many bytes to the WAL. It
-/// is then undone, and runs again with its bytes counted. A statement that must be stopped is always counted, on every
-/// replica:
+/// The budget measures steps instead of time. The resulting error is the statement's result, so the statement must be
+/// stopped at the same step on every replica. SQLite calls the progress handler every [`STEPS_PER_TICK`] steps, counted
+/// from the start of each execution.
+///
+/// A single step can store a value of any length, so bytes are limited too. Counting bytes is slow and few statements
+/// come near the limit, so a statement first runs without counting. If its WAL writes reach half the limit, the
+/// statement is rolled back and retried with exact counting. WAL writes differ between replicas, but the following
+/// inequality ensures that every replica retries a statement that exceeds the limit:
 ///
 /// ```text
-///  bytes of text and BLOBs that it adds  ≤  bytes that it writes to the WAL + the page cache
-///            the same everywhere                    differ between replicas
+///  bytes of text and BLOBs added  ≤  bytes written to the WAL + the page cache
+///    (same on every replica)              (differs between replicas)
 /// ```
 ///
-/// The long values that a statement holds at once count, too, by their lengths ([`crate::limits`]). Some statements
-/// have no budget: see [`StatementFlags::has_budget`].
+/// The total size of the large values that a statement keeps in memory is also limited ([`crate::limits`]). Some
+/// statements are exempt; see [`StatementFlags::has_step_budget`].
 #[derive(Default)]
-pub(crate) struct Budget {
-    /// Stops the statement from another thread, whatever is left.
+pub(crate) struct WriteBudget {
+    /// The handle through which another thread can stop the running statement, regardless of the remaining budget.
     pub(crate) interrupt: Interrupt,
-    /// Set while a user's statement runs.
+    /// Set while a user statement is running.
     is_running: AtomicBool,
-    /// Set when the steps of the running statement count.
-    is_counted: AtomicBool,
+    /// Set if the running statement is subject to the step budget.
+    has_step_limit: AtomicBool,
     ticks_left: AtomicU64,
-    /// See [`crate::Limits::entry_time_max`]; in microseconds.
+    /// [`crate::SqlLimits::entry_time_max`] in microseconds.
     entry_us_max: AtomicU64,
-    /// Steps that the running write was granted.
+    /// The step limit of the current write.
     steps: AtomicU64,
-    is_exhausted: AtomicBool,
+    is_out_of_steps: AtomicBool,
     /// Bytes that a statement may add to ordinary tables.
     bytes_max: AtomicU64,
-    /// Bytes that the running statement may add.
+    /// Bytes that the running statement may add. This is lower than `bytes_max` if the statement uses a virtual table.
     statement_bytes_max: AtomicU64,
-    /// Bytes that the running statement has added, where they are counted.
+    /// Bytes added by the running statement, if they are being counted.
     bytes: AtomicI64,
-    is_too_large: AtomicBool,
-    /// Length from which a value counts that a statement holds.
-    long_value_bytes: AtomicUsize,
-    /// Bytes of such values that a statement may hold at once.
-    held_bytes_max: AtomicU64,
-    holds_too_much: AtomicBool,
+    is_over_byte_limit: AtomicBool,
+    /// Minimum size of a value that counts toward `large_value_bytes_max`.
+    large_value_bytes_min: AtomicUsize,
+    /// Maximum total size of the large values that a statement keeps in memory.
+    large_value_bytes_max: AtomicU64,
+    is_over_memory_limit: AtomicBool,
 }
 
-impl Budget {
-    /// Bounds the long values that a statement holds at once, in a database with pages of `page_bytes`.
-    pub(crate) fn bound_values(&self, page_bytes: u64, held_bytes_max: u64) {
-        self.long_value_bytes
-            .store((page_bytes * LONG_VALUE_PAGES) as usize, Relaxed);
-        self.held_bytes_max.store(held_bytes_max, Relaxed);
+impl WriteBudget {
+    /// Sets the limit on the total size of the large values that a statement keeps in memory. `page_bytes`, the
+    /// database's page size, determines which values count as large.
+    pub(crate) fn set_large_value_limit(&self, page_bytes: u64, large_value_bytes_max: u64) {
+        self.large_value_bytes_min
+            .store((page_bytes * LARGE_VALUE_PAGES_MIN) as usize, Relaxed);
+        self.large_value_bytes_max.store(large_value_bytes_max, Relaxed);
     }
 
-    /// Sets the least time that a statement may take on the leader.
-    pub(crate) fn bound_time(&self, time_max: Duration) {
+    /// Sets how long an entry may run before the leader skips it. A write with a large step budget gets more time; see
+    /// [`TIME_LIMIT_SAFETY_FACTOR`].
+    pub(crate) fn set_time_limit(&self, time_max: Duration) {
         let us = u64::try_from(time_max.as_micros()).unwrap_or(u64::MAX);
         self.entry_us_max.store(us, Relaxed);
     }
 
-    /// Sets the budget of a write: `steps`, rounded up to whole ticks, and bytes in proportion, but at least
-    /// `bytes_least`.
-    pub(crate) fn grant(&self, steps: u64, bytes_least: u64) {
-        self.set_left(steps.div_ceil(STEPS_PER_TICK as u64));
+    /// Sets the budget for a new write. The step limit is `steps`, rounded up to whole ticks. The byte limit is
+    /// [`BYTES_PER_STEP`] times `steps`, or `bytes_min` if that is larger.
+    pub(crate) fn begin_write(&self, steps: u64, bytes_min: u64) {
+        self.set_ticks_left(steps.div_ceil(STEPS_PER_TICK as u64));
         self.steps.store(steps, Relaxed);
         self.bytes_max
-            .store(steps.saturating_mul(BYTES_PER_STEP).max(bytes_least), Relaxed);
-        self.is_exhausted.store(false, Relaxed);
+            .store(steps.saturating_mul(BYTES_PER_STEP).max(bytes_min), Relaxed);
+        self.is_out_of_steps.store(false, Relaxed);
     }
 
-    /// Returns the ticks that are left.
-    pub(crate) fn left(&self) -> u64 {
+    pub(crate) fn ticks_left(&self) -> u64 {
         self.ticks_left.load(Relaxed)
     }
 
-    /// Sets the ticks that are left.
-    pub(crate) fn set_left(&self, ticks: u64) {
+    pub(crate) fn set_ticks_left(&self, ticks: u64) {
         self.ticks_left.store(ticks, Relaxed);
     }
 
-    /// Begins a user's statement, and forgets what has stopped an earlier one.
-    pub(super) fn begin(&self, flags: StatementFlags) {
-        self.is_exhausted.store(false, Relaxed);
-        self.is_too_large.store(false, Relaxed);
+    /// Resets the per-statement counters and limits before a user statement runs.
+    pub(super) fn begin_statement(&self, flags: StatementFlags) {
+        self.is_out_of_steps.store(false, Relaxed);
+        self.is_over_byte_limit.store(false, Relaxed);
         self.bytes.store(0, Relaxed);
         let cost = if flags.has(StatementFlags::VIRTUAL) {
-            VIRTUAL_BYTE_COST
+            VIRTUAL_TABLE_BYTE_MULTIPLIER
         } else {
             1
         };
         self.statement_bytes_max
             .store(self.bytes_max.load(Relaxed) / cost, Relaxed);
-        self.is_counted.store(flags.has_budget(), Relaxed);
-        if !flags.has(StatementFlags::INDIVISIBLE) {
-            let us = (self.steps.load(Relaxed) / STEPS_PER_US).saturating_mul(SLOWNESS_MAX);
+        self.has_step_limit.store(flags.has_step_budget(), Relaxed);
+        if !flags.has(StatementFlags::UNSPLITTABLE_DDL) {
+            let us = (self.steps.load(Relaxed) / STEPS_PER_US).saturating_mul(TIME_LIMIT_SAFETY_FACTOR);
             self.interrupt.set_entry_us_max(us.max(self.entry_us_max.load(Relaxed)));
         }
-        self.holds_too_much.store(false, Relaxed);
-        if flags.has_budget() {
-            limits::count_long_values(self.long_value_bytes.load(Relaxed), self.held_bytes_max.load(Relaxed));
+        self.is_over_memory_limit.store(false, Relaxed);
+        if flags.has_step_budget() {
+            limits::begin_large_value_tracking(
+                self.large_value_bytes_min.load(Relaxed),
+                self.large_value_bytes_max.load(Relaxed),
+            );
         }
         self.is_running.store(true, Relaxed);
     }
 
-    /// Ends the user's statement.
-    pub(super) fn end(&self) {
+    /// Marks the end of the user statement.
+    pub(super) fn end_statement(&self) {
         self.is_running.store(false, Relaxed);
         self.interrupt.set_entry_us_max(0);
-        self.holds_too_much.store(limits::end_long_values(), Relaxed);
+        self.is_over_memory_limit
+            .store(limits::end_large_value_tracking(), Relaxed);
     }
 
-    /// Begins to watch the WAL instead of counting bytes: the statement is stopped before it can have stored too much.
+    /// Starts monitoring WAL writes as a cheap substitute for counting bytes. The statement is stopped once it has
+    /// written half of its byte limit to the WAL.
     pub(crate) fn watch_wal(&self) {
-        WAL_LEFT.set(self.statement_bytes_max.load(Relaxed) / 2);
+        WAL_BYTES_LEFT.set(self.statement_bytes_max.load(Relaxed) / 2);
     }
 
-    /// Ends what [`Self::watch_wal`] began. Returns whether the statement was stopped, and must run again with its
-    /// bytes counted.
-    pub(crate) fn unwatch_wal(&self) -> bool {
-        WAL_LEFT.replace(u64::MAX) == 0
+    /// Stops monitoring the WAL. Returns whether the statement was stopped and must be retried with exact byte
+    /// counting.
+    pub(crate) fn stop_watching_wal(&self) -> bool {
+        WAL_BYTES_LEFT.replace(u64::MAX) == 0
     }
 
-    /// Counts `bytes` that the running statement has added, or removed if negative. Returns whether it must stop.
-    pub(crate) fn store(&self, bytes: i64) -> bool {
+    /// Charges `bytes` to the running statement, or refunds them if negative. Returns whether the statement must stop.
+    pub(crate) fn charge_bytes(&self, bytes: i64) -> bool {
         let stored = self.bytes.fetch_add(bytes, Relaxed) + bytes;
-        let is_too_large = u64::try_from(stored).is_ok_and(|stored| stored > self.statement_bytes_max.load(Relaxed));
-        if is_too_large {
-            self.is_too_large.store(true, Relaxed);
+        let is_over_byte_limit =
+            u64::try_from(stored).is_ok_and(|stored| stored > self.statement_bytes_max.load(Relaxed));
+        if is_over_byte_limit {
+            self.is_over_byte_limit.store(true, Relaxed);
         }
-        is_too_large
+        is_over_byte_limit
     }
 
-    /// Returns the message for the last statement if it exceeded its steps, its bytes or its memory for long values.
-    /// `steps_max` is what the client of the write allows; 0 for the default.
-    pub(crate) fn objection(&self, steps_max: u64) -> Option<&'static str> {
-        if self.is_too_large.load(Relaxed) {
-            return Some(TOO_MANY_BYTES);
+    /// Returns an error message if the last statement exceeded its step, byte or large-value limit. `steps_max` is the
+    /// limit that the client requested, or 0 for the default.
+    pub(crate) fn exceeded_limit(&self, steps_max: u64) -> Option<&'static str> {
+        if self.is_over_byte_limit.load(Relaxed) {
+            return Some(BYTE_LIMIT_MESSAGE);
         }
-        if self.holds_too_much.load(Relaxed) {
-            return Some(TOO_LONG_VALUES);
+        if self.is_over_memory_limit.load(Relaxed) {
+            return Some(LARGE_VALUE_LIMIT_MESSAGE);
         }
-        let why = match steps_max {
-            0 => TOO_MANY_STEPS,
-            _ => EXECUTE_TIMEOUT,
+        let message = match steps_max {
+            0 => STEP_LIMIT_MESSAGE,
+            _ => EXECUTE_TIMEOUT_MESSAGE,
         };
-        self.is_exhausted().then_some(why)
+        self.is_out_of_steps().then_some(message)
     }
 
-    /// Answers SQLite's progress handler. Returns whether the statement must stop.
-    pub(crate) fn tick(&self) -> bool {
+    /// Charges one tick to the running statement. Called by SQLite's progress handler. Returns whether the statement
+    /// must stop.
+    pub(crate) fn charge_tick(&self) -> bool {
         if !self.is_running.load(Relaxed) {
             return false;
         }
-        if self.interrupt.look() {
+        if self.interrupt.poll() {
             return true;
         }
-        if !self.is_counted.load(Relaxed) {
+        if !self.has_step_limit.load(Relaxed) {
             return false;
         }
-        match self.left().checked_sub(1) {
-            Some(left) => self.set_left(left),
-            None => self.is_exhausted.store(true, Relaxed),
+        match self.ticks_left().checked_sub(1) {
+            Some(left) => self.set_ticks_left(left),
+            None => self.is_out_of_steps.store(true, Relaxed),
         }
-        self.is_exhausted()
+        self.is_out_of_steps()
     }
 
-    /// Checks whether the last statement was stopped because no steps were left.
-    pub(crate) fn is_exhausted(&self) -> bool {
-        self.is_exhausted.load(Relaxed)
+    /// Returns whether the last statement ran out of steps.
+    pub(crate) fn is_out_of_steps(&self) -> bool {
+        self.is_out_of_steps.load(Relaxed)
     }
 }
 
 thread_local! {
-    /// Bytes that the running statement may still write to the WAL; the maximum when the WAL is not watched.
-    static WAL_LEFT: Cell<u64> = const { Cell::new(u64::MAX) };
+    /// Bytes that the running statement may still write to the WAL, or `u64::MAX` if the WAL is not being monitored.
+    static WAL_BYTES_LEFT: Cell<u64> = const { Cell::new(u64::MAX) };
 }
 
-/// Takes `bytes`, which the running statement writes to the WAL, from its allowance. Returns false when that is used
-/// up: the statement must be undone, and run with its bytes counted.
-pub(crate) fn write_to_wal(bytes: u64) -> bool {
-    let left = WAL_LEFT.get();
-    WAL_LEFT.set(left.saturating_sub(if left == u64::MAX { 0 } else { bytes }));
+/// Charges a WAL write to the running statement. Returns false if the statement has used up its WAL allowance, and must
+/// be rolled back and retried with exact byte counting.
+pub(crate) fn charge_wal_write(bytes: u64) -> bool {
+    let left = WAL_BYTES_LEFT.get();
+    WAL_BYTES_LEFT.set(left.saturating_sub(if left == u64::MAX { 0 } else { bytes }));
     left > 0
 }

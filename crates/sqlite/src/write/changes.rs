@@ -1,13 +1,17 @@
-//! Captures the row changes of log entries, from SQLite's preupdate hook until their transaction commits.
+//! Captures the row changes of log entries with SQLite's preupdate hook, and buffers them until they can be committed.
 //!
 //! ```text
-//!  hook ──► memory ──► temporary file, beyond 4 MiB ──► one group for each entry, or several parts of one
+//!  hook ──► memory ──► temporary file (beyond 4 MiB) ──► one group per entry, or several for a large entry
 //!              ▲
-//!              └─ cut back when SQLite undoes a statement, a savepoint or the transaction
+//!              └─ truncated when SQLite rolls back a statement, a savepoint or the transaction
 //! ```
 //!
-//! Either all replicas capture or none (D3). With a preupdate hook SQLite deletes row by row where it otherwise empties
-//! a table, which takes more steps of the budget.
+//! The hook does not report rollbacks. For example, `INSERT INTO t VALUES(2), (3), (1)` reports two rows before it
+//! fails on a duplicate 1. This module therefore records the buffer length at each statement and savepoint, and
+//! truncates to it on rollback.
+//!
+//! Capture must be enabled on all replicas or none (D3). With a preupdate hook installed, SQLite deletes rows one by
+//! one instead of truncating a table, which uses more of the step budget.
 
 use std::collections::HashMap;
 use std::io::{self, Read};
@@ -29,92 +33,97 @@ use crate::disk::{self, TemporaryFile};
 use crate::error::Error;
 use crate::system_tables;
 use crate::write::engine::{Engine, StatementFlags};
-use crate::write::execute::{Answer, Entry, Failed};
+use crate::write::execute::{EntryExecutor, StatementFailure, StatementOutput};
 
 #[cfg(test)]
 mod tests;
 
-/// Bytes of encoded changes from which an entry has several groups.
-const PART_BYTES: usize = 4 * 1024 * 1024;
+/// Target size of a part. A log entry's changes are split into parts, each of which becomes one [`ChangeGroup`]. A part
+/// ends once it reaches this many encoded bytes.
+const PART_TARGET_BYTES: usize = 4 * 1024 * 1024;
 
-/// Number of values from which an entry has several groups: decoded and as JSON, each takes some 200 bytes, however short it is.
-const PART_VALUES: usize = 200_000;
+/// A part also ends once it contains this many column values. This limits memory use, because even a short value takes
+/// about 200 bytes when it is decoded and rendered as JSON.
+const PART_TARGET_VALUES: usize = 200_000;
 
-/// Number of values that a change counts as, beside those of its row.
-const CHANGE_VALUES: usize = 4;
+/// The fixed cost of one change, expressed as a number of column values. The cost counts toward [`PART_TARGET_VALUES`]
+/// in addition to the values in the changed row.
+const CHANGE_OVERHEAD_VALUES: usize = 4;
 
-/// The columns that are stored, in their order.
-const COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1) WHERE hidden<>2 ORDER BY cid";
+/// Query for the names of a table's stored columns, in order. Virtual generated columns are omitted.
+const SELECT_STORED_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1) WHERE hidden<>2 ORDER BY cid";
 
-/// The last row of the schema.
-const LAST_OBJECT: &str = "SELECT coalesce(max(rowid), 0) FROM sqlite_schema";
+/// Query for the highest rowid in `sqlite_schema`.
+const SELECT_LAST_SCHEMA_ROWID: &str = "SELECT coalesce(max(rowid), 0) FROM sqlite_schema";
 
-/// The table that was created after a row of the schema.
-const NEW_TABLE: &str = "SELECT name, sql FROM sqlite_schema WHERE rowid>?1";
+/// Query for the table that was created after a given `sqlite_schema` rowid.
+const SELECT_NEW_TABLE: &str = "SELECT name, sql FROM sqlite_schema WHERE rowid>?1";
 
-/// A reader of the bytes of a [`ChangeGroup`], whose limit is their number. A group with a long row is never in memory as a whole.
+/// A reader over an encoded [`ChangeGroup`]. The reader's `limit()` is the group's length in bytes. Streaming avoids
+/// loading a group with a very large row into memory.
 pub type EncodedGroup<'g> = io::Take<&'g mut dyn Read>;
 
-/// The changes of the running entry, which the writer shares with SQLite's hook.
+/// The current entry's row changes, shared between the writer and SQLite's hook.
 #[derive(Default)]
 pub(crate) struct RowChanges {
-    is_on: AtomicBool,
-    captured: Mutex<Captured>,
+    is_enabled: AtomicBool,
+    captured: Mutex<CapturedChanges>,
 }
 
-/// The changes that were captured and not taken yet.
+/// Changes that have been captured but not yet drained by [`RowChanges::drain_groups`].
 #[derive(Default)]
-struct Captured {
-    /// The folder for temporary files.
-    folder: PathBuf,
+struct CapturedChanges {
+    /// The directory for temporary files.
+    dir: PathBuf,
     spool: Spool,
-    /// Tables with changes, by their number in the group.
-    tables: Vec<UsedTable>,
-    /// The first of `tables` since the schema last changed. A table before it may have other columns now.
+    /// The modified tables. Changes refer to them by index.
+    tables: Vec<ModifiedTable>,
+    /// Index of the first element of `tables` that was added since the last schema change. Earlier elements may have
+    /// outdated columns.
     tables_valid_from: usize,
-    /// Encoded tables by name, until the schema changes.
-    known_tables: HashMap<Vec<u8>, Vec<u8>>,
-    /// Names of the open savepoints, and the length of the changes before each.
+    /// Cache of encoded [`ChangedTable`]s (a table's name and columns) by table name. Cleared on every schema change.
+    encoded_tables: HashMap<Vec<u8>, Vec<u8>>,
+    /// The name of each open savepoint, and the spool length when it was opened.
     savepoints: Vec<(String, u64)>,
-    /// Length of the changes before the running statement.
+    /// The spool length when the current statement started.
     statement_start: u64,
-    /// The last row of the schema before the running statement, if that is a `CREATE TABLE … AS`.
-    object_before_copy: Option<i64>,
-    /// The reason why changes were lost.
+    /// The highest `sqlite_schema` rowid before the current statement, if it is a `CREATE TABLE … AS`.
+    previous_schema_rowid: Option<i64>,
+    /// The error that caused changes to be lost, if any.
     failure: Option<io::Error>,
 }
 
-struct UsedTable {
+struct ModifiedTable {
     name: Vec<u8>,
-    /// The encoded [`ChangedTable`]; `None` until the columns were read.
+    /// The encoded [`ChangedTable`], or `None` until its columns have been read.
     encoded: Option<Vec<u8>>,
 }
 
 impl RowChanges {
     /// Returns whether changes are captured.
-    pub(crate) fn is_on(&self) -> bool {
-        self.is_on.load(Relaxed)
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.is_enabled.load(Relaxed)
     }
 
-    /// Begins or ends to capture changes. Large ones go to files in `folder`.
-    pub(crate) fn switch(&self, is_on: bool, folder: &Path) {
-        *self.captured.lock() = Captured {
-            folder: folder.to_owned(),
-            ..Captured::default()
+    /// Enables or disables capture. Large changes spill to temporary files in `dir`.
+    pub(crate) fn set_enabled(&self, is_enabled: bool, dir: &Path) {
+        *self.captured.lock() = CapturedChanges {
+            dir: dir.to_owned(),
+            ..CapturedChanges::default()
         };
-        self.is_on.store(is_on, Relaxed);
+        self.is_enabled.store(is_enabled, Relaxed);
     }
 
-    /// Adds the change of a row of `table`, for which [`is_captured`] is true.
+    /// Records a row change. [`is_captured_table`] must be true for `table`.
     pub(crate) fn add_row(&self, table: &[u8], change: ChangeRef<'_>) {
         let mut captured = self.captured.lock();
-        let table = captured.place(table);
+        let table = captured.table_index(table);
         captured.append(&ChangeRef { table, ..change });
     }
 
-    /// Adds a change of the schema by the statement `sql`.
-    pub(crate) fn add_schema(&self, sql: &str) {
-        if !self.is_on() {
+    /// Records the schema change made by `sql`.
+    pub(crate) fn add_schema_change(&self, sql: &str) {
+        if !self.is_enabled() {
             return;
         }
         let sql = sql.trim_matches(|c: char| c.is_whitespace() || c == ';' || c == '\0');
@@ -125,27 +134,28 @@ impl RowChanges {
         });
     }
 
-    /// Marks the place to which [`Self::undo_statement`] returns.
+    /// Marks the position that [`Self::rollback_statement`] truncates to.
     pub(crate) fn begin_statement(&self) {
-        if self.is_on() {
+        if self.is_enabled() {
             let mut captured = self.captured.lock();
             captured.statement_start = captured.spool.len();
         }
     }
 
-    /// Takes back the changes of a statement that SQLite has undone.
-    pub(crate) fn undo_statement(&self) {
+    /// Discards the changes of a statement that SQLite rolled back.
+    pub(crate) fn rollback_statement(&self) {
         let mut captured = self.captured.lock();
         let start = captured.statement_start;
         captured.spool.truncate(start);
     }
 
-    /// Follows `sql`, a statement that has just run, if it opens, undoes or releases a savepoint.
-    pub(crate) fn follow_savepoint(&self, sql: &str) {
-        if !self.is_on() {
+    /// If `sql`, which just ran, is SAVEPOINT, ROLLBACK TO or RELEASE, applies the same operation to the captured
+    /// changes. For example, ROLLBACK TO discards the changes made since the savepoint.
+    pub(crate) fn track_savepoint(&self, sql: &str) {
+        if !self.is_enabled() {
             return;
         }
-        let mut words = sql::words(sql);
+        let mut words = sql::tokenize(sql);
         let verb = words.next().unwrap_or_default().to_ascii_uppercase();
         if !matches!(verb.as_str(), "SAVEPOINT" | "ROLLBACK" | "RELEASE") {
             return;
@@ -157,38 +167,38 @@ impl RowChanges {
         };
         let name = sql::unquoted(name).to_ascii_lowercase();
         let mut captured = self.captured.lock();
-        let place = captured.savepoints.iter().rposition(|(known, _)| *known == name);
-        match (verb.as_str(), place) {
+        let index = captured.savepoints.iter().rposition(|(known, _)| *known == name);
+        match (verb.as_str(), index) {
             ("SAVEPOINT", _) => {
                 let before = captured.spool.len();
                 captured.savepoints.push((name, before));
             }
-            ("ROLLBACK", Some(place)) => {
-                fault!(KeepUndoneChanges, return);
-                let before = captured.savepoints[place].1;
-                captured.savepoints.truncate(place + 1);
+            ("ROLLBACK", Some(index)) => {
+                fault!(KeepRolledBackChanges, return);
+                let before = captured.savepoints[index].1;
+                captured.savepoints.truncate(index + 1);
                 captured.spool.truncate(before);
             }
-            (_, Some(place)) => captured.savepoints.truncate(place),
+            (_, Some(index)) => captured.savepoints.truncate(index),
             (_, None) => {}
         }
     }
 
-    /// Forgets the columns of all tables, because the schema may have changed.
-    pub(crate) fn forget_columns(&self) {
+    /// Invalidates the cached columns of all tables after a possible schema change.
+    pub(crate) fn invalidate_columns(&self) {
         let mut captured = self.captured.lock();
-        captured.known_tables.clear();
+        captured.encoded_tables.clear();
         captured.tables_valid_from = captured.tables.len();
     }
 
-    /// Returns the next table whose columns are needed.
+    /// Returns the name of a modified table whose columns have not been read yet, if there is such a table.
     pub(crate) fn table_without_columns(&self) -> Option<Vec<u8>> {
         let captured = self.captured.lock();
         let unknown = captured.tables.iter().find(|table| table.encoded.is_none());
         unknown.map(|table| table.name.clone())
     }
 
-    /// Sets the columns of a table that [`Self::table_without_columns`] has returned.
+    /// Sets the columns of a table returned by [`Self::table_without_columns`].
     pub(crate) fn set_columns(&self, name: &[u8], columns: Vec<String>) {
         let encoded = ChangeGroup::encode_table(&ChangedTable {
             name: String::from_utf8_lossy(name).into_owned(),
@@ -200,26 +210,28 @@ impl RowChanges {
                 table.encoded = Some(encoded.clone());
             }
         }
-        captured.known_tables.insert(name.to_owned(), encoded);
+        captured.encoded_tables.insert(name.to_owned(), encoded);
     }
 
-    /// Takes back all changes, because the transaction was undone.
+    /// Discards all changes after the transaction was rolled back.
     pub(crate) fn clear(&self) {
-        if self.is_on() {
+        if self.is_enabled() {
             self.captured.lock().clear();
         }
     }
 
-    /// Removes the changes of the entry that has just run, and passes them to `take` as encoded [`ChangeGroup`]s.
+    /// Drains the changes of the log entry that just ran, and passes them to `on_group` as encoded [`ChangeGroup`]s.
+    /// Each group is labeled with the entry's log `index` and its timestamp `clock_us`.
     ///
     /// # Errors
     ///
-    /// The reason why changes were lost, such as a full disk, or an error of `take`. None of the others count then.
-    pub(crate) fn take(
+    /// Fails if changes were lost during capture, e.g. because the disk was full, or if `on_group` fails. The caller
+    /// must then discard any groups that it has already received for this entry.
+    pub(crate) fn drain_groups(
         &self,
         index: u64,
         clock_us: i64,
-        mut take: impl FnMut(EncodedGroup<'_>) -> io::Result<()>,
+        mut on_group: impl FnMut(EncodedGroup<'_>) -> io::Result<()>,
     ) -> io::Result<()> {
         let mut captured = self.captured.lock();
         let failure = captured.failure.take().map_or(Ok(()), Err);
@@ -236,7 +248,7 @@ impl RowChanges {
                     head.extend_from_slice(table.encoded.as_deref().unwrap_or_default());
                 }
                 let length = head.len() as u64 + part.bytes.end - part.bytes.start;
-                take(Read::take(&mut head.as_slice().chain(part), length))
+                on_group(Read::take(&mut head.as_slice().chain(part), length))
             })
         });
         captured.clear();
@@ -244,32 +256,33 @@ impl RowChanges {
     }
 }
 
-/// Checks whether the changes of `table` are captured. SQLite's own tables, ours and those of `quorlite run` are left out.
-pub(crate) fn is_captured(table: &[u8]) -> bool {
+/// Returns whether changes to `table` are captured. SQLite's internal tables, Quorlite's system tables and `quorlite
+/// run` tables are excluded.
+pub(crate) fn is_captured_table(table: &[u8]) -> bool {
     let is_internal = table
         .get(..7)
         .is_some_and(|start| start.eq_ignore_ascii_case(b"sqlite_"));
     !is_internal && !std::str::from_utf8(table).is_ok_and(system_tables::is_application_table)
 }
 
-impl Captured {
-    /// Returns the number of `table` within the group.
-    fn place(&mut self, table: &[u8]) -> u32 {
+impl CapturedChanges {
+    /// Returns the index of `table` in the group, adding the table if necessary.
+    fn table_index(&mut self, table: &[u8]) -> u32 {
         let from = self.tables_valid_from;
         let known = self.tables[from..].iter().position(|known| known.name == table);
-        let place = known.map_or(self.tables.len(), |place| from + place);
+        let index = known.map_or(self.tables.len(), |index| from + index);
         if known.is_none() {
-            self.tables.push(UsedTable {
+            self.tables.push(ModifiedTable {
                 name: table.to_owned(),
-                encoded: self.known_tables.get(table).cloned(),
+                encoded: self.encoded_tables.get(table).cloned(),
             });
         }
-        place as u32
+        index as u32
     }
 
     fn append(&mut self, change: &ChangeRef<'_>) {
         if self.failure.is_none()
-            && let Err(error) = self.spool.append(change, &self.folder)
+            && let Err(error) = self.spool.append(change, &self.dir)
         {
             self.failure = Some(error);
         }
@@ -286,9 +299,9 @@ impl Captured {
     }
 }
 
-/// Checks whether `sql` begins with `CREATE TABLE … AS`.
-fn is_table_copy(sql: &str) -> bool {
-    let mut words = sql::words(sql);
+/// Returns whether `sql` begins with `CREATE TABLE … AS`, which creates a table from a query.
+fn is_create_table_as(sql: &str) -> bool {
+    let mut words = sql::tokenize(sql);
     words.accept("CREATE")
         && words.accept("TABLE")
         && words
@@ -297,90 +310,98 @@ fn is_table_copy(sql: &str) -> bool {
 }
 
 impl Engine<'_> {
-    /// Prepares [`Self::record_statement`] for the user's statement with which `sql` begins, and which is about to run.
-    pub(crate) fn expect_statement(&self, flags: StatementFlags, sql: &str) -> Result<(), Error> {
+    /// If the first statement in `sql` is `CREATE TABLE … AS`, saves the highest `sqlite_schema` rowid, so that
+    /// [`Self::record_statement`] can find the new table afterward. Must be called before that statement runs.
+    pub(crate) fn save_last_schema_rowid(&self, flags: StatementFlags, sql: &str) -> Result<(), Error> {
         let row_changes = &self.context.row_changes;
-        if !flags.has(StatementFlags::SCHEMA) || !row_changes.is_on() {
+        if !flags.has(StatementFlags::SCHEMA) || !row_changes.is_enabled() {
             return Ok(());
         }
         let mut last = None;
-        if is_table_copy(sql) {
-            self.ours("read the schema", |cached_connection| {
-                system_tables::visit(cached_connection, LAST_OBJECT, &[], |row| {
+        if is_create_table_as(sql) {
+            self.with_internal("read the schema", |cached_connection| {
+                system_tables::for_each_row(cached_connection, SELECT_LAST_SCHEMA_ROWID, &[], |row| {
                     if let [CellRef::Integer(rowid)] = row {
                         last = Some(*rowid);
                     }
                 })
             })?;
         }
-        row_changes.captured.lock().object_before_copy = last;
+        row_changes.captured.lock().previous_schema_rowid = last;
         Ok(())
     }
 
-    /// Completes the captured changes of the statement that has just ended: takes them back if it has failed and SQLite
-    /// has undone them, and reads the columns of tables that changed for the first time.
-    pub(crate) fn settle_changes(&self, has_failed: bool) -> Result<(), Error> {
+    /// Finalizes the captured changes of the statement that just ended. Discards the changes if SQLite rolled the
+    /// statement back, and reads the column names of newly modified tables.
+    pub(crate) fn finalize_changes(&self, has_failed: bool) -> Result<(), Error> {
         let row_changes = &self.context.row_changes;
-        if !row_changes.is_on() {
+        if !row_changes.is_enabled() {
             return Ok(());
         }
-        // `OR FAIL` keeps the rows before the one that failed, and SQLite counts them.
+        // `OR FAIL` keeps the rows written before the failing row, in which case `changes()` is nonzero.
         if has_failed && self.changes() == 0 {
-            row_changes.undo_statement();
+            row_changes.rollback_statement();
         }
         row_changes.begin_statement();
         while let Some(table) = row_changes.table_without_columns() {
             let mut columns = Vec::new();
-            self.ours("read the columns of a table", |cached_connection| {
-                system_tables::visit(cached_connection, COLUMNS, &[CellRef::Text(&table)], |row| {
-                    if let [CellRef::Text(name)] = row {
-                        columns.push(String::from_utf8_lossy(name).into_owned());
-                    }
-                })
+            self.with_internal("read the columns of a table", |cached_connection| {
+                system_tables::for_each_row(
+                    cached_connection,
+                    SELECT_STORED_COLUMNS,
+                    &[CellRef::Text(&table)],
+                    |row| {
+                        if let [CellRef::Text(name)] = row {
+                            columns.push(String::from_utf8_lossy(name).into_owned());
+                        }
+                    },
+                )
             })?;
             row_changes.set_columns(&table, columns);
         }
         Ok(())
     }
 
-    /// Records a user's statement that has succeeded among the captured changes, if it changes the schema or undoes
-    /// changes.
+    /// Updates the captured changes after a user statement succeeded: records a schema change, or mirrors a SAVEPOINT,
+    /// ROLLBACK TO or RELEASE. Row changes are recorded by the preupdate hook instead.
     pub(crate) fn record_statement(&self, flags: StatementFlags, sql: &str) -> Result<(), Error> {
         let row_changes = &self.context.row_changes;
-        if flags.has(StatementFlags::SCHEMA.and(StatementFlags::APPLICATIONS)) {
-            // Whoever reads the changes cannot read these tables.
+        if flags.has(StatementFlags::SCHEMA.union(StatementFlags::APPLICATION_TABLES)) {
+            // Clients of the change feed may not read the `quorlite run` tables, so omit their schema changes.
         } else if flags.has(StatementFlags::SCHEMA) {
-            let object_before_copy = row_changes.captured.lock().object_before_copy.take();
-            match object_before_copy {
-                Some(last) => self.record_table_copy(last)?,
-                None => row_changes.add_schema(sql),
+            let previous_schema_rowid = row_changes.captured.lock().previous_schema_rowid.take();
+            match previous_schema_rowid {
+                Some(last) => self.record_create_table_as(last)?,
+                None => row_changes.add_schema_change(sql),
             }
-        } else if !flags.has(StatementFlags::COUNTS) {
-            row_changes.follow_savepoint(sql);
+        } else if !flags.has(StatementFlags::DML) {
+            row_changes.track_savepoint(sql);
         }
         Ok(())
     }
 
-    /// Records the table that `CREATE TABLE … AS` has added after the row `last` of the schema: its definition, then its rows. SQLite's
-    /// hook does not report them, and the query may give other rows elsewhere.
-    fn record_table_copy(&self, last: i64) -> Result<(), Error> {
+    /// Records the definition and rows of the table that `CREATE TABLE … AS` created. `last` is the highest
+    /// `sqlite_schema` rowid before that statement. The preupdate hook does not report these rows, and a consumer that
+    /// reran the query could get different rows.
+    fn record_create_table_as(&self, last: i64) -> Result<(), Error> {
         let row_changes = &self.context.row_changes;
-        self.ours("read a new table", |cached_connection| {
+        self.with_internal("read the table created by CREATE TABLE AS", |cached_connection| {
             let mut table = None;
-            system_tables::visit(cached_connection, NEW_TABLE, &[CellRef::Integer(last)], |row| {
+            system_tables::for_each_row(cached_connection, SELECT_NEW_TABLE, &[CellRef::Integer(last)], |row| {
                 if let [CellRef::Text(name), CellRef::Text(sql)] = row {
-                    row_changes.add_schema(&String::from_utf8_lossy(sql));
+                    row_changes.add_schema_change(&String::from_utf8_lossy(sql));
                     table = Some(String::from_utf8_lossy(name).into_owned());
                 }
             })?;
             // `IF NOT EXISTS` may have done nothing.
-            let Some(table) = table.filter(|table| is_captured(table.as_bytes())) else {
+            let Some(table) = table.filter(|table| is_captured_table(table.as_bytes())) else {
                 return Ok(());
             };
             let rows = format!("SELECT * FROM main.\"{}\"", table.replace('"', "\"\""));
-            // Counted, since a column may have the name `rowid`.
+            // The new table's rowids count up from 1. Compute them instead of selecting `rowid`, which a column with
+            // that name would shadow.
             let mut new_row_id = 0;
-            system_tables::visit(cached_connection, &rows, &[], |row| {
+            system_tables::for_each_row(cached_connection, &rows, &[], |row| {
                 new_row_id += 1;
                 let change = ChangeRef {
                     kind: ChangeKind::Insert,
@@ -391,36 +412,36 @@ impl Engine<'_> {
                 row_changes.add_row(table.as_bytes(), change);
             })
         })?;
-        self.settle_changes(false)
+        self.finalize_changes(false)
     }
 }
 
-impl Entry<'_> {
-    /// Completes the captured changes of `sql`, a statement with this answer.
-    pub(super) fn settle_changes(
+impl EntryExecutor<'_> {
+    /// Finalizes the captured changes of the statement `sql`, given its result.
+    pub(super) fn finalize_changes(
         &self,
-        answer: &Result<Answer, Failed>,
+        result: &Result<StatementOutput, StatementFailure>,
         flags: StatementFlags,
         sql: &str,
     ) -> Result<(), Error> {
-        self.engine.settle_changes(answer.is_err())?;
-        if answer.as_ref().is_ok_and(|answer| !answer.is_explain) {
+        self.engine.finalize_changes(result.is_err())?;
+        if result.as_ref().is_ok_and(|result| !result.is_explain) {
             self.engine.record_statement(flags, sql)?;
         }
         Ok(())
     }
 }
 
-/// Encoded changes: the last bytes in memory, those before in a file.
+/// A buffer of encoded changes that spills to disk. The newest bytes are in memory, and older bytes are in a file.
 #[derive(Default)]
 struct Spool {
-    /// Never more than [`PART_BYTES`].
+    /// At most [`PART_TARGET_BYTES`] long.
     memory: Vec<u8>,
     file: Option<TemporaryFile>,
     file_len: u64,
-    /// Ends of the parts that are full.
-    cuts: Vec<u64>,
-    /// Number of values since the last cut, with those that were undone.
+    /// End offsets of the completed parts. Each part becomes one [`ChangeGroup`].
+    part_ends: Vec<u64>,
+    /// Number of values in the current part, including rolled-back values.
     values: usize,
 }
 
@@ -429,41 +450,43 @@ impl Spool {
         self.file_len + self.memory.len() as u64
     }
 
-    fn append(&mut self, change: &ChangeRef<'_>, folder: &Path) -> io::Result<()> {
+    fn append(&mut self, change: &ChangeRef<'_>, dir: &Path) -> io::Result<()> {
         let mut written = Ok(());
-        change.encode(&mut |piece| {
+        change.encode(&mut |chunk| {
             if written.is_ok() {
-                written = self.write(piece, folder);
+                written = self.write(chunk, dir);
             }
         });
-        self.values += CHANGE_VALUES + change.before.len() + change.after.len();
-        if self.values >= PART_VALUES || self.len() - self.cuts.last().unwrap_or(&0) >= PART_BYTES as u64 {
+        self.values += CHANGE_OVERHEAD_VALUES + change.before.len() + change.after.len();
+        if self.values >= PART_TARGET_VALUES
+            || self.len() - self.part_ends.last().unwrap_or(&0) >= PART_TARGET_BYTES as u64
+        {
             self.values = 0;
-            self.cuts.push(self.len());
+            self.part_ends.push(self.len());
         }
         written
     }
 
-    fn write(&mut self, piece: &[u8], folder: &Path) -> io::Result<()> {
-        if self.memory.len() + piece.len() <= PART_BYTES {
-            self.memory.extend_from_slice(piece);
+    fn write(&mut self, chunk: &[u8], dir: &Path) -> io::Result<()> {
+        if self.memory.len() + chunk.len() <= PART_TARGET_BYTES {
+            self.memory.extend_from_slice(chunk);
             return Ok(());
         }
         let end = self.len();
         let file = match &self.file {
             Some(file) => file,
-            None => self.file.insert(disk::nameless_file(folder)?),
+            None => self.file.insert(disk::create_unlinked_file(dir)?),
         };
         file.write_all_at(&self.memory, self.file_len)?;
-        file.write_all_at(piece, end)?;
+        file.write_all_at(chunk, end)?;
         self.memory.clear();
-        self.file_len = end + piece.len() as u64;
+        self.file_len = end + chunk.len() as u64;
         Ok(())
     }
 
-    /// Cuts the changes to `length` bytes, which must be the end of a change.
+    /// Truncates the spool to `length` bytes, which must be on a change boundary.
     fn truncate(&mut self, length: u64) {
-        self.cuts.retain(|cut| *cut <= length);
+        self.part_ends.retain(|end| *end <= length);
         if length >= self.file_len {
             self.memory.truncate((length - self.file_len) as usize);
             return;
@@ -475,26 +498,26 @@ impl Spool {
         }
     }
 
-    /// Returns the parts, none of which is empty.
-    fn parts(&self) -> impl Iterator<Item = Part<'_>> {
-        let starts = iter::once(0).chain(self.cuts.iter().copied());
-        let ends = self.cuts.iter().copied().chain([self.len()]);
+    /// Returns the non-empty parts.
+    fn parts(&self) -> impl Iterator<Item = SpoolPartReader<'_>> {
+        let starts = iter::once(0).chain(self.part_ends.iter().copied());
+        let ends = self.part_ends.iter().copied().chain([self.len()]);
         let parts = starts.zip(ends).filter(|(start, end)| start < end);
-        parts.map(|(start, end)| Part {
+        parts.map(|(start, end)| SpoolPartReader {
             spool: self,
             bytes: start..end,
         })
     }
 }
 
-/// A reader of the changes that form one group.
-struct Part<'s> {
+/// A reader over the changes in one group.
+struct SpoolPartReader<'s> {
     spool: &'s Spool,
-    /// The places of the bytes that are still to be read.
+    /// The range of the spool that has not been read yet.
     bytes: Range<u64>,
 }
 
-impl Read for Part<'_> {
+impl Read for SpoolPartReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let (spool, Range { start, end }) = (self.spool, self.bytes.clone());
         let count = match &spool.file {

@@ -1,10 +1,18 @@
-//! Runs statements on the writer's connection, and decides whether a failure is a result or the node's (D4).
+//! Runs statements on the write connection and classifies their failures (D4).
 //!
-//! | part | purpose |
+//! Two kinds of statement share the connection. *User statements* come from clients and are checked by the authorizer.
+//! *Internal statements*, such as `SAVEPOINT quorlite_unit` or an update of `sqlite_quorlite`, bypass the authorizer.
+//!
+//! There are also two kinds of failure. A UNIQUE violation happens on every replica, so the violation is the
+//! statement's result. A disk error happens on only one node, and recording it as a result would make the replicas
+//! diverge. Such an error is a *node failure*, which stops the node from applying entries. Many functions in `write`
+//! therefore return a nested `Result`: the outer error is a node failure, and the inner error belongs to the statement.
+//!
+//! | Type | Purpose |
 //! | --- | --- |
-//! | [`Engine`] | prepares users' statements under the authorizer, and runs our own past it |
-//! | [`Context`] | the state that the engine and SQLite's callbacks share |
-//! | [`StatementFlags`] | what is known of a statement once it is prepared |
+//! | [`Engine`] | prepares user statements and runs internal statements |
+//! | [`WriterContext`] | state shared between the engine and SQLite's callbacks |
+//! | [`StatementFlags`] | properties of a statement, collected by the authorizer |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
@@ -17,35 +25,35 @@ use parking_lot::Mutex;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ffi};
 
-use crate::check::{self, Depth};
+use crate::check::{self, CheckDepth};
 use crate::error::Error;
-use crate::ffi::statement::{CachedConnection, Statement, StatementError};
-use crate::open::{self, BYTES_MAX, Options};
-use crate::write::authorizer::{Setting, Settings};
-use crate::write::budget::Budget;
+use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError};
+use crate::open::{self, DatabaseOptions, SQLITE_LENGTH_MAX};
+use crate::write::authorizer::{EnabledSettings, Setting};
+use crate::write::budget::WriteBudget;
 use crate::write::changes::RowChanges;
 use crate::{disk, limits, system_tables};
 
-// These queries use no LIKE: a request may have changed its meaning.
-const VIRTUAL_TABLES: &str = "SELECT lower(name), lower(sql) FROM sqlite_schema \
+// Avoid LIKE in these queries where case matters: a request can enable `case_sensitive_like`.
+const SELECT_VIRTUAL_TABLES: &str = "SELECT lower(name), lower(sql) FROM sqlite_schema \
                               WHERE type='table' AND lower(substr(sql, 1, 20))='create virtual table'";
-const TABLES: &str = "SELECT lower(name) FROM sqlite_schema WHERE type='table'";
-const DEFERRED_KEYS: &str =
+const SELECT_TABLE_NAMES: &str = "SELECT lower(name) FROM sqlite_schema WHERE type='table'";
+const SELECT_DEFERRED_FOREIGN_KEY: &str =
     "SELECT 1 FROM sqlite_schema WHERE type='table' AND lower(sql) LIKE '%initially%deferred%' LIMIT 1";
-const SHADOW_TABLES: &str = "SELECT lower(name) FROM pragma_table_list WHERE schema='main' AND type='shadow'";
-const OWN_REFERENCES: &str = "SELECT 1 FROM sqlite_schema AS s, pragma_foreign_key_list(s.name) AS f \
+const SELECT_SHADOW_TABLES: &str = "SELECT lower(name) FROM pragma_table_list WHERE schema='main' AND type='shadow'";
+const SELECT_SYSTEM_TABLE_REFERENCE: &str = "SELECT 1 FROM sqlite_schema AS s, pragma_foreign_key_list(s.name) AS f \
                               WHERE s.type='table' AND (lower(substr(f.\"table\", 1, 15))='sqlite_quorlite' \
                               OR lower(substr(f.\"table\", 1, 13))='quorlite_run_') LIMIT 1";
-/// Returns what it costs to read the schema: the bytes of its definitions, and some for each.
-const SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) + 100 * count(*) FROM sqlite_schema";
-/// Changes no row, and so sets the connection's `changes()` to zero.
-const ZERO_CHANGES: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation IS NULL";
+/// Query that estimates the cost of parsing the schema: the size of all definitions, plus a fixed overhead per object.
+const SELECT_SCHEMA_BYTES: &str = "SELECT ifnull(sum(octet_length(sql)), 0) + 100 * count(*) FROM sqlite_schema";
+/// A DELETE that matches no rows. Running it resets the connection's `changes()` to zero.
+const RESET_CHANGES_SQL: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation IS NULL";
 
-/// The writer's connection, with the context that SQLite's callbacks share.
+/// A borrowed write connection, together with the state that it shares with SQLite's callbacks.
 #[derive(Clone, Copy)]
 pub(crate) struct Engine<'a> {
     pub(crate) cached_connection: &'a CachedConnection,
-    pub(crate) context: &'a Context,
+    pub(crate) context: &'a WriterContext,
 }
 
 impl<'a> Engine<'a> {
@@ -53,11 +61,11 @@ impl<'a> Engine<'a> {
         self.cached_connection.connection()
     }
 
-    /// Prepares the first statement of a user's text. Returns it with its flags and the text after it.
+    /// Prepares the first statement in a user's SQL string. Returns the statement, its flags and the remaining SQL.
     pub(crate) fn prepare<'q>(
         &self,
         sql: &'q str,
-    ) -> Result<(Option<Statement<'a>>, StatementFlags, &'q str), StatementError> {
+    ) -> Result<(Option<CachedStatement<'a>>, StatementFlags, &'q str), SqlError> {
         self.context.begin_prepare();
         let prepared = self.cached_connection.prepare(sql);
         let flags = self.context.end_prepare();
@@ -65,24 +73,25 @@ impl<'a> Engine<'a> {
         let Some(mut statement) = statement else {
             return Ok((None, flags, tail));
         };
-        let flags = match statement.note() {
-            Some(system_tables::OWN_NOTE) => {
-                // It was cached when we ran the same text, past the authorizer: prepare it again.
+        let flags = match statement.tag() {
+            Some(system_tables::INTERNAL_STATEMENT_TAG) => {
+                // This SQL was cached as an internal statement, so the authorizer never checked it. Prepare it again.
                 drop(statement);
-                self.cached_connection.forget();
+                self.cached_connection.clear_cache();
                 return self.prepare(sql);
             }
+            // A cache hit does not call the authorizer, so the flags are stored in the cached statement's tag.
             Some(flags) => StatementFlags(flags),
             None => {
-                statement.set_note(flags.0);
-                // The authorizer must see these each time. And the COMMIT that it has turned into nothing must not be
-                // taken for ours.
-                let is_checked = StatementFlags::PRAGMA
-                    .and(StatementFlags::APPLICATIONS)
-                    .and(StatementFlags::DROPS)
-                    .and(StatementFlags::SAVEPOINT);
-                if flags.has_any(is_checked) || flags.is_transaction() {
-                    statement.release();
+                statement.set_tag(flags.0);
+                // Do not cache statements that the authorizer must see every time. The authorizer also turns a user's
+                // COMMIT into a no-op, which must not be reused for an internal COMMIT.
+                let uncacheable = StatementFlags::PRAGMA
+                    .union(StatementFlags::APPLICATION_TABLES)
+                    .union(StatementFlags::DROP_TABLE)
+                    .union(StatementFlags::SAVEPOINT);
+                if flags.has_any(uncacheable) || flags.is_transaction_control() {
+                    statement.exclude_from_cache();
                 }
                 flags
             }
@@ -90,116 +99,125 @@ impl<'a> Engine<'a> {
         Ok((Some(statement), flags, tail))
     }
 
-    /// Runs a statement of our own that must not fail.
+    /// Runs an internal statement that is not expected to fail.
     ///
     /// # Errors
     ///
-    /// [`Error::Node`]: this node cannot go on, whatever the reason.
-    pub(crate) fn own(&self, sql: &'static str) -> Result<(), Error> {
-        self.own_with(sql, &[])?;
-        self.context.row_changes.follow_savepoint(sql);
+    /// Any failure is a node failure; see [`Self::with_internal`].
+    pub(crate) fn run_internal(&self, sql: &'static str) -> Result<(), Error> {
+        self.run_internal_with_values(sql, &[])?;
+        self.context.row_changes.track_savepoint(sql);
         Ok(())
     }
 
-    /// Runs a statement of our own with values, like [`Self::own`].
-    pub(crate) fn own_with(&self, sql: &'static str, values: &[CellRef<'_>]) -> Result<(), Error> {
-        self.ours(sql, |cached_connection| {
-            system_tables::run(cached_connection, sql, values)
+    /// Like [`Self::run_internal`], but binds `values` to the statement's parameters.
+    pub(crate) fn run_internal_with_values(&self, sql: &'static str, values: &[CellRef<'_>]) -> Result<(), Error> {
+        self.with_internal(format_args!("run `{sql}`"), |cached_connection| {
+            system_tables::run_statement(cached_connection, sql, values)
         })
     }
 
-    /// Runs a statement of our own that may fail because of what users did.
-    pub(crate) fn try_own(&self, sql: &'static str) -> Result<Result<(), StatementError>, Error> {
-        let result = self.unwatched(|cached_connection| system_tables::run(cached_connection, sql, &[]));
+    /// Runs an internal statement that can fail because of earlier user statements, e.g. COMMIT. The outer error is a
+    /// node failure, and the inner error is the statement's error.
+    pub(crate) fn try_run_internal(&self, sql: &'static str) -> Result<Result<(), SqlError>, Error> {
+        let result =
+            self.without_authorizer(|cached_connection| system_tables::run_statement(cached_connection, sql, &[]));
         match &result {
-            Ok(()) => self.context.row_changes.follow_savepoint(sql),
-            Err(error) => self.judge(error)?,
+            Ok(()) => self.context.row_changes.track_savepoint(sql),
+            Err(error) => self.check_node_failure(error)?,
         }
         Ok(result)
     }
 
-    /// Runs `act`, which must not fail, past the authorizer.
+    /// Runs `operation` with the authorizer disabled, and treats any error as a node failure. `what` names the
+    /// operation in the error message, e.g. "read the schema".
     ///
     /// # Errors
     ///
-    /// [`Error::Unsound`] when the pages are damaged; [`Error::Node`] for all else.
-    pub(crate) fn ours<T>(
+    /// Returns the disk or memory failure that the VFS or the allocator recorded, if any. Otherwise returns
+    /// [`Error::CorruptDatabase`] if the database is corrupt, or [`Error::NodeFailure`].
+    pub(crate) fn with_internal<T>(
         &self,
-        what: &str,
-        act: impl FnOnce(&CachedConnection) -> Result<T, StatementError>,
+        what: impl std::fmt::Display,
+        operation: impl FnOnce(&CachedConnection) -> Result<T, SqlError>,
     ) -> Result<T, Error> {
-        self.unwatched(act).map_err(|error| {
-            if let Err(seen) = disk::check(what) {
-                return seen;
+        self.without_authorizer(operation).map_err(|error| {
+            let what = what.to_string();
+            if let Err(recorded) = disk::check_failure(&what) {
+                return recorded;
             }
-            let (what, code, message) = (what.to_owned(), error.primary(), error.message);
+            let (code, message) = (error.primary_code(), error.message);
             match code {
-                // The pages of our tables may be damaged like any others. The damage may also have been found by a
-                // user's statement before, although SQLite's check finds none: SQLite then refuses all writes of the
+                // System tables can be corrupt like any other table. It is also possible that an earlier user statement
+                // hit corruption that the integrity check does not detect. SQLite then rejects every later write in the
                 // transaction.
-                ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => Error::Unsound { what, message },
-                _ if self.unwatched(system_tables::has_damaged_definition) => Error::Unsound { what, message },
-                _ => Error::Node { what, message },
+                ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => Error::CorruptDatabase { what, message },
+                _ if self.without_authorizer(system_tables::has_corrupt_definition) => {
+                    Error::CorruptDatabase { what, message }
+                }
+                _ => Error::NodeFailure { what, message },
             }
         })
     }
 
-    /// Runs `act`, which may fail, past the authorizer.
-    pub(crate) fn unwatched<T>(&self, act: impl FnOnce(&CachedConnection) -> T) -> T {
-        self.context.ours.store(true, Relaxed);
-        let result = act(self.cached_connection);
-        self.context.ours.store(false, Relaxed);
+    /// Runs `operation` with the authorizer disabled.
+    pub(crate) fn without_authorizer<T>(&self, operation: impl FnOnce(&CachedConnection) -> T) -> T {
+        self.context.is_internal.store(true, Relaxed);
+        let result = operation(self.cached_connection);
+        self.context.is_internal.store(false, Relaxed);
         result
     }
 
-    /// Reads the schema again if a statement with `flags` has changed it or the statistics. The connection then knows
-    /// what a new one would.
+    /// Reloads the schema if a statement with `flags` changed the schema or the planner statistics, so that this
+    /// connection has the same state as a newly opened connection. A replica that has restarted then behaves like a
+    /// replica that has not (D3).
     ///
-    /// Without this, the connection may have lost statistics (ALTER TABLE), may have those of an index that is gone,
-    /// and has its tables in a hash table whose order depends on the number of tables that there have been.
+    /// Without the reload, the connection could lose statistics after ALTER TABLE, or keep the statistics of a dropped
+    /// index. The order in which SQLite iterates over tables would also depend on how many tables existed in the past.
     pub(crate) fn reload_schema(&self, flags: StatementFlags) -> Result<(), Error> {
         if flags.has(StatementFlags::SCHEMA) {
             self.context.schema_changed.store(true, Relaxed);
         }
         if flags.has(StatementFlags::SCHEMA) || flags.has(StatementFlags::STATISTICS) {
-            self.cached_connection.forget();
-            self.own("PRAGMA writable_schema=RESET")?;
-            self.survey()?;
+            self.cached_connection.clear_cache();
+            self.run_internal("PRAGMA writable_schema=RESET")?;
+            self.scan_schema()?;
         }
         Ok(())
     }
 
-    /// Reads the schema again after a savepoint was undone. SQLite forgets the schema then if any entry of the
-    /// transaction has changed it before.
-    pub(crate) fn reload_undone_schema(&self, flags: StatementFlags) -> Result<(), Error> {
+    /// Reloads the schema after a rollback to a savepoint. SQLite discards its parsed schema on such a rollback if any
+    /// earlier entry in the transaction changed the schema.
+    pub(crate) fn reload_schema_after_rollback(&self, flags: StatementFlags) -> Result<(), Error> {
         if self.context.schema_changed.load(Relaxed) {
-            self.reload_schema(flags.and(StatementFlags::SCHEMA))
+            self.reload_schema(flags.union(StatementFlags::SCHEMA))
         } else {
             self.reload_schema(flags)
         }
     }
 
-    /// Puts `wanted` in force. SQLite itself prepares cached statements again if they depend on a changed setting.
-    pub(crate) fn set(&self, wanted: Settings) -> Result<(), Error> {
-        let now = self.context.settings();
-        if now == wanted {
+    /// Applies the `wanted` settings to the connection. SQLite automatically re-prepares cached statements that depend
+    /// on a changed setting.
+    pub(crate) fn apply_settings(&self, wanted: EnabledSettings) -> Result<(), Error> {
+        let current = self.context.settings();
+        if current == wanted {
             return Ok(());
         }
         for setting in Setting::ALL {
             let on = wanted.has(setting);
-            if now.has(setting) != on {
-                self.switch(setting, on)?;
+            if current.has(setting) != on {
+                self.apply_setting(setting, on)?;
             }
         }
         self.context.set_settings(wanted);
         Ok(())
     }
 
-    fn switch(&self, setting: Setting, on: bool) -> Result<(), Error> {
-        self.own(match (setting, on) {
-            // The PRAGMA has no effect inside a transaction.
+    fn apply_setting(&self, setting: Setting, on: bool) -> Result<(), Error> {
+        self.run_internal(match (setting, on) {
+            // `PRAGMA foreign_keys` is a no-op inside a transaction, so use the C API.
             (Setting::ForeignKeys, _) => {
-                self.context.has_enforced_keys.fetch_or(on, Relaxed);
+                self.context.has_enforced_foreign_keys.fetch_or(on, Relaxed);
                 let key = DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY;
                 let set = self.connection().set_db_config(key, on);
                 return set.map(drop).map_err(Error::sqlite("configure the writer"));
@@ -215,59 +233,66 @@ impl<'a> Engine<'a> {
         })
     }
 
-    /// Reads which tables of the schema are virtual, and connects them.
+    /// Scans the schema for virtual tables, shadow tables and deferred foreign keys, and connects the virtual tables.
     ///
-    /// A table is otherwise connected when a statement first names it. Its module then prepares statements of its own,
-    /// which the authorizer would take for the user's.
-    pub(crate) fn survey(&self) -> Result<(), Error> {
-        self.context.row_changes.forget_columns();
+    /// SQLite normally connects a virtual table on first use. The table's module prepares its own statements at that
+    /// point, and the authorizer would mistake those statements for part of the user's statement.
+    pub(crate) fn scan_schema(&self) -> Result<(), Error> {
+        self.context.row_changes.invalidate_columns();
         let mut found = VirtualTables::default();
-        self.ours("read the schema", |cached_connection| {
-            system_tables::visit(cached_connection, VIRTUAL_TABLES, &[], |row| {
+        self.with_internal("read the schema", |cached_connection| {
+            system_tables::for_each_row(cached_connection, SELECT_VIRTUAL_TABLES, &[], |row| {
                 if let [CellRef::Text(name), CellRef::Text(sql)] = row {
                     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
                     found.definitions.insert(text(name), text(sql));
                 }
             })
         })?;
-        let is_slow = |sql: &String| sql.contains("fts3") || sql.contains("fts4");
-        let needs_own_transaction = found.definitions.values().any(is_slow);
-        self.context.needs_own_transaction.store(needs_own_transaction, Relaxed);
-        let mut has_deferred_keys = false;
-        self.ours("read the foreign keys", |cached_connection| {
-            system_tables::visit(cached_connection, DEFERRED_KEYS, &[], |_| has_deferred_keys = true)
+        let is_fts3_or_fts4 = |sql: &String| sql.contains("fts3") || sql.contains("fts4");
+        let needs_own_transaction = found.definitions.values().any(is_fts3_or_fts4);
+        self.context
+            .has_fts3_or_fts4_tables
+            .store(needs_own_transaction, Relaxed);
+        let mut has_deferred_foreign_keys = false;
+        self.with_internal("read the foreign keys", |cached_connection| {
+            system_tables::for_each_row(cached_connection, SELECT_DEFERRED_FOREIGN_KEY, &[], |_| {
+                has_deferred_foreign_keys = true
+            })
         })?;
-        self.context.has_deferred_keys.store(has_deferred_keys, Relaxed);
-        self.unwatched(|cached_connection| {
+        self.context
+            .has_deferred_foreign_keys
+            .store(has_deferred_foreign_keys, Relaxed);
+        self.without_authorizer(|cached_connection| {
             for name in found.definitions.keys() {
-                // Ignores a table whose module is missing: the statements of users fail as well.
+                // Preparing a query connects the table. Ignore errors from a missing module; user statements on that
+                // table will fail too.
                 let sql = format!("SELECT 1 FROM \"{}\"", name.replace('"', "\"\""));
                 if let Ok((Some(mut statement), _)) = cached_connection.prepare(&sql) {
-                    statement.release();
+                    statement.exclude_from_cache();
                 }
             }
         });
         if !found.definitions.is_empty() {
-            self.ours("read the names of tables", |cached_connection| {
-                system_tables::visit(cached_connection, TABLES, &[], |row| {
+            self.with_internal("read the names of tables", |cached_connection| {
+                system_tables::for_each_row(cached_connection, SELECT_TABLE_NAMES, &[], |row| {
                     if let [CellRef::Text(name)] = row {
                         let name = String::from_utf8_lossy(name);
-                        if found.may_own(&name) {
-                            found.neighbours.insert(name.into_owned());
+                        if found.may_be_shadow_table(&name) {
+                            found.shadow_candidates.insert(name.into_owned());
                         }
                     }
                 })
             })?;
         }
-        if self.context.virtual_tables.lock().is_like(&found) {
+        if self.context.virtual_tables.lock().has_same_shadow_candidates(&found) {
             return Ok(());
         }
-        if !found.neighbours.is_empty() {
-            // Expands every view of the schema, which may take a tenth of a second.
-            self.ours("read the shadow tables", |cached_connection| {
-                system_tables::visit(cached_connection, SHADOW_TABLES, &[], |row| {
+        if !found.shadow_candidates.is_empty() {
+            // This query expands every view in the schema and can take 100 ms, so it runs only when needed.
+            self.with_internal("read the shadow tables", |cached_connection| {
+                system_tables::for_each_row(cached_connection, SELECT_SHADOW_TABLES, &[], |row| {
                     if let [CellRef::Text(name)] = row {
-                        found.shadows.insert(String::from_utf8_lossy(name).into_owned());
+                        found.shadow_tables.insert(String::from_utf8_lossy(name).into_owned());
                     }
                 })
             })?;
@@ -276,11 +301,11 @@ impl<'a> Engine<'a> {
         Ok(())
     }
 
-    /// Returns the bytes of the schema, which is read anew after each change.
+    /// Returns the size of the schema, which estimates the cost of reloading it after a change.
     pub(crate) fn schema_bytes(&self) -> Result<u64, Error> {
         let mut bytes = 0;
-        self.ours("measure the schema", |cached_connection| {
-            system_tables::visit(cached_connection, SCHEMA_BYTES, &[], |row| {
+        self.with_internal("measure the schema", |cached_connection| {
+            system_tables::for_each_row(cached_connection, SELECT_SCHEMA_BYTES, &[], |row| {
                 if let [CellRef::Integer(sum)] = row {
                     bytes = sum.unsigned_abs();
                 }
@@ -289,78 +314,88 @@ impl<'a> Engine<'a> {
         Ok(bytes)
     }
 
-    /// Checks whether a foreign key of the schema refers to one of our tables, or to those of `quorlite run`, whose rows it would
-    /// keep from being deleted.
-    pub(crate) fn has_own_reference(&self) -> Result<bool, Error> {
+    /// Returns whether any foreign key references a system table or a `quorlite run` table. Such a key could prevent
+    /// Quorlite from deleting rows in the referenced table.
+    pub(crate) fn references_system_table(&self) -> Result<bool, Error> {
         let mut found = false;
-        self.ours("read the foreign keys", |cached_connection| {
-            system_tables::visit(cached_connection, OWN_REFERENCES, &[], |_| found = true)
+        self.with_internal("read the foreign keys", |cached_connection| {
+            system_tables::for_each_row(cached_connection, SELECT_SYSTEM_TABLE_REFERENCE, &[], |_| found = true)
         })?;
         Ok(found)
     }
 
-    /// Returns the error for statements with `flags` if they have made the schema too large, or a view that nests too deeply.
+    /// Checks the schema after statements with `flags` have run. Returns a statement error if the schema is now too
+    /// large, or if a new view is nested too deeply.
     ///
     /// # Errors
     ///
-    /// A shortage if this node has too little memory for the schema.
-    pub(crate) fn check_schema(&self, flags: StatementFlags) -> Result<Option<StatementError>, Error> {
+    /// Fails if this node does not have enough memory for the schema.
+    pub(crate) fn check_schema(&self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
         if !flags.has_any(
             StatementFlags::SCHEMA
-                .and(StatementFlags::VIEWS)
-                .and(StatementFlags::STATISTICS),
+                .union(StatementFlags::CREATE_VIEW)
+                .union(StatementFlags::STATISTICS),
         ) {
             return Ok(None);
         }
-        self.ours("check the schema", |cached_connection| {
+        self.with_internal("check the schema", |cached_connection| {
             let connection = cached_connection.connection();
             if let Err(message) = limits::check_schema_size(connection)? {
-                return Ok(Some(StatementError::new(message)));
+                return Ok(Some(SqlError::new(message)));
             }
-            if !limits::admit_schema(crate::ffi::connection::schema_bytes(connection)) {
-                return Err(StatementError {
+            if !limits::check_schema_memory(crate::ffi::connection::schema_bytes(connection)) {
+                return Err(SqlError {
                     code: rusqlite::ffi::SQLITE_NOMEM,
                     message: "out of memory".to_owned(),
                 });
             }
-            let view = match flags.has(StatementFlags::VIEWS) {
-                true => limits::deepest_view(connection)?,
+            let view = match flags.has(StatementFlags::CREATE_VIEW) {
+                true => limits::find_too_deep_view(connection)?,
                 false => None,
             };
-            let message =
-                |view| format!("view {view} nests too deeply: it reads too many views, one through the other");
-            Ok(view.map(message).map(StatementError::new))
+            let message = |view| format!("view {view} is nested too deeply: reduce the number of nested views");
+            Ok(view.map(message).map(SqlError::new))
         })
     }
 
-    /// Resets the connection's own `changes()` to zero. A statement can then tell whether it was set since.
-    pub(crate) fn zero_changes(&self) -> Result<(), StatementError> {
-        self.unwatched(|cached_connection| system_tables::run(cached_connection, ZERO_CHANGES, &[]))
+    /// Resets SQLite's own `changes()` counter to zero. Called before a statement that uses the `changes()` SQL
+    /// function.
+    ///
+    /// SQLite's counter may hold a value left by an internal statement. Our override of the function treats zero as
+    /// "not updated during this statement", and returns the replicated value in `WriterContext::changes` instead.
+    pub(crate) fn reset_change_count(&self) -> Result<(), SqlError> {
+        self.without_authorizer(|cached_connection| {
+            system_tables::run_statement(cached_connection, RESET_CHANGES_SQL, &[])
+        })
     }
 
-    /// Allows values and texts as long as SQLite does, until the result is dropped: for values that were loaded from a
-    /// file.
-    pub(crate) fn allow_long_values(&self) -> Result<LongValues<'a>, Error> {
+    /// Raises the length limits for values and SQL to SQLite's maximum until the guard is dropped. Values loaded from a
+    /// file can exceed the normal limits.
+    pub(crate) fn allow_long_values(&self) -> Result<LengthLimitGuard<'a>, Error> {
         let connection = self.connection();
-        let before = open::lengths(connection)?;
-        open::limit_lengths(connection, (BYTES_MAX, BYTES_MAX))?;
-        Ok(LongValues { connection, before })
+        let previous_limits = open::length_limits(connection)?;
+        open::set_length_limits(connection, (SQLITE_LENGTH_MAX, SQLITE_LENGTH_MAX))?;
+        Ok(LengthLimitGuard {
+            connection,
+            previous_limits,
+        })
     }
 
-    /// Begins to count the steps of a user's statement, and lets it be interrupted.
-    pub(crate) fn arm(&self, flags: StatementFlags) {
+    /// Starts counting the VM steps of a user statement and makes it interruptible.
+    pub(crate) fn begin_statement(&self, flags: StatementFlags) {
         self.context.row_changes.begin_statement();
-        self.context.budget.begin(flags);
-        self.context.budget.interrupt.begin(self.connection());
+        self.context.budget.begin_statement(flags);
+        self.context.budget.interrupt.attach(self.connection());
     }
 
-    /// Ends what [`Self::arm`] began.
-    pub(crate) fn disarm(&self) {
-        self.context.budget.end();
-        self.context.budget.interrupt.end();
+    /// Stops counting VM steps and disables interrupts.
+    pub(crate) fn end_statement(&self) {
+        self.context.budget.end_statement();
+        self.context.budget.interrupt.detach();
     }
 
-    /// Checks whether there is no transaction: SQLite may have rolled it back by itself.
+    /// Returns whether no transaction is open. While a batch is being applied, `true` means that SQLite has rolled back
+    /// the transaction after an error.
     pub(crate) fn is_rolled_back(&self) -> bool {
         self.connection().is_autocommit()
     }
@@ -377,309 +412,325 @@ impl<'a> Engine<'a> {
         self.connection().last_insert_rowid()
     }
 
-    /// Decides whether the failure of a statement is a result, which is `Ok`, or the node's (D4).
+    /// Classifies a statement's failure (D4). Returns `Ok` if the error is deterministic and can be recorded as the
+    /// statement's result.
     ///
     /// # Errors
     ///
-    /// [`Error::Node`] when our VFS or allocator saw a failure, when the database is damaged, or when another process
-    /// holds it.
-    pub(crate) fn judge(&self, error: &StatementError) -> Result<(), Error> {
-        disk::check("run a statement")?;
-        match error.primary() {
-            ffi::SQLITE_BUSY | ffi::SQLITE_PROTOCOL => Err(Error::Node {
+    /// Fails if the VFS or the allocator recorded a failure, the database is corrupt, or another process has locked the
+    /// database.
+    pub(crate) fn check_node_failure(&self, error: &SqlError) -> Result<(), Error> {
+        disk::check_failure("run a statement")?;
+        match error.primary_code() {
+            ffi::SQLITE_BUSY | ffi::SQLITE_PROTOCOL => Err(Error::NodeFailure {
                 what: "run a statement".to_owned(),
-                message: format!("{}: another process uses the database", error.message),
+                message: format!("{}: the database is in use by another process", error.message),
             }),
-            // Wrong content of a virtual table or of `sqlite_sequence`, from a loaded file: the same on every replica.
+            // A database imported from a file can contain an invalid virtual table or `sqlite_sequence` table. Every
+            // replica has the same content and reports the same error, so the error is an ordinary result.
             _ if [ffi::SQLITE_CORRUPT_VTAB, ffi::SQLITE_CORRUPT_SEQUENCE].contains(&error.code) => Ok(()),
-            ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => self.inspect(error),
+            ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => self.confirm_corruption(error),
             _ => Ok(()),
         }
     }
 
-    /// Checks whether the pages of this node are damaged, as SQLite says.
+    /// Runs an integrity check to confirm a corruption error reported by SQLite. Fails with [`Error::CorruptDatabase`]
+    /// unless the check finds the database intact.
     ///
-    /// A statement can also make it say so, for instance by nonsense in the statistics. Then all replicas return the
-    /// same error, and it is a result.
-    fn inspect(&self, error: &StatementError) -> Result<(), Error> {
-        let checked =
-            self.unwatched(|cached_connection| check::check(cached_connection.connection(), Depth::Indexes, 1));
-        let damage = checked.map(|checked| checked.damage);
-        match damage {
-            Ok(damage) if damage.is_empty() => Ok(()),
-            damage => Err(Error::Unsound {
+    /// Users can trigger the same error on an intact database, e.g. by writing garbage to the statistics tables. Every
+    /// replica then returns that error, so it is an ordinary result.
+    fn confirm_corruption(&self, error: &SqlError) -> Result<(), Error> {
+        let checked = self.without_authorizer(|cached_connection| {
+            check::check_integrity(cached_connection.connection(), CheckDepth::Indexes, 1)
+        });
+        let corruption = checked.map(|checked| checked.corruption);
+        match corruption {
+            Ok(corruption) if corruption.is_empty() => Ok(()),
+            corruption => Err(Error::CorruptDatabase {
                 what: "read the database".to_owned(),
-                message: format!("{}: {}", error.message, damage.unwrap_or_default().join("; ")),
+                message: format!("{}: {}", error.message, corruption.unwrap_or_default().join("; ")),
             }),
         }
     }
 }
 
-/// Restores the limits on lengths when it is dropped; see [`Engine::allow_long_values`].
-pub(crate) struct LongValues<'a> {
+/// Restores the length limits when dropped. See [`Engine::allow_long_values`].
+pub(crate) struct LengthLimitGuard<'a> {
     connection: &'a Connection,
-    before: (i32, i32),
+    previous_limits: (i32, i32),
 }
 
-impl Drop for LongValues<'_> {
+impl Drop for LengthLimitGuard<'_> {
     fn drop(&mut self) {
-        // Cannot fail: SQLite has accepted these numbers before.
-        let _ = open::limit_lengths(self.connection, self.before);
+        // Cannot fail, because SQLite accepted these limits before.
+        let _ = open::set_length_limits(self.connection, self.previous_limits);
     }
 }
 
-/// The virtual tables of the schema. All names and definitions are in lower case.
+/// The virtual tables in the schema. All names and definitions are lowercase.
 #[derive(Default)]
 struct VirtualTables {
-    /// The definition of each, by its name.
+    /// `CREATE VIRTUAL TABLE` statements by table name.
     definitions: BTreeMap<String, String>,
-    /// Names of the tables that may hold the data of one, by their names.
-    neighbours: BTreeSet<String>,
-    /// Names of the tables that do.
-    shadows: BTreeSet<String>,
+    /// Tables whose names suggest that they are shadow tables, e.g. `notes_data` for `notes`.
+    shadow_candidates: BTreeSet<String>,
+    /// Tables that SQLite confirms to be shadow tables.
+    shadow_tables: BTreeSet<String>,
 }
 
 impl VirtualTables {
-    /// Checks whether `table` may hold the data of a virtual table: its name begins with the other's.
-    fn may_own(&self, table: &str) -> bool {
+    /// Returns whether `table` starts with the name of a virtual table followed by an underscore.
+    fn may_be_shadow_table(&self, table: &str) -> bool {
         let mut prefixes = table.match_indices('_').map(|(end, _)| &table[..end]);
         prefixes.any(|name| self.definitions.contains_key(name))
     }
 
-    /// Checks whether `other`, whose shadow tables are not known, must have the same ones.
-    fn is_like(&self, other: &Self) -> bool {
-        self.definitions == other.definitions && self.neighbours == other.neighbours
+    /// Returns whether `other` has the same virtual tables and shadow table candidates. If so, its shadow tables are
+    /// the same too, and the slow query for them can be skipped.
+    fn has_same_shadow_candidates(&self, other: &Self) -> bool {
+        self.definitions == other.definitions && self.shadow_candidates == other.shadow_candidates
     }
 }
 
-/// State of the running log entry that the writer shares with SQLite's callbacks: random numbers, counters, the budget,
-/// and what the callbacks report on the statement that is being prepared.
+/// State shared between a writer and the authorizer, SQL functions and hooks on the writer's connection. The state
+/// includes the current log entry's random number generator, counters and budget, and the flags of the statement being
+/// prepared.
 ///
-/// Each writer has one, and shares it with the authorizer, the functions and the hooks of its connection. All of them
-/// run on the writer's thread. The fields are atomic because SQLite's callbacks must be `Send`.
-pub(crate) struct Context {
-    /// The settings in force.
+/// All access happens on the writer's thread. The fields are atomic only because SQLite's callbacks must be `Send`.
+pub(crate) struct WriterContext {
+    /// The settings that are active on the connection.
     settings: AtomicU8,
-    /// The settings that the PRAGMA being prepared asks for.
-    wanted_settings: AtomicU8,
-    /// Set while a statement of ours is prepared or runs: nothing is refused then.
-    pub(crate) ours: AtomicBool,
-    /// Set while the statements of a transaction run that lasts over several requests: they may use savepoints.
-    pub(crate) has_savepoints: AtomicBool,
-    /// Set while a VACUUM runs, whose internal statements are allowed.
-    pub(crate) vacuuming: AtomicBool,
-    /// Set while a user's statement is prepared. SQLite also calls back while one runs.
-    pub(crate) preparing: AtomicBool,
-    /// Set once the running transaction has changed the schema.
+    /// The settings as they will be after the PRAGMA being prepared has taken effect.
+    requested_settings: AtomicU8,
+    /// Set while an internal statement is being prepared or executed. The authorizer then allows everything.
+    pub(crate) is_internal: AtomicBool,
+    /// Set while an interactive transaction runs. Users cannot create savepoints at any other time.
+    pub(crate) allows_savepoints: AtomicBool,
+    /// Set during VACUUM, so that the authorizer allows the statements that VACUUM runs.
+    pub(crate) is_vacuuming: AtomicBool,
+    /// Set while a user statement is being prepared. SQLite can also call the authorizer during execution.
+    pub(crate) is_preparing: AtomicBool,
+    /// Set once the current transaction has changed the schema.
     pub(crate) schema_changed: AtomicBool,
     /// Flags of the statement being prepared.
     flags: AtomicU32,
-    /// The reason why the authorizer refused, which replaces SQLite's `not authorized`.
-    refusal: Mutex<Option<&'static str>>,
-    /// Set when entries on this schema need a transaction each: FTS3 and FTS4 do work at commit that depends on it.
-    needs_own_transaction: AtomicBool,
-    /// Whether a table has a foreign key that is checked at the end of a transaction.
-    has_deferred_keys: AtomicBool,
-    /// Whether foreign keys were enforced since the writer's transaction began.
-    pub(crate) has_enforced_keys: AtomicBool,
+    /// Why the authorizer denied the statement. Replaces SQLite's generic `not authorized` message.
+    denial_reason: Mutex<Option<&'static str>>,
+    /// Set if the schema has FTS3 or FTS4 tables. What these modules write at commit depends on transaction boundaries,
+    /// and replicas batch entries differently, so each entry needs its own transaction.
+    has_fts3_or_fts4_tables: AtomicBool,
+    /// Whether the schema has a `DEFERRABLE INITIALLY DEFERRED` foreign key.
+    has_deferred_foreign_keys: AtomicBool,
+    /// Whether foreign key enforcement was enabled at any point in the writer's current transaction.
+    pub(crate) has_enforced_foreign_keys: AtomicBool,
     virtual_tables: Mutex<VirtualTables>,
-    /// Frames in the WAL after the last commit.
+    /// Number of WAL frames after the last commit.
     pub(crate) wal_frames: AtomicU32,
-    /// Resources that the running entry has used, and may still use.
-    pub(crate) budget: Budget,
+    /// The resource budget of the current entry.
+    pub(crate) budget: WriteBudget,
     random: Mutex<ChaCha8Rng>,
-    /// Result of `changes()` where no statement of this entry has changed it yet.
+    /// The replicated value of `changes()` at the start of the running statement.
     pub(crate) changes: AtomicI64,
-    /// Number to add to the connection's `total_changes()` to get the replicated one.
+    /// The offset to add to the connection's `total_changes()` to obtain the replicated value.
     pub(crate) total_changes_offset: AtomicI64,
-    /// Set once a row was stored at the largest rowid.
-    pub(crate) last_rowid_used: AtomicBool,
-    /// The table that the running statement drops.
-    pub(crate) dropped: Dropped,
-    /// The row changes of the running entry.
+    /// Set once a row has been stored with the largest possible rowid. The write must then fail, because SQLite would
+    /// pick later rowids in that table at random.
+    pub(crate) max_rowid_used: AtomicBool,
+    /// The table being dropped by the current statement.
+    pub(crate) dropped_table: DroppedTable,
+    /// Row changes captured from the current entry.
     pub(crate) row_changes: RowChanges,
-    /// Set while the bytes of changed rows are counted.
+    /// Set while the preupdate hook charges the size of modified rows to the byte budget.
     pub(crate) counts_bytes: AtomicBool,
-    /// Set while an entry runs that may use the tables of `quorlite run`.
-    pub(crate) application_tables: AtomicBool,
+    /// Whether the current entry may access the `quorlite run` tables.
+    pub(crate) allows_application_tables: AtomicBool,
 }
 
-/// A table that is being dropped, and the number of its rows.
+/// Counts the rows that DROP TABLE modifies in the dropped table itself, to distinguish them from rows that foreign key
+/// actions modify in other tables.
 #[derive(Default)]
-pub(crate) struct Dropped {
+pub(crate) struct DroppedTable {
     name: Mutex<Vec<u8>>,
-    is_watched: AtomicBool,
+    is_counting: AtomicBool,
     rows: AtomicI64,
 }
 
-/// State of the random numbers and of the budget at some point of an entry's run.
-pub(crate) struct Spent {
-    /// Words that were drawn from the entry's random stream.
+/// An entry's position in its random stream and its remaining step budget, saved so that a retry of the entry can
+/// resume from the same state.
+pub(crate) struct ResourceUsage {
+    /// Number of words consumed from the entry's random stream.
     random_words: u128,
     ticks_left: u64,
 }
 
-/// Flags of a statement, set while it is prepared.
+/// Properties of a statement, collected by the authorizer while the statement is prepared.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StatementFlags(pub(crate) u32);
 
 impl StatementFlags {
-    /// INSERT, UPDATE or DELETE: it sets `changes()`, unless it is also [`Self::SCHEMA`].
-    pub(crate) const COUNTS: Self = Self(1);
+    /// The statement is INSERT, UPDATE or DELETE, and therefore updates `changes()`, unless [`Self::SCHEMA`] is also
+    /// set.
+    pub(crate) const DML: Self = Self(1);
     /// The statement changes the schema.
     pub(crate) const SCHEMA: Self = Self(1 << 1);
     /// The statement changes the planner's statistics.
     pub(crate) const STATISTICS: Self = Self(1 << 2);
     /// The statement calls `changes()` or `total_changes()`.
-    pub(crate) const ASKS_CHANGES: Self = Self(1 << 3);
-    /// The statement touches a virtual table.
+    pub(crate) const READS_CHANGE_COUNT: Self = Self(1 << 3);
+    /// The statement accesses a virtual table.
     pub(crate) const VIRTUAL: Self = Self(1 << 4);
-    /// The statement sets `defer_foreign_keys`.
-    pub(crate) const DEFERS: Self = Self(1 << 5);
-    /// The statement may bring a foreign key into the schema.
-    pub(crate) const REFERENCES: Self = Self(1 << 6);
-    /// The statement changes the schema, and cannot be done in parts: all such statements but `CREATE TABLE … AS`.
-    pub(crate) const INDIVISIBLE: Self = Self(1 << 7);
-    /// The statement is a PRAGMA: it may act while it is prepared, and expire itself.
+    /// The statement may defer foreign key checks, e.g. by setting `defer_foreign_keys`.
+    pub(crate) const DEFERS_FOREIGN_KEYS: Self = Self(1 << 5);
+    /// The statement may add a foreign key to the schema.
+    pub(crate) const ADDS_FOREIGN_KEY: Self = Self(1 << 6);
+    /// The statement is a schema change other than `CREATE TABLE … AS`. The user cannot split such a change into
+    /// smaller batches, so the write budget does not apply.
+    pub(crate) const UNSPLITTABLE_DDL: Self = Self(1 << 7);
+    /// The statement is a PRAGMA. Some PRAGMAs take effect while being prepared, so the statement is never cached.
     pub(crate) const PRAGMA: Self = Self(1 << 8);
     /// The statement computes an FTS5 rank.
-    pub(crate) const RANKS: Self = Self(1 << 9);
-    /// The statement is ALTER TABLE, which itself reads what users may not.
-    pub(crate) const ALTERS: Self = Self(1 << 10);
+    pub(crate) const FTS_RANK: Self = Self(1 << 9);
+    /// The statement is ALTER TABLE. SQLite may run `PRAGMA quick_check` as part of ALTER TABLE, and the authorizer
+    /// denies that pragma in any other statement.
+    pub(crate) const ALTER_TABLE: Self = Self(1 << 10);
     /// The statement is BEGIN.
-    pub(crate) const BEGINS: Self = Self(1 << 11);
+    pub(crate) const BEGIN: Self = Self(1 << 11);
     /// The statement is COMMIT or END.
-    pub(crate) const COMMITS: Self = Self(1 << 12);
+    pub(crate) const COMMIT: Self = Self(1 << 12);
     /// The statement is ROLLBACK.
-    pub(crate) const ROLLS_BACK: Self = Self(1 << 13);
+    pub(crate) const ROLLBACK: Self = Self(1 << 13);
     /// The statement is a PRAGMA that changes a [`Setting`].
-    pub(crate) const SETS: Self = Self(1 << 14);
+    pub(crate) const CHANGES_SETTING: Self = Self(1 << 14);
     /// The statement is DROP TABLE.
-    pub(crate) const DROPS: Self = Self(1 << 15);
-    /// The statement has a trigger that deletes rows. It may delete all rows of a table at once, which no hook reports.
-    pub(crate) const CLEARS: Self = Self(1 << 16);
+    pub(crate) const DROP_TABLE: Self = Self(1 << 15);
+    /// The statement fires a trigger that deletes rows. SQLite may truncate the table without calling any hook, so the
+    /// deleted bytes cannot be counted.
+    pub(crate) const TRIGGER_DELETES: Self = Self(1 << 16);
     /// The statement is CREATE VIEW.
-    pub(crate) const VIEWS: Self = Self(1 << 17);
+    pub(crate) const CREATE_VIEW: Self = Self(1 << 17);
     /// The statement is SAVEPOINT, RELEASE or ROLLBACK TO.
     pub(crate) const SAVEPOINT: Self = Self(1 << 18);
     /// The statement is ROLLBACK TO.
-    pub(crate) const ROLLS_BACK_TO: Self = Self(1 << 19);
-    /// The result of the statement holds for this node alone, if it succeeds.
-    pub(crate) const LOCAL: Self = Self(1 << 20);
-    /// The statement uses tables of `quorlite run`.
-    pub(crate) const APPLICATIONS: Self = Self(1 << 21);
+    pub(crate) const ROLLBACK_TO: Self = Self(1 << 19);
+    /// If the statement succeeds, its result may differ between nodes.
+    pub(crate) const NODE_LOCAL: Self = Self(1 << 20);
+    /// The statement accesses `quorlite run` tables.
+    pub(crate) const APPLICATION_TABLES: Self = Self(1 << 21);
 
-    /// Checks whether all flags of `other` are set.
+    /// Returns whether all flags in `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {
         self.0 & other.0 == other.0
     }
 
-    /// Checks whether the statement's steps count.
+    /// Returns whether the statement is subject to the step budget.
     ///
-    /// They do not for statements that touch virtual tables: these run statements of their own, whose steps were
-    /// counted from another start on each replica. Nor do they for changes of the schema except `CREATE TABLE … AS`,
-    /// which a user cannot do in parts.
-    pub(crate) fn has_budget(self) -> bool {
-        !self.has(Self::VIRTUAL) && !self.has(Self::INDIVISIBLE)
+    /// Statements on virtual tables are exempt, because modules run nested statements whose step counters start at
+    /// different values on each replica. Schema changes other than `CREATE TABLE … AS` are exempt because users cannot
+    /// split them into smaller writes.
+    pub(crate) fn has_step_budget(self) -> bool {
+        !self.has(Self::VIRTUAL) && !self.has(Self::UNSPLITTABLE_DDL)
     }
 
-    /// Checks whether the bytes that the statement stores count as well.
+    /// Returns whether the statement is subject to the byte budget.
     pub(crate) fn has_byte_budget(self) -> bool {
-        let is_excluded = self.has_any(Self::SCHEMA.and(Self::CLEARS).and(Self::INDIVISIBLE));
-        self.has(Self::COUNTS) && !is_excluded
+        let is_excluded = self.has_any(Self::SCHEMA.union(Self::TRIGGER_DELETES).union(Self::UNSPLITTABLE_DDL));
+        self.has(Self::DML) && !is_excluded
     }
 
-    /// Returns the flags of both.
-    pub(crate) fn and(self, other: Self) -> Self {
+    pub(crate) fn union(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
-    /// Checks whether any flag of `other` is set.
+    /// Returns whether any flag in `other` is set.
     pub(crate) fn has_any(self, other: Self) -> bool {
         self.0 & other.0 != 0
     }
 
-    /// Checks whether the statement needs a savepoint, even alone, because its own rollback does not undo all of it.
+    /// Returns whether the statement always needs a savepoint, because SQLite's automatic rollback of a failed
+    /// statement would not revert all of the statement's effects.
     pub(crate) fn needs_savepoint(self) -> bool {
-        self.has_any(Self::VIRTUAL.and(Self::BEGINS).and(Self::DROPS))
+        self.has_any(Self::VIRTUAL.union(Self::BEGIN).union(Self::DROP_TABLE))
     }
 
-    /// Checks whether the statement is BEGIN, COMMIT or ROLLBACK.
-    pub(crate) fn is_transaction(self) -> bool {
-        self.has_any(Self::BEGINS.and(Self::COMMITS).and(Self::ROLLS_BACK))
+    /// Returns whether the statement is BEGIN, COMMIT or ROLLBACK.
+    pub(crate) fn is_transaction_control(self) -> bool {
+        self.has_any(Self::BEGIN.union(Self::COMMIT).union(Self::ROLLBACK))
     }
 }
 
-impl Context {
-    pub(crate) fn new(options: &Options) -> Self {
-        let settings = Settings::default().with(Setting::ForeignKeys, options.foreign_keys);
+impl WriterContext {
+    pub(crate) fn new(options: &DatabaseOptions) -> Self {
+        let settings = EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys);
         Self {
             settings: AtomicU8::new(settings.0),
-            wanted_settings: AtomicU8::new(settings.0),
-            ours: AtomicBool::new(false),
-            has_savepoints: AtomicBool::new(false),
-            vacuuming: AtomicBool::new(false),
-            preparing: AtomicBool::new(false),
+            requested_settings: AtomicU8::new(settings.0),
+            is_internal: AtomicBool::new(false),
+            allows_savepoints: AtomicBool::new(false),
+            is_vacuuming: AtomicBool::new(false),
+            is_preparing: AtomicBool::new(false),
             schema_changed: AtomicBool::new(false),
             flags: AtomicU32::new(0),
-            refusal: Mutex::new(None),
-            needs_own_transaction: AtomicBool::new(false),
-            has_deferred_keys: AtomicBool::new(false),
-            has_enforced_keys: AtomicBool::new(false),
+            denial_reason: Mutex::new(None),
+            has_fts3_or_fts4_tables: AtomicBool::new(false),
+            has_deferred_foreign_keys: AtomicBool::new(false),
+            has_enforced_foreign_keys: AtomicBool::new(false),
             virtual_tables: Mutex::default(),
             wal_frames: AtomicU32::new(0),
-            budget: Budget::default(),
+            budget: WriteBudget::default(),
             random: Mutex::new(ChaCha8Rng::seed_from_u64(0)),
             changes: AtomicI64::new(0),
             total_changes_offset: AtomicI64::new(0),
-            last_rowid_used: AtomicBool::new(false),
-            dropped: Dropped::default(),
+            max_rowid_used: AtomicBool::new(false),
+            dropped_table: DroppedTable::default(),
             row_changes: RowChanges::default(),
             counts_bytes: AtomicBool::new(false),
-            application_tables: AtomicBool::new(false),
+            allows_application_tables: AtomicBool::new(false),
         }
     }
 
-    /// Checks whether the entry that has run must be the last of its transaction.
+    /// Returns whether the entry that just ran must be the last in its transaction. This is the case if the schema has
+    /// FTS3 or FTS4 tables, or has deferred foreign keys that were enforced in this transaction.
     ///
-    /// Where a row has no parent from before, SQLite's number of violations can fall below zero. It would make up for those of the
-    /// next entry, which would pass here and not where it is alone.
+    /// If the database already contains orphaned rows, SQLite's count of deferred foreign key violations can become
+    /// negative. A negative count would cancel out a violation in the next entry. That entry would then succeed on this
+    /// replica, but fail on a replica that applies it in a separate transaction.
     pub(crate) fn needs_own_transaction(&self) -> bool {
-        let has_enforced_keys = self.has_enforced_keys.load(Relaxed) || self.settings().has(Setting::ForeignKeys);
-        self.needs_own_transaction.load(Relaxed) || self.has_deferred_keys.load(Relaxed) && has_enforced_keys
+        let has_enforced_foreign_keys =
+            self.has_enforced_foreign_keys.load(Relaxed) || self.settings().has(Setting::ForeignKeys);
+        self.has_fts3_or_fts4_tables.load(Relaxed)
+            || self.has_deferred_foreign_keys.load(Relaxed) && has_enforced_foreign_keys
     }
 
-    /// Returns the settings in force.
-    pub(crate) fn settings(&self) -> Settings {
-        Settings(self.settings.load(Relaxed))
+    /// Returns the settings that are active on the connection.
+    pub(crate) fn settings(&self) -> EnabledSettings {
+        EnabledSettings(self.settings.load(Relaxed))
     }
 
-    /// Records the settings that the connection has now.
-    fn set_settings(&self, settings: Settings) {
+    fn set_settings(&self, settings: EnabledSettings) {
         self.settings.store(settings.0, Relaxed);
     }
 
-    /// Records that the PRAGMA being prepared asks for `setting` to be on or off.
-    pub(crate) fn want(&self, setting: Setting, on: bool) {
+    /// Records that the PRAGMA being prepared turns `setting` on or off.
+    pub(crate) fn request_setting(&self, setting: Setting, on: bool) {
         let wanted = self.settings().with(setting, on);
-        self.wanted_settings.store(wanted.0, Relaxed);
+        self.requested_settings.store(wanted.0, Relaxed);
     }
 
-    /// Returns the settings that the last PRAGMA with [`StatementFlags::SETS`] asked for.
-    pub(crate) fn wanted_settings(&self) -> Settings {
-        Settings(self.wanted_settings.load(Relaxed))
+    /// Returns the settings requested by the last PRAGMA with [`StatementFlags::CHANGES_SETTING`].
+    pub(crate) fn requested_settings(&self) -> EnabledSettings {
+        EnabledSettings(self.requested_settings.load(Relaxed))
     }
 
-    /// Begins to prepare a statement, without flags and refusal yet.
+    /// Clears the flags and the denial reason before a statement is prepared.
     fn begin_prepare(&self) {
         self.flags.store(0, Relaxed);
-        *self.refusal.lock() = None;
-        self.preparing.store(true, Relaxed);
+        *self.denial_reason.lock() = None;
+        self.is_preparing.store(true, Relaxed);
     }
 
-    /// Ends what [`Self::begin_prepare`] began, and returns the flags of the statement.
+    /// Returns the flags collected since [`Self::begin_prepare`].
     fn end_prepare(&self) -> StatementFlags {
-        self.preparing.store(false, Relaxed);
+        self.is_preparing.store(false, Relaxed);
         StatementFlags(self.flags.load(Relaxed))
     }
 
@@ -688,59 +739,56 @@ impl Context {
         self.flags.fetch_or(flags.0, Relaxed);
     }
 
-    /// Checks whether `flags` are set for the statement being prepared.
+    /// Returns whether `flags` are set for the statement being prepared.
     pub(crate) fn has_flags(&self, flags: StatementFlags) -> bool {
         StatementFlags(self.flags.load(Relaxed)).has(flags)
     }
 
-    /// Records why the authorizer refuses.
-    pub(crate) fn refuse(&self, why: &'static str) {
-        *self.refusal.lock() = Some(why);
+    pub(crate) fn set_denial_reason(&self, reason: &'static str) {
+        *self.denial_reason.lock() = Some(reason);
     }
 
-    /// Removes and returns the reason why the authorizer refused, if it did.
-    pub(crate) fn take_refusal(&self) -> Option<&'static str> {
-        self.refusal.lock().take()
+    /// Returns and clears the reason why the authorizer denied the statement. Returns `None` if nothing was denied.
+    pub(crate) fn take_denial_reason(&self) -> Option<&'static str> {
+        self.denial_reason.lock().take()
     }
 
-    /// Checks whether `table` is a virtual table of the schema.
-    pub(crate) fn is_virtual(&self, table: &str) -> bool {
+    pub(crate) fn is_virtual_table(&self, table: &str) -> bool {
         let names = &self.virtual_tables.lock().definitions;
         !names.is_empty() && names.contains_key(&table.to_ascii_lowercase())
     }
 
-    /// Checks whether a virtual table keeps its data in `table`.
-    pub(crate) fn is_shadow(&self, table: &str) -> bool {
-        let names = &self.virtual_tables.lock().shadows;
+    /// Returns whether `table` is a shadow table, in which a virtual table stores its data.
+    pub(crate) fn is_shadow_table(&self, table: &str) -> bool {
+        let names = &self.virtual_tables.lock().shadow_tables;
         !names.is_empty() && names.contains(&table.to_ascii_lowercase())
     }
 
-    /// Starts the entry's random stream.
-    pub(crate) fn seed(&self, seed: u64) {
+    /// Seeds the entry's random stream.
+    pub(crate) fn seed_random(&self, seed: u64) {
         *self.random.lock() = ChaCha8Rng::seed_from_u64(seed);
     }
 
-    /// Returns the next number of the entry's random stream. Like that of SQLite's `random()`, it is never the smallest
-    /// integer.
-    pub(crate) fn random(&self) -> i64 {
+    /// Returns the next number in the entry's random stream. Like SQLite's `random()`, it never returns `i64::MIN`.
+    pub(crate) fn next_random(&self) -> i64 {
         match self.random.lock().next_u64() as i64 {
             number if number < 0 => -(number & i64::MAX),
             number => number,
         }
     }
 
-    /// Returns what the entry has used up so far.
-    pub(crate) fn spent(&self) -> Spent {
-        Spent {
+    /// Returns the entry's position in its random stream and its remaining step budget.
+    pub(crate) fn usage(&self) -> ResourceUsage {
+        ResourceUsage {
             random_words: self.random.lock().get_word_pos(),
-            ticks_left: self.budget.left(),
+            ticks_left: self.budget.ticks_left(),
         }
     }
 
-    /// Continues from the state `spent` of an earlier run of the entry.
-    pub(crate) fn restore_spent(&self, spent: &Spent) {
-        self.random.lock().set_word_pos(spent.random_words);
-        self.budget.set_left(spent.ticks_left);
+    /// Restores the usage saved by an earlier attempt to run the entry.
+    pub(crate) fn restore_usage(&self, usage: &ResourceUsage) {
+        self.random.lock().set_word_pos(usage.random_words);
+        self.budget.set_ticks_left(usage.ticks_left);
     }
 
     /// Fills `bytes` from the entry's random stream.
@@ -749,33 +797,32 @@ impl Context {
     }
 }
 
-impl Dropped {
-    /// Sets the table that the statement being prepared drops.
+impl DroppedTable {
+    /// Records which table the statement being prepared drops.
     pub(crate) fn set_table(&self, table: &str) {
         *self.name.lock() = table.as_bytes().to_vec();
     }
 
-    /// Begins to count the rows of the table.
-    pub(crate) fn watch(&self) {
+    pub(crate) fn start_counting(&self) {
         self.rows.store(0, Relaxed);
-        self.is_watched.store(true, Relaxed);
+        self.is_counting.store(true, Relaxed);
     }
 
-    /// Checks whether rows are counted now.
-    pub(crate) fn is_watched(&self) -> bool {
-        self.is_watched.load(Relaxed)
+    pub(crate) fn is_counting(&self) -> bool {
+        self.is_counting.load(Relaxed)
     }
 
-    /// Counts a row that was changed or deleted, if `table` is the one that is dropped.
+    /// Counts an updated or deleted row if it belongs to the dropped table.
     pub(crate) fn count_row(&self, table: &[u8]) {
         if *self.name.lock() == table {
             self.rows.fetch_add(1, Relaxed);
         }
     }
 
-    /// Ends the count, and returns it. It is 0 for a table without rowids.
-    pub(crate) fn end(&self) -> i64 {
-        self.is_watched.store(false, Relaxed);
+    /// Stops counting and returns the count. The count is always 0 for a WITHOUT ROWID table, because SQLite does not
+    /// call the update hook for such tables.
+    pub(crate) fn finish_counting(&self) -> i64 {
+        self.is_counting.store(false, Relaxed);
         self.rows.load(Relaxed)
     }
 }

@@ -1,17 +1,27 @@
-//! Runs one log entry: its statements, the checks after them, and the savepoints that undo them.
+//! Executes one log entry: runs its statements, validates the result, and rolls back failures with savepoints.
+//!
+//! A write request is a list of SQL strings. Each string is a *unit*. A unit may contain several statements, which
+//! succeed or fail together, and the unit's result is the result of its last statement. For example, this request has
+//! two units:
 //!
 //! ```text
-//!  entry ─┬─ atomic: one savepoint around all of its texts; the first failure undoes all
-//!         └─ otherwise each text is a unit of its own; a failure undoes that text alone
-//!  an entry with a condition on the number of changed rows is atomic; where it is not met, all is undone
-//!  text  ─── its statements in order; the result is that of the last one
+//!  ["INSERT INTO a VALUES(1); UPDATE b SET n = n + 1", "DELETE FROM c"]
 //! ```
 //!
-//! A setting that is changed by PRAGMA holds until the entry ends. BEGIN and COMMIT enclose statements of it.
+//! * By default, units are independent. If the UPDATE fails, the INSERT is rolled back and the DELETE still runs.
+//! * An atomic request runs inside one savepoint, and the first failure rolls back all units. A request with a
+//!   condition on the number of affected rows is always atomic, and is rolled back if the condition is not met.
 //!
-//! A quick run opens no savepoint where SQLite's own statement rollback is enough. If it was not ([`Conclusion::NeedsCare`]), the
-//! batch is undone and the entry runs again with savepoints. If SQLite has rolled back the whole transaction
-//! ([`Conclusion::RolledBack`]), the entry runs again in one of its own, without the unit that caused it: its result is known.
+//! A setting changed by a PRAGMA lasts until the end of the entry. BEGIN and COMMIT group statements within the entry.
+//!
+//! An entry may need more than one attempt:
+//!
+//! * The first attempt omits savepoints where SQLite's automatic rollback of a failed statement is normally sufficient.
+//!   If a savepoint was needed after all ([`AttemptOutcome::NeedsSavepoints`]), the caller rolls back the batch and
+//!   retries the entry with savepoints.
+//! * SQLite can roll back the whole transaction, e.g. for `INSERT OR ROLLBACK` ([`AttemptOutcome::RolledBack`]). The
+//!   caller then retries the entry in its own transaction. The retry skips the failed unit and reuses its recorded
+//!   result.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -20,214 +30,222 @@ use std::time::Instant;
 
 use command::fault;
 use command::request::{
-    Changes, Kind, OutcomeKind, Row, Statement as Text, StatementResult, Value, WriteReply, WriteRequest,
+    OutcomeKind, RequestKind, Row, Statement as Text, StatementResult, Value, WriteCounters, WriteReply, WriteRequest,
 };
 use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_INTERRUPT, SQLITE_NOMEM};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::ffi::statement::{Statement, StatementError, Step};
-use crate::open::Limits;
-use crate::system_tables::State;
-use crate::write::authorizer::Settings;
-use crate::write::engine::{Engine, Spent, StatementFlags};
-use crate::write::script::UNFINISHED;
+use crate::ffi::statement::{CachedStatement, SqlError, StepStatus};
+use crate::open::SqlLimits;
+use crate::system_tables::ReplicaState;
+use crate::write::authorizer::EnabledSettings;
+use crate::write::engine::{Engine, ResourceUsage, StatementFlags};
+use crate::write::script::MISSING_COMMIT_MESSAGE;
 use crate::write::script::is_blank;
-use crate::write::values::{Bindings, CollectedRows, Got, shorten_for_reply};
+use crate::write::values::{Bindings, CollectedRows, ReportedCount, truncate_error_for_reply};
 
-/// Units of one entry that may roll back the transaction, each costing a run of the entry from its start.
-const ROLLBACKS_MAX: usize = 64;
+/// Maximum number of units (SQL strings) per entry that may make SQLite roll back the whole transaction. Each such
+/// rollback restarts the entry from the beginning.
+const ROLLBACKS_PER_ENTRY_MAX: usize = 64;
 
-const TOO_MANY_ROLLBACKS: &str = "too many statements of this request rolled back the transaction";
-pub(super) const FOREIGN_KEY: &str = "FOREIGN KEY constraint failed";
-pub(super) const OWN_REFERENCE: &str = "foreign key refers to sqlite_quorlite or quorlite_run_…, Quorlite's own tables";
-const LAST_ROWID: &str = "rowid 9223372036854775807 is refused: after it SQLite picks rowids at random";
-const RANKS: &str =
-    "a write cannot use FTS5 ranks: the C library computes them, and its last digit differs between CPUs";
-const OTHERS_ROWS: &str = "DROP TABLE would delete or change rows of other tables by their foreign keys: to keep them, send \
-                           PRAGMA foreign_keys=OFF before it in the same request; if they may go, delete this table's rows first";
-/// Code of a request that was undone because a statement changed another number of rows than its client allows.
+const TOO_MANY_ROLLBACKS_MESSAGE: &str = "too many statements in this request forced a transaction rollback (e.g. INSERT OR ROLLBACK); split the request \
+     into smaller requests";
+pub(super) const FOREIGN_KEY_FAILED_MESSAGE: &str = "FOREIGN KEY constraint failed";
+pub(super) const SYSTEM_TABLE_REFERENCE_MESSAGE: &str =
+    "foreign key refers to sqlite_quorlite or quorlite_run_…, which are reserved for Quorlite";
+const MAX_ROWID_MESSAGE: &str =
+    "rowid 9223372036854775807 is not allowed, because SQLite would pick subsequent rowids at random";
+const FTS_RANK_IN_WRITE_MESSAGE: &str =
+    "a write cannot use FTS5 ranks, because their floating-point values can differ between CPUs";
+const DROP_WOULD_CASCADE_MESSAGE: &str = "DROP TABLE would delete or change rows in other tables through foreign keys; to keep those rows, send PRAGMA \
+     foreign_keys=OFF before DROP TABLE in the same request; otherwise delete this table's rows first";
+/// Error code for a request that was rolled back because a statement did not meet its condition on the number of
+/// affected rows.
 const CONDITION_FAILED: &str = "condition_failed";
-/// Message for a write with more changes of the schema than it may have.
-const TOO_MANY_SCHEMA_CHANGES: &str = "too many changes of a large schema in one request: send them in several, or load them from a \
-                                       file (/db/load)";
+const TOO_MANY_SCHEMA_CHANGES_MESSAGE: &str = "too many changes to a large schema in one request; split them across several requests, or load them from a \
+     file with /db/load";
 
-/// Result of an entry that has run.
-pub struct Ran {
-    /// Reply to the entry, without its index.
+/// The result of an executed entry.
+pub struct ExecutedEntry {
+    /// The reply for the client. Its log index is not set yet.
     pub reply: WriteReply,
-    /// The effect hash after it.
+    /// The running hash of the results of all entries up to and including this entry. Replicas compare this hash to
+    /// detect divergence.
     pub effect: u64,
 }
 
-/// Outcome of a run.
-pub enum Conclusion {
-    /// The entry is part of the transaction.
-    Done(Ran),
-    /// The transaction must be undone, and the entry run again with [`SavepointPolicy::Careful`].
-    NeedsCare,
-    /// The transaction must be undone, if SQLite has not done so, and the entry run again in one of its own, with this
-    /// state.
+/// The outcome of one attempt to execute an entry.
+pub enum AttemptOutcome {
+    /// The entry finished, and its changes are part of the current transaction.
+    Done(ExecutedEntry),
+    /// The caller must roll back the transaction and retry the entry with [`SavepointPolicy::Always`].
+    NeedsSavepoints,
+    /// The caller must roll back the transaction, unless SQLite has already done so, and retry the entry in its own
+    /// transaction, passing the [`RetryState`].
     RolledBack(RetryState),
 }
 
-/// Policy for the savepoints of a run.
+/// Determines which units (the SQL strings of a request) are wrapped in a savepoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SavepointPolicy {
-    /// Savepoints where they are known to be needed.
-    Quick,
-    /// A savepoint around every unit.
-    Careful,
+    /// Only the units that are known in advance to need a savepoint.
+    AsNeeded,
+    /// Every unit.
+    Always,
 }
 
-/// Results of an entry's earlier runs, which were undone.
+/// Results carried over from earlier, rolled-back attempts to execute an entry. Use the default for the first attempt.
 #[derive(Default)]
 pub struct RetryState {
-    /// Results of the units that have rolled back the transaction, by their place in the entry.
-    pub(super) rolled_back: BTreeMap<usize, UnitResult>,
-    /// The result of the whole entry, if it is known already: then nothing runs again.
-    pub(super) finished: Option<Box<Finished>>,
+    /// Results of the units that rolled back the transaction, by their position in the entry.
+    pub(super) rolled_back_units: BTreeMap<usize, RolledBackUnit>,
+    /// The result of the whole entry, if it is already known. The retry then executes nothing.
+    pub(super) finished: Option<Box<FinishedEntry>>,
 }
 
-/// Result of a unit that had no effect on the database, with the state after it.
-pub(crate) struct UnitResult {
+/// The result of a unit that rolled back the transaction, and the execution state that a retry resumes from.
+pub(crate) struct RolledBackUnit {
     pub(crate) outcome: StatementResult,
-    /// SQLite's primary code.
+    /// SQLite's primary result code.
     pub(crate) code: i32,
-    counters: Counters,
-    spent: Spent,
-    settings: Settings,
+    counters: ChangeCounters,
+    usage: ResourceUsage,
+    settings: EnabledSettings,
 }
 
-pub(super) struct Finished {
-    pub(super) ran: Ran,
-    pub(super) counters: Counters,
+/// The final result of an entry that was rolled back completely, and the change counters after that entry.
+pub(super) struct FinishedEntry {
+    pub(super) executed: ExecutedEntry,
+    pub(super) counters: ChangeCounters,
 }
 
-/// The replicated counters. Like in rqlite, a statement that is no INSERT, UPDATE or DELETE returns those of the last
-/// one that was.
+/// The replicated change counters. As in rqlite, a statement other than INSERT, UPDATE or DELETE reports the counters
+/// of the most recent such statement.
 #[derive(Clone, Copy)]
-pub(super) struct Counters {
+pub(super) struct ChangeCounters {
     pub(super) last_rowid: i64,
     pub(super) changes: i64,
     pub(super) total_changes: i64,
 }
 
-/// A run of one entry within the writer's transaction.
-pub(crate) struct Entry<'a> {
+/// One attempt to execute an entry inside the writer's transaction.
+pub(crate) struct EntryExecutor<'a> {
     pub(crate) engine: Engine<'a>,
-    state: &'a mut State,
+    state: &'a mut ReplicaState,
     request: &'a WriteRequest,
-    kind: Kind,
+    kind: RequestKind,
     savepoint_policy: SavepointPolicy,
     pub(crate) outcomes: Vec<StatementResult>,
     pub(crate) effect_hash: EffectHash,
-    /// `changes()` as users see it: stale where a statement does not set it.
+    /// The value of `changes()` that the client sees. Only INSERT, UPDATE and DELETE update this value.
     changes: i64,
-    /// Rows that the last INSERT, UPDATE or DELETE of the running text has changed; 0 if it had none.
+    /// Rows affected by the last INSERT, UPDATE or DELETE in the current unit, or 0 if there was none.
     changed_rows: i64,
     reply_bytes_left: u64,
-    /// Set once a result was cut because the reply grew too large.
-    pub(super) reply_cut: bool,
-    /// Flags of all statements so far.
+    /// Set when a result was truncated because the reply exceeded its size limit.
+    pub(super) reply_truncated: bool,
+    /// The union of the flags of all statements so far.
     pub(crate) flags: StatementFlags,
     /// Set between a BEGIN and its COMMIT.
     pub(crate) is_in_transaction: bool,
-    /// Bounds the bytes that the entry's statements store, and its time. Not for a text that is loaded.
-    pub(crate) is_bounded: bool,
-    /// Set once a statement wrote so much that the entry must run again, with its bytes counted.
-    is_uncounted: bool,
-    /// See [`Limits::schema_bytes_max`].
+    /// Whether the byte budget and the time limit apply. False when loading a dump.
+    pub(crate) has_byte_and_time_limits: bool,
+    /// Set when a statement wrote so much to the WAL that the entry must be retried with exact byte counting.
+    needs_byte_count: bool,
+    /// How many more bytes of schema this request may make SQLite reparse. Each schema change is charged the size of
+    /// the whole schema. See [`SqlLimits::schema_bytes_max`].
     schema_bytes_left: u64,
 }
 
-/// The savepoint around a unit.
+/// Tracks the savepoint around a unit (one SQL string of a request).
 #[derive(Default)]
-pub(super) struct Guard {
+pub(super) struct UnitSavepoint {
     pub(super) is_open: bool,
-    /// Set when the text has several statements: a failure undoes all of them.
-    pub(super) has_several: bool,
+    /// Set if the unit has multiple statements, in which case a failure rolls back all of them.
+    pub(super) is_multi_statement: bool,
 }
 
-/// Result of running a unit.
-pub(super) enum Unit {
+/// The outcome of executing one unit (one SQL string of a request). See [`AttemptOutcome`] for the last two variants.
+pub(super) enum UnitOutcome {
     Done,
     Failed,
-    NeedsCare,
-    RolledBack(Box<UnitResult>),
+    NeedsSavepoints,
+    RolledBack(Box<RolledBackUnit>),
 }
 
-/// Result of one statement that succeeded.
-pub(super) struct Answer {
+/// The output of a successful statement.
+pub(super) struct StatementOutput {
     pub(super) outcome: OutcomeKind,
-    /// Set when the rows are those of RETURNING.
-    returning: bool,
+    /// Whether the rows come from a RETURNING clause.
+    is_returning: bool,
     pub(super) is_explain: bool,
     pub(super) flags: StatementFlags,
 }
 
-/// A failure of one statement, with the rows that it had returned before.
-pub(super) struct Failed {
-    pub(super) error: StatementError,
-    shown: Option<CollectedRows>,
+/// A statement's error, with any rows that it returned before failing.
+pub(super) struct StatementFailure {
+    pub(super) error: SqlError,
+    partial_rows: Option<CollectedRows>,
 }
 
-/// The statements that open a savepoint, undo it, and release it.
+/// The SQL that opens, rolls back and releases a savepoint.
 pub(super) struct Savepoint {
     pub(super) open: &'static str,
-    pub(super) back: &'static str,
+    pub(super) rollback: &'static str,
     pub(super) release: &'static str,
 }
 
-/// The savepoint around an atomic entry, or around a dump.
-pub(super) const ENTRY: Savepoint = Savepoint {
+/// The savepoint around an atomic request, a dump or a replayed interactive transaction.
+pub(super) const ENTRY_SAVEPOINT: Savepoint = Savepoint {
     open: "SAVEPOINT quorlite_entry",
-    back: "ROLLBACK TO quorlite_entry",
+    rollback: "ROLLBACK TO quorlite_entry",
     release: "RELEASE quorlite_entry",
 };
-/// The savepoint around a unit.
-pub(super) const UNIT: Savepoint = Savepoint {
+/// The savepoint around a unit, i.e. one SQL string of a request.
+pub(super) const UNIT_SAVEPOINT: Savepoint = Savepoint {
     open: "SAVEPOINT quorlite_unit",
-    back: "ROLLBACK TO quorlite_unit",
+    rollback: "ROLLBACK TO quorlite_unit",
     release: "RELEASE quorlite_unit",
 };
-/// A savepoint whose opening makes virtual tables write what they have in memory.
-pub(super) const FLUSH: Savepoint = Savepoint {
+/// A savepoint that is opened only for its side effect: it forces virtual tables to write out their in-memory changes.
+pub(super) const FLUSH_SAVEPOINT: Savepoint = Savepoint {
     open: "SAVEPOINT quorlite_flush",
-    back: "ROLLBACK TO quorlite_flush",
+    rollback: "ROLLBACK TO quorlite_flush",
     release: "RELEASE quorlite_flush",
 };
 
-/// Ends the deferral of foreign keys, and resets SQLite's count of deferred violations.
-pub(super) const DEFER_OFF: &str = "PRAGMA defer_foreign_keys=OFF";
+/// The PRAGMA that stops deferring foreign key checks and resets SQLite's count of deferred violations.
+pub(super) const DEFER_FOREIGN_KEYS_OFF: &str = "PRAGMA defer_foreign_keys=OFF";
 
-impl<'a> Entry<'a> {
-    /// Prepares the run of `request`: its random numbers, its budget, and the counters that the entry before has left.
+impl<'a> EntryExecutor<'a> {
+    /// Prepares to execute `request`: seeds the random number generator, sets the write budget, and restores the
+    /// counters left by the previous entry.
     pub(crate) fn new(
         engine: Engine<'a>,
-        state: &'a mut State,
+        state: &'a mut ReplicaState,
         request: &'a WriteRequest,
         savepoint_policy: SavepointPolicy,
-        limits: &Limits,
+        limits: &SqlLimits,
     ) -> Self {
         let seed = request.seed;
         fault!(LocalRandom, let seed = seed ^ local_random());
-        engine.context.seed(seed);
-        engine.context.last_rowid_used.store(false, Relaxed);
-        let application_tables = &engine.context.application_tables;
+        engine.context.seed_random(seed);
+        engine.context.max_rowid_used.store(false, Relaxed);
+        let application_tables = &engine.context.allows_application_tables;
         application_tables.store(request.application_tables, Relaxed);
         let steps = match request.steps_max {
             0 => limits.steps_max,
             steps => steps,
         };
-        engine.context.budget.grant(steps, limits.stored_bytes_max);
-        let counters = Counters {
+        engine.context.budget.begin_write(steps, limits.stored_bytes_max);
+        let counters = ChangeCounters {
             last_rowid: state.last_rowid,
             changes: state.changes,
             total_changes: state.total_changes,
         };
-        let mut entry = Self {
+        let mut executor = Self {
             engine,
             request,
             kind: request.kind(),
@@ -237,78 +255,81 @@ impl<'a> Entry<'a> {
             changes: 0,
             changed_rows: 0,
             reply_bytes_left: limits.reply_bytes_max,
-            reply_cut: false,
+            reply_truncated: false,
             flags: StatementFlags::default(),
             is_in_transaction: false,
-            is_bounded: true,
-            is_uncounted: false,
+            has_byte_and_time_limits: true,
+            needs_byte_count: false,
             schema_bytes_left: limits.schema_bytes_max,
             state,
         };
-        entry.set_counters(counters);
-        entry
+        executor.set_counters(counters);
+        executor
     }
 
-    /// Runs the entry, except for what `retry_state` knows already.
-    pub(crate) fn run(mut self, mut retry_state: RetryState) -> Result<Conclusion, Error> {
+    /// Executes the entry, skipping any units whose results are already in `retry_state`.
+    pub(crate) fn run(mut self, mut retry_state: RetryState) -> Result<AttemptOutcome, Error> {
         if let Some(finished) = retry_state.finished.take() {
             self.set_counters(finished.counters);
             self.store_counters();
-            return Ok(Conclusion::Done(finished.ran));
+            return Ok(AttemptOutcome::Done(finished.executed));
         }
-        let texts = &self.request.statements;
-        let atomic = self.request.atomic && texts.len() > 1 || texts.iter().any(|text| text.condition.is_some());
+        let units = &self.request.statements;
+        let atomic = self.request.atomic && units.len() > 1 || units.iter().any(|text| text.condition.is_some());
         fault!(NoSavepoint, let atomic = false);
         if atomic {
-            self.engine.own(ENTRY.open)?;
+            self.engine.run_internal(ENTRY_SAVEPOINT.open)?;
         }
         let mut failed = false;
-        let mut unmet = None;
-        for (place, text) in texts.iter().enumerate().filter(|(_, text)| !text.sql.is_empty()) {
-            if let Some(unit_result) = retry_state.rolled_back.get(&place) {
-                self.take_over(unit_result)?;
+        let mut unmet_condition_reply = None;
+        for (position, text) in units.iter().enumerate().filter(|(_, text)| !text.sql.is_empty()) {
+            if let Some(unit_result) = retry_state.rolled_back_units.get(&position) {
+                self.restore_unit(unit_result)?;
                 continue;
             }
-            match self.unit(text, atomic)? {
-                Unit::Done => unmet = self.unmet_condition(place, text),
-                Unit::Failed => failed = atomic,
-                Unit::NeedsCare => return Ok(Conclusion::NeedsCare),
-                Unit::RolledBack(unit_result) => return self.rolled_back(place, *unit_result, retry_state, atomic),
+            match self.run_unit(text, atomic)? {
+                UnitOutcome::Done => unmet_condition_reply = self.check_row_condition(position, text),
+                UnitOutcome::Failed => failed = atomic,
+                UnitOutcome::NeedsSavepoints => return Ok(AttemptOutcome::NeedsSavepoints),
+                UnitOutcome::RolledBack(unit_result) => {
+                    return self.record_rollback(position, *unit_result, retry_state, atomic);
+                }
             }
-            if failed || unmet.is_some() {
+            if failed || unmet_condition_reply.is_some() {
                 break;
             }
         }
-        let request_error = match (atomic, failed || unmet.is_some()) {
+        let request_error = match (atomic, failed || unmet_condition_reply.is_some()) {
             (false, _) => None,
             (true, true) => {
-                self.undo(&ENTRY, self.flags)?;
-                unmet
+                self.rollback_savepoint(&ENTRY_SAVEPOINT, self.flags)?;
+                unmet_condition_reply
             }
             (true, false) if self.is_in_transaction => {
-                self.undo(&ENTRY, self.flags)?;
-                Some(WriteReply::failed(UNFINISHED, ""))
+                self.rollback_savepoint(&ENTRY_SAVEPOINT, self.flags)?;
+                Some(WriteReply::failed(MISSING_COMMIT_MESSAGE, ""))
             }
             (true, false) => {
-                let objection = self.close(&ENTRY, self.flags)?;
-                objection.map(|error| WriteReply::failed(error.message, ""))
+                let violation = self.release_savepoint(&ENTRY_SAVEPOINT, self.flags)?;
+                violation.map(|error| WriteReply::failed(error.message, ""))
             }
         };
-        if atomic && self.flags.has(StatementFlags::DEFERS) {
-            self.engine.own(DEFER_OFF)?;
+        if atomic && self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
+            self.engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
         }
         self.store_counters();
-        Ok(Conclusion::Done(self.ran(request_error)))
+        Ok(AttemptOutcome::Done(self.into_executed_entry(request_error)))
     }
 
-    /// Returns the reply to the request if `text`, which has just run, changed another number of rows than it may.
-    fn unmet_condition(&self, place: usize, text: &Text) -> Option<WriteReply> {
+    /// Checks the condition on the number of affected rows for `text`, which just ran. Returns an error reply if the
+    /// condition was not met.
+    fn check_row_condition(&self, position: usize, text: &Text) -> Option<WriteReply> {
         let rows = u64::try_from(self.changed_rows).unwrap_or_default();
-        let message = text.condition?.objection(place + 1, rows)?;
+        let message = text.condition?.violation_message(position + 1, rows)?;
         Some(WriteReply::failed(message, CONDITION_FAILED))
     }
 
-    fn ran(mut self, request_error: Option<WriteReply>) -> Ran {
+    fn into_executed_entry(mut self, request_error: Option<WriteReply>) -> ExecutedEntry {
         let reply = match request_error {
             None => WriteReply {
                 outcomes: self.outcomes,
@@ -316,98 +337,105 @@ impl<'a> Entry<'a> {
                 index: 0,
             },
             Some(reply) => {
-                self.effect_hash.request_failed();
+                self.effect_hash.add_request_failure();
                 reply
             }
         };
-        Ran {
+        ExecutedEntry {
             reply,
             effect: self.effect_hash.finish(),
         }
     }
 
-    /// Ends a run in which SQLite has rolled back the transaction in the unit at `place`.
-    fn rolled_back(
+    /// Ends an attempt in which the unit at `position` made SQLite roll back the transaction.
+    fn record_rollback(
         mut self,
-        place: usize,
-        unit_result: UnitResult,
+        position: usize,
+        unit_result: RolledBackUnit,
         mut retry_state: RetryState,
         atomic: bool,
-    ) -> Result<Conclusion, Error> {
+    ) -> Result<AttemptOutcome, Error> {
         let counters = unit_result.counters;
-        let alone = self.request.statements.len() == 1;
-        let hopeless = retry_state.rolled_back.len() >= ROLLBACKS_MAX;
-        if atomic || alone || hopeless {
-            self.take_over(&unit_result)?;
-            let error = hopeless.then(|| WriteReply::failed(TOO_MANY_ROLLBACKS, ""));
-            let ran = self.ran(error);
-            retry_state.finished = Some(Box::new(Finished { ran, counters }));
+        let is_only_unit = self.request.statements.len() == 1;
+        let too_many_rollbacks = retry_state.rolled_back_units.len() >= ROLLBACKS_PER_ENTRY_MAX;
+        // In these cases the entry has no effect at all, so its result is final and the retry only has to return that
+        // result.
+        if atomic || is_only_unit || too_many_rollbacks {
+            self.restore_unit(&unit_result)?;
+            let error = too_many_rollbacks.then(|| WriteReply::failed(TOO_MANY_ROLLBACKS_MESSAGE, ""));
+            let executed = self.into_executed_entry(error);
+            retry_state.finished = Some(Box::new(FinishedEntry { executed, counters }));
         } else {
-            retry_state.rolled_back.insert(place, unit_result);
+            retry_state.rolled_back_units.insert(position, unit_result);
         }
-        Ok(Conclusion::RolledBack(retry_state))
+        Ok(AttemptOutcome::RolledBack(retry_state))
     }
 
-    /// Takes over the result of a unit from an earlier run.
-    fn take_over(&mut self, unit_result: &UnitResult) -> Result<(), Error> {
-        self.effect_hash.error(unit_result.code);
+    /// Restores a unit's result and execution state from an earlier attempt.
+    fn restore_unit(&mut self, unit_result: &RolledBackUnit) -> Result<(), Error> {
+        self.effect_hash.add_error(unit_result.code);
         self.outcomes.push(unit_result.outcome.clone());
         self.set_counters(unit_result.counters);
-        self.engine.context.restore_spent(&unit_result.spent);
-        self.engine.set(unit_result.settings)
+        self.engine.context.restore_usage(&unit_result.usage);
+        self.engine.apply_settings(unit_result.settings)
     }
 
-    /// Appends the result of a text to the reply, and adds its effect to the hash.
-    fn append_result(&mut self, result: Result<Answer, Failed>, began: Instant) {
+    /// Appends a unit's result to the reply and adds it to the effect hash.
+    fn append_result(&mut self, result: Result<StatementOutput, StatementFailure>, started_at: Instant) {
         let kind = match result {
-            Ok(answer) => {
-                match &answer.outcome {
-                    OutcomeKind::Changes(changes) => self.effect_hash.changes(changes),
-                    OutcomeKind::Rows(rows) if answer.returning => self.effect_hash.rows(&rows.rows),
+            Ok(output) => {
+                match &output.outcome {
+                    OutcomeKind::Changes(changes) => self.effect_hash.add_changes(changes),
+                    OutcomeKind::Rows(rows) if output.is_returning => self.effect_hash.add_rows(&rows.rows),
                     OutcomeKind::Rows(_) | OutcomeKind::Error(_) => {}
                 }
-                answer.outcome
+                output.outcome
             }
-            Err(mut failed) => {
-                self.effect_hash.error(failed.error.primary());
-                failed.error = shorten_for_reply(failed.error, self.request.statements.len());
-                failed.into_outcome()
+            Err(mut failure) => {
+                self.effect_hash.add_error(failure.error.primary_code());
+                failure.error = truncate_error_for_reply(failure.error, self.request.statements.len());
+                failure.into_outcome()
             }
         };
-        self.outcomes.push(timed(kind, began));
+        self.outcomes.push(make_timed_result(kind, started_at));
     }
 
-    fn unit_result(&self, result: Result<Answer, Failed>, began: Instant) -> UnitResult {
+    /// Captures the result of a unit that rolled back the transaction, with the state that a retry resumes from.
+    fn capture_rolled_back_unit(
+        &self,
+        result: Result<StatementOutput, StatementFailure>,
+        started_at: Instant,
+    ) -> RolledBackUnit {
         let (code, kind) = match result {
-            Ok(answer) => (0, answer.outcome),
-            Err(failed) => (failed.error.primary(), failed.into_outcome()),
+            Ok(output) => (0, output.outcome),
+            Err(failure) => (failure.error.primary_code(), failure.into_outcome()),
         };
-        UnitResult {
-            outcome: timed(kind, began),
+        RolledBackUnit {
+            outcome: make_timed_result(kind, started_at),
             code,
             counters: self.counters(),
-            spent: self.engine.context.spent(),
+            usage: self.engine.context.usage(),
             settings: self.engine.context.settings(),
         }
     }
 
-    fn counters(&self) -> Counters {
+    fn counters(&self) -> ChangeCounters {
         let offset = self.engine.context.total_changes_offset.load(Relaxed);
-        Counters {
+        ChangeCounters {
             last_rowid: self.engine.last_rowid(),
             changes: self.changes,
             total_changes: self.engine.total_changes().wrapping_add(offset),
         }
     }
 
-    fn set_counters(&mut self, counters: Counters) {
+    fn set_counters(&mut self, counters: ChangeCounters) {
         connection::set_last_insert_rowid(self.engine.connection(), counters.last_rowid);
         self.changes = counters.changes;
         let offset = counters.total_changes.wrapping_sub(self.engine.total_changes());
         self.engine.context.total_changes_offset.store(offset, Relaxed);
     }
 
-    /// Writes the counters to the state, for the next entry.
+    /// Saves the counters in the replicated state for the next entry.
     pub(crate) fn store_counters(&mut self) {
         let counters = self.counters();
         self.state.last_rowid = counters.last_rowid;
@@ -415,474 +443,512 @@ impl<'a> Entry<'a> {
         self.state.total_changes = counters.total_changes;
     }
 
-    /// Runs one text. `inside` says that the caller has opened a savepoint around it, and undoes a failure.
-    pub(super) fn unit(&mut self, text: &'a Text, inside: bool) -> Result<Unit, Error> {
-        let began = Instant::now();
-        // SQLite ends a text at its first NUL.
+    /// Executes one unit, i.e. one SQL string of the request. If `in_savepoint` is true, the caller has opened a
+    /// savepoint and is responsible for rolling back a failure.
+    pub(super) fn run_unit(&mut self, text: &'a Text, in_savepoint: bool) -> Result<UnitOutcome, Error> {
+        let started_at = Instant::now();
+        // SQLite stops parsing at the first NUL.
         let sql = text.sql.split('\0').next().unwrap_or_default();
-        let mut guard = Guard::default();
-        self.reply_cut = false;
+        let mut savepoint = UnitSavepoint::default();
+        self.reply_truncated = false;
         self.changed_rows = 0;
-        let mut result = self.statements(sql, text, inside, &mut guard)?;
-        if self.is_uncounted {
-            return Ok(Unit::NeedsCare);
+        let mut result = self.run_statements(sql, text, in_savepoint, &mut savepoint)?;
+        if self.needs_byte_count {
+            return Ok(UnitOutcome::NeedsSavepoints);
         }
         if result.is_err() && self.engine.is_rolled_back() {
-            return Ok(Unit::RolledBack(Box::new(self.unit_result(result, began))));
+            return Ok(UnitOutcome::RolledBack(Box::new(
+                self.capture_rolled_back_unit(result, started_at),
+            )));
         }
-        let objection = match &result {
-            Ok(answer) => self.objection(answer.flags, inside)?,
-            Err(_) => self.objection_to_rest(inside),
+        let violation = match &result {
+            Ok(output) => self.validate_success(output.flags, in_savepoint)?,
+            Err(_) => self.validate_partial_write(in_savepoint),
         };
-        let bare = self.savepoint_policy == SavepointPolicy::Quick && !inside && !guard.is_open;
-        if bare && (objection.is_some() || self.reply_cut) {
-            return Ok(Unit::NeedsCare);
+        // If the unit failed validation or its rows exceeded the reply size limit, SQLite has still kept its changes.
+        // Without a savepoint, the only way to revert them is to roll back the batch and retry.
+        let has_no_savepoint =
+            self.savepoint_policy == SavepointPolicy::AsNeeded && !in_savepoint && !savepoint.is_open;
+        if has_no_savepoint && (violation.is_some() || self.reply_truncated) {
+            return Ok(UnitOutcome::NeedsSavepoints);
         }
-        if guard.is_open {
-            let keeps = match &result {
+        if savepoint.is_open {
+            let keep_changes = match &result {
                 Ok(_) => true,
-                // `OR FAIL` keeps the rows before the one that failed. Other errors leave nothing, except for changes
-                // that a virtual table did not undo.
-                Err(failed) => !guard.has_several && failed.error.primary() == SQLITE_CONSTRAINT,
+                // `OR FAIL` keeps the rows written before the failing row. After any other error SQLite has already
+                // reverted the statement, except for changes that a virtual table did not roll back.
+                Err(failure) => !savepoint.is_multi_statement && failure.error.primary_code() == SQLITE_CONSTRAINT,
             };
-            if !keeps || objection.is_some() || self.reply_cut {
-                self.undo(&UNIT, self.flags)?;
-            } else if let Some(error) = self.close(&UNIT, self.flags)?
+            if !keep_changes || violation.is_some() || self.reply_truncated {
+                self.rollback_savepoint(&UNIT_SAVEPOINT, self.flags)?;
+            } else if let Some(error) = self.release_savepoint(&UNIT_SAVEPOINT, self.flags)?
                 && result.is_ok()
             {
                 result = Err(error.into());
             }
         }
-        if let Some(error) = objection {
-            // In SQLite, a single statement that violates foreign keys fails when it commits, with this error and no
-            // other.
-            let is_own = error.code == SQLITE_CONSTRAINT_FOREIGNKEY && !guard.has_several;
-            if is_own {
-                self.uncount();
+        if let Some(error) = violation {
+            // Match SQLite in autocommit mode, where a single statement that violates a deferred foreign key fails at
+            // commit. The foreign key error then replaces any other error from the statement.
+            let fails_at_commit = error.code == SQLITE_CONSTRAINT_FOREIGNKEY && !savepoint.is_multi_statement;
+            if fails_at_commit {
+                self.revert_change_count();
             }
-            if result.is_ok() || is_own {
+            if result.is_ok() || fails_at_commit {
                 result = Err(error.into());
             }
         }
-        if !inside {
+        if !in_savepoint {
             self.is_in_transaction = false;
-            if self.flags.has(StatementFlags::DEFERS) {
-                self.engine.own(DEFER_OFF)?;
+            if self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
+                self.engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
             }
         }
-        let ended = if result.is_ok() { Unit::Done } else { Unit::Failed };
-        self.append_result(result, began);
-        Ok(ended)
+        let outcome = if result.is_ok() {
+            UnitOutcome::Done
+        } else {
+            UnitOutcome::Failed
+        };
+        self.append_result(result, started_at);
+        Ok(outcome)
     }
 
-    /// Runs the statements of a text. Returns the result of the last one, with the flags of all.
-    fn statements(
+    /// Executes the statements of a unit until one fails. Returns the result of the last statement executed. On
+    /// success, the result carries the combined flags of all the statements.
+    fn run_statements(
         &mut self,
         sql: &str,
         text: &'a Text,
-        inside: bool,
-        guard: &mut Guard,
-    ) -> Result<Result<Answer, Failed>, Error> {
-        if let Some(answer) = self.alter_column(sql, inside, guard)? {
-            return Ok(answer);
+        in_savepoint: bool,
+        savepoint: &mut UnitSavepoint,
+    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
+        if let Some(output) = self.alter_column(sql, in_savepoint, savepoint)? {
+            return Ok(output);
         }
-        let mut bindings = match Bindings::new(&text.parameters, Got::Supplied) {
+        let mut bindings = match Bindings::new(&text.parameters, ReportedCount::Supplied) {
             Ok(bindings) => bindings,
             Err(error) => return Ok(Err(error.into())),
         };
-        let terminated = OnceCell::new();
+        let nul_terminated = OnceCell::new();
         let mut rest = sql;
-        let mut all = StatementFlags::default();
+        let mut all_flags = StatementFlags::default();
         loop {
             let (statement, flags, tail) = match self.engine.prepare(rest) {
                 Ok(prepared) => prepared,
-                Err(error) => return self.judged(error.into()),
+                Err(error) => return self.classify_failure(error.into()),
             };
-            let more = !tail.trim_matches(is_blank).is_empty();
+            let has_more = !tail.trim_matches(is_blank).is_empty();
             if flags.has(StatementFlags::SCHEMA) && self.schema_bytes_left == 0 {
-                return Ok(Err(StatementError::new(TOO_MANY_SCHEMA_CHANGES).into()));
+                return Ok(Err(SqlError::new(TOO_MANY_SCHEMA_CHANGES_MESSAGE).into()));
             }
-            all = all.and(flags);
-            self.flags = self.flags.and(flags);
-            if (self.savepoint_policy == SavepointPolicy::Careful || flags.needs_savepoint() || more)
-                && !inside
-                && !guard.is_open
+            all_flags = all_flags.union(flags);
+            self.flags = self.flags.union(flags);
+            if (self.savepoint_policy == SavepointPolicy::Always || flags.needs_savepoint() || has_more)
+                && !in_savepoint
+                && !savepoint.is_open
             {
-                self.engine.own(UNIT.open)?;
-                guard.is_open = true;
+                self.engine.run_internal(UNIT_SAVEPOINT.open)?;
+                savepoint.is_open = true;
             }
-            guard.has_several |= more;
-            // A change of the schema may have to rewrite rows with long values.
-            let long = flags
-                .has(StatementFlags::INDIVISIBLE)
+            savepoint.is_multi_statement |= has_more;
+            // A schema change may have to rewrite rows that exceed the normal length limit.
+            let length_guard = flags
+                .has(StatementFlags::UNSPLITTABLE_DDL)
                 .then(|| self.engine.allow_long_values());
-            let long = long.transpose()?;
-            self.engine.expect_statement(flags, rest)?;
-            let answer = match statement {
-                None => Ok(Answer::nothing()),
-                Some(mut statement) if flags.has(StatementFlags::DROPS) => {
+            let length_guard = length_guard.transpose()?;
+            self.engine.save_last_schema_rowid(flags, rest)?;
+            let output = match statement {
+                None => Ok(StatementOutput::empty()),
+                Some(mut statement) if flags.has(StatementFlags::DROP_TABLE) => {
                     self.drop_table(&mut statement, flags, &mut bindings)
                 }
-                Some(mut statement) => self.statement(&mut statement, flags, &mut bindings),
+                Some(mut statement) => self.run_statement(&mut statement, flags, &mut bindings),
             };
-            drop(long);
-            self.settle_changes(&answer, flags, &rest[..rest.len() - tail.len()])?;
-            let answer = self.control_entry(answer, flags)?;
+            drop(length_guard);
+            self.finalize_changes(&output, flags, &rest[..rest.len() - tail.len()])?;
+            let output = self.apply_setting_or_transaction_control(output, flags)?;
             self.flag_deferred_violations();
             self.engine.reload_schema(flags)?;
             if flags.has(StatementFlags::SCHEMA) {
                 self.schema_bytes_left = self.schema_bytes_left.saturating_sub(self.engine.schema_bytes()?);
             }
-            match answer {
-                Err(failed) => return self.judged(failed),
-                Ok(answer) if !more => return Ok(Ok(Answer { flags: all, ..answer })),
-                // For each statement, SQLite would copy the rest of a text that does not end with NUL.
-                Ok(_) if terminated.get().is_none() => rest = terminated.get_or_init(|| format!("{tail}\0")),
+            match output {
+                Err(failure) => return self.classify_failure(failure),
+                Ok(output) if !has_more => {
+                    return Ok(Ok(StatementOutput {
+                        flags: all_flags,
+                        ..output
+                    }));
+                }
+                // Append a NUL once. Otherwise SQLite would copy the remaining SQL for every statement.
+                Ok(_) if nul_terminated.get().is_none() => rest = nul_terminated.get_or_init(|| format!("{tail}\0")),
                 Ok(_) => rest = tail,
             }
         }
     }
 
-    /// Carries out statements that SQLite has ignored because they concern the entry: settings, and BEGIN, COMMIT and
-    /// ROLLBACK.
-    fn control_entry(
+    /// Carries out a PRAGMA that changes a setting, or a BEGIN, COMMIT or ROLLBACK. The authorizer turned these
+    /// statements into no-ops for SQLite, because their effect must not outlast the log entry.
+    fn apply_setting_or_transaction_control(
         &mut self,
-        answer: Result<Answer, Failed>,
+        output: Result<StatementOutput, StatementFailure>,
         flags: StatementFlags,
-    ) -> Result<Result<Answer, Failed>, Error> {
-        if !answer.as_ref().is_ok_and(|answer| !answer.is_explain) {
-            return Ok(answer);
+    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
+        if !output.as_ref().is_ok_and(|output| !output.is_explain) {
+            return Ok(output);
         }
-        if flags.has(StatementFlags::SETS) {
-            self.engine.set(self.engine.context.wanted_settings())?;
+        if flags.has(StatementFlags::CHANGES_SETTING) {
+            self.engine.apply_settings(self.engine.context.requested_settings())?;
         }
-        match flags.is_transaction() {
+        match flags.is_transaction_control() {
             true => Ok(self
-                .control_transaction(flags)?
-                .map_or(answer, |error| Err(error.into()))),
-            false => Ok(answer),
+                .emulate_transaction_control(flags)?
+                .map_or(output, |error| Err(error.into()))),
+            false => Ok(output),
         }
     }
 
-    /// Runs a DROP TABLE. It fails if it changes rows of other tables by their foreign keys: users who have sent
-    /// `PRAGMA foreign_keys=OFF` in an earlier request do not expect that.
+    /// Executes DROP TABLE, and fails if foreign key actions modified other tables. This check protects users of
+    /// migration tools. Such tools often send `PRAGMA foreign_keys=OFF` in an earlier request, where the pragma has no
+    /// lasting effect, so the DROP TABLE would unexpectedly delete rows in other tables.
     pub(super) fn drop_table(
         &mut self,
-        statement: &mut Statement<'_>,
+        statement: &mut CachedStatement<'_>,
         flags: StatementFlags,
         bindings: &mut Bindings<'a>,
-    ) -> Result<Answer, Failed> {
-        let dropped = &self.engine.context.dropped;
+    ) -> Result<StatementOutput, StatementFailure> {
+        let dropped = &self.engine.context.dropped_table;
         let before = self.engine.total_changes();
-        dropped.watch();
-        let answer = self.statement(statement, flags, bindings);
-        // The hook does not report tables without rowids. `changes()` does, except for rows that refer to their own
-        // table.
-        let own = dropped.end().max(self.engine.changes());
-        if answer.is_ok() && self.engine.total_changes() - before > own {
-            return Err(StatementError::new(OTHERS_ROWS).into());
+        dropped.start_counting();
+        let output = self.run_statement(statement, flags, bindings);
+        // Count the rows changed in the dropped table itself. Use the larger of two counts, because neither is
+        // complete: the update hook misses WITHOUT ROWID tables, and `changes()` misses rows changed by a
+        // self-referencing foreign key.
+        let own_rows = dropped.finish_counting().max(self.engine.changes());
+        if output.is_ok() && self.engine.total_changes() - before > own_rows {
+            return Err(SqlError::new(DROP_WOULD_CASCADE_MESSAGE).into());
         }
-        answer
+        output
     }
 
-    /// Begins to count the steps of a statement. One of a text that is loaded may take as long as it needs.
-    fn arm(&self, flags: StatementFlags) {
-        self.engine.arm(flags);
-        if !self.is_bounded {
+    /// Starts counting a statement's VM steps. Statements in a dump have no time limit.
+    fn begin_statement(&self, flags: StatementFlags) {
+        self.engine.begin_statement(flags);
+        if !self.has_byte_and_time_limits {
             self.engine.context.budget.interrupt.set_entry_us_max(0);
         }
     }
 
-    /// Runs one statement to its end.
-    pub(super) fn statement(
+    /// Binds one statement and steps it to completion.
+    pub(super) fn run_statement(
         &mut self,
-        statement: &mut Statement<'_>,
+        statement: &mut CachedStatement<'_>,
         flags: StatementFlags,
         bindings: &mut Bindings<'a>,
-    ) -> Result<Answer, Failed> {
-        if flags.has(StatementFlags::RANKS.and(StatementFlags::COUNTS))
-            || flags.has(StatementFlags::RANKS.and(StatementFlags::SCHEMA))
+    ) -> Result<StatementOutput, StatementFailure> {
+        if flags.has(StatementFlags::FTS_RANK.union(StatementFlags::DML))
+            || flags.has(StatementFlags::FTS_RANK.union(StatementFlags::SCHEMA))
         {
-            return Err(StatementError::new(RANKS).into());
+            return Err(SqlError::new(FTS_RANK_IN_WRITE_MESSAGE).into());
         }
-        if flags.has(StatementFlags::ASKS_CHANGES) {
-            self.engine.zero_changes()?;
+        if flags.has(StatementFlags::READS_CHANGE_COUNT) {
+            self.engine.reset_change_count()?;
         }
         let context = self.engine.context;
         context.changes.store(self.changes, Relaxed);
         let explain = statement.is_explain();
-        let counts = flags.has(StatementFlags::COUNTS) && !flags.has(StatementFlags::SCHEMA) && !explain;
+        let is_dml = flags.has(StatementFlags::DML) && !flags.has(StatementFlags::SCHEMA) && !explain;
         let has_columns = statement.column_count() > 0;
-        let wanted = match self.kind {
-            Kind::Execute => counts && has_columns,
-            Kind::Request => has_columns,
+        let collects_rows = match self.kind {
+            RequestKind::Execute => is_dml && has_columns,
+            RequestKind::Request => has_columns,
         };
         let readonly = statement.is_readonly() || explain;
         let mut execution = statement.begin();
         bindings.bind(&mut execution)?;
-        execution.forget_steps();
+        // A cached statement keeps its step count from earlier executions, which differs between replicas (D3).
+        execution.reset_steps();
         let budget = &self.engine.context.budget;
-        let is_bounded = self.is_bounded && flags.has_byte_budget();
-        self.arm(flags);
+        let has_byte_limit = self.has_byte_and_time_limits && flags.has_byte_budget();
+        self.begin_statement(flags);
         match self.savepoint_policy {
-            _ if !is_bounded => {}
-            SavepointPolicy::Quick => budget.watch_wal(),
-            SavepointPolicy::Careful => connection::count_bytes(self.engine.connection(), context, true),
+            _ if !has_byte_limit => {}
+            SavepointPolicy::AsNeeded => budget.watch_wal(),
+            SavepointPolicy::Always => connection::set_byte_counting(self.engine.connection(), context, true),
         }
-        let mut rows = wanted.then(CollectedRows::default);
-        let ended = loop {
+        let mut rows = collects_rows.then(CollectedRows::default);
+        let step_result = loop {
             match execution.step() {
-                Ok(Step::Done) => break Ok(()),
-                Ok(Step::Row) => {
+                Ok(StepStatus::Done) => break Ok(()),
+                Ok(StepStatus::Row) => {
                     if let Some(rows) = &mut rows
                         && let Err(error) = rows.append(&mut execution, &mut self.reply_bytes_left)
                     {
-                        self.reply_cut = true;
+                        self.reply_truncated = true;
                         break Err(error);
                     }
                 }
                 Err(error) => break Err(error),
             }
         };
-        self.engine.disarm();
-        self.is_uncounted |= budget.unwatch_wal();
-        if is_bounded && self.savepoint_policy == SavepointPolicy::Careful {
-            connection::count_bytes(self.engine.connection(), context, false);
+        self.engine.end_statement();
+        self.needs_byte_count |= budget.stop_watching_wal();
+        if has_byte_limit && self.savepoint_policy == SavepointPolicy::Always {
+            connection::set_byte_counting(self.engine.connection(), context, false);
         }
         let set_columns = |rows: &mut CollectedRows| rows.set_columns(&mut execution, &mut self.reply_bytes_left);
-        let named = rows.as_mut().map_or(Ok(()), set_columns);
-        self.reply_cut |= named.is_err();
+        let columns_result = rows.as_mut().map_or(Ok(()), set_columns);
+        self.reply_truncated |= columns_result.is_err();
         drop(execution);
-        if counts {
+        if is_dml {
             self.changes = self.engine.changes();
             self.changed_rows = self.changes;
         }
-        match ended.and(named) {
-            Ok(()) => Ok(Answer {
-                outcome: self.outcome(rows, readonly),
-                returning: counts && has_columns,
+        match step_result.and(columns_result) {
+            Ok(()) => Ok(StatementOutput {
+                outcome: self.build_outcome(rows, readonly),
+                is_returning: is_dml && has_columns,
                 is_explain: explain,
                 flags,
             }),
-            Err(error) => Err(Failed {
+            Err(error) => Err(StatementFailure {
                 error,
-                shown: rows.filter(|rows| readonly && rows.has_rows() && !self.reply_cut),
+                partial_rows: rows.filter(|rows| readonly && rows.has_rows() && !self.reply_truncated),
             }),
         }
     }
 
-    fn outcome(&self, rows: Option<CollectedRows>, readonly: bool) -> OutcomeKind {
+    fn build_outcome(&self, rows: Option<CollectedRows>, readonly: bool) -> OutcomeKind {
         match (rows, self.kind) {
-            (Some(rows), _) => OutcomeKind::Rows(rows.into_rows(None)),
-            (None, Kind::Request) if readonly => OutcomeKind::Rows(CollectedRows::default().into_rows(None)),
-            (None, Kind::Request | Kind::Execute) => OutcomeKind::Changes(Changes {
+            (Some(rows), _) => OutcomeKind::Rows(rows.into_result_set(None)),
+            (None, RequestKind::Request) if readonly => {
+                OutcomeKind::Rows(CollectedRows::default().into_result_set(None))
+            }
+            (None, RequestKind::Request | RequestKind::Execute) => OutcomeKind::Changes(WriteCounters {
                 last_insert_id: self.engine.last_rowid(),
                 rows_affected: self.changes,
             }),
         }
     }
 
-    /// Decides whether a failure is the statement's or the node's (D4), and sets its message.
-    pub(super) fn judged(&mut self, mut failed: Failed) -> Result<Result<Answer, Failed>, Error> {
-        self.engine.judge(&failed.error)?;
+    /// Propagates a node failure (D4). Otherwise returns the statement's error, with a more specific message if the
+    /// authorizer or a limit caused the failure.
+    pub(super) fn classify_failure(
+        &mut self,
+        mut failure: StatementFailure,
+    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
+        self.engine.check_node_failure(&failure.error)?;
         let context = self.engine.context;
-        if let Some(why) = context.take_refusal() {
-            failed.error.message = why.to_owned();
-        } else if matches!(failed.error.primary(), SQLITE_INTERRUPT | SQLITE_NOMEM)
-            && let Some(why) = self.exhausted()
+        if let Some(reason) = context.take_denial_reason() {
+            failure.error.message = reason.to_owned();
+        } else if matches!(failure.error.primary_code(), SQLITE_INTERRUPT | SQLITE_NOMEM)
+            && let Some(reason) = self.exceeded_limit()
         {
-            failed.error.message = why.to_owned();
+            failure.error.message = reason.to_owned();
         }
-        Ok(Err(failed))
+        Ok(Err(failure))
     }
 
-    /// Returns the message for the last statement if it exceeded its steps, its bytes or its memory for long values.
-    pub(super) fn exhausted(&self) -> Option<&'static str> {
-        self.engine.context.budget.objection(self.request.steps_max)
+    /// Returns an error message if the last statement exceeded its step, byte or large-value limit.
+    pub(super) fn exceeded_limit(&self) -> Option<&'static str> {
+        self.engine.context.budget.exceeded_limit(self.request.steps_max)
     }
 
-    /// Corrects the counters after a statement that SQLite would have undone at its own commit: it counts only the rows
-    /// of its triggers then.
-    fn uncount(&mut self) {
+    /// Corrects the counters after a statement that violated a deferred foreign key. In autocommit mode, SQLite would
+    /// fail the statement at commit and count only the rows changed by the statement's triggers.
+    fn revert_change_count(&mut self) {
         let offset = &self.engine.context.total_changes_offset;
         offset.fetch_sub(self.engine.changes(), Relaxed);
-        // DROP TABLE counts the rows that it deletes because of foreign keys, but returns the counters of the statement
-        // before.
+        // DROP TABLE adds the rows that it deletes for foreign key checks to `total_changes()`, but reports the
+        // previous statement's `changes()`, so leave that value unchanged.
         if !self.flags.has(StatementFlags::SCHEMA) {
             self.changes = 0;
         }
     }
 
-    /// Returns the error that fails a text although its statements ran without one, if there is any.
-    pub(super) fn objection(&self, flags: StatementFlags, inside: bool) -> Result<Option<StatementError>, Error> {
+    /// Validates a unit (one SQL string) whose statements all succeeded. Returns an error if the unit must fail anyway,
+    /// e.g. because it violated a deferred foreign key.
+    pub(super) fn validate_success(
+        &self,
+        flags: StatementFlags,
+        in_savepoint: bool,
+    ) -> Result<Option<SqlError>, Error> {
         let context = self.engine.context;
-        if let Some(why) = self.exhausted() {
-            return Ok(Some(StatementError {
+        if let Some(reason) = self.exceeded_limit() {
+            return Ok(Some(SqlError {
                 code: SQLITE_INTERRUPT,
-                message: why.to_owned(),
+                message: reason.to_owned(),
             }));
         }
-        if context.last_rowid_used.load(Relaxed) {
-            return Ok(Some(StatementError::new(LAST_ROWID)));
+        if context.max_rowid_used.load(Relaxed) {
+            return Ok(Some(SqlError::new(MAX_ROWID_MESSAGE)));
         }
-        if flags.has(StatementFlags::REFERENCES) && self.engine.has_own_reference()? {
-            return Ok(Some(StatementError::new(OWN_REFERENCE)));
+        if flags.has(StatementFlags::ADDS_FOREIGN_KEY) && self.engine.references_system_table()? {
+            return Ok(Some(SqlError::new(SYSTEM_TABLE_REFERENCE_MESSAGE)));
         }
         if let Some(error) = self.engine.check_schema(flags)? {
             return Ok(Some(error));
         }
-        if inside {
+        if in_savepoint {
             return Ok(None);
         }
         let is_open = self.is_in_transaction;
-        let unfinished = is_open.then(|| StatementError::new(UNFINISHED));
-        Ok(unfinished.or_else(|| self.deferred_violation()))
+        let unfinished = is_open.then(|| SqlError::new(MISSING_COMMIT_MESSAGE));
+        Ok(unfinished.or_else(|| self.deferred_violation_error()))
     }
 
-    /// Returns the error that forbids the rows which a failed statement has left, if there is any.
-    pub(super) fn objection_to_rest(&self, inside: bool) -> Option<StatementError> {
-        if self.engine.context.last_rowid_used.load(Relaxed) {
-            return Some(StatementError::new(LAST_ROWID));
+    /// Validates the rows that a failed statement left behind, e.g. with `OR FAIL`. Returns an error if those rows must
+    /// be rolled back.
+    pub(super) fn validate_partial_write(&self, in_savepoint: bool) -> Option<SqlError> {
+        if self.engine.context.max_rowid_used.load(Relaxed) {
+            return Some(SqlError::new(MAX_ROWID_MESSAGE));
         }
-        (!inside).then(|| self.deferred_violation()).flatten()
+        (!in_savepoint).then(|| self.deferred_violation_error()).flatten()
     }
 
-    /// Sets a flag if SQLite counts deferred violations, so that its count is reset at the end of the entry. The next entry of the
-    /// batch would otherwise begin with that count. One below zero does not show: see [`Writer::needs_own_transaction`].
+    /// Records whether SQLite has counted any deferred foreign key violations, so that the count is reset at the end of
+    /// the entry and does not leak into the next entry of the batch. A negative count cannot be detected here; see
+    /// [`DatabaseWriter::needs_own_transaction`].
     ///
-    /// [`Writer::needs_own_transaction`]: crate::Writer::needs_own_transaction
+    /// [`DatabaseWriter::needs_own_transaction`]: crate::DatabaseWriter::needs_own_transaction
     pub(super) fn flag_deferred_violations(&mut self) {
         let has_deferred = connection::has_deferred_violations(self.engine.connection());
         fault!(DeferredForeignKey, let has_deferred = false);
         if has_deferred {
-            self.flags = self.flags.and(StatementFlags::DEFERS);
+            self.flags = self.flags.union(StatementFlags::DEFERS_FOREIGN_KEYS);
         }
     }
 
-    fn deferred_violation(&self) -> Option<StatementError> {
+    fn deferred_violation_error(&self) -> Option<SqlError> {
         fault!(DeferredForeignKey, return None);
-        connection::has_deferred_violations(self.engine.connection()).then(|| StatementError {
+        connection::has_deferred_violations(self.engine.connection()).then(|| SqlError {
             code: SQLITE_CONSTRAINT_FOREIGNKEY,
-            message: FOREIGN_KEY.to_owned(),
+            message: FOREIGN_KEY_FAILED_MESSAGE.to_owned(),
         })
     }
 
-    /// Releases a savepoint, or undoes it if there is an objection, which is returned.
-    pub(super) fn close(&self, savepoint: &Savepoint, flags: StatementFlags) -> Result<Option<StatementError>, Error> {
-        let objection = match self.deferred_violation() {
+    /// Releases a savepoint. If a deferred foreign key is violated or a virtual table cannot write its changes, rolls
+    /// back instead and returns the error.
+    pub(super) fn release_savepoint(
+        &self,
+        savepoint: &Savepoint,
+        flags: StatementFlags,
+    ) -> Result<Option<SqlError>, Error> {
+        let violation = match self.deferred_violation_error() {
             Some(error) => Some(error),
-            None if flags.has(StatementFlags::VIRTUAL) => self.engine.try_own(FLUSH.open)?.err(),
+            None if flags.has(StatementFlags::VIRTUAL) => self.engine.try_run_internal(FLUSH_SAVEPOINT.open)?.err(),
             None => None,
         };
-        if let Some(error) = objection {
-            self.undo(savepoint, flags)?;
+        if let Some(error) = violation {
+            self.rollback_savepoint(savepoint, flags)?;
             return Ok(Some(error));
         }
-        self.engine.own(savepoint.release)?;
+        self.engine.run_internal(savepoint.release)?;
         Ok(None)
     }
 
-    /// Undoes everything since the savepoint.
-    pub(super) fn undo(&self, savepoint: &Savepoint, flags: StatementFlags) -> Result<(), Error> {
-        self.engine.own(savepoint.back)?;
-        self.engine.own(savepoint.release)?;
-        self.engine.context.last_rowid_used.store(false, Relaxed);
-        self.engine.reload_undone_schema(flags)
+    /// Rolls back to the savepoint and releases it.
+    pub(super) fn rollback_savepoint(&self, savepoint: &Savepoint, flags: StatementFlags) -> Result<(), Error> {
+        self.engine.run_internal(savepoint.rollback)?;
+        self.engine.run_internal(savepoint.release)?;
+        self.engine.context.max_rowid_used.store(false, Relaxed);
+        self.engine.reload_schema_after_rollback(flags)
     }
 }
 
-/// Draws a number that differs on each node: for faults of the simulator.
+/// Returns a random number that is not derived from the log entry. The simulator uses it to make replicas diverge.
 #[cfg(debug_assertions)]
 pub(crate) fn local_random() -> u64 {
     use std::hash::BuildHasher as _;
     std::hash::RandomState::new().hash_one(0)
 }
 
-fn timed(kind: OutcomeKind, began: Instant) -> StatementResult {
+fn make_timed_result(kind: OutcomeKind, started_at: Instant) -> StatementResult {
     StatementResult {
         kind: Some(kind),
-        elapsed_ns: u64::try_from(began.elapsed().as_nanos()).unwrap_or(u64::MAX),
+        elapsed_ns: u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX),
     }
 }
 
-impl Answer {
-    /// Returns the result of a text without a statement: comments, semicolons.
-    pub(super) fn nothing() -> Self {
+impl StatementOutput {
+    /// Returns the output for SQL that contains only comments or semicolons.
+    pub(super) fn empty() -> Self {
         Self {
-            outcome: OutcomeKind::Changes(Changes::default()),
-            returning: false,
+            outcome: OutcomeKind::Changes(WriteCounters::default()),
+            is_returning: false,
             is_explain: false,
             flags: StatementFlags::default(),
         }
     }
 }
 
-impl From<StatementError> for Failed {
-    fn from(error: StatementError) -> Self {
-        Self { error, shown: None }
+impl From<SqlError> for StatementFailure {
+    fn from(error: SqlError) -> Self {
+        Self {
+            error,
+            partial_rows: None,
+        }
     }
 }
 
-impl Failed {
+impl StatementFailure {
     pub(super) fn into_outcome(self) -> OutcomeKind {
-        match self.shown {
-            Some(shown) => OutcomeKind::Rows(shown.into_rows(Some(self.error.message))),
+        match self.partial_rows {
+            Some(partial_rows) => OutcomeKind::Rows(partial_rows.into_result_set(Some(self.error.message))),
             None => OutcomeKind::Error(self.error.message),
         }
     }
 }
 
-/// Hashes the effects of all entries into one number, which replicas compare.
+/// A running hash of the effects of all log entries, which replicas compare to detect divergence.
 ///
-/// It covers the rows affected, last rowids, codes of errors and the rows of RETURNING. Texts of errors and the results
-/// of reads are left out, since they may differ where the content does not.
+/// The hash covers affected row counts, last rowids, error codes and RETURNING rows. Error messages and query results
+/// are excluded, because they can differ between replicas with identical content.
 pub(crate) struct EffectHash {
     hash: Xxh3,
 }
 
 impl EffectHash {
-    /// Begins with the hash of all earlier entries.
+    /// Starts from the hash of all previous entries.
     pub(crate) fn new(before: u64) -> Self {
         let mut hash = Xxh3::new();
         hash.update(&before.to_le_bytes());
         Self { hash }
     }
 
-    /// Adds the counters of a write.
-    pub(crate) fn changes(&mut self, changes: &Changes) {
+    pub(crate) fn add_changes(&mut self, changes: &WriteCounters) {
         self.hash.update(b"C");
         self.hash.update(&changes.last_insert_id.to_le_bytes());
         self.hash.update(&changes.rows_affected.to_le_bytes());
     }
 
-    /// Adds a failure by SQLite's primary code.
-    pub(crate) fn error(&mut self, code: i32) {
+    /// Adds a failure, identified by SQLite's primary result code.
+    pub(crate) fn add_error(&mut self, code: i32) {
         self.hash.update(b"E");
         self.hash.update(&code.to_le_bytes());
     }
 
-    /// Adds the failure of a whole request.
-    fn request_failed(&mut self) {
+    fn add_request_failure(&mut self) {
         self.hash.update(b"F");
     }
 
-    /// Adds the rows of RETURNING.
-    fn rows(&mut self, rows: &[Row]) {
+    /// Adds the rows of a RETURNING clause.
+    fn add_rows(&mut self, rows: &[Row]) {
         self.hash.update(b"R");
         for row in rows {
             self.hash.update(b"r");
             for cell in &row.cells {
-                self.value(cell.value.as_ref());
+                self.add_value(cell.value.as_ref());
             }
         }
     }
 
-    /// Returns the hash of all entries up to this one.
+    /// Returns the hash of all entries up to and including this entry.
     pub(crate) fn finish(&self) -> u64 {
         self.hash.digest()
     }
 
-    fn value(&mut self, value: Option<&Value>) {
+    fn add_value(&mut self, value: Option<&Value>) {
         let (kind, bytes): (&[u8], &[u8]) = match value {
             None => (b"n", &[]),
             Some(Value::Integer(number)) => (b"i", &number.to_le_bytes()),

@@ -1,4 +1,8 @@
-//! Runs log entries inside transactions, deterministically and within limits.
+//! Applies log entries to SQLite, deterministically and within resource limits.
+//!
+//! Start with [`writer`], which owns the write connection and its transactions. `execute` runs an ordinary write,
+//! `script` loads an SQL dump, and `transaction` replays an interactive transaction. All three run their statements
+//! through `engine`.
 
 mod alter_column;
 pub(crate) mod authorizer;

@@ -1,109 +1,115 @@
-//! Runs the text of a dump as one unit, and BEGIN, COMMIT and ROLLBACK within a log entry.
+//! Loads an SQL dump atomically, and emulates BEGIN, COMMIT and ROLLBACK inside a log entry.
 //!
-//! ```text
-//!  ENTRY ┬─ statement, statement, …                     each as a unit of the entry, with steps of its own
-//!        └─ PRAGMA writable_schema=ON, rows, …=OFF      puts the virtual tables of those rows into the schema
-//! ```
+//! The whole dump runs inside one savepoint. Each statement runs like an ordinary write, with its own step budget.
+//!
+//! Virtual tables need special handling. SQLite's shell dumps an FTS5 table by enabling `PRAGMA writable_schema`,
+//! inserting the table's row directly into `sqlite_schema`, and then creating its shadow tables as ordinary tables. The
+//! loader validates such rows, and inserts them when the pragma is turned off or the dump ends.
 //!
 //! Invariants:
-//! * A dump takes effect as a whole or not at all, whatever transactions it has. If it ends inside a transaction, it
-//!   was cut off, and has no effect.
-//! * Only a dump can write into `sqlite_schema`, and only virtual tables whose shadow tables are in the dump as well.
-//!   If SQLite cannot read the schema afterwards, the dump is undone.
+//! * A dump takes effect completely or not at all, regardless of the transactions in it. A dump that ends inside a
+//!   transaction is considered truncated and has no effect.
+//! * Only a dump can write to `sqlite_schema`, and only to add virtual tables whose shadow tables are also in the dump.
+//!   If SQLite cannot parse the resulting schema, the dump is rolled back.
 
 use std::io::Read;
 
-use command::request::{Changes, Kind, OutcomeKind, Statement as Text, StatementResult, WriteReply, WriteRequest};
+use command::request::{
+    OutcomeKind, RequestKind, Statement as Text, StatementResult, WriteCounters, WriteReply, WriteRequest,
+};
 use command::rows::CellRef;
 use command::sql;
 use rusqlite::config::DbConfig;
 use rusqlite::ffi::{SQLITE_ERROR, SQLITE_TOOBIG};
 
 use crate::error::Error;
-use crate::ffi::statement::{StatementError, Step};
-use crate::open::{BYTES_MAX, Limits};
-use crate::system_tables::{self, State};
-use crate::transfer::dump::{Script, Special, Unreadable};
+use crate::ffi::statement::{SqlError, StepStatus};
+use crate::open::{SQLITE_LENGTH_MAX, SqlLimits};
+use crate::system_tables::{self, ReplicaState};
+use crate::transfer::dump::{DumpDirective, DumpParser, DumpReadError};
 use crate::write::engine::{Engine, StatementFlags};
 use crate::write::execute::{
-    DEFER_OFF, ENTRY, EffectHash, Entry, FLUSH, Ran, Savepoint, SavepointPolicy, Unit, UnitResult,
+    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, FLUSH_SAVEPOINT, RolledBackUnit,
+    Savepoint, SavepointPolicy, UnitOutcome,
 };
 
 #[cfg(test)]
 mod tests;
 
-const CUT_OFF: &str = "the text ends inside a transaction: it was cut off, or lacks its COMMIT";
-const ENCODING: &str = "string field contains invalid UTF-8";
-const NUL: &str = "the text has a NUL character, which SQL cannot have";
-const TOO_LONG: &str = "string or blob too big";
-/// Last line of the dump that SQLite's shell makes of a damaged database, after `ROLLBACK;`.
-const DUMPED_WITH_ERRORS: &str = "-- due to errors";
-const DAMAGED_DUMP: &str = "this dump was made of a damaged database, and ends by undoing everything: to load what it has, put \
-                            COMMIT in the place of its last line";
-const SCHEMA_CLOSED: &str = "table sqlite_master may not be modified";
-const SCHEMA_ROW: &str = "only the rows of virtual tables can be written to sqlite_schema";
+const TRUNCATED_DUMP_MESSAGE: &str = "the dump ends inside a transaction: it is truncated or is missing a COMMIT";
+const INVALID_UTF8_MESSAGE: &str = "string field contains invalid UTF-8";
+const NUL_IN_DUMP_MESSAGE: &str = "the dump contains a NUL character, which is not valid in SQL";
+const STATEMENT_TOO_LONG_MESSAGE: &str = "string or blob too big";
+/// The comment that SQLite's shell appends to the final `ROLLBACK;` when it dumps a corrupt database.
+const CORRUPT_DUMP_MARKER: &str = "-- due to errors";
+const CORRUPT_DUMP_MESSAGE: &str = "this dump was taken from a corrupt database and ends with ROLLBACK; to load the data it contains, replace its \
+     last line with COMMIT";
+const SCHEMA_NOT_WRITABLE_MESSAGE: &str = "table sqlite_master may not be modified";
+const INVALID_SCHEMA_ROW_MESSAGE: &str = "only virtual table definitions can be inserted into sqlite_schema";
 
-// SQLite's own messages.
-pub(super) const NESTED: &str = "cannot start a transaction within a transaction";
-const NOTHING_TO_COMMIT: &str = "cannot commit - no transaction is active";
-const NOTHING_TO_ROLL_BACK: &str = "cannot rollback - no transaction is active";
-/// Message for a unit that ends before its transaction.
-pub(super) const UNFINISHED: &str = "BEGIN without COMMIT: nothing of it has taken effect; send the whole transaction as one request, or use /db/transaction";
+// These three messages match SQLite's.
+pub(super) const NESTED_BEGIN_MESSAGE: &str = "cannot start a transaction within a transaction";
+const NOTHING_TO_COMMIT_MESSAGE: &str = "cannot commit - no transaction is active";
+const NOTHING_TO_ROLL_BACK_MESSAGE: &str = "cannot rollback - no transaction is active";
+/// The error for an SQL string or atomic request that ends with its transaction still open.
+pub(super) const MISSING_COMMIT_MESSAGE: &str = "BEGIN without COMMIT: the transaction was rolled back; send the whole transaction in one request, or use \
+     /db/transaction";
 
 const INSERT_SCHEMA_ROW: &str = "INSERT INTO sqlite_schema(type, name, tbl_name, rootpage, sql) \
                                  SELECT 'table', ?1, ?1, 0, ?2 \
                                  WHERE NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name=?1 COLLATE NOCASE)";
-/// Finds the tables of `quorlite run`. A dump may bring them, and may not change those that are there.
-const APPLICATIONS: &str = "SELECT 1 FROM sqlite_schema WHERE name='quorlite_run_app'";
-const READ_SCHEMA: &str = "SELECT 1 FROM sqlite_schema LIMIT 1";
+/// Query that returns a row if the `quorlite run` tables exist. A dump may create these tables, but may not modify them
+/// if they already exist.
+const SELECT_APPLICATION_TABLE: &str = "SELECT 1 FROM sqlite_schema WHERE name='quorlite_run_app'";
+const FORCE_SCHEMA_PARSE_SQL: &str = "SELECT 1 FROM sqlite_schema LIMIT 1";
 
-/// Result of a dump.
-pub enum ScriptEnd {
-    /// The dump is part of the transaction, with or without an effect.
-    Done(Ran),
-    /// The dump has had no effect, and SQLite has rolled back the whole transaction.
-    RolledBack(Ran),
+/// The outcome of loading a dump.
+pub enum ScriptOutcome {
+    /// The dump succeeded, or it failed and was rolled back to its savepoint. The writer's transaction is still open.
+    Done(ExecutedEntry),
+    /// The dump failed, and SQLite rolled back the writer's whole transaction.
+    RolledBack(ExecutedEntry),
 }
 
-/// A run of a dump.
+/// The state of a dump that is being loaded.
 pub(crate) struct ScriptRun<'a> {
     engine: Engine<'a>,
-    state: &'a mut State,
-    limits: &'a Limits,
+    state: &'a mut ReplicaState,
+    limits: &'a SqlLimits,
     seed: u64,
-    /// The effect hash before the dump.
-    effect: u64,
+    /// The [`EffectHash`] value before the dump, which is restored if the dump fails.
+    initial_effect: u64,
     is_in_transaction: bool,
-    is_schema_open: bool,
-    /// Names and statements of the virtual tables that are still to be put into the schema.
-    virtual_tables: Vec<(Vec<u8>, Vec<u8>)>,
-    /// Flags of all statements so far.
+    is_schema_writable: bool,
+    /// Names and definitions of the virtual tables that have not been inserted into the schema yet.
+    pending_virtual_tables: Vec<(Vec<u8>, Vec<u8>)>,
+    /// The union of the flags of all statements so far.
     flags: StatementFlags,
-    /// Result of the last statement, which is that of the dump.
-    last: Option<StatementResult>,
+    /// The result of the last statement, which becomes the result of the dump.
+    last_result: Option<StatementResult>,
     /// Whether the dump may use the tables of `quorlite run`.
-    application_tables: bool,
+    allows_application_tables: bool,
 }
 
-/// The reason why a dump stops.
-enum Halt {
+/// Why a dump was aborted.
+enum DumpAbort {
     /// A statement failed.
-    Failed(StatementError),
-    /// A statement failed, and SQLite has rolled back the whole transaction.
-    RolledBack(Box<UnitResult>),
+    Failed(SqlError),
+    /// A statement failed, and SQLite rolled back the whole transaction.
+    RolledBack(Box<RolledBackUnit>),
 }
 
-/// Outcome of a step: the dump goes on or stops; an error stops the node.
-type Progress = Result<Result<(), Halt>, Error>;
+/// The result of one step in loading a dump. The outer error is a node failure, and the inner error aborts the dump.
+type DumpStepResult = Result<Result<(), DumpAbort>, Error>;
 
-impl Halt {
-    /// Appends `place` to the message.
-    fn at(mut self, place: &str) -> Self {
+impl DumpAbort {
+    /// Appends `location`, e.g. ` (line 4)`, to the error message.
+    fn with_location(mut self, location: &str) -> Self {
         match &mut self {
-            Self::Failed(error) => error.message.push_str(place),
+            Self::Failed(error) => error.message.push_str(location),
             Self::RolledBack(unit_result) => {
                 if let Some(OutcomeKind::Error(message)) = &mut unit_result.outcome.kind {
-                    message.push_str(place);
+                    message.push_str(location);
                 }
             }
         }
@@ -111,179 +117,192 @@ impl Halt {
     }
 }
 
-fn halt(message: &str) -> Progress {
-    Ok(Err(Halt::Failed(StatementError::new(message))))
+fn abort_with(message: &str) -> DumpStepResult {
+    Ok(Err(DumpAbort::Failed(SqlError::new(message))))
 }
 
 impl<'a> ScriptRun<'a> {
-    /// Prepares the run. Statement `n` takes its random numbers from the seed `seed + n`.
-    pub(crate) fn new(engine: Engine<'a>, state: &'a mut State, limits: &'a Limits, seed: u64) -> Self {
+    /// Creates a loader. The dump's `n`th statement, counting from 1, uses the random seed `seed + n`.
+    pub(crate) fn new(engine: Engine<'a>, state: &'a mut ReplicaState, limits: &'a SqlLimits, seed: u64) -> Self {
         Self {
             engine,
-            effect: state.effect,
+            initial_effect: state.effect,
             state,
             limits,
             seed,
             is_in_transaction: false,
-            is_schema_open: false,
-            virtual_tables: Vec::new(),
+            is_schema_writable: false,
+            pending_virtual_tables: Vec::new(),
             flags: StatementFlags::default(),
-            last: None,
-            application_tables: false,
+            last_result: None,
+            allows_application_tables: false,
         }
     }
 
-    /// Runs all of `text` within the writer's transaction.
-    pub(crate) fn run(mut self, text: &mut dyn Read) -> Result<ScriptEnd, Error> {
-        self.engine.own(ENTRY.open)?;
-        let mut has_applications = false;
-        self.engine.ours("look for applications", |cached_connection| {
-            system_tables::visit(cached_connection, APPLICATIONS, &[], |_| has_applications = true)
-        })?;
-        self.application_tables = !has_applications;
-        let long = self.engine.allow_long_values()?;
-        let ended = self.statements(text)?;
-        drop(long);
-        let ended = match ended {
-            Ok(()) => self.finish()?,
-            Err(halt) => Err(halt),
+    /// Executes all of `text` inside the writer's transaction.
+    pub(crate) fn run(mut self, text: &mut dyn Read) -> Result<ScriptOutcome, Error> {
+        self.engine.run_internal(ENTRY_SAVEPOINT.open)?;
+        let mut has_application_tables = false;
+        self.engine
+            .with_internal("check for application tables", |cached_connection| {
+                system_tables::for_each_row(cached_connection, SELECT_APPLICATION_TABLE, &[], |_| {
+                    has_application_tables = true
+                })
+            })?;
+        self.allows_application_tables = !has_application_tables;
+        let length_guard = self.engine.allow_long_values()?;
+        let result = self.run_statements(text)?;
+        drop(length_guard);
+        let result = match result {
+            Ok(()) => self.validate_and_release()?,
+            Err(abort) => Err(abort),
         };
-        let error = match ended {
+        let error = match result {
             Ok(()) => None,
-            Err(Halt::RolledBack(unit_result)) => {
-                let error = StatementError {
+            Err(DumpAbort::RolledBack(unit_result)) => {
+                let error = SqlError {
                     code: unit_result.code,
-                    message: message(unit_result.outcome),
+                    message: error_message(unit_result.outcome),
                 };
-                return Ok(ScriptEnd::RolledBack(self.ran(Some(error))));
+                return Ok(ScriptOutcome::RolledBack(self.build_result(Some(error))));
             }
-            Err(Halt::Failed(error)) => {
-                self.engine.own(ENTRY.back)?;
-                self.engine.own(ENTRY.release)?;
+            Err(DumpAbort::Failed(error)) => {
+                self.engine.run_internal(ENTRY_SAVEPOINT.rollback)?;
+                self.engine.run_internal(ENTRY_SAVEPOINT.release)?;
                 self.engine
-                    .reload_schema(StatementFlags::SCHEMA.and(StatementFlags::STATISTICS))?;
+                    .reload_schema(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))?;
                 Some(error)
             }
         };
-        if self.flags.has(StatementFlags::DEFERS) {
-            self.engine.own(DEFER_OFF)?;
+        if self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
+            self.engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
         }
-        Ok(ScriptEnd::Done(self.ran(error)))
+        Ok(ScriptOutcome::Done(self.build_result(error)))
     }
 
-    fn statements(&mut self, text: &mut dyn Read) -> Progress {
-        let longest = usize::try_from(BYTES_MAX).unwrap_or(usize::MAX);
-        let mut script = Script::new(text, longest);
+    fn run_statements(&mut self, text: &mut dyn Read) -> DumpStepResult {
+        let statement_bytes_max = usize::try_from(SQLITE_LENGTH_MAX).unwrap_or(usize::MAX);
+        let mut parser = DumpParser::new(text, statement_bytes_max);
         loop {
-            let sql = match script.next() {
-                Ok(Some(sql)) if sql.trim() == DUMPED_WITH_ERRORS => return halt(DAMAGED_DUMP),
+            let sql = match parser.next_statement() {
+                Ok(Some(sql)) if sql.trim() == CORRUPT_DUMP_MARKER => return abort_with(CORRUPT_DUMP_MESSAGE),
                 Ok(Some(sql)) => sql,
                 Ok(None) => break,
-                Err(unreadable) => {
-                    let (code, message) = match unreadable {
-                        Unreadable::Encoding => (SQLITE_ERROR, ENCODING),
-                        Unreadable::Nul => (SQLITE_ERROR, NUL),
-                        Unreadable::TooLong => (SQLITE_TOOBIG, TOO_LONG),
-                        Unreadable::Io(source) => return Err(Error::io("read a text to load")(source)),
+                Err(read_error) => {
+                    let (code, message) = match read_error {
+                        DumpReadError::Encoding => (SQLITE_ERROR, INVALID_UTF8_MESSAGE),
+                        DumpReadError::Nul => (SQLITE_ERROR, NUL_IN_DUMP_MESSAGE),
+                        DumpReadError::TooLong => (SQLITE_TOOBIG, STATEMENT_TOO_LONG_MESSAGE),
+                        DumpReadError::Io(source) => return Err(Error::io("read the dump")(source)),
                     };
-                    let message = format!("{message}{}", script.place());
-                    return Ok(Err(Halt::Failed(StatementError { code, message })));
+                    let message = format!("{message}{}", parser.error_suffix());
+                    return Ok(Err(DumpAbort::Failed(SqlError { code, message })));
                 }
             };
             self.seed = self.seed.wrapping_add(1);
-            let ended = match Special::of(sql) {
-                None => self.statement(sql)?,
-                Some(special) => {
-                    self.last = Some(StatementResult::new(self.counters()));
-                    self.special(special)?
+            let result = match DumpDirective::parse(sql) {
+                None => self.run_statement(sql)?,
+                Some(directive) => {
+                    self.last_result = Some(StatementResult::new(self.current_counters_outcome()));
+                    self.run_directive(directive)?
                 }
             };
-            if let Err(halt) = ended {
-                return Ok(Err(halt.at(&script.place())));
+            if let Err(abort) = result {
+                return Ok(Err(abort.with_location(&parser.error_suffix())));
             }
         }
         if self.is_in_transaction {
-            return halt(CUT_OFF);
+            return abort_with(TRUNCATED_DUMP_MESSAGE);
         }
         self.restore_virtual_tables()
     }
 
-    /// Runs a statement like one of a write.
-    fn statement(&mut self, sql: &str) -> Progress {
+    /// Executes one statement as an ordinary write.
+    fn run_statement(&mut self, sql: &str) -> DumpStepResult {
         let request = WriteRequest {
             statements: vec![Text::new(sql)],
-            kind: Kind::Execute.into(),
+            kind: RequestKind::Execute.into(),
             seed: self.seed,
-            application_tables: self.application_tables,
+            application_tables: self.allows_application_tables,
             ..WriteRequest::default()
         };
         if sql::begins_with(sql, &["ROLLBACK"]) {
-            self.virtual_tables.clear();
+            self.pending_virtual_tables.clear();
         }
-        let mut entry = Entry::new(self.engine, self.state, &request, SavepointPolicy::Quick, self.limits);
-        (entry.flags, entry.is_in_transaction) = (self.flags, self.is_in_transaction);
-        // A dump may store any number of bytes: all of them were sent by the client.
-        entry.is_bounded = false;
-        let unit = entry.unit(&request.statements[0], true)?;
-        entry.store_counters();
-        (self.flags, self.is_in_transaction) = (entry.flags, entry.is_in_transaction);
-        let effect = entry.effect_hash.finish();
-        let outcome = entry.outcomes.pop();
+        let mut executor = EntryExecutor::new(
+            self.engine,
+            self.state,
+            &request,
+            SavepointPolicy::AsNeeded,
+            self.limits,
+        );
+        (executor.flags, executor.is_in_transaction) = (self.flags, self.is_in_transaction);
+        // The byte budget does not apply, because the dump's size already bounds the data. Neither does the time limit
+        // after which the leader skips an entry.
+        executor.has_byte_and_time_limits = false;
+        let unit = executor.run_unit(&request.statements[0], true)?;
+        executor.store_counters();
+        (self.flags, self.is_in_transaction) = (executor.flags, executor.is_in_transaction);
+        let effect = executor.effect_hash.finish();
+        let outcome = executor.outcomes.pop();
         match unit {
-            Unit::RolledBack(unit_result) => return Ok(Err(Halt::RolledBack(unit_result))),
-            Unit::Failed | Unit::NeedsCare => {
-                return halt(&outcome.map(message).unwrap_or_default());
+            UnitOutcome::RolledBack(unit_result) => return Ok(Err(DumpAbort::RolledBack(unit_result))),
+            UnitOutcome::Failed | UnitOutcome::NeedsSavepoints => {
+                return abort_with(&outcome.map(error_message).unwrap_or_default());
             }
-            Unit::Done => {}
+            UnitOutcome::Done => {}
         }
         self.state.effect = effect;
-        self.last = outcome;
+        self.last_result = outcome;
         Ok(Ok(()))
     }
 
-    /// Runs a statement that has a meaning of its own in a dump.
-    fn special(&mut self, special: Special<'_>) -> Progress {
-        match special {
-            Special::WritableSchema(true) => self.is_schema_open = true,
-            Special::WritableSchema(false) => {
-                self.is_schema_open = false;
+    /// Handles a statement that is not passed to SQLite unchanged, e.g. `PRAGMA writable_schema`.
+    fn run_directive(&mut self, statement: DumpDirective<'_>) -> DumpStepResult {
+        match statement {
+            DumpDirective::WritableSchema(true) => self.is_schema_writable = true,
+            DumpDirective::WritableSchema(false) => {
+                self.is_schema_writable = false;
                 return self.restore_virtual_tables();
             }
-            Special::Local => {}
-            Special::SchemaRow(_) if !self.is_schema_open => return halt(SCHEMA_CLOSED),
-            Special::SchemaRow(values) => return self.schema_row(values),
+            DumpDirective::StorageOnly => {}
+            DumpDirective::SchemaRow(_) if !self.is_schema_writable => return abort_with(SCHEMA_NOT_WRITABLE_MESSAGE),
+            DumpDirective::SchemaRow(values) => return self.queue_schema_row(values),
         }
         Ok(Ok(()))
     }
 
-    /// Checks a row that the dump writes into the schema, and stores it for [`Self::restore_virtual_tables`].
-    fn schema_row(&mut self, values: &str) -> Progress {
+    /// Validates a row that the dump inserts into `sqlite_schema`, and queues it for [`Self::restore_virtual_tables`].
+    fn queue_schema_row(&mut self, values: &str) -> DumpStepResult {
         let row = match self.read_schema_row(values) {
             Ok(row) => row,
-            Err(error) => return self.judged(error),
+            Err(error) => return self.classify_failure(error),
         };
-        // SQLite checks that it is one statement, and the authorizer that the module is allowed.
+        // Prepare the `CREATE VIRTUAL TABLE` text without running it, to verify that the text is a single statement and
+        // that the authorizer allows the module.
         let sql = String::from_utf8_lossy(&row.1).into_owned();
         match self.engine.prepare(&sql) {
-            Ok((Some(mut statement), _, tail)) if tail.trim().is_empty() => statement.release(),
-            Ok(_) => return halt(SCHEMA_ROW),
-            Err(error) => return self.judged(error),
+            Ok((Some(mut statement), _, tail)) if tail.trim().is_empty() => statement.exclude_from_cache(),
+            Ok(_) => return abort_with(INVALID_SCHEMA_ROW_MESSAGE),
+            Err(error) => return self.classify_failure(error),
         }
-        self.virtual_tables.push(row);
+        self.pending_virtual_tables.push(row);
         Ok(Ok(()))
     }
 
-    fn read_schema_row(&self, values: &str) -> Result<(Vec<u8>, Vec<u8>), StatementError> {
-        let refused = || StatementError::new(SCHEMA_ROW);
+    /// Evaluates the `VALUES(…)` clause of an insert into `sqlite_schema`, and returns the table's name and definition.
+    /// Fails unless the row describes a virtual table.
+    fn read_schema_row(&self, values: &str) -> Result<(Vec<u8>, Vec<u8>), SqlError> {
+        let invalid_row = || SqlError::new(INVALID_SCHEMA_ROW_MESSAGE);
         let (statement, _, tail) = self.engine.prepare(values)?;
-        let mut statement = statement.filter(|_| tail.trim().is_empty()).ok_or_else(refused)?;
-        statement.release();
+        let mut statement = statement.filter(|_| tail.trim().is_empty()).ok_or_else(invalid_row)?;
+        statement.exclude_from_cache();
         if !statement.is_readonly() {
-            return Err(refused());
+            return Err(invalid_row());
         }
         let mut execution = statement.begin();
-        if execution.step()? != Step::Row {
-            return Err(refused());
+        if execution.step()? != StepStatus::Row {
+            return Err(invalid_row());
         }
         match execution.row()? {
             [
@@ -292,103 +311,114 @@ impl<'a> ScriptRun<'a> {
                 CellRef::Text(table),
                 CellRef::Integer(0),
                 CellRef::Text(sql),
-            ] if name == table && is_virtual(sql) && !is_reserved(name) => Ok((name.to_vec(), sql.to_vec())),
-            _ => Err(refused()),
+            ] if name == table && defines_virtual_table(sql) && !is_reserved_name(name) => {
+                Ok((name.to_vec(), sql.to_vec()))
+            }
+            _ => Err(invalid_row()),
         }
     }
 
-    /// Puts the virtual tables into the schema without running their modules: the shadow tables exist already.
-    fn restore_virtual_tables(&mut self) -> Progress {
-        if self.virtual_tables.is_empty() {
+    /// Inserts the queued virtual tables directly into the schema. Running their definitions would fail, because the
+    /// shadow tables already exist.
+    fn restore_virtual_tables(&mut self) -> DumpStepResult {
+        if self.pending_virtual_tables.is_empty() {
             return Ok(Ok(()));
         }
-        let tables = std::mem::take(&mut self.virtual_tables);
-        self.open_schema(true)?;
+        let tables = std::mem::take(&mut self.pending_virtual_tables);
+        self.set_schema_writable(true)?;
         for (name, sql) in &tables {
             let before = self.engine.total_changes();
             let values = [CellRef::Text(name), CellRef::Text(sql)];
-            self.engine.own_with(INSERT_SCHEMA_ROW, &values)?;
+            self.engine.run_internal_with_values(INSERT_SCHEMA_ROW, &values)?;
             if self.engine.total_changes() == before {
-                self.open_schema(false)?;
-                return halt(&format!("table {} already exists", String::from_utf8_lossy(name)));
+                self.set_schema_writable(false)?;
+                return abort_with(&format!("table {} already exists", String::from_utf8_lossy(name)));
             }
         }
-        self.open_schema(false)?;
-        self.engine.own("PRAGMA writable_schema=RESET")?;
-        // SQLite now reads the schema again. An error is the fault of the dump.
-        let read = self.engine.unwatched(|cached_connection| {
-            cached_connection.forget();
-            system_tables::run(cached_connection, READ_SCHEMA, &[])
+        self.set_schema_writable(false)?;
+        self.engine.run_internal("PRAGMA writable_schema=RESET")?;
+        // Force SQLite to parse the new schema. An error here is caused by the dump, not by the node.
+        let read = self.engine.without_authorizer(|cached_connection| {
+            cached_connection.clear_cache();
+            system_tables::run_statement(cached_connection, FORCE_SCHEMA_PARSE_SQL, &[])
         });
         if let Err(error) = read {
-            return Ok(Err(Halt::Failed(error)));
+            return Ok(Err(DumpAbort::Failed(error)));
         }
         self.engine.reload_schema(StatementFlags::SCHEMA)?;
-        self.flags = self.flags.and(StatementFlags::SCHEMA);
+        self.flags = self.flags.union(StatementFlags::SCHEMA);
         Ok(Ok(()))
     }
 
-    /// Checks the dump as a whole after its last statement, and releases its savepoint if there is no objection.
-    fn finish(&mut self) -> Progress {
+    /// Runs the end-of-write checks, e.g. for deferred foreign keys, after the dump's last statement. Releases the
+    /// dump's savepoint if the checks pass.
+    fn validate_and_release(&mut self) -> DumpStepResult {
         let request = WriteRequest::default();
-        let entry = Entry::new(self.engine, self.state, &request, SavepointPolicy::Quick, self.limits);
-        if let Some(error) = entry.objection(self.flags, false)? {
-            return Ok(Err(Halt::Failed(error)));
+        let executor = EntryExecutor::new(
+            self.engine,
+            self.state,
+            &request,
+            SavepointPolicy::AsNeeded,
+            self.limits,
+        );
+        if let Some(error) = executor.validate_success(self.flags, false)? {
+            return Ok(Err(DumpAbort::Failed(error)));
         }
         if self.flags.has(StatementFlags::VIRTUAL)
-            && let Err(error) = self.engine.try_own(FLUSH.open)?
+            && let Err(error) = self.engine.try_run_internal(FLUSH_SAVEPOINT.open)?
         {
-            return Ok(Err(Halt::Failed(error)));
+            return Ok(Err(DumpAbort::Failed(error)));
         }
-        self.engine.own(ENTRY.release)?;
+        self.engine.run_internal(ENTRY_SAVEPOINT.release)?;
         Ok(Ok(()))
     }
 
-    /// Lets our own statements write into the schema, or forbids it again.
-    fn open_schema(&self, open: bool) -> Result<(), Error> {
-        self.set(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, !open)?;
-        self.set(DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, open)
+    /// Allows or forbids internal writes to `sqlite_schema`.
+    fn set_schema_writable(&self, writable: bool) -> Result<(), Error> {
+        self.set_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, !writable)?;
+        self.set_config(DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, writable)
     }
 
-    fn set(&self, setting: DbConfig, on: bool) -> Result<(), Error> {
-        let set = self.engine.connection().set_db_config(setting, on);
-        set.map(drop).map_err(Error::sqlite("configure the writer"))
+    fn set_config(&self, setting: DbConfig, on: bool) -> Result<(), Error> {
+        let result = self.engine.connection().set_db_config(setting, on);
+        result.map(drop).map_err(Error::sqlite("configure the writer"))
     }
 
-    /// Decides whether a failure is the statement's or the node's (D4), and sets its message.
-    fn judged(&self, mut error: StatementError) -> Progress {
-        self.engine.judge(&error)?;
-        if let Some(why) = self.engine.context.take_refusal() {
-            error.message = why.to_owned();
+    /// Propagates a node failure (D4). Otherwise aborts the dump with the statement's error, using the authorizer's
+    /// denial reason as the message if there is one.
+    fn classify_failure(&self, mut error: SqlError) -> DumpStepResult {
+        self.engine.check_node_failure(&error)?;
+        if let Some(reason) = self.engine.context.take_denial_reason() {
+            error.message = reason.to_owned();
         }
-        Ok(Err(Halt::Failed(error)))
+        Ok(Err(DumpAbort::Failed(error)))
     }
 
-    fn counters(&self) -> OutcomeKind {
-        OutcomeKind::Changes(Changes {
+    fn current_counters_outcome(&self) -> OutcomeKind {
+        OutcomeKind::Changes(WriteCounters {
             last_insert_id: self.state.last_rowid,
             rows_affected: self.state.changes,
         })
     }
 
-    fn ran(&mut self, error: Option<StatementError>) -> Ran {
+    fn build_result(&mut self, error: Option<SqlError>) -> ExecutedEntry {
         let Some(error) = error else {
-            return Ran {
-                reply: reply(self.last.take()),
+            return ExecutedEntry {
+                reply: build_reply(self.last_result.take()),
                 effect: self.state.effect,
             };
         };
-        let mut effect_hash = EffectHash::new(self.effect);
-        effect_hash.error(error.primary());
-        self.state.effect = self.effect;
-        Ran {
-            reply: reply(Some(StatementResult::new(OutcomeKind::Error(error.message)))),
+        let mut effect_hash = EffectHash::new(self.initial_effect);
+        effect_hash.add_error(error.primary_code());
+        self.state.effect = self.initial_effect;
+        ExecutedEntry {
+            reply: build_reply(Some(StatementResult::new(OutcomeKind::Error(error.message)))),
             effect: effect_hash.finish(),
         }
     }
 }
 
-fn reply(outcome: Option<StatementResult>) -> WriteReply {
+fn build_reply(outcome: Option<StatementResult>) -> WriteReply {
     WriteReply {
         outcomes: outcome.into_iter().collect(),
         error: None,
@@ -397,7 +427,7 @@ fn reply(outcome: Option<StatementResult>) -> WriteReply {
 }
 
 /// Returns the message of a failed statement.
-fn message(outcome: StatementResult) -> String {
+fn error_message(outcome: StatementResult) -> String {
     match outcome.kind {
         Some(OutcomeKind::Error(message)) => message,
         Some(OutcomeKind::Rows(rows)) => rows.error.unwrap_or_default(),
@@ -405,64 +435,62 @@ fn message(outcome: StatementResult) -> String {
     }
 }
 
-/// Checks whether `sql` is the statement of a virtual table, in the form in which SQLite stores it.
-pub(crate) fn is_virtual(sql: &[u8]) -> bool {
+/// Returns whether `sql`, as stored in `sqlite_schema`, defines a virtual table.
+pub(crate) fn defines_virtual_table(sql: &[u8]) -> bool {
     let head = b"CREATE VIRTUAL TABLE";
     sql.get(..head.len())
         .is_some_and(|start| start.eq_ignore_ascii_case(head))
 }
 
-/// Checks whether SQLite reserves `name` for itself.
-fn is_reserved(name: &[u8]) -> bool {
+/// Returns whether `name` is reserved by SQLite.
+fn is_reserved_name(name: &[u8]) -> bool {
     let head = b"sqlite_";
     name.get(..head.len())
         .is_some_and(|start| start.eq_ignore_ascii_case(head))
 }
 
-/// The savepoint of a transaction within an entry.
-const TRANSACTION: Savepoint = Savepoint {
+/// The savepoint that emulates a user's transaction inside an entry.
+const TRANSACTION_SAVEPOINT: Savepoint = Savepoint {
     open: "SAVEPOINT quorlite_transaction",
-    back: "ROLLBACK TO quorlite_transaction",
+    rollback: "ROLLBACK TO quorlite_transaction",
     release: "RELEASE quorlite_transaction",
 };
 
-impl Entry<'_> {
-    /// Runs BEGIN, COMMIT or ROLLBACK, by `flags`, as a savepoint and its end. Returns the error that SQLite would
-    /// return.
+impl EntryExecutor<'_> {
+    /// Emulates BEGIN, COMMIT or ROLLBACK with a savepoint, because the log entry already runs in a transaction.
+    /// Returns the error that SQLite would return, if any.
     ///
-    /// The entry itself is part of a transaction already.
+    /// `BEGIN; …; COMMIT` can appear in one SQL string, or span the strings of an atomic request. If any statement
+    /// fails, the whole string or atomic request is rolled back.
     ///
-    /// ```text
-    ///  BEGIN; statement; statement; COMMIT       in one text, or over the texts of an atomic request
-    ///    └── a failure of any undoes its whole unit: the text, or the request
-    /// ```
-    ///
-    /// Invariant: a transaction that begins in a unit ends in it. No transaction of a client outlives its entry.
-    pub(super) fn control_transaction(&mut self, flags: StatementFlags) -> Result<Option<StatementError>, Error> {
-        let refused = |why: &str| Ok(Some(StatementError::new(why)));
-        match (flags.has(StatementFlags::BEGINS), self.is_in_transaction) {
-            (true, true) => return refused(NESTED),
+    /// Invariant: a transaction ends in the string or atomic request where it began, so a transaction never outlives
+    /// its log entry.
+    pub(super) fn emulate_transaction_control(&mut self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
+        let fail = |reason: &str| Ok(Some(SqlError::new(reason)));
+        match (flags.has(StatementFlags::BEGIN), self.is_in_transaction) {
+            (true, true) => return fail(NESTED_BEGIN_MESSAGE),
             (true, false) => {
-                self.engine.own(TRANSACTION.open)?;
+                self.engine.run_internal(TRANSACTION_SAVEPOINT.open)?;
                 self.is_in_transaction = true;
                 return Ok(None);
             }
-            (false, false) if flags.has(StatementFlags::COMMITS) => return refused(NOTHING_TO_COMMIT),
-            (false, false) => return refused(NOTHING_TO_ROLL_BACK),
+            (false, false) if flags.has(StatementFlags::COMMIT) => return fail(NOTHING_TO_COMMIT_MESSAGE),
+            (false, false) => return fail(NOTHING_TO_ROLL_BACK_MESSAGE),
             (false, true) => self.is_in_transaction = false,
         }
-        if flags.has(StatementFlags::COMMITS) {
-            return self.close(&TRANSACTION, self.flags);
+        if flags.has(StatementFlags::COMMIT) {
+            return self.release_savepoint(&TRANSACTION_SAVEPOINT, self.flags);
         }
-        // `last_rowid_used` stays set: the row may have been stored before the transaction.
-        self.engine.own(TRANSACTION.back)?;
-        self.engine.own(TRANSACTION.release)?;
-        self.engine.reload_undone_schema(self.flags)?;
+        // Unlike `rollback_savepoint`, leave `max_rowid_used` set. The row with the maximum rowid may have been stored
+        // before this transaction began, and would then survive the rollback.
+        self.engine.run_internal(TRANSACTION_SAVEPOINT.rollback)?;
+        self.engine.run_internal(TRANSACTION_SAVEPOINT.release)?;
+        self.engine.reload_schema_after_rollback(self.flags)?;
         Ok(None)
     }
 }
 
-/// Returns whether SQLite ignores `character` between two statements.
+/// Returns whether SQLite ignores `character` between statements.
 pub(super) fn is_blank(character: char) -> bool {
     character.is_whitespace() || character == '\0'
 }

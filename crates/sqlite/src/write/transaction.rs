@@ -1,25 +1,35 @@
-//! Runs the statements of a transaction that lasts over several requests: in a fork, and again in apply.
+//! Executes the statements of an interactive transaction, first in a fork and then again during apply.
+//!
+//! The client runs its statements in a fork (a private copy-on-write view of the database), and each result is hashed
+//! into a digest. COMMIT proposes the statements and their digests as one log entry. Every replica replays the
+//! statements, and commits only if all digests match. For example, if the client read a balance of 100 and another
+//! write has since changed the balance to 90, the replayed SELECT has a different digest and the transaction fails with
+//! a conflict.
 //!
 //! ```text
 //!  fork    statement ──► TransactionRun ──► result, digest ──► client, log entry
-//!  apply   log entry ──► TransactionRun ──► digests ─┬─ all equal ──► part of the writer's transaction
-//!                                                    └─ one differs ─► conflict: all is undone
+//!  apply   log entry ──► TransactionRun ──► digests ─┬─ all match ──► part of the writer's transaction
+//!                                                    └─ mismatch ───► conflict, rolled back
 //! ```
 //!
-//! Statements behave as in SQLite: one that fails undoes itself alone, and the transaction goes on. So the statements of a text do
-//! not succeed or fail together, as those of an ordinary write do.
+//! As in SQLite, a failed statement rolls back only its own changes and the transaction continues. This differs from an
+//! ordinary write, where the statements in one SQL string succeed or fail together.
 //!
 //! Invariants:
-//! * Whether a transaction commits depends on the entry and the database alone (D3). A result that may differ between nodes has the
-//!   same digest everywhere, and lets the transaction commit only if no content has changed.
-//! * Whatever the client was shown is in its digest, or the statement is marked so that unchanged content is asked for.
+//! * Whether a transaction commits depends only on the entry and the database (D3). A result that can differ between
+//!   nodes, e.g. from EXPLAIN, is left out of the digest. The transaction can then commit only if the database has not
+//!   changed since the fork was created.
+//! * Everything that the client received is covered by a digest, or else the statement is marked as requiring an
+//!   unchanged database.
 
 use std::cell::OnceCell;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
-use command::entry::Transaction;
-use command::request::{Changes, Kind, SessionCounters, Statement as Text, StatementResult, WriteReply, WriteRequest};
+use command::entry::TransactionCommit;
+use command::request::{
+    RequestKind, SessionCounters, Statement as Text, StatementResult, WriteCounters, WriteReply, WriteRequest,
+};
 use command::{fault, sql};
 use prost::Message;
 use rusqlite::Connection;
@@ -28,90 +38,100 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::ffi::statement::{Statement, StatementError};
-use crate::ffi::vfs::BoundClock;
-use crate::fork::ShownResult;
-use crate::open::Limits;
-use crate::system_tables::State;
+use crate::ffi::statement::{CachedStatement, SqlError};
+use crate::ffi::vfs::ClockGuard;
+use crate::fork::ForkStatementResult;
+use crate::open::SqlLimits;
+use crate::system_tables::ReplicaState;
 use crate::write::alter_column::AlterColumn;
 use crate::write::authorizer::Setting;
-use crate::write::budget::{EXECUTE_TIMEOUT, STEPS_PER_TICK};
+use crate::write::budget::{EXECUTE_TIMEOUT_MESSAGE, STEPS_PER_TICK};
 use crate::write::engine::{Engine, StatementFlags};
 use crate::write::execute::{
-    Answer, Counters, DEFER_OFF, ENTRY, EffectHash, Entry, FLUSH, FOREIGN_KEY, Failed, Finished, Guard, Ran,
-    RetryState, SavepointPolicy, UNIT,
+    ChangeCounters, DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, FLUSH_SAVEPOINT,
+    FOREIGN_KEY_FAILED_MESSAGE, FinishedEntry, RetryState, SavepointPolicy, StatementFailure, StatementOutput,
+    UNIT_SAVEPOINT, UnitSavepoint,
 };
-use crate::write::script::NESTED;
-use crate::write::values::{Bindings, Got};
-use crate::write::writer::Writer;
+use crate::write::script::NESTED_BEGIN_MESSAGE;
+use crate::write::values::{Bindings, ReportedCount};
+use crate::write::writer::DatabaseWriter;
 
-/// Steps that the reads of a transaction may take together to run again in apply, which delays all writes.
-const READ_STEPS_MAX: u64 = 5_000_000;
+/// Maximum total VM steps of a transaction's reads that may be replayed during apply, where they delay all other
+/// writes. A transaction whose reads take more steps can commit only if no other write has changed the database since
+/// the transaction's fork was created.
+const REPLAYED_READ_STEPS_MAX: u64 = 5_000_000;
 
-/// Code of the reply to a transaction that ended in a conflict.
+/// Error code for a transaction that failed with a conflict.
 pub const CONFLICT_CODE: &str = "transaction_conflict";
 
-const END_ALONE: &str =
-    "COMMIT and ROLLBACK cannot stand in one text with other statements of a transaction: send them alone";
-const READ_ONLY: &str = "attempt to write a readonly database";
-const CONFLICT: &str =
-    "database is locked: other writes have changed what this transaction has read; nothing was done, run it again";
+const COMMIT_NOT_SEPARATE_MESSAGE: &str =
+    "COMMIT and ROLLBACK cannot be combined with other statements in an interactive transaction; send them separately";
+const READ_ONLY_MESSAGE: &str = "attempt to write a readonly database";
+const CONFLICT_MESSAGE: &str = "database is locked: a concurrent write changed data that this transaction read, so the transaction was rolled \
+     back; retry the whole transaction";
 
-/// A statement of a transaction, with what its result depends on.
+/// A statement in a transaction, with the timestamp and random seed that make it deterministic.
 pub(crate) struct TimedStatement<'a> {
     pub(crate) text: &'a Text,
-    pub(crate) kind: Kind,
+    pub(crate) kind: RequestKind,
     pub(crate) clock_us: i64,
     pub(crate) seed: u64,
-    /// Virtual-machine steps that the statement may take; 0 means the usual number for a query, and for a write what is left.
+    /// VM step limit for this statement. If 0, a query gets the default limit and a write gets the transaction's
+    /// remaining budget.
     pub(crate) steps_max: u64,
 }
 
-/// The end of a statement of a transaction.
-pub(crate) struct StatementEnd {
-    pub(crate) shown: ShownResult,
-    /// The limit that the statement has exceeded. The transaction must be undone then.
-    pub(crate) exceeded: Option<&'static str>,
+/// The outcome of one statement in a transaction.
+pub(crate) struct TransactionStepOutcome {
+    /// The result for the client, with its digest and the information needed to replay the statement.
+    pub(crate) client_result: ForkStatementResult,
+    /// The error message of the limit that the statement exceeded, if any. The transaction must then be rolled back.
+    pub(crate) exceeded_limit: Option<&'static str>,
 }
 
-/// State of a transaction between its statements.
+/// The state that a transaction keeps between statements.
 pub(crate) struct TransactionRun {
-    /// The counters of the session; the other fields are not used.
-    state: State,
-    /// Flags of all statements so far.
+    /// Holds the session's change counters. The other fields of [`ReplicaState`] are unused.
+    state: ReplicaState,
+    /// The union of the flags of all statements so far.
     flags: StatementFlags,
     steps_max: u64,
-    /// Ticks of the budget that are left; `None` before the first statement.
+    /// Remaining write budget in ticks of [`STEPS_PER_TICK`] steps, or `None` before the first statement.
     ticks_left: Option<u64>,
+    /// Total VM steps of all reads so far. See [`REPLAYED_READ_STEPS_MAX`].
     read_steps: u64,
     is_read_only: bool,
 }
 
-/// Facts about the statements of a text.
+/// Information collected while executing the statements in one SQL string.
 #[derive(Default)]
-struct Facts {
+struct ExecutionSummary {
     is_read_only: bool,
-    /// Ticks that are left for queries. They do not use up the budget of the writes: mostly they are not run again.
+    /// Remaining budget for queries, in ticks. Queries are not charged to the write budget, because they are usually
+    /// not replayed.
     query_ticks: u64,
-    /// Set when a statement must run again, though it may only read.
-    must_run: bool,
+    /// Set if the SQL string must be replayed during apply even if the database is unchanged, e.g. because it writes or
+    /// changes a setting.
+    must_replay: bool,
     has_written: bool,
-    /// Set when the result of the last statement may differ between nodes.
-    is_local: bool,
-    is_once: bool,
+    /// Set if the last statement's result can differ between nodes.
+    is_node_local: bool,
+    /// Set if the transaction may commit only if the database has not changed since the fork was created.
+    requires_unchanged: bool,
     steps: u64,
     read_steps: u64,
 }
 
 impl TransactionRun {
-    /// Creates the state at BEGIN. `steps_max` is for all statements together; 0 means the usual number.
+    /// Creates the state of a transaction that has just begun. `steps_max` limits the VM steps of all its writes
+    /// combined, and 0 selects the default.
     pub(crate) fn new(counters: SessionCounters, steps_max: u64, is_read_only: bool) -> Self {
         Self {
-            state: State {
+            state: ReplicaState {
                 last_rowid: counters.last_insert_rowid,
                 changes: counters.changes,
                 total_changes: counters.total_changes,
-                ..State::default()
+                ..ReplicaState::default()
             },
             flags: StatementFlags::default(),
             steps_max,
@@ -121,7 +141,7 @@ impl TransactionRun {
         }
     }
 
-    /// Returns the counters of the session after the last statement.
+    /// Returns the session's change counters after the last statement.
     pub(crate) fn counters(&self) -> SessionCounters {
         SessionCounters {
             last_insert_rowid: self.state.last_rowid,
@@ -130,330 +150,348 @@ impl TransactionRun {
         }
     }
 
-    /// Runs one text of the transaction that is open on `engine`.
+    /// Executes one SQL string in the transaction that is open on `engine`.
     ///
     /// # Errors
     ///
-    /// [`Error::Node`]: a failure of this node, which is no result.
-    pub(crate) fn run(
+    /// Any error is a node failure. A statement's failure is part of the returned outcome.
+    pub(crate) fn execute_sql(
         &mut self,
         engine: Engine<'_>,
-        limits: &Limits,
+        limits: &SqlLimits,
         statement: &TimedStatement<'_>,
-    ) -> Result<StatementEnd, Error> {
-        let _clock = BoundClock::bind(statement.clock_us);
-        let began = Instant::now();
+    ) -> Result<TransactionStepOutcome, Error> {
+        let _clock = ClockGuard::bind(statement.clock_us);
+        let started_at = Instant::now();
         let request = WriteRequest {
             kind: statement.kind.into(),
             seed: statement.seed,
             steps_max: self.steps_max,
             ..WriteRequest::default()
         };
-        let mut entry = Entry::new(engine, &mut self.state, &request, SavepointPolicy::Careful, limits);
-        entry.flags = self.flags;
+        let mut executor = EntryExecutor::new(engine, &mut self.state, &request, SavepointPolicy::Always, limits);
+        executor.flags = self.flags;
         let budget = &engine.context.budget;
-        let left = self.ticks_left.unwrap_or_else(|| budget.left());
+        let left = self.ticks_left.unwrap_or_else(|| budget.ticks_left());
         let granted = match statement.steps_max {
             0 => left,
             steps => left.min(steps.div_ceil(STEPS_PER_TICK as u64)),
         };
-        budget.set_left(granted);
+        budget.set_ticks_left(granted);
         let query_steps = match statement.steps_max {
             0 => limits.steps_max,
             steps => steps,
         };
-        let mut facts = Facts {
+        let mut summary = ExecutionSummary {
             is_read_only: self.is_read_only,
             query_ticks: query_steps.div_ceil(STEPS_PER_TICK as u64),
-            ..Facts::default()
+            ..ExecutionSummary::default()
         };
-        let ended = entry.text(statement.text, &mut facts)?;
-        let exceeded = entry.exhausted();
-        entry.store_counters();
-        self.flags = entry.flags;
-        self.ticks_left = Some(left - granted.saturating_sub(budget.left()));
-        self.read_steps += facts.read_steps;
-        let (kind, error_code) = match ended {
-            Ok(answer) => (answer.outcome, None),
-            Err(failed) => {
-                let code = failed.error.code;
-                (failed.into_outcome(), Some(code))
+        let outcome = executor.run_in_transaction(statement.text, &mut summary)?;
+        let exceeded_limit = executor.exceeded_limit();
+        executor.store_counters();
+        self.flags = executor.flags;
+        self.ticks_left = Some(left - granted.saturating_sub(budget.ticks_left()));
+        self.read_steps += summary.read_steps;
+        let (kind, error_code) = match outcome {
+            Ok(output) => (output.outcome, None),
+            Err(failure) => {
+                let code = failure.error.code;
+                (failure.into_outcome(), Some(code))
             }
         };
         let mut result = StatementResult::new(kind);
-        let is_local = facts.is_local && error_code.is_none();
-        let digest = digest(&result, error_code, &self.state, is_local);
-        result.elapsed_ns = u64::try_from(began.elapsed().as_nanos()).unwrap_or(u64::MAX);
-        let has_timed_out = statement.steps_max > 0 && budget.is_exhausted();
-        Ok(StatementEnd {
-            shown: ShownResult {
+        let is_node_local = summary.is_node_local && error_code.is_none();
+        let digest = result_digest(&result, error_code, &self.state, is_node_local);
+        result.elapsed_ns = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
+        let has_timed_out = statement.steps_max > 0 && budget.is_out_of_steps();
+        Ok(TransactionStepOutcome {
+            client_result: ForkStatementResult {
                 result,
                 error_code,
                 digest,
-                can_skip: !facts.must_run,
-                is_once: facts.is_once || self.read_steps > READ_STEPS_MAX,
-                has_written: facts.has_written,
+                can_skip: !summary.must_replay,
+                requires_unchanged: summary.requires_unchanged || self.read_steps > REPLAYED_READ_STEPS_MAX,
+                has_written: summary.has_written,
                 ended_transaction: engine.is_rolled_back(),
-                steps: facts.steps,
+                steps: summary.steps,
             },
-            exceeded: exceeded.map(|limit| if has_timed_out { EXECUTE_TIMEOUT } else { limit }),
+            exceeded_limit: exceeded_limit.map(|limit| if has_timed_out { EXECUTE_TIMEOUT_MESSAGE } else { limit }),
         })
     }
 }
 
-/// Hashes what the client is shown of a statement: columns and rows in order, or the code and text of the error; and the counters of
-/// its session.
+/// Hashes what the client receives for a statement: the columns and rows in order, or the error code and message, plus
+/// the session's change counters.
 ///
-/// The hash is part of log entries: nodes of neighbouring releases must compute the same (D11). A result that is local to a node
-/// counts as a constant.
-fn digest(result: &StatementResult, error_code: Option<i32>, state: &State, is_local: bool) -> [u8; 16] {
+/// The digest is stored in log entries, so adjacent releases must compute the same value (D11). If `is_node_local` is
+/// true, the result can differ between nodes and is left out of the hash.
+fn result_digest(
+    result: &StatementResult,
+    error_code: Option<i32>,
+    state: &ReplicaState,
+    is_node_local: bool,
+) -> [u8; 16] {
     let mut hash = Xxh3::new();
-    if !is_local {
+    if !is_node_local {
         hash.update(&result.encode_to_vec());
     }
     hash.update(&error_code.unwrap_or_default().to_le_bytes());
-    // Not `total_changes`: it counts rows of triggers and cascades, which the client was not shown.
+    // `total_changes` is excluded because it includes rows changed by triggers and cascades, which the client never
+    // saw.
     for counter in [state.last_rowid, state.changes] {
         hash.update(&counter.to_le_bytes());
     }
     hash.digest128().to_le_bytes()
 }
 
-/// Returns the error with which a COMMIT fails now, if foreign keys are violated.
-pub(crate) fn deferred_violation(connection: &Connection) -> Option<StatementError> {
-    connection::has_deferred_violations(connection).then(|| StatementError {
+/// Returns the error that COMMIT would fail with if a deferred foreign key is currently violated.
+pub(crate) fn deferred_violation_error(connection: &Connection) -> Option<SqlError> {
+    connection::has_deferred_violations(connection).then(|| SqlError {
         code: SQLITE_CONSTRAINT_FOREIGNKEY,
-        message: FOREIGN_KEY.to_owned(),
+        message: FOREIGN_KEY_FAILED_MESSAGE.to_owned(),
     })
 }
 
-impl<'a> Entry<'a> {
-    /// Runs the statements of `text` until one fails. Returns the result of the last one that ran.
-    fn text(&mut self, text: &'a Text, facts: &mut Facts) -> Result<Result<Answer, Failed>, Error> {
-        // SQLite ends a text at its first NUL.
+impl<'a> EntryExecutor<'a> {
+    /// Executes the statements in `text` until one fails. Returns the result of the last statement executed.
+    fn run_in_transaction(
+        &mut self,
+        text: &'a Text,
+        summary: &mut ExecutionSummary,
+    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
+        // SQLite stops parsing at the first NUL.
         let sql = text.sql.split('\0').next().unwrap_or_default();
-        if AlterColumn::of(sql).is_some() {
-            facts.add(StatementFlags::SCHEMA, false, false);
-            if facts.is_read_only {
-                return Ok(Err(StatementError::new(READ_ONLY).into()));
+        if AlterColumn::parse(sql).is_some() {
+            summary.record_statement(StatementFlags::SCHEMA, false, false);
+            if summary.is_read_only {
+                return Ok(Err(SqlError::new(READ_ONLY_MESSAGE).into()));
             }
-            let mut guard = Guard::default();
-            if let Some(answer) = self.alter_column(sql, false, &mut guard)? {
-                return self.close_unit(answer, StatementFlags::SCHEMA);
+            let mut savepoint = UnitSavepoint::default();
+            if let Some(output) = self.alter_column(sql, false, &mut savepoint)? {
+                return self.close_statement_savepoint(output, StatementFlags::SCHEMA);
             }
         }
-        let mut bindings = match Bindings::new(&text.parameters, Got::Supplied) {
+        let mut bindings = match Bindings::new(&text.parameters, ReportedCount::Supplied) {
             Ok(bindings) => bindings,
             Err(error) => return Ok(Err(error.into())),
         };
-        let terminated = OnceCell::new();
+        let nul_terminated = OnceCell::new();
         let mut rest = sql;
         loop {
             let (statement, flags, tail) = match self.engine.prepare(rest) {
                 Ok(prepared) => prepared,
                 Err(error) => {
-                    facts.must_run = true;
-                    return self.judged(error.into());
+                    summary.must_replay = true;
+                    return self.classify_failure(error.into());
                 }
             };
-            self.engine.expect_statement(flags, rest)?;
-            let answer = match statement {
-                None => Ok(Answer::nothing()),
-                Some(statement) => self.guarded(statement, flags, &mut bindings, facts)?,
+            self.engine.save_last_schema_rowid(flags, rest)?;
+            let output = match statement {
+                None => Ok(StatementOutput::empty()),
+                Some(statement) => self.run_in_savepoint(statement, flags, &mut bindings, summary)?,
             };
-            if answer.as_ref().is_ok_and(|answer| !answer.is_explain) {
+            if output.as_ref().is_ok_and(|output| !output.is_explain) {
                 self.engine.record_statement(flags, &rest[..rest.len() - tail.len()])?;
             }
-            // A comment at the end must not take the place of the result.
-            let is_over = self.engine.is_rolled_back() || sql::words(tail).all(|word| [";", "\0"].contains(&word));
-            match answer {
-                Err(failed) => return self.judged(failed),
-                Ok(answer) if is_over => return Ok(Ok(answer)),
-                // For each statement, SQLite would copy the rest of a text that does not end with NUL.
-                Ok(_) if terminated.get().is_none() => rest = terminated.get_or_init(|| format!("{tail}\0")),
+            // A trailing comment must not replace the last statement's result.
+            let is_last = self.engine.is_rolled_back() || sql::tokenize(tail).all(|word| [";", "\0"].contains(&word));
+            match output {
+                Err(failure) => return self.classify_failure(failure),
+                Ok(output) if is_last => return Ok(Ok(output)),
+                // Append a NUL once. Otherwise SQLite would copy the remaining SQL for every statement.
+                Ok(_) if nul_terminated.get().is_none() => rest = nul_terminated.get_or_init(|| format!("{tail}\0")),
                 Ok(_) => rest = tail,
             }
         }
     }
 
-    /// Runs one statement. If it writes, a savepoint undoes what a failure leaves.
-    fn guarded(
+    /// Executes one statement. A write runs inside a savepoint, so that a failure can be rolled back completely.
+    fn run_in_savepoint(
         &mut self,
-        mut statement: Statement<'_>,
+        mut statement: CachedStatement<'_>,
         flags: StatementFlags,
         bindings: &mut Bindings<'a>,
-        facts: &mut Facts,
-    ) -> Result<Result<Answer, Failed>, Error> {
+        summary: &mut ExecutionSummary,
+    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
         let is_explain = statement.is_explain();
         let is_read = is_explain || statement.is_readonly();
-        let is_query = facts.add(flags, is_explain, is_read);
-        if let Some(error) = refusal(flags, is_explain, !is_read && facts.is_read_only) {
+        let is_query = summary.record_statement(flags, is_explain, is_read);
+        if let Some(error) = disallowed_statement_error(flags, is_explain, !is_read && summary.is_read_only) {
             return Ok(Err(error.into()));
         }
-        self.flags = self.flags.and(flags);
-        self.reply_cut = false;
+        self.flags = self.flags.union(flags);
+        self.reply_truncated = false;
         if !is_read {
-            self.engine.own(UNIT.open)?;
+            self.engine.run_internal(UNIT_SAVEPOINT.open)?;
         }
-        // A change of the schema may have to rewrite rows with long values.
-        let long = flags
-            .has(StatementFlags::INDIVISIBLE)
+        // A schema change may have to rewrite rows that exceed the normal length limit.
+        let length_guard = flags
+            .has(StatementFlags::UNSPLITTABLE_DDL)
             .then(|| self.engine.allow_long_values());
-        let long = long.transpose()?;
+        let length_guard = length_guard.transpose()?;
         let before = self.engine.total_changes();
         let budget = &self.engine.context.budget;
-        let ticks_left = budget.left();
+        let ticks_left = budget.ticks_left();
         if is_query {
-            budget.set_left(facts.query_ticks);
+            budget.set_ticks_left(summary.query_ticks);
         }
-        let answer = if flags.has(StatementFlags::DROPS) {
+        let output = if flags.has(StatementFlags::DROP_TABLE) {
             self.drop_table(&mut statement, flags, bindings)
         } else {
-            self.statement(&mut statement, flags, bindings)
+            self.run_statement(&mut statement, flags, bindings)
         };
-        drop(long);
+        drop(length_guard);
         if is_query {
-            facts.query_ticks = budget.left();
-            budget.set_left(ticks_left);
+            summary.query_ticks = budget.ticks_left();
+            budget.set_ticks_left(ticks_left);
         }
-        facts.count(u64::from(statement.steps()), is_read);
+        summary.add_steps(u64::from(statement.steps()), is_read);
         drop(statement);
-        // A function or a virtual table may write within a SELECT.
+        // Even a SELECT can write, through a function or a virtual table.
         let has_changed = self.engine.total_changes() != before;
-        facts.must_run |= has_changed;
-        facts.has_written |= has_changed;
-        self.engine.settle_changes(answer.is_err())?;
-        if self.engine.is_rolled_back() || self.exhausted().is_some() {
-            return Ok(answer);
+        summary.must_replay |= has_changed;
+        summary.has_written |= has_changed;
+        self.engine.finalize_changes(output.is_err())?;
+        if self.engine.is_rolled_back() || self.exceeded_limit().is_some() {
+            return Ok(output);
         }
-        if answer.is_ok() && !is_explain {
-            self.take_effect(flags)?;
+        if output.is_ok() && !is_explain {
+            self.apply_side_effects(flags)?;
         }
         self.flag_deferred_violations();
         self.engine.reload_schema(flags)?;
-        let objection = match &answer {
-            Ok(_) => self.objection(flags, true)?,
-            Err(_) => self.objection_to_rest(true),
+        let violation = match &output {
+            Ok(_) => self.validate_success(flags, true)?,
+            Err(_) => self.validate_partial_write(true),
         };
-        let answer = objection.map_or(answer, |error| Err(error.into()));
+        let output = violation.map_or(output, |error| Err(error.into()));
         if is_read {
-            Ok(answer)
+            Ok(output)
         } else {
-            self.close_unit(answer, flags)
+            self.close_statement_savepoint(output, flags)
         }
     }
 
-    /// Carries out what a statement has asked for, and SQLite has ignored; and what must follow a ROLLBACK TO.
-    fn take_effect(&self, flags: StatementFlags) -> Result<(), Error> {
-        if flags.has(StatementFlags::SETS) {
-            // SQLite ignores a change of this one within a transaction.
-            let enforces = self.engine.context.settings().has(Setting::ForeignKeys);
-            let wanted = self.engine.context.wanted_settings();
-            self.engine.set(wanted.with(Setting::ForeignKeys, enforces))?;
+    /// Handles the effects of a successful statement that SQLite does not handle itself. Applies the setting requested
+    /// by a PRAGMA, which the authorizer turned into a no-op, and reloads the schema after ROLLBACK TO.
+    fn apply_side_effects(&self, flags: StatementFlags) -> Result<(), Error> {
+        if flags.has(StatementFlags::CHANGES_SETTING) {
+            // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
+            let enforces_foreign_keys = self.engine.context.settings().has(Setting::ForeignKeys);
+            let wanted = self.engine.context.requested_settings();
+            self.engine
+                .apply_settings(wanted.with(Setting::ForeignKeys, enforces_foreign_keys))?;
         }
-        if flags.has(StatementFlags::ROLLS_BACK_TO) {
-            self.engine.reload_undone_schema(self.flags)?;
+        if flags.has(StatementFlags::ROLLBACK_TO) {
+            self.engine.reload_schema_after_rollback(self.flags)?;
         }
         Ok(())
     }
 
-    /// Releases the savepoint around a statement, or undoes it.
-    fn close_unit(
+    /// Releases the savepoint around a statement if the statement's changes must be kept, and otherwise rolls back to
+    /// the savepoint.
+    fn close_statement_savepoint(
         &mut self,
-        answer: Result<Answer, Failed>,
+        output: Result<StatementOutput, StatementFailure>,
         flags: StatementFlags,
-    ) -> Result<Result<Answer, Failed>, Error> {
-        let keeps = match &answer {
+    ) -> Result<Result<StatementOutput, StatementFailure>, Error> {
+        let keep_changes = match &output {
             Ok(_) => true,
-            // `OR FAIL` keeps the rows before the one that failed.
-            Err(failed) => failed.error.primary() == SQLITE_CONSTRAINT && !self.reply_cut,
+            // `OR FAIL` keeps the rows written before the failing row.
+            Err(failure) => failure.error.primary_code() == SQLITE_CONSTRAINT && !self.reply_truncated,
         };
-        if !keeps {
-            self.undo(&UNIT, self.flags)?;
-            return Ok(answer);
+        if !keep_changes {
+            self.rollback_savepoint(&UNIT_SAVEPOINT, self.flags)?;
+            return Ok(output);
         }
-        // Virtual tables write now what they have in memory.
+        // Force virtual tables to write out their in-memory changes.
         if flags.has(StatementFlags::VIRTUAL)
-            && let Err(error) = self.engine.try_own(FLUSH.open)?
+            && let Err(error) = self.engine.try_run_internal(FLUSH_SAVEPOINT.open)?
         {
-            self.undo(&UNIT, self.flags)?;
+            self.rollback_savepoint(&UNIT_SAVEPOINT, self.flags)?;
             return Ok(Err(error.into()));
         }
-        self.engine.own(UNIT.release)?;
-        Ok(answer)
+        self.engine.run_internal(UNIT_SAVEPOINT.release)?;
+        Ok(output)
     }
 }
 
-/// Returns the error of a statement that cannot run in a transaction.
-fn refusal(flags: StatementFlags, is_explain: bool, is_forbidden: bool) -> Option<StatementError> {
-    if is_forbidden {
-        return Some(StatementError {
+/// Returns an error if the statement is not allowed inside an interactive transaction: a write in a read-only
+/// transaction (`is_forbidden_write`), or BEGIN, COMMIT or ROLLBACK.
+fn disallowed_statement_error(flags: StatementFlags, is_explain: bool, is_forbidden_write: bool) -> Option<SqlError> {
+    if is_forbidden_write {
+        return Some(SqlError {
             code: SQLITE_READONLY,
-            message: READ_ONLY.to_owned(),
+            message: READ_ONLY_MESSAGE.to_owned(),
         });
     }
-    let is_control = flags.is_transaction() && !is_explain;
+    let is_control = flags.is_transaction_control() && !is_explain;
     is_control.then(|| {
-        StatementError::new(if flags.has(StatementFlags::BEGINS) {
-            NESTED
+        SqlError::new(if flags.has(StatementFlags::BEGIN) {
+            NESTED_BEGIN_MESSAGE
         } else {
-            END_ALONE
+            COMMIT_NOT_SEPARATE_MESSAGE
         })
     })
 }
 
-impl Facts {
-    /// Adds a statement that is about to run. Returns whether it only reads, and may be left out in apply.
-    fn add(&mut self, flags: StatementFlags, is_explain: bool, is_read: bool) -> bool {
-        let acts = StatementFlags::PRAGMA.and(StatementFlags::SAVEPOINT);
-        let is_query = is_explain || is_read && !flags.has_any(acts) && !flags.is_transaction();
-        self.must_run |= !is_query;
+impl ExecutionSummary {
+    /// Records a statement that is about to run. Returns whether the statement is a query without side effects, which
+    /// need not be replayed if the database is unchanged.
+    fn record_statement(&mut self, flags: StatementFlags, is_explain: bool, is_read: bool) -> bool {
+        let side_effects = StatementFlags::PRAGMA.union(StatementFlags::SAVEPOINT);
+        let is_query = is_explain || is_read && !flags.has_any(side_effects) && !flags.is_transaction_control();
+        self.must_replay |= !is_query;
         self.has_written |= !is_read;
-        // DROP TABLE reads where tables are stored, and shows nothing of it.
-        let is_local = flags.has_any(StatementFlags::LOCAL.and(StatementFlags::RANKS));
-        self.is_local = is_explain || is_local && !flags.has(StatementFlags::SCHEMA);
-        self.is_once |= self.is_local;
+        // A schema change does not count as node-local. DROP TABLE, for example, reads root page numbers internally but
+        // does not return them to the client.
+        let is_node_local = flags.has_any(StatementFlags::NODE_LOCAL.union(StatementFlags::FTS_RANK));
+        self.is_node_local = is_explain || is_node_local && !flags.has(StatementFlags::SCHEMA);
+        self.requires_unchanged |= self.is_node_local;
         is_query
     }
 
-    fn count(&mut self, steps: u64, is_read: bool) {
+    fn add_steps(&mut self, steps: u64, is_read: bool) {
         self.steps += steps;
         self.read_steps += if is_read { steps } else { 0 };
     }
 }
 
-/// Outcome of the COMMIT of a transaction.
-pub enum TransactionEnd {
-    /// All results were as shown: the changes are part of the writer's transaction.
-    Committed(Ran),
-    /// A result was not as shown, or might not have been. Nothing of the transaction is left.
-    Conflict(Ran),
-    /// The same as `Conflict`, but SQLite has rolled back the writer's whole transaction. The entries before must be applied
-    /// again, and then this one with the state, in a transaction of its own.
+/// The outcome of replaying an interactive transaction.
+pub enum ReplayOutcome {
+    /// All results matched, and the changes are now part of the writer's transaction.
+    Committed(ExecutedEntry),
+    /// A result did not match or could not be verified. The transaction had no effect.
+    Conflict(ExecutedEntry),
+    /// The transaction failed as with `Conflict`, but SQLite also rolled back the writer's whole transaction. The
+    /// caller must reapply the preceding entries of the batch, and then retry this entry in its own transaction,
+    /// passing the [`RetryState`].
     RolledBack(RetryState),
 }
 
-impl Writer {
-    /// Runs a transaction again within the writer's, and compares each result with what the client was shown. `is_unchanged` says
-    /// that no content has changed since [`Transaction::base`]: statements that only read are left out then.
+impl DatabaseWriter {
+    /// Replays an interactive transaction inside the writer's transaction, and compares each result with the result
+    /// that the client received. If `is_unchanged` is true, the database has not changed since
+    /// [`TransactionCommit::base`], and queries without side effects are skipped.
     ///
-    /// Moves the clock and the counters of [`Self::state`].
+    /// Advances the clock and counters in [`Self::state`].
     ///
     /// # Errors
     ///
-    /// [`Error::Node`]: this node must stop applying.
+    /// Any error is a node failure, and the caller must stop applying entries.
     pub fn run_transaction(
         &mut self,
-        transaction: &Transaction,
+        transaction: &TransactionCommit,
         is_unchanged: bool,
         mut retry_state: RetryState,
-    ) -> Result<TransactionEnd, Error> {
+    ) -> Result<ReplayOutcome, Error> {
         self.state_mut().advance_clock(transaction.clock_us);
         if let Some(finished) = retry_state.finished.take() {
-            return Ok(TransactionEnd::Conflict(finished.ran));
+            return Ok(ReplayOutcome::Conflict(finished.executed));
         }
-        if transaction.is_once && !is_unchanged {
-            return Ok(TransactionEnd::Conflict(conflict(self.state().effect)));
+        if transaction.requires_unchanged_base && !is_unchanged {
+            return Ok(ReplayOutcome::Conflict(make_conflict_result(self.state().effect)));
         }
         let before = SessionCounters {
             last_insert_rowid: transaction.last_insert_rowid,
@@ -463,98 +501,102 @@ impl Writer {
         let mut run = TransactionRun::new(before, transaction.steps_max, false);
         let settings = self.settings();
         let engine = self.engine();
-        engine.set(settings.with(Setting::ForeignKeys, transaction.foreign_keys))?;
-        engine.context.has_savepoints.store(true, Relaxed);
-        let repeat = || run.repeat(engine, self.limits(), transaction, is_unchanged);
-        let is_committed = (engine.cached_connection).write_within(self.limits().entry_memory_max, repeat);
-        engine.context.has_savepoints.store(false, Relaxed);
-        // Also after a shortage, when the same batch runs again on this connection.
-        engine.set(settings)?;
+        engine.apply_settings(settings.with(Setting::ForeignKeys, transaction.foreign_keys))?;
+        engine.context.allows_savepoints.store(true, Relaxed);
+        let replay = || run.replay(engine, self.limits(), transaction, is_unchanged);
+        let is_committed = (engine.cached_connection).with_memory_limit(self.limits().entry_memory_max, replay);
+        engine.context.allows_savepoints.store(false, Relaxed);
+        // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
+        // connection.
+        engine.apply_settings(settings)?;
         let is_committed = is_committed?;
         let is_rolled_back = engine.is_rolled_back();
         let effect = self.state().effect;
         if is_rolled_back {
-            let finished = Finished {
-                ran: conflict(effect),
-                counters: Counters {
+            let finished = FinishedEntry {
+                executed: make_conflict_result(effect),
+                counters: ChangeCounters {
                     last_rowid: self.state().last_rowid,
                     changes: self.state().changes,
                     total_changes: self.state().total_changes,
                 },
             };
-            return Ok(TransactionEnd::RolledBack(RetryState {
+            return Ok(ReplayOutcome::RolledBack(RetryState {
                 finished: Some(Box::new(finished)),
                 ..RetryState::default()
             }));
         }
         if !is_committed {
-            return Ok(TransactionEnd::Conflict(conflict(effect)));
+            return Ok(ReplayOutcome::Conflict(make_conflict_result(effect)));
         }
         let after = run.counters();
         let state = self.state_mut();
-        if run.flags.has(StatementFlags::COUNTS) {
+        if run.flags.has(StatementFlags::DML) {
             state.last_rowid = after.last_insert_rowid;
             state.changes = after.changes;
         }
         state.total_changes += after.total_changes - before.total_changes;
         let mut effect_hash = EffectHash::new(effect);
-        effect_hash.changes(&Changes {
+        effect_hash.add_changes(&WriteCounters {
             last_insert_id: after.last_insert_rowid,
             rows_affected: after.changes,
         });
-        Ok(TransactionEnd::Committed(Ran {
+        Ok(ReplayOutcome::Committed(ExecutedEntry {
             reply: WriteReply::default(),
             effect: effect_hash.finish(),
         }))
     }
 }
 
-/// Returns the result of a transaction that ends in a conflict, where `effect` is the hash of the entries before.
-fn conflict(effect: u64) -> Ran {
+/// Builds the result of a transaction that failed with a conflict. `effect` is the [`EffectHash`] value of the
+/// preceding entries.
+fn make_conflict_result(effect: u64) -> ExecutedEntry {
     let mut effect_hash = EffectHash::new(effect);
-    effect_hash.error(SQLITE_BUSY);
-    Ran {
-        reply: WriteReply::failed(CONFLICT, CONFLICT_CODE),
+    effect_hash.add_error(SQLITE_BUSY);
+    ExecutedEntry {
+        reply: WriteReply::failed(CONFLICT_MESSAGE, CONFLICT_CODE),
         effect: effect_hash.finish(),
     }
 }
 
 impl TransactionRun {
-    /// Runs the statements of an entry again. Returns whether they may commit, and undoes them otherwise, unless SQLite has rolled
-    /// back the writer's transaction.
-    fn repeat(
+    /// Replays the transaction's statements inside a savepoint, and returns whether their changes were kept. If not,
+    /// the changes have been rolled back, either here or by SQLite together with the writer's whole transaction.
+    fn replay(
         &mut self,
         engine: Engine<'_>,
-        limits: &Limits,
-        transaction: &Transaction,
+        limits: &SqlLimits,
+        transaction: &TransactionCommit,
         is_unchanged: bool,
     ) -> Result<bool, Error> {
-        engine.own(ENTRY.open)?;
-        let is_equal = self.compare(engine, limits, transaction, is_unchanged)?;
+        engine.run_internal(ENTRY_SAVEPOINT.open)?;
+        let all_match = self.verify_results(engine, limits, transaction, is_unchanged)?;
         if engine.is_rolled_back() {
             return Ok(false);
         }
-        let is_committed = is_equal && deferred_violation(engine.connection()).is_none() && self.flush(engine)?;
+        let is_committed = all_match
+            && deferred_violation_error(engine.connection()).is_none()
+            && self.flush_virtual_tables(engine)?;
         if is_committed {
-            engine.own(ENTRY.release)?;
+            engine.run_internal(ENTRY_SAVEPOINT.release)?;
         } else {
-            engine.own(ENTRY.back)?;
-            engine.own(ENTRY.release)?;
-            engine.context.last_rowid_used.store(false, Relaxed);
-            engine.reload_undone_schema(self.flags)?;
+            engine.run_internal(ENTRY_SAVEPOINT.rollback)?;
+            engine.run_internal(ENTRY_SAVEPOINT.release)?;
+            engine.context.max_rowid_used.store(false, Relaxed);
+            engine.reload_schema_after_rollback(self.flags)?;
         }
-        if self.flags.has(StatementFlags::DEFERS) {
-            engine.own(DEFER_OFF)?;
+        if self.flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
+            engine.run_internal(DEFER_FOREIGN_KEYS_OFF)?;
         }
         Ok(is_committed)
     }
 
-    /// Runs the statements until a result is not as shown. Returns whether all are.
-    fn compare(
+    /// Replays statements up to the first digest mismatch. Returns whether all digests matched.
+    fn verify_results(
         &mut self,
         engine: Engine<'_>,
-        limits: &Limits,
-        transaction: &Transaction,
+        limits: &SqlLimits,
+        transaction: &TransactionCommit,
         is_unchanged: bool,
     ) -> Result<bool, Error> {
         for statement in &transaction.statements {
@@ -570,21 +612,26 @@ impl TransactionRun {
                 kind: statement.kind(),
                 clock_us: statement.clock_us,
                 seed: statement.seed,
-                // A query that takes far longer than for the client has read other content.
-                steps_max: if statement.can_skip { 2 * READ_STEPS_MAX } else { 0 },
+                // In the fork, the reads took at most `REPLAYED_READ_STEPS_MAX` steps. A query that takes twice as many
+                // now must be reading different data, so stop it.
+                steps_max: if statement.can_skip {
+                    2 * REPLAYED_READ_STEPS_MAX
+                } else {
+                    0
+                },
             };
-            let ended = self.run(engine, limits, &timed)?;
-            let is_as_shown = statement.digest == ended.shown.digest[..];
-            fault!(NoResultComparison, let is_as_shown = true);
-            if ended.shown.ended_transaction || ended.exceeded.is_some() || !is_as_shown {
+            let outcome = self.execute_sql(engine, limits, &timed)?;
+            let digest_matches = statement.digest == outcome.client_result.digest[..];
+            fault!(NoResultComparison, let digest_matches = true);
+            if outcome.client_result.ended_transaction || outcome.exceeded_limit.is_some() || !digest_matches {
                 return Ok(false);
             }
         }
         Ok(true)
     }
 
-    /// Makes virtual tables write what they have in memory. Returns whether they could.
-    fn flush(&self, engine: Engine<'_>) -> Result<bool, Error> {
-        Ok(!self.flags.has(StatementFlags::VIRTUAL) || engine.try_own(FLUSH.open)?.is_ok())
+    /// Forces virtual tables to write out their in-memory changes. Returns whether that succeeded.
+    fn flush_virtual_tables(&self, engine: Engine<'_>) -> Result<bool, Error> {
+        Ok(!self.flags.has(StatementFlags::VIRTUAL) || engine.try_run_internal(FLUSH_SAVEPOINT.open)?.is_ok())
     }
 }

@@ -1,118 +1,116 @@
-//! Binds values to the parameters of statements, and collects rows in memory.
+//! Binds values to statement parameters, and buffers result rows in memory.
 //!
-//! A text may have several statements. Each takes as many values as it has parameters, from left to right. Named values
-//! outside of that window are bound as well, where the statement has a parameter of that name. docs/reference/http-api.md,
-//! "Statements", has examples.
+//! An SQL string can contain several statements that share one list of values. From left to right, each statement
+//! consumes one value per parameter; those values are its *window*. Named values outside the window are also bound if
+//! the statement has a parameter with that name. See "Statements" in docs/reference/http-api.md for more examples.
 //!
 //! ```text
 //!  values      7     {"a":1}   "x"   {"b":2}
-//!              └─ window of ─┘
-//!               a statement with two parameters: 7 → 1st, a → :a @a $a; b → :b @b $b
+//!              └── window ───┘
+//!  for a statement with two parameters: 7 → first, a → :a @a $a, b → :b @b $b
 //! ```
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use command::request::{Cell, OutcomeKind, Parameter, Row, Rows, StatementResult, Value, WriteReply};
+use command::request::{Cell, OutcomeKind, Parameter, ResultSet, Row, StatementResult, Value, WriteReply};
 use command::rows::{CellRef, Columns};
 use rusqlite::ffi::SQLITE_TOOBIG;
 
-use crate::ffi::statement::{Execution, StatementError};
+use crate::ffi::statement::{Execution, SqlError};
 use crate::limits;
 
 #[cfg(test)]
 mod tests;
 
-/// The characters that may precede a parameter's name.
-const PREFIXES: [char; 3] = [':', '@', '$'];
+/// The prefixes of named parameters.
+const PARAMETER_PREFIXES: [char; 3] = [':', '@', '$'];
 
-/// Advice in the error for too few values when the client has sent none. Mostly they are beside the array of the
-/// statement instead of in it.
-pub const NO_VALUES: &str = "; values go into one array with their statement: [[\"SELECT ?\", 7]]";
+/// Hint appended to the "not enough args" error when the client sent no values. The usual mistake is to put the values
+/// outside the statement's JSON array.
+pub const NO_VALUES_HINT: &str = "; put the values in the same array as their statement: [[\"SELECT ?\", 7]]";
 
-/// The values counted as `got` in the error for too few values.
+/// Selects the number that the "not enough args … want N got M" error reports as M. Reads and writes count differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Got {
-    /// The values that earlier statements of the text left: reads.
-    Left,
-    /// All values supplied: writes.
+pub enum ReportedCount {
+    /// The values not consumed by earlier statements. Used for reads.
+    Remaining,
+    /// All supplied values. Used for writes.
     Supplied,
 }
 
-/// The values of one text, which are bound to its statements in turn.
+/// The values for one SQL string, which its statements consume in order.
 #[derive(Clone, Debug)]
 pub struct Bindings<'v> {
     values: &'v [Parameter],
-    /// Values taken by earlier statements of the text.
-    taken: usize,
-    got: Got,
+    /// Number of values consumed by earlier statements.
+    consumed: usize,
+    reported_count: ReportedCount,
 }
 
-/// A statement with parameters: an [`Execution`], or rusqlite's statement.
+/// A statement that values can be bound to: an [`Execution`] or a rusqlite statement.
 pub trait Bind<'v> {
     /// Returns the largest parameter index.
     fn parameter_count(&self) -> usize;
-    /// Returns the index, from 1, of a name with its prefix character.
+    /// Returns the 1-based index of a parameter. `name` includes the prefix character.
     fn parameter_index(&self, name: &str) -> Option<usize>;
-    /// Returns the name at an index, with its prefix character; empty for a plain `?`.
+    /// Returns a parameter's name including its prefix, or an empty string for a plain `?`.
     fn parameter_name(&self, index: usize) -> String;
-    /// Binds `value` to a parameter that exists.
+    /// Binds `value` to an existing parameter.
     ///
     /// # Errors
     ///
-    /// SQLite's, such as `string or blob too big`.
-    fn bind(&mut self, index: usize, value: CellRef<'v>) -> Result<(), StatementError>;
+    /// Returns SQLite's error, e.g. `string or blob too big`.
+    fn bind(&mut self, index: usize, value: CellRef<'v>) -> Result<(), SqlError>;
 }
 
 impl<'v> Bindings<'v> {
-    /// Checks the names, and starts at the first value.
-    ///
-    /// # Errors
-    ///
-    /// `name ":n" does not begin with a letter`: keys are given without the prefix character.
-    pub fn new(values: &'v [Parameter], got: Got) -> Result<Self, StatementError> {
-        let badly_named = |value: &&Parameter| value.name.chars().next().is_some_and(|first| !first.is_alphabetic());
-        if let Some(value) = values.iter().find(badly_named) {
-            return Err(StatementError::new(format!(
+    /// Creates the bindings for one SQL string, and validates the names in `values`.
+    pub fn new(values: &'v [Parameter], reported_count: ReportedCount) -> Result<Self, SqlError> {
+        let has_invalid_name =
+            |value: &&Parameter| value.name.chars().next().is_some_and(|first| !first.is_alphabetic());
+        if let Some(value) = values.iter().find(has_invalid_name) {
+            return Err(SqlError::new(format!(
                 "name {:?} does not begin with a letter",
                 value.name
             )));
         }
-        Ok(Self { values, taken: 0, got })
+        Ok(Self {
+            values,
+            consumed: 0,
+            reported_count,
+        })
     }
 
-    /// Binds the next statement of the text, and takes its values.
-    ///
-    /// Surplus values are left for the next statement.
+    /// Binds values to the next statement. Any extra values remain for later statements.
     ///
     /// # Errors
     ///
-    /// `not enough args to execute query: want N got M`, a parameter without a value, or SQLite's, for a value that it
-    /// refuses.
-    pub fn bind<'e>(&mut self, target: &mut impl Bind<'e>) -> Result<(), StatementError>
+    /// Fails if there are too few values, a parameter is left unbound, or SQLite rejects a value.
+    pub fn bind<'e>(&mut self, target: &mut impl Bind<'e>) -> Result<(), SqlError>
     where
         'v: 'e,
     {
-        let wanted = target.parameter_count();
-        let left = self.values.len() - self.taken;
-        if left < wanted {
-            let got = match self.got {
-                Got::Left => left,
-                Got::Supplied => self.values.len(),
+        let required = target.parameter_count();
+        let left = self.values.len() - self.consumed;
+        if left < required {
+            let got = match self.reported_count {
+                ReportedCount::Remaining => left,
+                ReportedCount::Supplied => self.values.len(),
             };
-            let advice = if self.values.is_empty() { NO_VALUES } else { "" };
-            return Err(StatementError::new(format!(
-                "not enough args to execute query: want {wanted} got {got}{advice}"
+            let hint = if self.values.is_empty() { NO_VALUES_HINT } else { "" };
+            return Err(SqlError::new(format!(
+                "not enough args to execute query: want {required} got {got}{hint}"
             )));
         }
-        let window = self.taken..self.taken + wanted;
-        self.taken = window.end;
-        // Without names there is a value for each parameter, and nothing to check.
+        let window = self.consumed..self.consumed + required;
+        self.consumed = window.end;
+        // If all values are positional, every parameter gets one, so there is no need to track which are bound.
         let has_names = self.values.iter().any(|value| !value.name.is_empty());
-        let mut is_bound = vec![false; if has_names { wanted } else { 0 }];
+        let mut is_bound = vec![false; if has_names { required } else { 0 }];
         for (position, value) in self.values[window.clone()].iter().enumerate() {
             if value.name.is_empty() {
-                target.bind(position + 1, cell(value))?;
+                target.bind(position + 1, parameter_as_cell(value))?;
                 if has_names {
                     is_bound[position] = true;
                 }
@@ -125,7 +123,7 @@ impl<'v> Bindings<'v> {
             bind_named(target, value, &mut is_bound)?;
         }
         match is_bound.iter().position(|is_bound| !is_bound) {
-            Some(position) => Err(unbound(target, position + 1)),
+            Some(position) => Err(unbound_parameter_error(target, position + 1)),
             None => Ok(()),
         }
     }
@@ -144,13 +142,13 @@ impl<'v> Bind<'v> for Execution<'v> {
         Execution::parameter_name(self, index)
     }
 
-    fn bind(&mut self, index: usize, value: CellRef<'v>) -> Result<(), StatementError> {
+    fn bind(&mut self, index: usize, value: CellRef<'v>) -> Result<(), SqlError> {
         Execution::bind(self, index, value)
     }
 }
 
 /// Returns the value of a parameter as a cell.
-pub fn cell(parameter: &Parameter) -> CellRef<'_> {
+pub fn parameter_as_cell(parameter: &Parameter) -> CellRef<'_> {
     match &parameter.value {
         None => CellRef::Null,
         Some(Value::Integer(value)) => CellRef::Integer(*value),
@@ -160,40 +158,38 @@ pub fn cell(parameter: &Parameter) -> CellRef<'_> {
     }
 }
 
-/// Returns the error for a parameter without a value. Without it, a mistyped name would store NULL.
-fn unbound<'v>(target: &impl Bind<'v>, index: usize) -> StatementError {
+/// Returns the error for an unbound parameter. SQLite would silently use NULL, which would hide a mistyped name.
+fn unbound_parameter_error<'v>(target: &impl Bind<'v>, index: usize) -> SqlError {
     let name = target.parameter_name(index);
-    StatementError::new(if name.starts_with(PREFIXES) {
-        format!("parameter {name} has no value: send null if NULL is meant")
+    SqlError::new(if name.starts_with(PARAMETER_PREFIXES) {
+        format!("parameter {name} has no value: send null to bind NULL")
     } else {
-        format!("parameter {index} has no value: values without a name go before named ones")
+        format!("parameter {index} has no value: positional values must come before named values")
     })
 }
 
-/// Binds `value` to each parameter of its name, whatever the prefix character.
-fn bind_named<'v>(
-    target: &mut impl Bind<'v>,
-    value: &'v Parameter,
-    is_bound: &mut [bool],
-) -> Result<(), StatementError> {
+/// Binds `value` to every parameter with its name, regardless of prefix.
+fn bind_named<'v>(target: &mut impl Bind<'v>, value: &'v Parameter, is_bound: &mut [bool]) -> Result<(), SqlError> {
     let mut name = String::with_capacity(value.name.len() + 1);
-    for prefix in PREFIXES {
+    for prefix in PARAMETER_PREFIXES {
         name.clear();
         name.push(prefix);
         name.push_str(&value.name);
         if let Some(index) = target.parameter_index(&name) {
-            target.bind(index, cell(value))?;
+            target.bind(index, parameter_as_cell(value))?;
             is_bound[index - 1] = true;
         }
     }
     Ok(())
 }
 
-/// Bytes that a cell takes in memory beyond its text or BLOB.
+/// Memory used by a cell in addition to its text or BLOB.
 const CELL_OVERHEAD_BYTES: u64 = 40;
-const TOO_LARGE: &str = "the rows of this request are more than a reply may hold: read them by a query instead";
+const REPLY_TOO_LARGE_MESSAGE: &str =
+    "the rows returned by this request exceed the reply size limit; read them with a query instead";
 
-/// Rows collected in memory, for statements that run in apply: RETURNING, and the reads of a mixed request.
+/// Buffered rows from a statement that runs during apply: a write with RETURNING, or a read in a request that also
+/// writes (`/db/request`).
 #[derive(Default)]
 pub(crate) struct CollectedRows {
     columns: Option<Arc<Columns>>,
@@ -201,56 +197,53 @@ pub(crate) struct CollectedRows {
 }
 
 impl CollectedRows {
-    /// Appends the current row, and subtracts its bytes from `bytes_left`.
+    /// Appends the current row and subtracts its size from `bytes_left`.
     ///
     /// # Errors
     ///
-    /// `SQLITE_TOOBIG` when the reply has grown too large, which is the same on every replica; in a fork also when the memory for
-    /// reads is used up.
-    pub(crate) fn append(&mut self, execution: &mut Execution<'_>, bytes_left: &mut u64) -> Result<(), StatementError> {
+    /// Returns `SQLITE_TOOBIG` if the reply exceeds its size limit, which happens identically on every replica. In an
+    /// interactive transaction's fork, the same error is also returned when the node has no memory left for reads.
+    pub(crate) fn append(&mut self, execution: &mut Execution<'_>, bytes_left: &mut u64) -> Result<(), SqlError> {
         let cells = execution.row()?;
-        let cost: u64 = cells.iter().map(memory_bytes).sum();
+        let cost: u64 = cells.iter().map(cell_memory_bytes).sum();
         let Some(left) = bytes_left
             .checked_sub(cost)
-            .filter(|_| limits::take_result_memory(cost))
+            .filter(|_| limits::try_charge_result_memory(cost))
         else {
-            return Err(too_large());
+            return Err(reply_too_large_error());
         };
         *bytes_left = left;
         self.rows.push(Row {
-            cells: cells.iter().map(owned_cell).collect(),
+            cells: cells.iter().map(to_owned_cell).collect(),
         });
         Ok(())
     }
 
-    /// Sets the names and types of the columns, which are final after the first step, and subtracts their bytes from `bytes_left`.
+    /// Records the column names and types, which are final after the first step, and subtracts their size from
+    /// `bytes_left`.
     ///
     /// # Errors
     ///
-    /// `SQLITE_TOOBIG` when the reply has grown too large.
-    pub(crate) fn set_columns(
-        &mut self,
-        execution: &mut Execution<'_>,
-        bytes_left: &mut u64,
-    ) -> Result<(), StatementError> {
+    /// Returns `SQLITE_TOOBIG` if the reply exceeds its size limit.
+    pub(crate) fn set_columns(&mut self, execution: &mut Execution<'_>, bytes_left: &mut u64) -> Result<(), SqlError> {
         let text_bytes = execution.columns_bytes() as u64;
-        *bytes_left = bytes_left.checked_sub(text_bytes).ok_or_else(too_large)?;
+        *bytes_left = bytes_left.checked_sub(text_bytes).ok_or_else(reply_too_large_error)?;
         let columns = execution.columns();
         let overhead = columns.names.len() as u64 * CELL_OVERHEAD_BYTES;
-        *bytes_left = bytes_left.checked_sub(overhead).ok_or_else(too_large)?;
+        *bytes_left = bytes_left.checked_sub(overhead).ok_or_else(reply_too_large_error)?;
         self.columns = Some(columns);
         Ok(())
     }
 
-    /// Checks whether there is a row.
     pub(crate) fn has_rows(&self) -> bool {
         !self.rows.is_empty()
     }
 
-    /// Returns the result, with the error that has ended it, if any.
-    pub(crate) fn into_rows(self, error: Option<String>) -> Rows {
+    /// Converts the buffered rows into a result set. `error` is the message of a failure that occurred after these rows
+    /// were returned.
+    pub(crate) fn into_result_set(self, error: Option<String>) -> ResultSet {
         let columns = self.columns.unwrap_or_default();
-        Rows {
+        ResultSet {
             names: columns.names.clone(),
             types: columns.types.clone(),
             rows: self.rows,
@@ -259,13 +252,15 @@ impl CollectedRows {
     }
 }
 
-/// Cuts the message of `error` to its share of the reply to so many `statements`.
+/// Truncates an error message to its share of about 16 MiB, which is divided equally among the statements of a request.
+/// `statements` is the number of statements. A message is never truncated to fewer than 128 bytes.
 ///
-/// Messages do not count among the bytes of a reply, since they may differ between replicas.
-pub(crate) fn shorten_for_reply(error: StatementError, statements: usize) -> StatementError {
+/// Messages need this separate limit. They cannot count toward the reply size limit, because they can differ between
+/// replicas.
+pub(crate) fn truncate_error_for_reply(error: SqlError, statements: usize) -> SqlError {
     const MESSAGES_BYTES_MAX: usize = 16 << 20;
     const MESSAGE_BYTES_MIN: usize = 128;
-    error.shortened((MESSAGES_BYTES_MAX / statements.max(1)).max(MESSAGE_BYTES_MIN))
+    error.truncated((MESSAGES_BYTES_MAX / statements.max(1)).max(MESSAGE_BYTES_MIN))
 }
 
 /// Returns the sum of [`result_bytes`] over the results of `reply`.
@@ -273,7 +268,7 @@ pub fn reply_bytes(reply: &WriteReply) -> usize {
     reply.outcomes.iter().map(result_bytes).sum()
 }
 
-/// Returns the bytes that the rows, columns and error of `result` take in memory.
+/// Returns the memory used by the rows, columns and error message of `result`, in bytes.
 pub fn result_bytes(result: &StatementResult) -> usize {
     let rows = match &result.kind {
         Some(OutcomeKind::Rows(rows)) => rows,
@@ -281,23 +276,25 @@ pub fn result_bytes(result: &StatementResult) -> usize {
         Some(OutcomeKind::Changes(_)) | None => return 0,
     };
     let cells = rows.rows.iter().flat_map(|row| &row.cells);
-    let texts = rows.names.iter().chain(&rows.types).chain(&rows.error);
-    cells.map(|cell| memory_bytes(&cell.into()) as usize).sum::<usize>()
-        + texts.map(|text| size_of::<String>() + text.len()).sum::<usize>()
+    let strings = rows.names.iter().chain(&rows.types).chain(&rows.error);
+    cells
+        .map(|cell| cell_memory_bytes(&cell.into()) as usize)
+        .sum::<usize>()
+        + strings.map(|text| size_of::<String>() + text.len()).sum::<usize>()
 }
 
-fn too_large() -> StatementError {
-    StatementError {
+fn reply_too_large_error() -> SqlError {
+    SqlError {
         code: SQLITE_TOOBIG,
-        message: TOO_LARGE.to_owned(),
+        message: REPLY_TOO_LARGE_MESSAGE.to_owned(),
     }
 }
 
-fn memory_bytes(cell: &CellRef<'_>) -> u64 {
+fn cell_memory_bytes(cell: &CellRef<'_>) -> u64 {
     cell.bytes() as u64 + CELL_OVERHEAD_BYTES
 }
 
-fn owned_cell(cell: &CellRef<'_>) -> Cell {
+fn to_owned_cell(cell: &CellRef<'_>) -> Cell {
     let value = match *cell {
         CellRef::Null => None,
         CellRef::Integer(value) => Some(Value::Integer(value)),

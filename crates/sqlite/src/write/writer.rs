@@ -1,15 +1,19 @@
-//! Runs log entries on the only connection that writes, in transactions that also store the index of the last entry.
+//! Applies log entries on the database's only write connection.
+//!
+//! A batch of entries runs in one SQLite transaction, which also stores the index of the last entry. For example, if
+//! the node crashes while applying entries 41 to 50, the database afterward contains either all ten and index 50, or
+//! none of them and index 40. Apply resumes from the stored index, so no entry takes effect twice.
 //!
 //! ```text
-//!  begin ──► run, run, run … ──► commit        one batch
+//!  begin ──► run, run, run … ──► commit                          the whole batch
 //!               │
-//!               └─ undone ──► rollback ──► begin, run carefully, commit      entry by entry
+//!               └─ retry ──► rollback ──► begin, run, commit     entry by entry, with savepoints
 //! ```
 //!
 //! Invariants:
-//! * Data and the row of `sqlite_quorlite` commit together (D2).
-//! * An error of this module stops the node. The failure of a statement is part of the reply (D4).
-//! * The durable position is read before the flush that makes it durable, never after.
+//! * User data and the `sqlite_quorlite` row, which holds the applied index, are committed together (D2).
+//! * An error returned by this module is a node failure. A statement's failure is part of the reply instead (D4).
+//! * The position that is reported as durable is read before the fsync, never after, so the fsync is sure to cover it.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -18,7 +22,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 use std::time::Duration;
 
-use command::request::{Changes, OutcomeKind, StatementResult, WriteReply, WriteRequest};
+use command::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, WriteRequest};
 use command::rows::CellRef;
 use command::{Position, entry, fault, sql};
 use parking_lot::Mutex;
@@ -27,76 +31,82 @@ use rusqlite::{Connection, InterruptHandle};
 use crate::disk;
 use crate::error::Error;
 use crate::extensions::FillRandom;
-use crate::ffi::connection::{self, Backfill};
-use crate::ffi::statement::{CachedConnection, StatementError, Step};
+use crate::ffi::connection::{self, CheckpointProgress};
+use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
 use crate::ffi::{functions, vfs};
-use crate::open::{self, Limits, Options};
-use crate::system_tables::{self, Found, State};
-use crate::wal::{self, LastClosed, Wal};
-use crate::write::authorizer::{self, Setting, Settings};
+use crate::open::{self, DatabaseOptions, SqlLimits};
+use crate::system_tables::{self, ReplicaState, SystemTableStatus};
+use crate::wal::{self, LastClosedBy, WalFile};
+use crate::write::authorizer::{self, EnabledSettings, Setting};
 use crate::write::budget::STEPS_PER_TICK;
 use crate::write::changes::EncodedGroup;
-use crate::write::engine::{Context, Engine, StatementFlags};
-use crate::write::execute::{Conclusion, EffectHash, Entry, Ran, RetryState, SavepointPolicy};
-use crate::write::script::{ScriptEnd, ScriptRun};
+use crate::write::engine::{Engine, StatementFlags, WriterContext};
+use crate::write::execute::{AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy};
+use crate::write::script::{ScriptOutcome, ScriptRun};
 
 #[cfg(test)]
 mod tests;
 
-/// Prepared statements in the cache; each takes a few KiB.
+/// Capacity of the prepared statement cache. Each statement takes a few KiB.
 const CACHED_STATEMENTS_MAX: usize = 256;
-const VACUUM_IN_TRANSACTION: &str = "cannot VACUUM from within a transaction";
+const VACUUM_IN_TRANSACTION_MESSAGE: &str = "cannot VACUUM from within a transaction";
 
-/// The connection that applies log entries. Each database has one.
-pub struct Writer {
-    // Before the context, so that it is closed first: its callbacks refer to the context.
+/// The connection that applies log entries. Each database has exactly one.
+pub struct DatabaseWriter {
+    // Declared before `context` so that the connection is dropped first. Its callbacks refer to the context.
     cached_connection: CachedConnection,
-    context: Arc<Context>,
-    limits: Limits,
+    context: Arc<WriterContext>,
+    limits: SqlLimits,
     path: PathBuf,
-    wal: Wal,
+    wal: WalFile,
     page_bytes: u64,
-    /// The row of `sqlite_quorlite`, with the changes of the running transaction.
-    state: State,
-    committed: State,
-    /// SQLite's settings between two entries, with the changes of the running transaction.
-    settings: Settings,
-    committed_settings: Settings,
-    durable: Option<Position>,
-    last_closed: LastClosed,
-    /// Frames that were committed to the WAL when it was opened.
-    frames_at_start: u32,
+    /// The `sqlite_quorlite` row, including uncommitted changes.
+    state: ReplicaState,
+    /// The `sqlite_quorlite` row as of the last commit.
+    committed: ReplicaState,
+    /// The settings that each entry starts with, including uncommitted changes. The connection is reset to these
+    /// settings after each entry.
+    settings: EnabledSettings,
+    committed_settings: EnabledSettings,
+    /// The position of the last applied entry whose effects are known to be fsynced.
+    durable_position: Option<Position>,
+    last_closed: LastClosedBy,
+    /// Number of committed WAL frames when the database was opened.
+    wal_frames_at_open: u32,
 }
 
-impl Writer {
-    /// Opens the database at `path`; creates it, with our tables, if there is none.
+impl DatabaseWriter {
+    /// Opens the database at `path`, creating the file and the system tables if necessary.
     ///
     /// # Errors
     ///
-    /// [`Error::Foreign`] for a database that is not ours or was written by a newer release, [`Error::Damaged`] for one
-    /// whose WAL has lost frames that were copied to it, [`Error::Sqlite`] when it cannot be opened.
-    pub fn open(path: &Path, options: &Options) -> Result<Self, Error> {
-        disk::forget();
-        // Lets a node start on a disk that is nearly full.
+    /// Returns [`Error::UnrecognizedFile`] if the database was not created by Quorlite or was written by a newer
+    /// release, [`Error::CorruptFile`] if the WAL has lost frames that were already checkpointed, and [`Error::Sqlite`]
+    /// if SQLite cannot open the database.
+    pub fn open(path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
+        disk::clear_failure();
+        // Treat opening as a small transaction, which skips the free space check, so that a node can start when its
+        // disk is nearly full.
         disk::begin_transaction();
-        let last_closed = wal::check(path)?;
-        if last_closed == LastClosed::Elsewhere {
-            wal::forget(path)?;
+        let last_closed = wal::verify_floor(path)?;
+        if last_closed == LastClosedBy::OtherProgram {
+            wal::remove_floor(path)?;
         }
         let mut connection = open::open_writer(path, options)?;
-        let state = find_or_create(path, &connection)?;
-        if let Some(entry::Settings { extensions, .. }) = entry::Settings::stored(&state.settings) {
-            fault!(OwnExtensions, let extensions = options.extensions.offered());
-            options.extensions.follow(&extensions);
+        let state = read_or_create_system_tables(path, &connection)?;
+        if let Some(entry::ClusterSettings { extensions, .. }) = entry::ClusterSettings::decode_stored(&state.settings)
+        {
+            fault!(OwnExtensions, let extensions = options.extensions.available());
+            options.extensions.set_enabled(&extensions);
         }
         let page_bytes = connection
             .pragma_query_value(None, "page_size", |row| row.get::<_, i64>(0))
             .map_err(Error::sqlite("read the page size"))?;
-        let context = Arc::new(Context::new(options));
+        let context = Arc::new(WriterContext::new(options));
         context
             .budget
-            .bound_values(page_bytes as u64, options.limits.held_bytes_max);
-        context.budget.bound_time(options.limits.entry_time_max);
+            .set_large_value_limit(page_bytes as u64, options.limits.large_value_bytes_max);
+        context.budget.set_time_limit(options.limits.entry_time_max);
         let random = Arc::clone(&context);
         let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
         options.extensions.install_for_writes(&connection, &random)?;
@@ -110,17 +120,17 @@ impl Writer {
             context,
             limits: options.limits,
             path: path.to_owned(),
-            wal: Wal::beside(path),
+            wal: WalFile::for_database(path),
             page_bytes: page_bytes as u64,
             committed: state.clone(),
             state,
-            durable: None,
+            durable_position: None,
             last_closed,
-            frames_at_start: 0,
+            wal_frames_at_open: 0,
         };
-        writer.engine().survey()?;
+        writer.engine().scan_schema()?;
         let opened = connection::wal_state(writer.cached_connection.connection());
-        writer.frames_at_start = opened.map_or(u32::MAX, |wal| wal.frames());
+        writer.wal_frames_at_open = opened.map_or(u32::MAX, |wal| wal.frames());
         Ok(writer)
     }
 
@@ -129,184 +139,183 @@ impl Writer {
         &self.path
     }
 
-    /// Checks whether another program has closed the database before this writer opened it, and may have written to it.
+    /// Returns whether the database was last closed by another program, such as the `sqlite3` shell, which may have
+    /// modified the data.
     ///
-    /// Also true for a database that was just received, since it never had a WAL.
-    pub fn was_closed_elsewhere(&self) -> bool {
-        self.last_closed == LastClosed::Elsewhere
+    /// Also true for a database that was just received from a peer, because such a file has never had a WAL.
+    pub fn was_closed_by_another_program(&self) -> bool {
+        self.last_closed == LastClosedBy::OtherProgram
     }
 
-    /// Returns a handle that stops the running statement from any thread.
-    pub fn interrupt(&self) -> Interrupt {
+    /// Returns a handle that can interrupt the running statement from any thread.
+    pub fn interrupt_handle(&self) -> Interrupt {
         self.context.budget.interrupt.clone()
     }
 
-    /// Returns the row of `sqlite_quorlite`, with the changes of the running transaction.
-    pub fn state(&self) -> &State {
+    /// Returns the `sqlite_quorlite` row, including uncommitted changes.
+    pub fn state(&self) -> &ReplicaState {
         &self.state
     }
 
-    /// Returns the row for changes within a transaction; [`Self::commit`] writes it.
-    pub fn state_mut(&mut self) -> &mut State {
+    /// Returns the `sqlite_quorlite` row for modification. [`Self::commit`] writes the modified row to the database.
+    pub fn state_mut(&mut self) -> &mut ReplicaState {
         &mut self.state
     }
 
-    /// Returns the row as it was last committed.
-    pub fn committed(&self) -> &State {
+    /// Returns the `sqlite_quorlite` row as of the last commit.
+    pub fn committed(&self) -> &ReplicaState {
         &self.committed
     }
 
-    /// Checks whether foreign keys are enforced between two entries.
+    /// Returns whether foreign keys are enforced at the start of each entry.
     pub fn enforces_foreign_keys(&self) -> bool {
         self.settings.has(Setting::ForeignKeys)
     }
 
-    /// Turns the enforcement of foreign keys on or off. Within a transaction, the change is part of it.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Sqlite`]
-    pub fn enforce_foreign_keys(&mut self, on: bool) -> Result<(), Error> {
+    /// Enables or disables foreign key enforcement. Inside a transaction, the change commits or rolls back with the
+    /// transaction.
+    pub fn set_foreign_key_enforcement(&mut self, on: bool) -> Result<(), Error> {
         fault!(OwnForeignKeys, return Ok(()));
         self.settings = self.settings.with(Setting::ForeignKeys, on);
         if self.engine().is_rolled_back() {
             self.committed_settings = self.settings;
         }
-        self.engine().set(self.settings)
+        self.engine().apply_settings(self.settings)
     }
 
-    /// Captures the row changes of later entries, or no longer does. Must be called between two transactions.
+    /// Enables or disables change capture for subsequent entries. Must be called between transactions.
     ///
-    /// All statements are prepared again, since SQLite prepares some of them differently.
-    pub fn capture_changes(&mut self, is_on: bool) {
+    /// Clears the statement cache, because SQLite compiles some statements differently when a preupdate hook is
+    /// installed.
+    pub fn set_change_capture(&mut self, is_on: bool) {
         let row_changes = &self.context.row_changes;
-        if row_changes.is_on() == is_on {
+        if row_changes.is_enabled() == is_on {
             return;
         }
-        row_changes.switch(is_on, self.path.parent().unwrap_or(Path::new("")));
-        self.cached_connection.forget();
+        row_changes.set_enabled(is_on, self.path.parent().unwrap_or(Path::new("")));
+        self.cached_connection.clear_cache();
         connection::install_preupdate_hook(self.cached_connection.connection(), &self.context);
     }
 
     /// Returns whether row changes are captured.
     pub fn captures_changes(&self) -> bool {
-        self.context.row_changes.is_on()
+        self.context.row_changes.is_enabled()
     }
 
-    /// Removes the row changes since the last call, which belong to the entry at `index`, and passes them to `take` as
-    /// encoded [`command::changes::ChangeGroup`]s.
+    /// Drains the row changes captured since the last call, which belong to the entry at `index`, and passes them to
+    /// `on_group` as encoded [`command::changes::ChangeGroup`]s.
     ///
     /// # Errors
     ///
-    /// The reason why changes were lost, or an error of `take`. The entry itself is not affected.
-    pub fn take_changes(&self, index: u64, take: impl FnMut(EncodedGroup<'_>) -> io::Result<()>) -> io::Result<()> {
-        match self.context.row_changes.is_on() {
-            true => self.context.row_changes.take(index, self.state.clock_us, take),
+    /// Fails if changes were lost during capture or if `on_group` fails. The entry's effect on the database is kept.
+    pub fn take_changes(&self, index: u64, on_group: impl FnMut(EncodedGroup<'_>) -> io::Result<()>) -> io::Result<()> {
+        match self.context.row_changes.is_enabled() {
+            true => self
+                .context
+                .row_changes
+                .drain_groups(index, self.state.clock_us, on_group),
             false => Ok(()),
         }
     }
 
     /// Begins a transaction.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
     pub fn begin(&mut self) -> Result<(), Error> {
-        disk::forget();
+        disk::clear_failure();
         disk::begin_transaction();
         self.context.schema_changed.store(false, Relaxed);
-        self.context.has_enforced_keys.store(false, Relaxed);
+        self.context.has_enforced_foreign_keys.store(false, Relaxed);
         let engine = self.engine();
-        // The disk may have been too full to restore them after the last entry.
-        engine.set(self.settings)?;
-        engine.own("BEGIN IMMEDIATE")
+        // Restoring the settings after the previous entry may have failed because the disk was full.
+        engine.apply_settings(self.settings)?;
+        engine.run_internal("BEGIN IMMEDIATE")
     }
 
-    /// Runs one write within the transaction, and moves the clock and the counters of [`Self::state`].
+    /// Runs one write in the current transaction, and advances the clock and counters in [`Self::state`].
     ///
     /// # Errors
     ///
-    /// [`Error::Node`]: this node must stop applying.
+    /// Any error is a node failure, and the caller must stop applying entries.
     pub fn run(
         &mut self,
         request: &WriteRequest,
         savepoint_policy: SavepointPolicy,
         retry_state: RetryState,
-    ) -> Result<Conclusion, Error> {
+    ) -> Result<AttemptOutcome, Error> {
         self.state.advance_clock(request.clock_us);
         let clock_us = self.state.clock_us;
         fault!(LocalClock, let clock_us = clock_us + i64::from(crate::write::execute::local_random() as u32));
-        let _clock = vfs::BoundClock::bind(clock_us);
-        fault!(is_astray(&self.path), let request = &WriteRequest { seed: crate::write::execute::local_random(), ..request.clone() });
+        let _clock = vfs::ClockGuard::bind(clock_us);
+        fault!(is_diverging(&self.path), let request = &WriteRequest { seed: crate::write::execute::local_random(), ..request.clone() });
         let engine = Engine {
             cached_connection: &self.cached_connection,
             context: &self.context,
         };
-        let conclusion = self.cached_connection.write_within(self.limits.entry_memory_max, || {
-            Entry::new(engine, &mut self.state, request, savepoint_policy, &self.limits).run(retry_state)
-        });
-        // Also after a shortage, when the same batch runs again on this connection.
-        engine.set(self.settings)?;
-        conclusion
+        let outcome = self
+            .cached_connection
+            .with_memory_limit(self.limits.entry_memory_max, || {
+                EntryExecutor::new(engine, &mut self.state, request, savepoint_policy, &self.limits).run(retry_state)
+            });
+        // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
+        // connection.
+        engine.apply_settings(self.settings)?;
+        outcome
     }
 
-    /// Runs the text of a dump within the transaction, as one unit, and moves the clock and the counters of
-    /// [`Self::state`]. Reads one statement of `text` at a time, so that memory is bounded by the longest.
+    /// Runs an SQL dump atomically in the current transaction, and advances the clock and counters in [`Self::state`].
+    /// Reads `text` one statement at a time, so memory use is bounded by the longest statement.
     ///
     /// # Errors
     ///
-    /// [`Error::Node`], and [`Error::Io`] when `text` cannot be read: this node must stop applying.
-    pub fn run_script(&mut self, text: &mut dyn Read, clock_us: i64, seed: u64) -> Result<ScriptEnd, Error> {
+    /// Returns [`Error::NodeFailure`], or [`Error::Io`] if `text` cannot be read. The caller must stop applying
+    /// entries.
+    pub fn run_script(&mut self, text: &mut dyn Read, clock_us: i64, seed: u64) -> Result<ScriptOutcome, Error> {
         self.state.advance_clock(clock_us);
-        let _clock = vfs::BoundClock::bind(self.state.clock_us);
+        let _clock = vfs::ClockGuard::bind(self.state.clock_us);
         let engine = Engine {
             cached_connection: &self.cached_connection,
             context: &self.context,
         };
-        let end = ScriptRun::new(engine, &mut self.state, &self.limits, seed).run(text);
-        engine.set(self.settings)?;
-        end
+        let outcome = ScriptRun::new(engine, &mut self.state, &self.limits, seed).run(text);
+        engine.apply_settings(self.settings)?;
+        outcome
     }
 
-    /// Checks whether `request` cannot run in a transaction.
+    /// Returns whether `request` is a single VACUUM, which cannot run inside a transaction.
     pub fn runs_outside_transaction(request: &WriteRequest) -> bool {
-        let mut texts = request.statements.iter().filter(|text| !text.sql.is_empty());
-        match (texts.next(), texts.next()) {
+        let mut statements = request.statements.iter().filter(|text| !text.sql.is_empty());
+        match (statements.next(), statements.next()) {
             (Some(text), None) => sql::begins_with(&text.sql, &["VACUUM"]),
             (_, _) => false,
         }
     }
 
-    /// Runs a write that [`Self::runs_outside_transaction`], outside of a transaction, and moves the clock of [`Self::state`].
+    /// Runs a VACUUM request (see [`Self::runs_outside_transaction`]), and advances the clock in [`Self::state`].
     ///
-    /// The write is committed when this returns. Running it again does no harm.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
-    pub fn run_outside_transaction(&mut self, request: &WriteRequest) -> Result<Ran, Error> {
-        disk::forget();
+    /// VACUUM commits on its own, before the applied index is stored. After a crash it may therefore run again, which
+    /// is harmless.
+    pub fn run_outside_transaction(&mut self, request: &WriteRequest) -> Result<ExecutedEntry, Error> {
+        disk::clear_failure();
         self.state.advance_clock(request.clock_us);
         let mut effect_hash = EffectHash::new(self.state.effect);
         let mut outcomes = Vec::new();
         for text in request.statements.iter().filter(|text| !text.sql.is_empty()) {
-            let kind = match self.vacuum(&text.sql)? {
+            let kind = match self.run_vacuum(&text.sql)? {
                 Ok(()) => {
-                    let changes = Changes {
+                    let changes = WriteCounters {
                         last_insert_id: self.state.last_rowid,
                         rows_affected: self.state.changes,
                     };
-                    effect_hash.changes(&changes);
+                    effect_hash.add_changes(&changes);
                     OutcomeKind::Changes(changes)
                 }
                 Err(error) => {
-                    effect_hash.error(error.primary());
+                    effect_hash.add_error(error.primary_code());
                     OutcomeKind::Error(error.message)
                 }
             };
             outcomes.push(StatementResult::new(kind));
         }
-        Ok(Ran {
+        Ok(ExecutedEntry {
             reply: WriteReply {
                 outcomes,
                 error: None,
@@ -316,95 +325,88 @@ impl Writer {
         })
     }
 
-    /// Commits the transaction with the current row. It is not durable yet: see [`Self::make_durable`].
+    /// Writes the `sqlite_quorlite` row and commits. The commit is not durable until [`Self::make_durable`] is called.
     ///
-    /// The inner result is a failure that SQLite finds only at the commit, such as a virtual table's. The caller must
-    /// roll back then.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
-    pub fn commit(&mut self) -> Result<Result<(), StatementError>, Error> {
+    /// The inner error is a failure that SQLite detects only at commit, e.g. in a virtual table. The caller must then
+    /// roll back.
+    pub fn commit(&mut self) -> Result<Result<(), SqlError>, Error> {
         let engine = self.engine();
-        engine.ours("write sqlite_quorlite", |cached_connection| {
-            system_tables::write(cached_connection, &self.state)
+        engine.with_internal("write sqlite_quorlite", |cached_connection| {
+            system_tables::write_state(cached_connection, &self.state)
         })?;
-        if let Err(error) = engine.try_own("COMMIT")? {
+        if let Err(error) = engine.try_run_internal("COMMIT")? {
             return Ok(Err(error));
         }
-        // The commit has succeeded: SQLite can do without some memory and some files that it asks for.
-        disk::take_shortage();
-        disk::check("commit")?;
+        // The commit succeeded, so SQLite recovered from any allocation or file creation that failed during the
+        // transaction. Clear the recorded failure.
+        disk::take_exhaustion();
+        disk::check_failure("commit")?;
         self.committed = self.state.clone();
         self.committed_settings = self.settings;
-        self.wal.write_on(self.wal_bytes())?;
+        self.wal.start_writeback(self.wal_bytes())?;
         Ok(Ok(()))
     }
 
-    /// Undoes the transaction, if SQLite has not already done so, with its changes of the row and of the settings.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
+    /// Rolls back the transaction, unless SQLite has already done so, and discards uncommitted changes to the state and
+    /// the settings.
     pub fn rollback(&mut self) -> Result<(), Error> {
         self.context.row_changes.clear();
         let engine = self.engine();
         if !engine.is_rolled_back() {
-            engine.own("ROLLBACK")?;
+            engine.run_internal("ROLLBACK")?;
         }
-        engine.reload_schema(StatementFlags::SCHEMA.and(StatementFlags::STATISTICS))?;
+        engine.reload_schema(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))?;
         self.state = self.committed.clone();
         self.settings = self.committed_settings;
         Ok(())
     }
 
-    /// Flushes the WAL, and cuts off the frames after the last committed one. A power loss may have left them there, or
-    /// an undone transaction, which may have filled the disk.
+    /// Fsyncs the WAL and truncates it after the last committed frame. Uncommitted frames can be left by a power loss,
+    /// or by a rolled-back transaction that may have filled the disk.
     ///
-    /// Frames from before the WAL last started over stay: a power loss may bring the old header back.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`Self::make_durable`].
-    pub fn cut_wal(&mut self) -> Result<(), Error> {
-        // The flush comes first: otherwise a power loss may bring back the header of an older WAL, with more frames.
+    /// Frames written before SQLite last restarted the WAL from its beginning are kept, because a power loss may
+    /// restore the old WAL header, which refers to those frames.
+    pub fn truncate_wal(&mut self) -> Result<(), Error> {
+        // Sync first. Otherwise a power loss could restore the header of an older WAL that had more frames.
         self.make_durable()?;
         let Some(committed) = connection::wal_state(self.cached_connection.connection()) else {
             return Ok(());
         };
-        let frames = committed.frames().max(self.wal_frames()).max(self.frames_at_start);
-        let bytes = wal::HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES);
-        disk::forget();
-        if connection::cut_wal(self.cached_connection.connection(), bytes) {
+        let frames = committed.frames().max(self.wal_frames()).max(self.wal_frames_at_open);
+        let bytes = wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES);
+        disk::clear_failure();
+        if connection::truncate_wal(self.cached_connection.connection(), bytes) {
             return Ok(());
         }
-        disk::check("cut the WAL")
+        disk::check_failure("truncate the WAL")
     }
 
-    /// Checks whether the entry that has run must be the last of its transaction.
+    /// Returns whether the caller must commit before applying the next entry. With FTS3, FTS4 or deferred foreign keys,
+    /// an entry's effects could otherwise depend on how this replica batches entries (D3).
     pub fn needs_own_transaction(&self) -> bool {
         self.context.needs_own_transaction()
     }
 
-    /// Flushes the WAL, and returns the durable position: the last one that was committed before.
+    /// Fsyncs the WAL if necessary. Returns the position of the last entry that is now durable in the database, i.e.
+    /// the last entry committed before the fsync.
     ///
     /// # Errors
     ///
-    /// [`Error::Node`] and [`Error::Poisoned`]; never retried (D5).
+    /// Returns [`Error::NodeFailure`] or [`Error::Poisoned`]. A failed fsync is never retried (D5).
     pub fn make_durable(&mut self) -> Result<Option<Position>, Error> {
         let applied = self.committed.applied;
         fault!(PurgeBeforeDurable, return Ok(applied));
-        if applied.is_none() || applied > self.durable {
+        if applied.is_none() || applied > self.durable_position {
             self.wal.sync()?;
-            self.durable = applied;
+            self.durable_position = applied;
         }
-        Ok(self.durable)
+        Ok(self.durable_position)
     }
 
-    /// Returns the number of bytes of the WAL that are in use after the last commit.
+    /// Returns the number of WAL bytes in use after the last commit.
     pub fn wal_bytes(&self) -> u64 {
         let count = u64::from(self.context.wal_frames.load(Relaxed));
-        wal::HEADER_BYTES + count * (self.page_bytes + wal::FRAME_HEADER_BYTES)
+        wal::WAL_HEADER_BYTES + count * (self.page_bytes + wal::FRAME_HEADER_BYTES)
     }
 
     /// Returns the number of frames in the WAL after the last commit.
@@ -412,51 +414,52 @@ impl Writer {
         self.context.wal_frames.load(Relaxed)
     }
 
-    /// Copies the frames that the checkpointer has left to the database, between two batches. When none is left and no
-    /// reader is in the way, the next transaction starts the WAL over.
+    /// Checkpoints the frames that the background checkpointer has not copied yet. Must be called between batches. If
+    /// all frames are copied and no reader still needs them, the next transaction restarts the WAL from its beginning.
+    /// Returns `None` if another checkpoint is running.
     ///
     /// # Errors
     ///
-    /// [`Error::Node`]; never retried (D5).
-    pub fn finish_checkpoint(&mut self) -> Result<Option<Backfill>, Error> {
+    /// Returns [`Error::NodeFailure`]. A failed fsync is never retried (D5).
+    pub fn finish_checkpoint(&mut self) -> Result<Option<CheckpointProgress>, Error> {
         let applied = self.committed.applied;
-        let done = wal::passive(self.cached_connection.connection())?;
-        if done.is_some_and(|done| done.log_frames > 0 && !done.is_held()) {
-            self.durable = self.durable.max(applied);
+        let progress = wal::checkpoint_passive(self.cached_connection.connection())?;
+        if progress.is_some_and(|progress| progress.log_frames > 0 && !progress.is_blocked_by_reader()) {
+            self.durable_position = self.durable_position.max(applied);
         }
-        Ok(done)
+        Ok(progress)
     }
 
-    /// Runs a statement of our own, which must not fail.
-    pub(crate) fn run_own(&self, sql: &'static str, values: &[CellRef<'_>]) -> Result<(), Error> {
-        self.engine().own_with(sql, values)
+    /// Runs an internal statement. Any error is a node failure.
+    pub(crate) fn run_internal(&self, sql: &'static str, values: &[CellRef<'_>]) -> Result<(), Error> {
+        self.engine().run_internal_with_values(sql, values)
     }
 
-    /// Runs a query of our own, which must not fail, and passes each row to `show`.
-    pub(crate) fn visit_own(
+    /// Runs an internal query and passes each row to `on_row`. Any error is a node failure.
+    pub(crate) fn query_internal(
         &self,
         sql: &'static str,
         values: &[CellRef<'_>],
-        show: impl FnMut(&[CellRef<'_>]),
+        on_row: impl FnMut(&[CellRef<'_>]),
     ) -> Result<(), Error> {
-        self.engine().ours(sql, |cached_connection| {
-            system_tables::visit(cached_connection, sql, values, show)
-        })
-    }
-
-    /// Reads the database past the authorizer, with the changes of the running transaction.
-    pub(crate) fn past_authorizer<T>(&self, read: impl FnOnce(&Connection) -> T) -> T {
         self.engine()
-            .unwatched(|cached_connection| read(cached_connection.connection()))
+            .with_internal(format_args!("run `{sql}`"), |cached_connection| {
+                system_tables::for_each_row(cached_connection, sql, values, on_row)
+            })
     }
 
-    /// Returns SQLite's settings between two entries.
-    pub(super) fn settings(&self) -> Settings {
+    /// Calls `read` with the authorizer disabled. Its queries see the uncommitted changes of the current transaction.
+    pub(crate) fn without_authorizer<T>(&self, read: impl FnOnce(&Connection) -> T) -> T {
+        self.engine()
+            .without_authorizer(|cached_connection| read(cached_connection.connection()))
+    }
+
+    /// Returns the settings that each entry starts with.
+    pub(super) fn settings(&self) -> EnabledSettings {
         self.settings
     }
 
-    /// Returns the limits on statements.
-    pub(super) fn limits(&self) -> &Limits {
+    pub(super) fn limits(&self) -> &SqlLimits {
         &self.limits
     }
 
@@ -467,86 +470,88 @@ impl Writer {
         }
     }
 
-    /// Runs VACUUM. The inner result is the statement's.
-    fn vacuum(&self, sql: &str) -> Result<Result<(), StatementError>, Error> {
+    /// Runs VACUUM. The inner error is the statement's result.
+    fn run_vacuum(&self, sql: &str) -> Result<Result<(), SqlError>, Error> {
         let engine = self.engine();
-        self.context.vacuuming.store(true, Relaxed);
-        let long = engine.allow_long_values()?;
-        let result = step_through(engine, sql);
-        drop(long);
-        self.context.vacuuming.store(false, Relaxed);
+        self.context.is_vacuuming.store(true, Relaxed);
+        let length_guard = engine.allow_long_values()?;
+        let result = run_vacuum_statement(engine, sql);
+        drop(length_guard);
+        self.context.is_vacuuming.store(false, Relaxed);
         if let Err(error) = &result {
-            engine.judge(error)?;
+            engine.check_node_failure(error)?;
         }
-        engine.reload_schema(StatementFlags::SCHEMA.and(StatementFlags::STATISTICS))?;
+        engine.reload_schema(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))?;
         Ok(result.map_err(|mut error| {
-            if let Some(why) = self.context.take_refusal() {
-                error.message = why.to_owned();
+            if let Some(reason) = self.context.take_denial_reason() {
+                error.message = reason.to_owned();
             }
             error
         }))
     }
 }
 
-/// Runs the only statement of `sql`, and discards its rows.
-fn step_through(engine: Engine<'_>, sql: &str) -> Result<(), StatementError> {
+/// Runs `sql`, a VACUUM statement, to completion. Fails if `sql` contains more than one statement.
+fn run_vacuum_statement(engine: Engine<'_>, sql: &str) -> Result<(), SqlError> {
     let (statement, _, tail) = engine.prepare(sql)?;
     if !tail.trim().is_empty() {
-        return Err(StatementError::new(VACUUM_IN_TRANSACTION));
+        return Err(SqlError::new(VACUUM_IN_TRANSACTION_MESSAGE));
     }
     if let Some(mut statement) = statement {
         let mut execution = statement.begin();
-        while execution.step()? == Step::Row {}
+        while execution.step()? == StepStatus::Row {}
     }
     Ok(())
 }
 
-/// Reads our tables, or creates them in a new database.
-fn find_or_create(path: &Path, connection: &Connection) -> Result<State, Error> {
-    let foreign = |reason: String| Error::Foreign {
+/// Reads the state from the system tables, or creates them if the database is new.
+fn read_or_create_system_tables(path: &Path, connection: &Connection) -> Result<ReplicaState, Error> {
+    let unrecognized_file = |reason: String| Error::UnrecognizedFile {
         path: path.to_owned(),
         reason,
     };
-    match system_tables::find(connection)? {
-        Found::Ours(state) => {
-            system_tables::complete(connection)?;
+    match system_tables::read_status(connection)? {
+        SystemTableStatus::Present(state) => {
+            system_tables::create_missing(connection)?;
             Ok(state)
         }
-        Found::Nothing => {
-            system_tables::create(connection, &State::default())?;
-            Ok(State::default())
+        SystemTableStatus::Empty => {
+            system_tables::create(connection, &ReplicaState::default())?;
+            Ok(ReplicaState::default())
         }
-        Found::Foreign => Err(foreign(
-            "this database was not made by Quorlite: move it out of the data directory, keep it, and load it through /db/load or /boot"
+        SystemTableStatus::Foreign => Err(unrecognized_file(
+            "this database was not created by Quorlite; move it out of the data directory, keep the file, and \
+             import it with /db/load or /boot"
                 .to_owned(),
         )),
-        Found::Newer(format) => Err(foreign(format!(
-            "sqlite_quorlite has format {format}, which a newer release wrote: upgrade this node"
+        SystemTableStatus::Newer(format) => Err(unrecognized_file(format!(
+            "sqlite_quorlite has format {format}, which was written by a newer release; upgrade this node"
         ))),
     }
 }
 
-/// Installs the callbacks by which the connection uses `context` and reports to it.
-pub(crate) fn install_callbacks(connection: &mut Connection, context: &Arc<Context>) -> Result<(), Error> {
+/// Installs the SQL functions, hooks, authorizer and progress handler, all of which share `context`.
+pub(crate) fn install_callbacks(connection: &mut Connection, context: &Arc<WriterContext>) -> Result<(), Error> {
     functions::install_functions(connection, context)?;
     connection::install_hooks(connection, context);
     let shared = Arc::clone(context);
     connection
         .authorizer(Some(move |action: rusqlite::hooks::AuthContext<'_>| {
-            authorizer::judge(&shared, &action)
+            authorizer::authorize(&shared, &action)
         }))
         .map_err(Error::sqlite("set the authorizer"))?;
     let shared = Arc::clone(context);
     connection
-        .progress_handler(STEPS_PER_TICK, Some(move || shared.budget.tick()))
+        .progress_handler(STEPS_PER_TICK, Some(move || shared.budget.charge_tick()))
         .map_err(Error::sqlite("set the progress handler"))
 }
 
-/// A handle that stops the running statement of a writer, from another thread or after some steps; cheap to clone.
+/// A handle that interrupts a writer's running statement, either from another thread or after a number of polls. Cheap
+/// to clone.
 ///
-/// The caller must undo the entry of the statement: where a statement was stopped differs between replicas.
+/// The caller must roll back the interrupted entry, because the point of interruption differs between replicas.
 ///
-/// Invariant: only a user's statement is stopped, never one of ours, which must not fail.
+/// Only user statements are interrupted, because a failure of an internal statement would stop the node.
 #[derive(Clone, Default)]
 pub struct Interrupt {
     state: Arc<InterruptState>,
@@ -554,70 +559,72 @@ pub struct Interrupt {
 
 #[derive(Default)]
 struct InterruptState {
-    is_asked: AtomicBool,
-    /// Calls of [`Interrupt::look`] until one sets `is_asked`; 0 for none.
-    looks_left: AtomicU32,
-    /// See [`Interrupt::entry_time_max`]; in microseconds, 0 for none.
+    is_requested: AtomicBool,
+    /// Number of [`Interrupt::poll`] calls until `is_requested` is set, or 0 if disabled.
+    polls_left: AtomicU32,
+    /// [`Interrupt::entry_time_max`] in microseconds, or 0 for no limit.
     entry_us_max: AtomicU64,
-    /// The connection, while a user's statement runs on it.
-    running: Mutex<Option<InterruptHandle>>,
+    /// The interrupt handle of the writer's connection. Present only while a user statement is running.
+    running_connection: Mutex<Option<InterruptHandle>>,
 }
 
 impl Interrupt {
-    /// Stops the running statement, and those that begin before [`Self::withdraw`].
-    pub fn ask(&self) {
-        self.state.is_asked.store(true, Relaxed);
-        if let Some(handle) = &*self.state.running.lock() {
+    /// Interrupts the running statement, and every later statement until [`Self::clear`] is called.
+    pub fn request(&self) {
+        self.state.is_requested.store(true, Relaxed);
+        if let Some(handle) = &*self.state.running_connection.lock() {
             handle.interrupt();
         }
     }
 
-    /// Lets statements run again.
-    pub fn withdraw(&self) {
-        self.state.is_asked.store(false, Relaxed);
+    /// Clears the interrupt request, so that statements can run again.
+    pub fn clear(&self) {
+        self.state.is_requested.store(false, Relaxed);
     }
 
-    /// Checks whether an interrupt was asked for, and not withdrawn.
-    pub fn is_asked(&self) -> bool {
-        self.state.is_asked.load(Relaxed)
+    /// Returns whether an interrupt is pending.
+    pub fn is_requested(&self) -> bool {
+        self.state.is_requested.load(Relaxed)
     }
 
-    /// Lets the `looks`th [`Self::look`] from now on ask for the interrupt; 0 cancels that.
-    pub fn after(&self, looks: u32) {
-        self.state.looks_left.store(looks, Relaxed);
+    /// Requests an interrupt after `polls` more calls to [`Self::poll`]. Passing 0 cancels the countdown.
+    pub fn request_after(&self, polls: u32) {
+        self.state.polls_left.store(polls, Relaxed);
     }
 
-    /// Checks [`Self::is_asked`] on the thread that runs the statements, every so many steps.
+    /// Advances the countdown of [`Self::request_after`] and returns whether an interrupt is pending.
     ///
-    /// Called by the progress handler, because SQLite ignores an interrupt just before the first step of a statement.
-    pub fn look(&self) -> bool {
-        match self.state.looks_left.load(Relaxed) {
+    /// The progress handler calls this method periodically. `sqlite3_interrupt` alone is not enough, because SQLite
+    /// ignores an interrupt that arrives just before a statement's first step.
+    pub fn poll(&self) -> bool {
+        match self.state.polls_left.load(Relaxed) {
             0 => {}
-            1 => self.state.is_asked.store(true, Relaxed),
-            left => self.state.looks_left.store(left - 1, Relaxed),
+            1 => self.state.is_requested.store(true, Relaxed),
+            left => self.state.polls_left.store(left - 1, Relaxed),
         }
-        self.is_asked()
+        self.is_requested()
     }
 
-    /// Returns the time that the entry may take on the leader while the running statement may be stopped; `None` for a change of
-    /// the schema.
+    /// Returns how long the current entry may run before the leader skips it. Returns `None` if no user statement is
+    /// running, or if the running statement has no time limit, e.g. a schema change or part of a dump.
     pub fn entry_time_max(&self) -> Option<Duration> {
         let us = self.state.entry_us_max.load(Relaxed);
         (us > 0).then(|| Duration::from_micros(us))
     }
 
-    /// Sets what [`Self::entry_time_max`] returns; 0 for `None`.
+    /// Sets [`Self::entry_time_max`] in microseconds. 0 means no limit.
     pub(crate) fn set_entry_us_max(&self, us: u64) {
         self.state.entry_us_max.store(us, Relaxed);
     }
 
-    /// Lets [`Self::ask`] interrupt `connection`, on which a user's statement begins.
-    pub(crate) fn begin(&self, connection: &Connection) {
-        *self.state.running.lock() = Some(connection.get_interrupt_handle());
+    /// Allows [`Self::request`] to interrupt `connection`, which is about to run a user statement.
+    pub(crate) fn attach(&self, connection: &Connection) {
+        *self.state.running_connection.lock() = Some(connection.get_interrupt_handle());
     }
 
-    /// Ends what [`Self::begin`] began. When this returns, `connection` is not interrupted any more.
-    pub(crate) fn end(&self) {
-        *self.state.running.lock() = None;
+    /// Detaches the connection from this handle. The connection receives no further interrupts once this method has
+    /// returned.
+    pub(crate) fn detach(&self) {
+        *self.state.running_connection.lock() = None;
     }
 }

@@ -1,22 +1,27 @@
-//! Keeps captured row changes on the disk: apply writes them before each commit, and readers follow.
+//! The change log stores captured row changes on disk for CDC, the change feed and live queries.
+//!
+//! Apply appends the changes of each batch before committing it, and readers tail the files. The log is split into
+//! segment files so that old changes can be deleted. Each file is named after the index that precedes its first entry:
 //!
 //! ```text
-//!  DATA_DIR/cdc/00000000000000000812.changes     everything after entry 812
-//!  ┌────────┬────────────────────────────┬────────────────────────────┬───
+//!  DATA_DIR/cdc/00000000000000000812.changes     changes after entry 812
+//!  ┌────────┬─────────────────────────────┬─────────────────────────────┬───
 //!  │ header │ length │ ChangeGroup │ hash │ length │ ChangeGroup │ hash │ …
-//!  └────────┴────────────────────────────┴────────────────────────────┴───
+//!  └────────┴─────────────────────────────┴─────────────────────────────┴───
 //! ```
 //!
-//! A batch ends with a group for its last entry, which may be empty. So a file says through which entry it is complete.
+//! Every batch ends with a group for its last entry, even an empty one. This distinguishes "no changes" from "changes
+//! lost". For example, if one file ends at entry 900 and the next starts after entry 905, readers report a gap from 901
+//! to 905.
 //!
 //! Invariants:
-//! * The changes of a batch are in the file before the batch commits in SQLite, and flushed before the database is. At a
-//!   start, those after the applied index are cut off: they are captured again.
-//! * Changes never stop a write. If they cannot be written, the oldest ones make room. What is missing after that shows
-//!   as a gap between two files.
-//! * Readers see only what has committed.
-//! * A database from another node comes with the changes that this one lacks. Their files lie beside it until it is the
-//!   current one: only then do they count.
+//! * A batch's changes are written before the batch commits in SQLite, and fsynced before the database is. At startup,
+//!   changes after the applied index are truncated, because reapplying those entries captures them again.
+//! * The change log never blocks a write. If the disk is full, the oldest segments are deleted. Changes that still
+//!   cannot be written become a gap between two segments.
+//! * Readers see only committed changes.
+//! * A snapshot from another node includes the changes that this node is missing. Those files are stored next to the
+//!   received database, and join the log only when that database becomes current.
 
 use std::collections::VecDeque;
 use std::fs::{self, File};
@@ -28,7 +33,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use command::changes::ChangeGroup;
-use command::entry::Settings;
+use command::entry::ClusterSettings;
 use parking_lot::Mutex;
 use prost::Message;
 use sqlite::EncodedGroup;
@@ -37,39 +42,40 @@ use tracing::{info, warn};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use crate::apply::Applier;
-use crate::apply::changes::frames::Frames;
+use crate::apply::changes::frames::FrameReader;
 
 mod frames;
 pub mod reader;
 pub(crate) mod transfer;
 
-/// The folder below the data directory.
-pub const FOLDER: &str = "cdc";
-/// The file with the last entry that change data capture has delivered.
-const DELIVERED: &str = "delivered";
-const EXTENSION: &str = "changes";
+/// Name of the change log's directory within the data directory.
+pub const CHANGES_DIR: &str = "cdc";
+/// Name of the file that stores the last index delivered by CDC.
+const DELIVERED_FILE: &str = "delivered";
+const SEGMENT_FILE_EXTENSION: &str = "changes";
 
-/// Bytes from which the next batch begins another file.
+/// Segment size threshold. Once it is reached, the next batch starts a new segment.
 const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
-/// Number of files over which the changes are spread at least when they reach a limit: only whole files are removed.
+/// Minimum number of segments in a change log that has reached its size or age limit. Only whole segments are deleted,
+/// so this number sets the granularity of retention.
 const SEGMENTS_MIN: u32 = 8;
-/// Bytes of a batch that are kept in memory before they are written.
-const STAGED_BYTES: usize = 1024 * 1024;
+/// Size of the write buffer for a batch's changes.
+const BUFFER_BYTES: usize = 1024 * 1024;
 
 const MAGIC: &[u8; 8] = b"QLCHANG2";
 const HEADER_BYTES: usize = 48;
 
-/// Limits after which changes are removed.
+/// Retention limits for the change log.
 #[derive(Clone, Copy, Debug)]
 pub struct ChangeLimits {
-    /// Time for which changes are kept. Those that were not delivered stay longer.
+    /// How long changes are retained. If CDC is enabled, changes that have not been delivered yet are retained longer.
     pub age_max: Duration,
-    /// Bytes on the disk; 0 = unlimited.
+    /// Maximum size on disk in bytes, or 0 for no limit.
     pub bytes_max: u64,
 }
 
 impl ChangeLimits {
-    /// Returns the bytes from which the next batch begins another file.
+    /// Returns the segment size threshold for these limits.
     fn segment_bytes(&self) -> u64 {
         match self.bytes_max {
             0 => SEGMENT_BYTES,
@@ -78,48 +84,49 @@ impl ChangeLimits {
     }
 }
 
-/// The kept changes of a node; cheap to clone.
+/// A node's retained row changes. Cheap to clone.
 #[derive(Clone)]
 pub struct ChangeLog(Arc<Shared>);
 
 struct Shared {
-    folder: PathBuf,
+    dir: PathBuf,
     limits: ChangeLimits,
     segments: Mutex<VecDeque<Segment>>,
-    /// The last entry whose changes can be read.
-    through: watch::Sender<u64>,
-    /// The last entry that change data capture has delivered, as far as this node knows.
+    /// Index of the last entry whose changes can be read.
+    last_readable_index: watch::Sender<u64>,
+    /// The last index that CDC has delivered, as far as this node knows.
     delivered: Arc<AtomicU64>,
-    /// Interval at which nodes tell each other what was delivered; `None` if changes wait for no delivery.
-    mark_interval: Mutex<Option<Duration>>,
+    /// How often this node fetches the other nodes' CDC delivery index, or `None` if retention does not wait for
+    /// delivery.
+    delivery_poll_interval: Mutex<Option<Duration>>,
 }
 
-/// A file with changes.
+/// One file of the change log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Segment {
-    /// The file is complete from the entry after this one.
+    /// The index that precedes the first entry in this file.
     after: u64,
-    /// The last entry of the file.
+    /// Index of the last entry in this file.
     through: u64,
-    /// Bytes that have committed.
+    /// Length of the file in bytes, excluding the frames of an uncommitted transaction.
     bytes: u64,
-    /// Number of entries with changes in all files before this one, since the first start.
+    /// Number of entries with changes in all earlier segments, including deleted ones.
     groups_before: u64,
     /// Number of entries with changes in this file.
     groups: u64,
-    /// The time of the entry before the first, in microseconds since 1970 UTC.
+    /// Timestamp of the entry that precedes this file, in microseconds since the Unix epoch.
     since_us: i64,
-    /// Number of times that this process had taken over files from another node when it got this one: it may have had
-    /// another file of the same name before.
-    takeover: u32,
+    /// The value of [`ChangeWriter::import_count`] when this segment was added. Importing another node's segments can
+    /// replace a file with a different file of the same name, and readers use this field to detect the replacement.
+    import_count: u32,
 }
 
 impl Segment {
-    fn path(&self, folder: &Path) -> PathBuf {
-        transfer::path_in(folder, self.after)
+    fn path(&self, dir: &Path) -> PathBuf {
+        transfer::segment_path(dir, self.after)
     }
 
-    fn header(&self, previous: Option<&Self>) -> [u8; HEADER_BYTES] {
+    fn encode_header(&self, previous: Option<&Self>) -> [u8; HEADER_BYTES] {
         let mut header = [0; HEADER_BYTES];
         header[..8].copy_from_slice(MAGIC);
         let numbers = [
@@ -128,27 +135,28 @@ impl Segment {
             self.groups_before,
             self.since_us as u64,
         ];
-        for (place, number) in numbers.into_iter().enumerate() {
-            header[8 + place * 8..][..8].copy_from_slice(&number.to_le_bytes());
+        for (i, number) in numbers.into_iter().enumerate() {
+            header[8 + i * 8..][..8].copy_from_slice(&number.to_le_bytes());
         }
         let hash = xxh3_64(&header[..40]);
         header[40..].copy_from_slice(&hash.to_le_bytes());
         header
     }
 
-    /// Reads the header of a file. Returns the segment, without its end, and the last entry of the file before.
-    fn read(path: &Path) -> io::Result<(Self, u64)> {
+    /// Reads a segment header. Returns the segment and the last index of the previous segment. The caller must fill in
+    /// `through` and `groups`, which the header does not contain.
+    fn read_header(path: &Path) -> io::Result<(Self, u64)> {
         let mut header = [0; HEADER_BYTES];
         let file = File::open(path)?;
         file.read_exact_at(&mut header, 0)?;
-        let number = |place: usize| {
+        let number = |i: usize| {
             let mut bytes = [0; 8];
-            bytes.copy_from_slice(&header[8 + place * 8..][..8]);
+            bytes.copy_from_slice(&header[8 + i * 8..][..8]);
             u64::from_le_bytes(bytes)
         };
         if header[..8] != *MAGIC || xxh3_64(&header[..40]) != number(4) {
-            let text = format!("{} is no file of row changes", path.display());
-            return Err(io::Error::new(ErrorKind::InvalidData, text));
+            let message = format!("{} is not a valid change log segment", path.display());
+            return Err(io::Error::new(ErrorKind::InvalidData, message));
         }
         let segment = Self {
             after: number(0),
@@ -157,196 +165,190 @@ impl Segment {
             groups_before: number(2),
             groups: 0,
             since_us: number(3) as i64,
-            takeover: 0,
+            import_count: 0,
         };
         Ok((segment, number(1)))
     }
 }
 
 impl ChangeLog {
-    /// Opens the changes in `folder` of a node that has applied all entries through `applied`. Returns them with the end
-    /// to which apply writes.
+    /// Opens the change log in `dir` for a node whose applied index is `applied`. Returns the log and its writer.
     ///
-    /// Files that cannot be read are left alone: their changes show as a gap.
+    /// Unreadable files are left in place, and their changes appear as a gap.
     pub(crate) fn open(
-        folder: PathBuf,
+        dir: PathBuf,
         limits: ChangeLimits,
         applied: u64,
         delivered: Arc<AtomicU64>,
     ) -> (Self, ChangeWriter) {
-        let segments = find_segments(&folder, applied).unwrap_or_else(|error| {
+        let segments = recover_segments(&dir, applied).unwrap_or_else(|error| {
             if error.kind() != ErrorKind::NotFound {
-                warn!(%error, "the row changes kept so far cannot be read");
+                warn!(%error, "could not read the existing change log");
             }
             VecDeque::new()
         });
-        if let Some(known) = fs::read_to_string(folder.join(DELIVERED))
+        if let Some(known) = fs::read_to_string(dir.join(DELIVERED_FILE))
             .ok()
             .and_then(|text| text.trim().parse().ok())
         {
             delivered.fetch_max(known, Ordering::Relaxed);
         }
         let log = Self(Arc::new(Shared {
-            folder,
+            dir,
             limits,
-            through: watch::Sender::new(segments.back().map_or(0, |last| last.through)),
+            last_readable_index: watch::Sender::new(segments.back().map_or(0, |last| last.through)),
             segments: Mutex::new(segments),
             delivered,
-            mark_interval: Mutex::default(),
+            delivery_poll_interval: Mutex::default(),
         }));
         let mut writer = ChangeWriter {
             log: log.clone(),
             file: None,
-            staged: Vec::new(),
+            buffer: Vec::new(),
             written: 0,
             groups: 0,
-            last_group: 0,
-            is_lost: false,
+            last_group_index: 0,
+            has_lost_changes: false,
             is_dirty: false,
-            takeovers: 0,
+            import_count: 0,
         };
         writer.reopen();
         (log, writer)
     }
 
-    /// Returns the entry after which the kept changes begin; 0 if there are none.
-    pub fn begins_after(&self) -> u64 {
+    /// Returns the index that precedes the oldest retained entry, or 0 if the log is empty.
+    pub fn starts_after(&self) -> u64 {
         self.0.segments.lock().front().map_or(0, |first| first.after)
     }
 
-    /// Returns the last entry whose changes can be read; 0 if none were captured.
-    pub fn through(&self) -> u64 {
-        *self.0.through.borrow()
+    /// Returns the index of the last entry whose changes can be read, or 0 if nothing was captured.
+    pub fn last_index(&self) -> u64 {
+        *self.0.last_readable_index.borrow()
     }
 
-    /// Returns the number of kept entries with changes after entry `after`. Reads one file.
-    ///
-    /// # Errors
-    ///
-    /// Those of the disk.
+    /// Counts the retained entries after index `after` that have changes. Reads at most one segment file.
     pub fn count_after(&self, after: u64) -> io::Result<u64> {
         let segments: Vec<Segment> = self.0.segments.lock().iter().copied().collect();
-        let place = segments.iter().rposition(|segment| segment.after <= after);
-        let later = segments.get(place.map_or(0, |place| place + 1)..).unwrap_or_default();
+        let i = segments.iter().rposition(|segment| segment.after <= after);
+        let later = segments.get(i.map_or(0, |i| i + 1)..).unwrap_or_default();
         let mut count = later.iter().map(|segment| segment.groups).sum();
-        if let Some(segment) = place
-            .map(|place| segments[place])
-            .filter(|segment| segment.through > after)
-        {
-            let file = File::open(segment.path(&self.0.folder))?;
-            let mut frames = Frames::new(file, HEADER_BYTES as u64..segment.bytes);
-            while let Some((group, has_content)) = frames.read_head()? {
+        if let Some(segment) = i.map(|i| segments[i]).filter(|segment| segment.through > after) {
+            let file = File::open(segment.path(&self.0.dir))?;
+            let mut frames = FrameReader::new(file, HEADER_BYTES as u64..segment.bytes);
+            while let Some((group, has_content)) = frames.read_group_header()? {
                 count += u64::from(group.index > after && !group.has_more && has_content);
             }
         }
         Ok(count)
     }
 
-    /// Returns the folder of the files.
-    pub fn folder(&self) -> &Path {
-        &self.0.folder
+    /// Returns the directory that contains the segment files.
+    pub fn dir(&self) -> &Path {
+        &self.0.dir
     }
 
-    /// Keeps changes until [`Self::set_delivered`] names them, however old they are. Learns from the other nodes at each
-    /// `mark_interval` what they have delivered.
-    pub fn await_delivery(&self, mark_interval: Duration) {
-        *self.0.mark_interval.lock() = Some(mark_interval);
+    /// Retains changes regardless of their age until [`Self::set_delivered`] reports them as delivered. The size limit
+    /// still applies. The node fetches the other nodes' delivery index every `delivery_poll_interval`.
+    pub fn retain_until_delivered(&self, delivery_poll_interval: Duration) {
+        *self.0.delivery_poll_interval.lock() = Some(delivery_poll_interval);
     }
 
-    /// Returns the interval at which nodes tell each other what was delivered; `None` if changes wait for no delivery.
-    pub(crate) fn mark_interval(&self) -> Option<Duration> {
-        *self.0.mark_interval.lock()
+    /// Returns how often this node fetches the other nodes' CDC delivery index, or `None` if retention does not wait
+    /// for delivery.
+    pub(crate) fn delivery_poll_interval(&self) -> Option<Duration> {
+        *self.0.delivery_poll_interval.lock()
     }
 
-    /// Returns the last entry that change data capture has delivered, as far as this node knows.
+    /// Returns the last index that CDC has delivered, as far as this node knows.
     pub fn delivered(&self) -> u64 {
         self.0.delivered.load(Ordering::Relaxed)
     }
 
-    /// Records that everything through entry `index` was delivered.
+    /// Records that all changes up to `index` have been delivered.
     pub fn set_delivered(&self, index: u64) {
         self.0.delivered.fetch_max(index, Ordering::Relaxed);
     }
 
-    /// Writes the last delivered entry to a file, for the next start.
-    ///
-    /// # Errors
-    ///
-    /// Those of the disk.
-    pub fn store_delivered(&self) -> io::Result<()> {
-        let (path, next) = (self.0.folder.join(DELIVERED), self.0.folder.join("delivered.new"));
-        fs::create_dir_all(&self.0.folder)?;
+    /// Saves the delivered index to a file, so that it survives a restart.
+    pub fn save_delivered_index(&self) -> io::Result<()> {
+        let (path, next) = (self.0.dir.join(DELIVERED_FILE), self.0.dir.join("delivered.new"));
+        fs::create_dir_all(&self.0.dir)?;
         fs::write(&next, format!("{}\n", self.delivered()))?;
         fs::rename(next, path)
     }
 
-    /// Removes the oldest file, so that the disk has room for writes. Returns false if only the latest one is left.
-    pub(crate) fn make_room(&self) -> bool {
+    /// Deletes the oldest segment to free disk space. Returns false, without deleting anything, if only the active
+    /// segment remains.
+    pub(crate) fn delete_oldest_segment(&self) -> bool {
         let mut segments = self.0.segments.lock();
         if segments.len() < 2 {
             return false;
         }
-        self.remove_first(&mut segments, "the disk is nearly full");
+        self.remove_first_segment(&mut segments, "the disk is nearly full");
         true
     }
 
-    /// Returns the last file, if it has taken changes for so long that the next ones belong into another.
-    fn aged_segment(&self, now_us: i64) -> Option<Segment> {
+    /// Returns the active segment if it has changes and is old enough to be rotated.
+    fn segment_to_rotate(&self, now_us: i64) -> Option<Segment> {
         let span_us = i64::try_from((self.0.limits.age_max / SEGMENTS_MIN).as_micros()).unwrap_or(i64::MAX);
         let last = self.0.segments.lock().back().copied();
         last.filter(|last| last.groups > 0 && last.since_us < now_us.saturating_sub(span_us))
     }
 
-    /// Returns whether [`Applier::end_aged_changes`] has something to do.
-    pub(crate) fn has_aged(&self, now_us: i64) -> bool {
-        self.aged_segment(now_us).is_some()
+    /// Returns whether [`Applier::rotate_change_log_if_old`] would start a new segment.
+    pub(crate) fn needs_rotation(&self, now_us: i64) -> bool {
+        self.segment_to_rotate(now_us).is_some()
     }
 
-    /// Removes files that exceed the limits.
+    /// Deletes the segments that exceed the retention limits.
     pub(crate) fn trim(&self, now_us: i64) {
         let ChangeLimits { age_max, bytes_max } = self.0.limits;
         let age_us = i64::try_from(age_max.as_micros()).unwrap_or(i64::MAX);
         let mut segments = self.0.segments.lock();
         while let (Some(first), Some(next)) = (segments.front(), segments.get(1)) {
-            let is_delivered = self.mark_interval().is_none() || first.through <= self.delivered();
+            let is_delivered = self.delivery_poll_interval().is_none() || first.through <= self.delivered();
+            // A segment's newest change is about as old as the start of the next segment.
             let is_old = next.since_us < now_us.saturating_sub(age_us);
-            let is_over = bytes_max > 0 && segments.iter().map(|segment| segment.bytes).sum::<u64>() > bytes_max;
-            match (is_over, is_old && is_delivered) {
-                (true, _) if !is_delivered => self.remove_first(&mut segments, "-changes-bytes-max is reached"),
-                (true, _) | (_, true) => self.remove_first(&mut segments, ""),
+            let is_too_large = bytes_max > 0 && segments.iter().map(|segment| segment.bytes).sum::<u64>() > bytes_max;
+            match (is_too_large, is_old && is_delivered) {
+                (true, _) if !is_delivered => {
+                    self.remove_first_segment(&mut segments, "-changes-bytes-max was reached")
+                }
+                (true, _) | (_, true) => self.remove_first_segment(&mut segments, ""),
                 (false, false) => return,
             }
         }
     }
 
-    fn remove_first(&self, segments: &mut VecDeque<Segment>, why: &str) {
+    /// Deletes the oldest segment. If `reason` is not empty, the loss of its changes is logged as a warning.
+    fn remove_first_segment(&self, segments: &mut VecDeque<Segment>, reason: &str) {
         let Some(first) = segments.pop_front() else { return };
-        if !why.is_empty() {
+        if !reason.is_empty() {
             warn!(
                 from = first.after + 1,
                 to = first.through,
-                "row changes are dropped: {why}"
+                "discarding row changes: {reason}"
             );
         }
-        if let Err(error) = fs::remove_file(first.path(&self.0.folder)) {
-            warn!(%error, "a file of row changes was not removed");
+        if let Err(error) = fs::remove_file(first.path(&self.0.dir)) {
+            warn!(%error, "could not delete change log segment");
         }
     }
 }
 
-/// Finds the files in `folder`, and cuts off what comes after entry `applied`.
-fn find_segments(folder: &Path, applied: u64) -> io::Result<VecDeque<Segment>> {
+/// Recovers the segments in `dir`, and truncates everything after index `applied`.
+fn recover_segments(dir: &Path, applied: u64) -> io::Result<VecDeque<Segment>> {
     let mut segments = VecDeque::<Segment>::new();
-    for (_, path) in transfer::list(folder)? {
-        let (segment, previous_through) = match Segment::read(&path) {
+    for (_, path) in transfer::list_segments(dir)? {
+        let (segment, previous_through) = match Segment::read_header(&path) {
             Ok(read) => read,
-            // A crash may have left a file without its header.
+            // A crash can leave a file with an incomplete header.
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
                 fs::remove_file(&path)?;
                 continue;
             }
             Err(error) => {
-                warn!(%error, file = %path.display(), "row changes cannot be read: the stream of changes has a gap there");
+                warn!(%error, file = %path.display(), "could not read change log segment; the change feed will have a gap");
                 continue;
             }
         };
@@ -354,6 +356,7 @@ fn find_segments(folder: &Path, applied: u64) -> io::Result<VecDeque<Segment>> {
             fs::remove_file(&path)?;
             continue;
         }
+        // Each header records where the previous segment ended, so only the last segment has to be scanned.
         if let Some(previous) = segments.back_mut() {
             previous.through = previous_through;
             previous.groups = segment.groups_before.saturating_sub(previous.groups_before);
@@ -361,131 +364,138 @@ fn find_segments(folder: &Path, applied: u64) -> io::Result<VecDeque<Segment>> {
         segments.push_back(segment);
     }
     if let Some(last) = segments.back_mut() {
-        let path = last.path(folder);
+        let path = last.path(dir);
         let file = File::options().read(true).write(true).open(&path)?;
-        find_end(last, file.try_clone()?, applied)?;
+        recover_segment_end(last, file.try_clone()?, applied)?;
         file.set_len(last.bytes)?;
     }
     Ok(segments)
 }
 
-/// Finds the end of the last file: that of the last whole entry through `applied`.
-fn find_end(segment: &mut Segment, file: File, applied: u64) -> io::Result<()> {
-    let mut frames = Frames::new(file, HEADER_BYTES as u64..segment.bytes);
-    segment.bytes = frames.place();
-    while let Some((group, has_content)) = frames.read_head()?
+/// Scans the last segment, and sets its end to the last complete entry at or before `applied`.
+fn recover_segment_end(segment: &mut Segment, file: File, applied: u64) -> io::Result<()> {
+    let mut frames = FrameReader::new(file, HEADER_BYTES as u64..segment.bytes);
+    segment.bytes = frames.offset();
+    while let Some((group, has_content)) = frames.read_group_header()?
         && group.index <= applied
     {
         if !group.has_more {
             segment.through = group.index;
-            segment.bytes = frames.place();
+            segment.bytes = frames.offset();
             segment.groups += u64::from(has_content);
         }
     }
     Ok(())
 }
 
-/// The end of a [`ChangeLog`] to which apply writes.
+/// The write side of a [`ChangeLog`], owned by the applier.
 pub(crate) struct ChangeWriter {
     log: ChangeLog,
-    /// The last file; `None` before the first, and after a failure.
+    /// The active segment. `None` before the first segment is created, and after a write failure.
     file: Option<File>,
-    /// Frames of the running transaction that are not written yet.
-    staged: Vec<u8>,
-    /// Length of the file, with what has not committed.
+    /// Buffered frames of the current transaction.
+    buffer: Vec<u8>,
+    /// Length of the file, including uncommitted frames.
     written: u64,
-    /// Number of entries with changes in the running transaction.
+    /// Number of entries with changes in the current transaction.
     groups: u64,
-    /// The last entry with a whole group in the running transaction.
-    last_group: u64,
-    /// Set when changes of the running transaction could not be written.
-    is_lost: bool,
-    /// Set while the file has bytes that were not flushed.
+    /// Index of the last entry that has a complete group in the current transaction.
+    last_group_index: u64,
+    /// Set when changes of the current transaction could not be written.
+    has_lost_changes: bool,
+    /// Set while the file has data that has not been fsynced.
     is_dirty: bool,
-    /// Number of times that this process has taken over files from another node.
-    takeovers: u32,
+    /// Number of times that this process has imported segments from another node.
+    import_count: u32,
 }
 
 impl ChangeWriter {
-    /// Opens the last file, to go on where it ends.
+    /// Opens the last segment for appending.
     fn reopen(&mut self) {
         let last = self.log.0.segments.lock().back().copied();
-        self.file = last.and_then(|last| File::options().write(true).open(last.path(&self.log.0.folder)).ok());
+        self.file = last.and_then(|last| File::options().write(true).open(last.path(&self.log.0.dir)).ok());
         self.written = last.map_or(0, |last| last.bytes);
     }
 
-    /// Begins another file if the changes through entry `applied` are not all there.
+    /// Resumes capture after index `applied`. If the change log ends before that index, starts a new segment so that
+    /// readers see the gap.
     fn resume(&mut self, applied: u64, clock_us: i64) -> io::Result<()> {
         let last = self.log.0.segments.lock().back().copied();
         if last.is_none_or(|last| last.through < applied) {
             self.begin_segment(last, applied, clock_us)?;
         }
-        self.log.0.through.send_replace(applied);
+        self.log.0.last_readable_index.send_replace(applied);
         Ok(())
     }
 
-    /// Adds a group of entry `index` to the transaction. `before` is the index and the time of the entry before that transaction.
+    /// Appends a group for entry `index` to the current transaction. `before` is the index and timestamp of the entry
+    /// that precedes the transaction.
     ///
     /// # Errors
     ///
-    /// A failure to read `group`, or a group of over 4 GiB. A part of it may have been added: the caller must call [`Self::fail`].
-    fn add(&mut self, before: (u64, i64), index: u64, mut group: EncodedGroup<'_>) -> io::Result<()> {
-        if self.is_lost {
+    /// If `group` cannot be read or exceeds 4 GiB. Part of the group may have been appended, so the caller must call
+    /// [`Self::discard_changes`].
+    fn append_group(&mut self, before: (u64, i64), index: u64, mut group: EncodedGroup<'_>) -> io::Result<()> {
+        if self.has_lost_changes {
             return Ok(());
         }
-        let length = u32::try_from(group.limit()).map_err(|_| io::Error::other("a row has more than 4 GiB"))?;
-        self.staged.extend_from_slice(&length.to_le_bytes());
+        let length = u32::try_from(group.limit()).map_err(|_| io::Error::other("a row change is larger than 4 GiB"))?;
+        self.buffer.extend_from_slice(&length.to_le_bytes());
         let mut hash = Xxh3::new();
+        // Copy in chunks, so that a large row does not need a large buffer (D12).
         while group.limit() > 0 {
-            let start = self.staged.len();
-            self.staged.resize(start + STAGED_BYTES.min(group.limit() as usize), 0);
-            group.read_exact(&mut self.staged[start..])?;
-            hash.update(&self.staged[start..]);
-            if self.staged.len() >= STAGED_BYTES {
-                self.write(before);
+            let start = self.buffer.len();
+            self.buffer.resize(start + BUFFER_BYTES.min(group.limit() as usize), 0);
+            group.read_exact(&mut self.buffer[start..])?;
+            hash.update(&self.buffer[start..]);
+            if self.buffer.len() >= BUFFER_BYTES {
+                self.write_buffer(before);
             }
-            if self.is_lost {
+            if self.has_lost_changes {
                 return Ok(());
             }
         }
-        self.staged.extend_from_slice(&(hash.digest() as u32).to_le_bytes());
-        if self.last_group != index {
+        self.buffer.extend_from_slice(&(hash.digest() as u32).to_le_bytes());
+        if self.last_group_index != index {
             self.groups += 1;
-            self.last_group = index;
+            self.last_group_index = index;
         }
         Ok(())
     }
 
-    /// Adds a group without changes, like [`Self::add`].
-    fn add_head(&mut self, before: (u64, i64), group: &ChangeGroup) {
+    /// Like [`Self::append_group`], but for a group that contains no row changes: an end-of-batch marker or a reset
+    /// marker.
+    fn append_marker(&mut self, before: (u64, i64), group: &ChangeGroup) {
         let bytes = group.encode_to_vec();
-        if let Err(error) = self.add(
+        if let Err(error) = self.append_group(
             before,
             group.index,
             Read::take(&mut bytes.as_slice(), bytes.len() as u64),
         ) {
-            self.fail(&error);
+            self.discard_changes(&error);
         }
     }
 
-    /// Writes what was added, up to entry `through`, before the transaction commits.
-    fn finish(&mut self, before: (u64, i64), through: u64) {
-        if self.last_group != through {
+    /// Writes the buffered frames to the file. Must be called before the SQLite transaction commits. If the
+    /// transaction's last entry, `through`, has no group yet, appends an empty group to mark the file as complete up to
+    /// that index.
+    fn finish_batch(&mut self, before: (u64, i64), through: u64) {
+        if self.last_group_index != through {
             let groups = self.groups;
             let end = ChangeGroup {
                 index: through,
                 ..ChangeGroup::default()
             };
-            self.add_head(before, &end);
+            self.append_marker(before, &end);
             self.groups = groups;
         }
-        self.write(before);
+        self.write_buffer(before);
     }
 
-    /// Shows readers what was written, after the transaction has committed.
+    /// Makes the written changes visible to readers after the transaction has committed.
     fn publish(&mut self, through: u64) {
         let groups = std::mem::take(&mut self.groups);
-        if std::mem::take(&mut self.is_lost) {
+        if std::mem::take(&mut self.has_lost_changes) {
             return;
         }
         if let Some(last) = self.log.0.segments.lock().back_mut() {
@@ -493,62 +503,64 @@ impl ChangeWriter {
             last.bytes = self.written;
             last.groups += groups;
         }
-        self.log.0.through.send_replace(through);
+        self.log.0.last_readable_index.send_replace(through);
     }
 
-    /// Takes back what the transaction has added.
-    fn undo(&mut self) {
-        self.staged.clear();
-        (self.groups, self.last_group, self.is_lost) = (0, 0, false);
+    /// Removes everything that the current transaction has appended.
+    fn rollback(&mut self) {
+        self.buffer.clear();
+        (self.groups, self.last_group_index, self.has_lost_changes) = (0, 0, false);
         let committed = self.log.0.segments.lock().back().map_or(0, |last| last.bytes);
         if let Some(file) = &self.file
             && self.written > committed
         {
             if let Err(error) = file.set_len(committed) {
-                warn!(%error, "row changes of an undone transaction stay in their file");
+                warn!(%error, "could not truncate the row changes of a rolled-back transaction");
                 self.file = None;
             }
             self.written = committed;
         }
     }
 
-    /// Flushes the file.
+    /// Fsyncs the active segment if it has unsynced data.
     pub(super) fn flush(&mut self) {
         if std::mem::take(&mut self.is_dirty)
             && let Some(file) = &self.file
             && let Err(error) = file.sync_data()
         {
-            // Never tried again (D5): the next file is another one.
-            self.fail(&error);
+            // Never retry a failed fsync (D5). The next write starts a new segment.
+            self.discard_changes(&error);
         }
     }
 
-    fn write(&mut self, before: (u64, i64)) {
-        while !self.staged.is_empty() {
-            match self.try_write(before) {
-                Ok(()) => self.staged.clear(),
-                Err(error) if error.kind() == ErrorKind::StorageFull && self.log.make_room() => {}
-                Err(error) => self.fail(&error),
+    fn write_buffer(&mut self, before: (u64, i64)) {
+        while !self.buffer.is_empty() {
+            match self.try_write_buffer(before) {
+                Ok(()) => self.buffer.clear(),
+                Err(error) if error.kind() == ErrorKind::StorageFull && self.log.delete_oldest_segment() => {}
+                Err(error) => self.discard_changes(&error),
             }
         }
     }
 
-    fn try_write(&mut self, (applied, clock_us): (u64, i64)) -> io::Result<()> {
+    fn try_write_buffer(&mut self, (applied, clock_us): (u64, i64)) -> io::Result<()> {
         let last = self.log.0.segments.lock().back().copied();
-        let is_begun = last.is_some_and(|last| self.written > last.bytes);
-        let follows =
+        // Start a new segment if there is no open file, e.g. after a write failure. Otherwise, start a new segment only
+        // between transactions, and only if the active segment is full or does not end at the last committed entry.
+        let has_uncommitted = last.is_some_and(|last| self.written > last.bytes);
+        let can_append =
             last.is_some_and(|last| last.through == applied && last.bytes < self.log.0.limits.segment_bytes());
-        if self.file.is_none() || !(is_begun || follows) {
+        if self.file.is_none() || !(has_uncommitted || can_append) {
             self.begin_segment(last, applied, clock_us)?;
         }
         let Some(file) = &self.file else { return Ok(()) };
-        file.write_all_at(&self.staged, self.written)?;
-        self.written += self.staged.len() as u64;
+        file.write_all_at(&self.buffer, self.written)?;
+        self.written += self.buffer.len() as u64;
         self.is_dirty = true;
         Ok(())
     }
 
-    /// Begins the file for the entries after `applied`.
+    /// Starts a new segment for the entries after index `applied`.
     fn begin_segment(&mut self, last: Option<Segment>, applied: u64, clock_us: i64) -> io::Result<()> {
         self.flush();
         let segment = Segment {
@@ -558,13 +570,13 @@ impl ChangeWriter {
             groups_before: last.map_or(0, |last| last.groups_before + last.groups),
             groups: 0,
             since_us: clock_us,
-            takeover: self.takeovers,
+            import_count: self.import_count,
         };
-        let folder = &self.log.0.folder;
-        fs::create_dir_all(folder)?;
-        let file = File::create(segment.path(folder))?;
-        file.write_all_at(&segment.header(last.as_ref()), 0)?;
-        File::open(folder)?.sync_all()?;
+        let dir = &self.log.0.dir;
+        fs::create_dir_all(dir)?;
+        let file = File::create(segment.path(dir))?;
+        file.write_all_at(&segment.encode_header(last.as_ref()), 0)?;
+        File::open(dir)?.sync_all()?;
         self.file = Some(file);
         self.written = segment.bytes;
         {
@@ -576,37 +588,37 @@ impl ChangeWriter {
         Ok(())
     }
 
-    /// Gives up the changes of the running transaction. Those of the next one go to another file.
-    fn fail(&mut self, error: &io::Error) {
-        warn!(%error, "row changes are lost: the stream of changes has a gap there");
-        self.staged.clear();
+    /// Discards the changes of the current transaction after an error. The next transaction starts a new segment.
+    fn discard_changes(&mut self, error: &io::Error) {
+        warn!(%error, "could not write row changes; the change feed will have a gap");
+        self.buffer.clear();
         let committed = self.log.0.segments.lock().back().map_or(0, |last| last.bytes);
         if let Some(file) = self.file.take() {
-            // Readers stop there in any case.
+            // A failure to truncate is harmless, because readers never read past the committed length.
             file.set_len(committed).ok();
         }
-        self.is_lost = true;
+        self.has_lost_changes = true;
     }
 }
 
 impl Applier {
-    /// Writes captured changes to `changes` from now on.
-    pub(crate) fn keep_changes(&mut self, changes: ChangeWriter) {
+    /// Sets the destination for captured row changes.
+    pub(crate) fn set_change_writer(&mut self, changes: ChangeWriter) {
         self.changes = Some(changes);
     }
 
-    /// Captures changes from the next entry on if the settings say so.
-    pub(super) fn follow_capture(&mut self) {
-        let writer = &mut self.as_open_mut().writer;
-        let settings = Settings::stored(&writer.committed().settings);
-        writer.capture_changes(settings.is_some_and(|settings| settings.captures_changes));
-        self.resume_changes();
-        self.publish();
+    /// Turns change capture on or off to match the cluster settings, starting with the next entry.
+    pub(super) fn update_change_capture(&mut self) {
+        let writer = &mut self.database_mut().writer;
+        let settings = ClusterSettings::decode_stored(&writer.committed().settings);
+        writer.set_change_capture(settings.is_some_and(|settings| settings.captures_changes));
+        self.resume_change_log();
+        self.publish_state();
     }
 
-    /// Shows readers which changes are missing by now, if changes are captured. They would see it only after the next write
-    /// otherwise.
-    fn resume_changes(&mut self) {
+    /// If capture is enabled, makes any gap at the end of the change log visible to readers immediately, instead of at
+    /// the next write.
+    fn resume_change_log(&mut self) {
         let (Some(changes), Some(open)) = (&mut self.changes, &self.open) else {
             return;
         };
@@ -614,17 +626,22 @@ impl Applier {
             let committed = open.writer.committed();
             let applied = committed.applied.map_or(0, |at| at.index);
             if let Err(error) = changes.resume(applied, committed.clock_us) {
-                warn!(%error, "row changes cannot be written yet");
+                warn!(%error, "could not resume writing the change log");
             }
         }
     }
 
-    /// Collects the changes since the last call: those of the last entry of the running transaction, or of entry `next` if
-    /// it is the first.
+    /// Moves the row changes captured since the last call from the SQLite connection to the change log.
+    ///
+    /// `next` is the index of the entry that is about to be marked as applied. An entry is usually marked before it
+    /// runs, so the captured changes belong to the previously marked entry. A load is the exception, because it runs
+    /// before it is marked. If the current transaction has not marked any entry yet, the changes therefore belong to
+    /// `next`.
     pub(super) fn collect_changes(&mut self, next: u64) {
         let Some(open) = &self.open else { return };
         let Some(changes) = &mut self.changes else {
-            // The past states of an archive have no readers, but take as many steps.
+            // There is no change log during point-in-time recovery, so discard the changes. Capture itself stays
+            // enabled, because writes must take the same number of VM steps as they did in the cluster.
             open.writer.take_changes(next, |_| Ok(())).ok();
             return;
         };
@@ -632,15 +649,16 @@ impl Applier {
         let (committed, applied) = (open.writer.committed(), index(open.writer.state().applied));
         let before = (index(committed.applied), committed.clock_us);
         let entry = if applied == before.0 { next } else { applied };
-        let taken = open
+        let result = open
             .writer
-            .take_changes(entry, |group| changes.add(before, entry, group));
-        if let Err(error) = taken {
-            changes.fail(&error);
+            .take_changes(entry, |group| changes.append_group(before, entry, group));
+        if let Err(error) = result {
+            changes.discard_changes(&error);
         }
     }
 
-    /// Writes the changes of the running transaction, which is about to commit.
+    /// Writes the row changes of the current transaction to the change log, before the transaction commits. `through`
+    /// is the index of the transaction's last entry.
     pub(super) fn write_changes(&mut self, through: u64) {
         self.collect_changes(through);
         if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
@@ -648,11 +666,11 @@ impl Applier {
         {
             let committed = open.writer.committed();
             let before = (committed.applied.map_or(0, |at| at.index), committed.clock_us);
-            changes.finish(before, through);
+            changes.finish_batch(before, through);
         }
     }
 
-    /// Shows readers the changes of the transaction that has committed.
+    /// Makes the changes of the committed transaction visible to readers.
     pub(super) fn publish_changes(&mut self, through: u64) {
         if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
             && open.writer.captures_changes()
@@ -661,39 +679,40 @@ impl Applier {
         }
     }
 
-    /// Takes back the changes of the transaction that was undone.
-    pub(super) fn undo_changes(&mut self) {
+    /// Removes the changes of a transaction that was rolled back.
+    pub(super) fn rollback_changes(&mut self) {
         if let Some(changes) = &mut self.changes {
-            changes.undo();
+            changes.rollback();
         }
     }
 
-    /// Begins another file if the last one is old, so that its changes can be removed even if nothing is written any more.
-    pub(crate) fn end_aged_changes(&mut self, now_us: i64) {
+    /// Starts a new segment if the active segment is old. The active segment is never deleted, so without rotation its
+    /// changes would not expire on an idle node.
+    pub(crate) fn rotate_change_log_if_old(&mut self, now_us: i64) {
         if let Some(changes) = &mut self.changes
-            && let Some(last) = changes.log.aged_segment(now_us)
+            && let Some(last) = changes.log.segment_to_rotate(now_us)
             && let Err(error) = changes.begin_segment(Some(last), last.through, now_us)
         {
-            warn!(%error, "old row changes cannot be removed yet");
+            warn!(%error, "could not rotate the change log; old row changes are retained for now");
         }
     }
 
-    /// Flushes the changes, before the database is.
+    /// Fsyncs the change log. Must be called before the database is fsynced.
     pub(super) fn flush_changes(&mut self) {
         if let Some(changes) = &mut self.changes {
             changes.flush();
         }
     }
 
-    /// Tells readers that the entry at `index` has replaced the database.
-    pub(super) fn reset_changes(&mut self, index: u64) {
+    /// Appends a reset marker to notify readers that entry `index` has replaced the database.
+    pub(super) fn append_reset_marker(&mut self, index: u64) {
         let (Some(changes), Some(open)) = (&mut self.changes, &self.open) else {
             return;
         };
         if !open.writer.captures_changes() {
             return;
         }
-        let before = self.before.position.map_or(0, |at| at.index);
+        let before = self.applied_before_reopen.position.map_or(0, |at| at.index);
         let clock_us = open.writer.committed().clock_us;
         let reset = ChangeGroup {
             index,
@@ -701,9 +720,9 @@ impl Applier {
             is_reset: true,
             ..ChangeGroup::default()
         };
-        changes.add_head((before, clock_us), &reset);
-        changes.finish((before, clock_us), index);
+        changes.append_marker((before, clock_us), &reset);
+        changes.finish_batch((before, clock_us), index);
         changes.publish(index);
-        info!(index, "the stream of row changes begins anew");
+        info!(index, "reset the change feed because the database was replaced");
     }
 }

@@ -1,241 +1,275 @@
-//! Copies the WAL into the database file: most of it beside the writer, the last frames between two batches.
+//! Checkpoints SQLite's WAL into the database file without stalling writes.
+//!
+//! SQLite can restart the WAL only after every frame has been copied, and under steady writes a background copy never
+//! catches up. A checkpoint therefore has two phases. A background *backfill* copies most frames while the writer
+//! continues. The writer then copies the last few frames itself, between two batches. For example, a backfill copies
+//! 2,048 frames while 100 more are written, and the writer pauses only for those 100.
 //!
 //! ```text
-//!  frames ≥ START ──► backfill (bulk) ──► few left? ──► finish, between two batches ──► the WAL starts over
-//!                        ▲                  │ no
-//!                        └──────────────────┘
+//!  frames ≥ threshold ──► backfill ──► few left? ──► finish between two batches ──► the WAL restarts
+//!                            ▲            │ no
+//!                            └────────────┘
 //! ```
 //!
-//! Short queries leave their snapshots open for the next query. A copy would stop at them, so they are closed before
-//! each copy. They are closed again after the last one: a snapshot that is open when the next transaction begins then
-//! needs no WAL.
+//! Short queries leave their read snapshots open for the next query. A checkpoint cannot copy past an open snapshot, so
+//! idle snapshots are closed before each copy. They are closed again after the last copy, so that any snapshot that is
+//! open when the next transaction begins does not depend on the WAL.
 
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
 use sqlite::wal::Checkpointer;
-use sqlite::{Backfill, Error, ForkPool, Options, Readers, Writer};
+use sqlite::{CheckpointProgress, DatabaseOptions, DatabaseWriter, Error, ForkPool, ReaderPool};
 use tracing::warn;
 
-/// Number of frames at which a checkpoint begins by default: 8 MiB at 4 KiB each. Recovery after a crash reads at most
-/// a few times that.
-pub(super) const START_FRAMES: u32 = 2048;
-/// Maximum number of frames that the writer copies itself: 1 MiB, which delays it no longer than its two flushes.
+/// Default WAL size that triggers a checkpoint, in frames (8 MiB with 4 KiB pages). Crash recovery reads at most a few
+/// times that much.
+pub(super) const DEFAULT_THRESHOLD_FRAMES: u32 = 2048;
+/// Maximum number of frames that the writer copies itself to finish a checkpoint. Copying 1 MiB takes no longer than
+/// the checkpoint's two fsyncs.
 const FINISH_FRAMES_MAX: u32 = 256;
-/// Maximum number of frames that the writer copies itself if backfills make no progress.
-const FINISH_ANYWAY_FRAMES_MAX: u32 = 4096;
-/// Number of times that the WAL may grow by the frames of a checkpoint before open transactions are given up for it.
-const FORKS_SHARE: u32 = 16;
-/// Divisor for the number of new frames that must pass after an attempt that a reader stopped.
-const RETRY_SHARE: u32 = 2;
+/// Maximum number of frames that the writer copies itself when backfills are not catching up.
+const FORCED_FINISH_FRAMES_MAX: u32 = 4096;
+/// Interactive transactions, which pin the WAL, are aborted when the WAL size reaches this multiple of the checkpoint
+/// threshold.
+const TRANSACTION_ABORT_WAL_FACTOR: u32 = 16;
+/// After a reader blocks a checkpoint, the next attempt waits until the WAL has grown by `threshold_frames /
+/// RETRY_GROWTH_DIVISOR` frames.
+const RETRY_GROWTH_DIVISOR: u32 = 2;
 
-/// The thread that runs a backfill. Returns the [`Checkpointer`] for the next one, and the outcome.
-type Running = JoinHandle<(Checkpointer, Result<Option<Backfill>, Error>)>;
+/// The thread of a running backfill. The thread returns its [`Checkpointer`] for reuse, together with the result.
+type BackfillThread = JoinHandle<(Checkpointer, Result<Option<CheckpointProgress>, Error>)>;
 
-/// The state of the checkpoints of one database.
+/// The checkpoint state of one database.
 pub(super) struct Checkpoints {
-    /// Number of frames at which a checkpoint begins.
-    start_frames: u32,
-    /// The readers whose idle snapshots are closed for a checkpoint; `None` if there are none.
-    readers: Option<Arc<Readers>>,
-    /// The forks of transactions, which need the WAL as long as they are open; `None` if there are none.
+    /// WAL size that triggers a checkpoint.
+    threshold_frames: u32,
+    /// The readers whose idle snapshots are closed before a checkpoint.
+    readers: Option<Arc<ReaderPool>>,
+    /// The forks of interactive transactions, which pin the WAL while they are open.
     forks: Option<Arc<ForkPool>>,
-    idle: Option<Checkpointer>,
-    running: Option<Running>,
-    /// Number of frames known to be in the database file.
+    /// The checkpoint connection, kept for reuse while no backfill is running.
+    idle_checkpointer: Option<Checkpointer>,
+    running_backfill: Option<BackfillThread>,
+    /// Number of WAL frames known to have been copied to the database file.
     backfilled: u32,
-    /// Number of frames that were left after the last backfill of this checkpoint.
-    left: Option<u32>,
-    /// Number of frames below which no attempt is made.
-    not_before: u32,
-    /// Number of frames at the last call. A smaller number now means that the WAL has started over.
-    seen: u32,
+    /// Number of WAL frames that were still uncopied after the latest backfill of the current checkpoint. `None` before
+    /// the first backfill.
+    remaining: Option<u32>,
+    /// No checkpoint is attempted until the WAL has this many frames.
+    retry_at_frames: u32,
+    /// WAL size in frames at the previous call to [`Self::advance`]. If the WAL is smaller at the next call, SQLite has
+    /// restarted the WAL.
+    last_frames: u32,
 }
 
 impl Checkpoints {
-    /// Returns the state for a new database, whose checkpoints begin at `start_frames`.
-    pub(super) fn new(start_frames: u32) -> Self {
+    /// Returns the initial state, with a checkpoint threshold of `threshold_frames`.
+    pub(super) fn new(threshold_frames: u32) -> Self {
         Self {
-            start_frames,
+            threshold_frames,
             readers: None,
             forks: None,
-            idle: None,
-            running: None,
+            idle_checkpointer: None,
+            running_backfill: None,
             backfilled: 0,
-            left: None,
-            not_before: 0,
-            seen: 0,
+            remaining: None,
+            retry_at_frames: 0,
+            last_frames: 0,
         }
     }
 
-    /// See [`crate::apply::Applier::checkpoint_at`].
-    pub(super) fn start_at(&mut self, frames: u32) {
-        self.start_frames = frames;
+    /// See [`crate::apply::Applier::set_checkpoint_threshold`].
+    pub(super) fn set_threshold(&mut self, frames: u32) {
+        self.threshold_frames = frames;
     }
 
-    /// See [`crate::apply::Applier::read_by`].
-    pub(super) fn read_by(&mut self, readers: Arc<Readers>, forks: Arc<ForkPool>) {
+    /// See [`crate::apply::Applier::set_reader_pools`].
+    pub(super) fn set_reader_pools(&mut self, readers: Arc<ReaderPool>, forks: Arc<ForkPool>) {
         self.readers = Some(readers);
         self.forks = Some(forks);
     }
 
-    /// Has the next forks plan with the statistics of the last ANALYZE.
-    pub(super) fn renew_forks(&self) {
+    /// Discards pooled forks, so that new forks plan queries with the statistics of the latest ANALYZE.
+    pub(super) fn clear_forks(&self) {
         if let Some(forks) = &self.forks {
-            forks.clear();
+            forks.invalidate_connections();
         }
     }
 
     /// Returns whether [`Self::advance`] has work to do.
-    pub(super) fn is_due(&self, writer: &Writer) -> bool {
-        self.running.is_some() || writer.wal_frames() >= self.start_frames.max(self.not_before)
+    pub(super) fn is_due(&self, writer: &DatabaseWriter) -> bool {
+        self.running_backfill.is_some() || writer.wal_frames() >= self.threshold_frames.max(self.retry_at_frames)
     }
 
-    /// Returns whether the next [`Self::advance`] copies frames, and so flushes them.
-    pub(super) fn copies_next(&self, writer: &Writer) -> bool {
-        let is_free = self.running.as_ref().is_none_or(JoinHandle::is_finished);
-        is_free && writer.wal_frames() >= self.start_frames.max(self.not_before)
+    /// Returns whether the next [`Self::advance`] will copy WAL frames to the database file, which also makes those
+    /// frames durable.
+    pub(super) fn will_copy_frames(&self, writer: &DatabaseWriter) -> bool {
+        let is_idle = self.running_backfill.as_ref().is_none_or(JoinHandle::is_finished);
+        is_idle && writer.wal_frames() >= self.threshold_frames.max(self.retry_at_frames)
     }
 
-    /// Continues the checkpoint as far as it can without waiting. Must be called between two batches.
+    /// Advances the checkpoint as far as possible without waiting. Must be called between two batches.
     ///
-    /// If the disk has no room for the database to grow, the WAL keeps its frames until a later attempt.
-    pub(super) fn advance(&mut self, writer: &mut Writer, options: &Options, beside: bool) -> Result<(), Error> {
-        match self.go_on(writer, options, beside) {
-            Err(error) if error.may_succeed_later() => {
-                warn!(%error, "no checkpoint; the WAL grows until there is room");
-                self.pause();
+    /// If there is no disk space for the database to grow, the frames stay in the WAL until a later attempt.
+    pub(super) fn advance(
+        &mut self,
+        writer: &mut DatabaseWriter,
+        options: &DatabaseOptions,
+        in_background: bool,
+    ) -> Result<(), Error> {
+        match self.try_advance(writer, options, in_background) {
+            Err(error) if error.is_retryable() => {
+                warn!(%error, "could not checkpoint the WAL; the WAL will keep growing until disk space or memory becomes \
+                     available");
+                self.back_off();
                 Ok(())
             }
-            done => done,
+            result => result,
         }
     }
 
-    fn go_on(&mut self, writer: &mut Writer, options: &Options, beside: bool) -> Result<(), Error> {
+    fn try_advance(
+        &mut self,
+        writer: &mut DatabaseWriter,
+        options: &DatabaseOptions,
+        in_background: bool,
+    ) -> Result<(), Error> {
         let frames = writer.wal_frames();
-        if frames < self.seen {
-            self.start_over();
+        if frames < self.last_frames {
+            self.reset();
         }
-        self.seen = frames;
-        self.collect()?;
-        if self.running.is_some() || frames < self.start_frames.max(self.not_before) {
+        self.last_frames = frames;
+        self.poll_backfill()?;
+        if self.running_backfill.is_some() || frames < self.threshold_frames.max(self.retry_at_frames) {
             return Ok(());
         }
         self.release_snapshots();
-        if frames >= self.start_frames.saturating_mul(FORKS_SHARE) {
-            self.give_up_forks();
+        if frames >= self.threshold_frames.saturating_mul(TRANSACTION_ABORT_WAL_FACTOR) {
+            self.abort_forks();
         }
-        let left = frames.saturating_sub(self.backfilled);
-        let is_stuck = self.left.is_some_and(|before| left > before / 2);
-        if left <= FINISH_FRAMES_MAX || (is_stuck && left <= FINISH_ANYWAY_FRAMES_MAX) {
-            return self.finish(writer);
+        let remaining = frames.saturating_sub(self.backfilled);
+        // If a backfill did not halve the number of uncopied frames, writes are arriving too fast for another backfill
+        // to help much. Pause the writer for longer instead, and finish the checkpoint now.
+        let is_stuck = self.remaining.is_some_and(|before| remaining > before / 2);
+        if remaining <= FINISH_FRAMES_MAX || (is_stuck && remaining <= FORCED_FINISH_FRAMES_MAX) {
+            return self.finish_checkpoint(writer);
         }
-        let mut checkpointer = match self.idle.take() {
+        let mut checkpointer = match self.idle_checkpointer.take() {
             Some(checkpointer) => checkpointer,
             None => Checkpointer::open(writer.path(), options)?,
         };
-        if beside {
+        if in_background {
             let thread = thread::Builder::new().name("checkpoint".to_owned());
             let running = thread.spawn(move || {
-                let done = checkpointer.backfill();
-                (checkpointer, done)
+                let result = checkpointer.backfill();
+                (checkpointer, result)
             });
-            self.running = Some(running.map_err(Error::io("start the checkpoint thread"))?);
+            self.running_backfill = Some(running.map_err(Error::io("start the checkpoint thread"))?);
             return Ok(());
         }
-        let done = checkpointer.backfill()?;
-        self.idle = Some(checkpointer);
-        self.note(done);
-        self.finish(writer)
+        let result = checkpointer.backfill()?;
+        self.idle_checkpointer = Some(checkpointer);
+        self.record_backfill(result);
+        self.finish_checkpoint(writer)
     }
 
-    /// Waits for a running backfill, and returns the state for the next database.
-    pub(super) fn join(mut self) -> Result<Self, Error> {
-        if let Some(running) = self.running.take() {
-            outcome(running)?;
+    /// Waits for a running backfill, and returns fresh state with the same configuration for the next database.
+    pub(super) fn join_and_reset(mut self) -> Result<Self, Error> {
+        if let Some(running) = self.running_backfill.take() {
+            join_backfill(running)?;
         }
-        let mut next = Self::new(self.start_frames);
+        let mut next = Self::new(self.threshold_frames);
         next.readers = self.readers.take();
         next.forks = self.forks.take();
         Ok(next)
     }
 
-    /// Waits until a running backfill has ended. The next [`Self::advance`] handles its result.
+    /// Waits for a running backfill to finish. The next [`Self::advance`] handles its result.
     #[cfg(test)]
-    pub(super) fn wait(&self) {
-        while self.running.as_ref().is_some_and(|running| !running.is_finished()) {
+    pub(super) fn wait_for_backfill(&self) {
+        while self
+            .running_backfill
+            .as_ref()
+            .is_some_and(|running| !running.is_finished())
+        {
             thread::yield_now();
         }
     }
 
-    fn collect(&mut self) -> Result<(), Error> {
-        if let Some(running) = self.running.take_if(|running| running.is_finished()) {
-            let (checkpointer, done) = outcome(running)?;
-            self.idle = Some(checkpointer);
-            self.note(done);
-            if done.is_some_and(|done| done.is_held()) {
-                self.pause();
+    fn poll_backfill(&mut self) -> Result<(), Error> {
+        if let Some(running) = self.running_backfill.take_if(|running| running.is_finished()) {
+            let (checkpointer, result) = join_backfill(running)?;
+            self.idle_checkpointer = Some(checkpointer);
+            self.record_backfill(result);
+            if result.is_some_and(|result| result.is_blocked_by_reader()) {
+                self.back_off();
             }
         }
         Ok(())
     }
 
-    fn note(&mut self, done: Option<Backfill>) {
-        if let Some(done) = done {
-            self.backfilled = done.backfilled;
-            self.left = Some(self.seen.saturating_sub(done.backfilled));
+    fn record_backfill(&mut self, result: Option<CheckpointProgress>) {
+        if let Some(result) = result {
+            self.backfilled = result.backfilled;
+            self.remaining = Some(self.last_frames.saturating_sub(result.backfilled));
         }
     }
 
-    fn finish(&mut self, writer: &mut Writer) -> Result<(), Error> {
-        let done = writer.finish_checkpoint()?;
+    fn finish_checkpoint(&mut self, writer: &mut DatabaseWriter) -> Result<(), Error> {
+        let result = writer.finish_checkpoint()?;
         self.release_snapshots();
-        self.note(done);
-        // The next transaction starts the WAL over, unless a reader needs it.
-        self.pause();
+        self.record_backfill(result);
+        // The next transaction restarts the WAL, unless a reader still needs it. In that case, wait for the WAL to grow
+        // before trying again.
+        self.back_off();
         Ok(())
     }
 
     fn release_snapshots(&self) {
         if let Some(readers) = &self.readers {
-            readers.release_snapshot();
+            readers.release_idle_snapshots();
         }
     }
 
-    /// Ends the transactions that need the WAL. An age limit would not bound it: forks that overlap keep all of it.
-    fn give_up_forks(&self) {
-        let count = self.forks.as_ref().map_or(0, |forks| forks.give_up_before(u64::MAX));
+    /// Aborts the interactive transactions that pin the WAL. Limiting the age of each transaction would not bound the
+    /// WAL's size, because a series of overlapping transactions can pin the WAL indefinitely.
+    fn abort_forks(&self) {
+        let count = self.forks.as_ref().map_or(0, |forks| forks.abort_before(u64::MAX));
         if count > 0 {
-            warn!(count, "transactions aborted: they kept the WAL from being reused");
+            warn!(
+                count,
+                "aborted interactive transactions because they were blocking WAL checkpoints"
+            );
         }
     }
 
-    /// Delays the next attempt by a number of frames. The reader that needs the WAL may be gone then.
-    fn pause(&mut self) {
-        self.not_before = self.seen + self.start_frames / RETRY_SHARE;
-        self.left = None;
+    /// Postpones the next attempt until the WAL has grown further. The blocking reader may have finished by then.
+    fn back_off(&mut self) {
+        self.retry_at_frames = self.last_frames + self.threshold_frames / RETRY_GROWTH_DIVISOR;
+        self.remaining = None;
     }
 
-    fn start_over(&mut self) {
+    fn reset(&mut self) {
         self.backfilled = 0;
-        self.left = None;
-        self.not_before = 0;
+        self.remaining = None;
+        self.retry_at_frames = 0;
     }
 }
 
 impl Drop for Checkpoints {
     fn drop(&mut self) {
-        if let Some(running) = self.running.take() {
-            // The result is dropped: nothing can handle it any more, and the next start finds the whole WAL.
-            drop(outcome(running));
+        if let Some(running) = self.running_backfill.take() {
+            // There is no caller left to handle an error, and the next startup recovers from the intact WAL.
+            drop(join_backfill(running));
         }
     }
 }
 
-fn outcome(running: Running) -> Result<(Checkpointer, Option<Backfill>), Error> {
-    let (checkpointer, done) = running.join().map_err(|_| Error::Node {
+fn join_backfill(running: BackfillThread) -> Result<(Checkpointer, Option<CheckpointProgress>), Error> {
+    let (checkpointer, result) = running.join().map_err(|_| Error::NodeFailure {
         what: "checkpoint".to_owned(),
-        message: "its thread panicked".to_owned(),
+        message: "the checkpoint thread panicked".to_owned(),
     })?;
-    Ok((checkpointer, done?))
+    Ok((checkpointer, result?))
 }

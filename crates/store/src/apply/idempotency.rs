@@ -1,78 +1,91 @@
-//! Recognises a repeated write by its idempotency key, and answers it without running it again (D9).
+//! Idempotency keys make it safe to retry a write (D9).
 //!
-//! There are two kinds of keys. Both are part of the replicated state:
-//! * A client's key is stored with its reply, for a day if the bytes suffice.
-//! * The key of a forwarding node, for the common case of a lost answer, is one bit in a window. The reply is only kept
-//!   in this node's memory. Each process of a node has two series of keys, and each series has a window.
+//! If a connection drops after a write was sent, the sender cannot know whether the write was committed. For example,
+//! the leader may have replicated `UPDATE account SET balance = balance - 10` and crashed before it responded. A blind
+//! retry would subtract twice. The sender therefore attaches a unique key. When an entry carries a key that is already
+//! stored, every node skips its statements and returns the stored reply.
+//!
+//! There are two kinds of keys, and both are part of the replicated state:
+//! * A *client key* is chosen by a client. It is stored with its reply, by default for a day if the size limit allows.
+//! * A *forward key* is attached by a node that forwards a write to the leader, which covers the common case of a lost
+//!   response. It is a sequence number, stored as one bit in a sliding window. The reply is cached only in this node's
+//!   memory. Each process has two series of forward keys, and each series has its own window.
 //!
 //! ```text
-//!  forwarding node    highest ──────────────────── highest − SEQUENCES
-//!                     1 0 1 1 1 0 …         1 ran       below: too old, refused as unknown
+//!  forward keys    highest ──────────────────── highest − WINDOW_SIZE
+//!                  1 0 1 1 1 0 …     1 = applied       older: rejected, outcome unknown
 //!
-//!  client             first key ───────────────────────────────► last key
-//!                     hash   hash   hash   hash   hash   hash   hash
-//!                                                 reply  reply  reply      while a quarter of the bytes suffices
+//!  client keys     oldest ──────────────────────────────────► newest
+//!                  hash   hash   hash   hash   hash   hash   hash
+//!                                              reply  reply  reply      at most a quarter of the size limit
 //! ```
 //!
-//! The number of windows is limited, not their age: a new window replaces the one whose last write is the oldest. A
-//! forgotten client's key cannot be told from a new one, so a write may say when it was first sent.
+//! Windows are limited by count rather than by age: a new window evicts the least recently used one. An evicted client
+//! key is indistinguishable from a new key, so a client can also state when it first sent the write.
 //!
 //! Invariants:
-//! * The keys that are kept and forgotten depend on the log alone, limits included: they are in the entry (D3).
-//! * A forwarded write, or one that says when it was first sent, never runs if its key may have been forgotten. It is
-//!   refused as unknown.
-//! * A clock that jumps makes no key old: at most [`STEP_MAX_US`] count between two keys.
+//! * Which keys are stored and evicted depends only on the log. The limits are part of each entry (D3).
+//! * A forwarded write, or a write that states when it was first sent, never runs if its key may have been evicted. It
+//!   is rejected with an unknown outcome.
+//! * A clock jump does not expire keys, because at most [`AGE_STEP_MAX_US`] is counted between two consecutive keys.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use command::fault;
-use command::request::{ClientKey, ForwardKey, Key, KeyOrigin, WriteReply};
+use command::request::{ClientKey, ForwardKey, IdempotencyKey, KeyOrigin, WriteReply};
 use prost::Message;
 use sqlite::system_tables::{StoredKey, StoredReply, StoredWindow};
-use sqlite::{Error, Writer};
+use sqlite::{DatabaseWriter, Error};
 
-/// Maximum size of a reply that is kept with its key. Of a larger reply, only the fact that it was given is kept.
-const KEPT_REPLY_BYTES_MAX: usize = 16 * 1024;
-/// Number of sequences that a window covers: more than a node has under way at a time.
-const SEQUENCES: u64 = 4096;
-/// Number of windows that are kept, two for each process of a forwarding node.
+/// Maximum size of a stored reply. For a larger reply, only the key is stored.
+const STORED_REPLY_BYTES_MAX: usize = 16 * 1024;
+/// Number of sequence numbers that a window covers. Must exceed the number of forwarded writes that a node can have in
+/// flight.
+const WINDOW_SIZE: u64 = 4096;
+/// Maximum number of forward key windows. A node uses two new windows after each restart, one for each series of
+/// forward keys.
 const WINDOWS_MAX: usize = 1024;
-/// Number of replies to forwarded writes in this node's memory.
+/// Maximum number of replies to forwarded writes that are cached in memory.
 const FORWARD_REPLIES_MAX: usize = 1024;
 
-const REPLY_GONE: &str = "this request was applied before; its reply is not kept";
-const UNKNOWN: &str = "whether this request was applied is not known any more: its key is too old";
+const REPLY_NOT_STORED_MESSAGE: &str = "this request was already applied, but its response is not stored";
+const KEY_TOO_OLD_MESSAGE: &str =
+    "could not determine whether this request was applied: its idempotency key is too old";
 
-/// The result of looking up the key of a write.
-pub(super) enum KeyClaim {
-    /// The key is new, or the write has none: the write may run.
-    Run,
-    /// The write already has this reply, or is refused with it.
-    Answered(WriteReply),
+/// The result of looking up a write's idempotency key.
+pub(super) enum KeyLookup {
+    /// The key is new or the write has no key, so the write should run.
+    New,
+    /// The write must not run. Contains its stored reply, or the error that rejects it.
+    Resolved(WriteReply),
 }
 
+/// Identifies a window by the `incarnation` and `series_id` of its forward keys.
 type WindowKey = (u64, u64);
 
-/// The idempotency keys in the database, and the latest replies to forwarded writes.
-pub(super) struct Keys {
-    /// The range of clients' keys that are known, as committed.
+/// Tracks the idempotency keys in the database, and caches recent replies to forwarded writes.
+pub(super) struct IdempotencyKeys {
+    /// The range of stored client keys as of the last commit.
     known: KnownKeys,
-    /// The same range including the running transaction, if that adds a key.
-    known_next: Option<KnownKeys>,
+    /// The range of stored client keys including those of the current transaction, or `None` if the transaction has not
+    /// added a key.
+    known_pending: Option<KnownKeys>,
     windows: BTreeMap<WindowKey, StoredWindow>,
-    /// Windows that the running transaction has changed, in their previous state; `None` for a new one.
-    before: BTreeMap<WindowKey, Option<StoredWindow>>,
+    /// Undo log: the previous state of each window that the current transaction has changed, or `None` for a new
+    /// window.
+    undo_log: BTreeMap<WindowKey, Option<StoredWindow>>,
     replies: VecDeque<(ForwardKey, WriteReply)>,
 }
 
-/// The range of clients' idempotency keys that are known, up to the latest one.
+/// The range of client idempotency keys that are still stored. The oldest keys are evicted first, so the range always
+/// ends at the most recent key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct KnownKeys {
-    /// Index after which the keys of all writes are known; 0 while none was ever forgotten.
+    /// The keys of all writes after this index are stored. 0 if no key has ever been evicted.
     pub since_index: u64,
-    /// Time of the first known key in microseconds since 1970 UTC; 0 while none was ever forgotten.
+    /// Timestamp of the oldest stored key, in microseconds since the Unix epoch. 0 if no key has ever been evicted.
     pub since_us: i64,
-    /// Number of known keys.
+    /// Number of stored keys.
     pub count: u64,
 }
 
@@ -87,56 +100,64 @@ impl KnownKeys {
     }
 }
 
-impl Keys {
-    /// Reads the keys from the database.
-    pub(super) fn load(writer: &Writer) -> Result<Self, Error> {
+impl IdempotencyKeys {
+    /// Loads the windows and the range of client keys from the database.
+    pub(super) fn load(writer: &DatabaseWriter) -> Result<Self, Error> {
         let windows = writer.windows()?;
         Ok(Self {
-            known: read_known(writer)?,
-            known_next: None,
-            windows: windows.into_iter().map(|it| ((it.incarnation, it.boot), it)).collect(),
-            before: BTreeMap::new(),
+            known: read_known_keys(writer)?,
+            known_pending: None,
+            windows: windows
+                .into_iter()
+                .map(|window| ((window.incarnation, window.boot), window))
+                .collect(),
+            undo_log: BTreeMap::new(),
             replies: VecDeque::new(),
         })
     }
 
-    /// Returns the range of clients' keys that are known, as committed.
-    pub(super) fn known(&self) -> KnownKeys {
+    /// Returns the range of stored client keys as of the last commit.
+    pub(super) fn known_keys(&self) -> KnownKeys {
         self.known
     }
 
-    /// Returns whether the write with `key`, at `index` in the log, may run.
-    pub(super) fn claim(&mut self, writer: &Writer, index: u64, key: Option<&Key>) -> Result<KeyClaim, Error> {
-        match origin(key) {
-            None => Ok(KeyClaim::Run),
-            Some(KeyOrigin::Client(key)) => claim_client(writer, index, key),
+    /// Checks whether the write with `key` at log index `index` should run.
+    pub(super) fn check_key(
+        &mut self,
+        writer: &DatabaseWriter,
+        index: u64,
+        key: Option<&IdempotencyKey>,
+    ) -> Result<KeyLookup, Error> {
+        match key_origin(key) {
+            None => Ok(KeyLookup::New),
+            Some(KeyOrigin::Client(key)) => check_client_key(writer, index, key),
             Some(KeyOrigin::Forward(key)) => {
-                fault!(IgnoreForwardKey, return Ok(KeyClaim::Run));
-                Ok(self.claim_forward(index, key))
+                fault!(IgnoreForwardKey, return Ok(KeyLookup::New));
+                Ok(self.check_forward_key(index, key))
             }
         }
     }
 
-    /// Keeps the reply of a write that has run.
-    pub(super) fn keep(
+    /// Stores the key and the reply of a write that has run.
+    pub(super) fn store_key(
         &mut self,
-        writer: &Writer,
+        writer: &DatabaseWriter,
         index: u64,
-        key: Option<&Key>,
+        key: Option<&IdempotencyKey>,
         reply: &WriteReply,
     ) -> Result<(), Error> {
-        match origin(key) {
+        match key_origin(key) {
             None => Ok(()),
             Some(KeyOrigin::Client(key)) => {
-                self.known_next = Some(keep_client(writer, index, key, reply)?);
+                self.known_pending = Some(store_client_key(writer, index, key, reply)?);
                 Ok(())
             }
             Some(KeyOrigin::Forward(key)) => {
-                self.mark_forward(index, key);
+                self.mark_forward_key_applied(index, key);
                 if self.replies.len() == FORWARD_REPLIES_MAX {
                     self.replies.pop_front();
                 }
-                if reply.encoded_len() <= KEPT_REPLY_BYTES_MAX {
+                if reply.encoded_len() <= STORED_REPLY_BYTES_MAX {
                     self.replies.push_back((*key, reply.clone()));
                 }
                 Ok(())
@@ -144,233 +165,263 @@ impl Keys {
         }
     }
 
-    /// Writes the changed windows to the database, within the transaction.
-    pub(super) fn write(&self, writer: &Writer) -> Result<(), Error> {
-        for key @ (incarnation, boot) in self.before.keys() {
+    /// Writes the changed windows to the database within the current transaction.
+    pub(super) fn write_windows(&self, writer: &DatabaseWriter) -> Result<(), Error> {
+        for key @ (incarnation, boot) in self.undo_log.keys() {
             match self.windows.get(key) {
-                Some(window) => writer.keep_window(window)?,
-                None => writer.forget_window(*incarnation, *boot)?,
+                Some(window) => writer.store_window(window)?,
+                None => writer.delete_window(*incarnation, *boot)?,
             }
         }
         Ok(())
     }
 
-    /// Accepts the changes of the transaction, which has committed.
-    pub(super) fn committed(&mut self) {
-        self.before.clear();
-        self.known = self.known_next.take().unwrap_or(self.known);
+    /// Finalizes the in-memory state after a commit.
+    pub(super) fn on_commit(&mut self) {
+        self.undo_log.clear();
+        self.known = self.known_pending.take().unwrap_or(self.known);
     }
 
-    /// Reverts the changes of the transaction, which was undone.
-    pub(super) fn rolled_back(&mut self) {
-        for (key, window) in std::mem::take(&mut self.before) {
+    /// Restores the in-memory state after a rollback.
+    pub(super) fn on_rollback(&mut self) {
+        for (key, window) in std::mem::take(&mut self.undo_log) {
             match window {
                 Some(window) => self.windows.insert(key, window),
                 None => self.windows.remove(&key),
             };
         }
-        // Replies of the undone entries stay: only those in a window are used, and the entries run again.
-        self.known_next = None;
+        // The cached replies do not have to be removed. A cached reply is used only if its key's bit is set in a
+        // window, and the rolled-back entries will be reapplied.
+        self.known_pending = None;
     }
 
-    fn claim_forward(&self, index: u64, key: &ForwardKey) -> KeyClaim {
-        let window = self.windows.get(&(key.incarnation, key.boot));
-        if window.is_some_and(|window| key.sequence + SEQUENCES <= window.highest) {
-            return refused(index, UNKNOWN, "unknown");
+    fn check_forward_key(&self, index: u64, key: &ForwardKey) -> KeyLookup {
+        let window = self.windows.get(&(key.incarnation, key.series_id));
+        if window.is_some_and(|window| key.sequence + WINDOW_SIZE <= window.highest) {
+            return reject_write(index, KEY_TOO_OLD_MESSAGE, "unknown");
         }
-        if window.is_some_and(|window| is_marked(window, key.sequence)) {
-            let known = self.replies.iter().rev().find(|(known, _)| is_same(known, key));
+        if window.is_some_and(|window| is_sequence_applied(window, key.sequence)) {
+            let known = self
+                .replies
+                .iter()
+                .rev()
+                .find(|(known, _)| is_same_forward_key(known, key));
             return match known {
-                Some((_, reply)) => KeyClaim::Answered(reply.clone()),
-                None => refused(index, REPLY_GONE, "reply_not_kept"),
+                Some((_, reply)) => KeyLookup::Resolved(reply.clone()),
+                None => reject_write(index, REPLY_NOT_STORED_MESSAGE, "reply_not_kept"),
             };
         }
-        if key.issued_at < self.known_since() {
-            return refused(index, UNKNOWN, "unknown");
+        // The bit is not set, but an earlier attempt may have been recorded in a window that has since been evicted.
+        if key.issued_at < self.windows_complete_since() {
+            return reject_write(index, KEY_TOO_OLD_MESSAGE, "unknown");
         }
-        KeyClaim::Run
+        KeyLookup::New
     }
 
-    /// Returns the log index after which every write of a forwarding node still has its window.
+    /// Returns the log index after which no forward key has been lost to window eviction, or 0 if no window can have
+    /// been evicted yet.
     ///
-    /// The last write of a removed window is older than that of each window that is left.
-    fn known_since(&self) -> u64 {
+    /// The least recently used window is evicted first, so an evicted window's last write is older than the last write
+    /// of every remaining window.
+    fn windows_complete_since(&self) -> u64 {
         if self.windows.len() < WINDOWS_MAX {
             return 0;
         }
-        self.windows.values().map(|window| window.used).min().unwrap_or(0)
+        self.windows
+            .values()
+            .map(|window| window.last_used_index)
+            .min()
+            .unwrap_or(0)
     }
 
-    /// Removes the window whose last write is the oldest.
-    fn forget_oldest(&mut self) {
-        let oldest = self.windows.iter().min_by_key(|(_, window)| window.used);
+    /// Evicts the least recently used window.
+    fn evict_oldest_window(&mut self) {
+        let oldest = self.windows.iter().min_by_key(|(_, window)| window.last_used_index);
         if let Some(key) = oldest.map(|(key, _)| *key) {
             let window = self.windows.remove(&key);
-            self.before.entry(key).or_insert(window);
+            self.undo_log.entry(key).or_insert(window);
         }
     }
 
-    fn mark_forward(&mut self, index: u64, key: &ForwardKey) {
-        let at = (key.incarnation, key.boot);
-        if !self.windows.contains_key(&at) && self.windows.len() >= WINDOWS_MAX {
-            self.forget_oldest();
+    fn mark_forward_key_applied(&mut self, index: u64, key: &ForwardKey) {
+        let window_key = (key.incarnation, key.series_id);
+        if !self.windows.contains_key(&window_key) && self.windows.len() >= WINDOWS_MAX {
+            self.evict_oldest_window();
         }
-        let before = self.windows.get(&at).cloned();
-        self.before.entry(at).or_insert(before);
-        let window = self.windows.entry(at).or_insert_with(|| StoredWindow {
+        let before = self.windows.get(&window_key).cloned();
+        self.undo_log.entry(window_key).or_insert(before);
+        let window = self.windows.entry(window_key).or_insert_with(|| StoredWindow {
             incarnation: key.incarnation,
-            boot: key.boot,
-            used: index,
+            boot: key.series_id,
+            last_used_index: index,
             highest: key.sequence,
-            bits: vec![0; (SEQUENCES / 8) as usize],
+            bits: vec![0; (WINDOW_SIZE / 8) as usize],
         });
-        window.used = index;
-        // The bits are a ring: a sequence uses the bit of the one that is `SEQUENCES` older.
-        let newly = window.highest + 1..=key.sequence;
-        for sequence in newly.clone().take(SEQUENCES as usize) {
-            set(window, sequence, false);
+        window.last_used_index = index;
+        // The bitmap is a ring buffer, so sequence numbers that are `WINDOW_SIZE` apart share a bit. Clear the bits
+        // that the window slides over.
+        let new_sequences = window.highest + 1..=key.sequence;
+        for sequence in new_sequences.clone().take(WINDOW_SIZE as usize) {
+            set_sequence_bit(window, sequence, false);
         }
-        if key.sequence > window.highest + SEQUENCES {
+        if key.sequence > window.highest + WINDOW_SIZE {
             window.bits.fill(0);
         }
         window.highest = window.highest.max(key.sequence);
-        set(window, key.sequence, true);
+        set_sequence_bit(window, key.sequence, true);
     }
 }
 
-fn origin(key: Option<&Key>) -> Option<&KeyOrigin> {
+fn key_origin(key: Option<&IdempotencyKey>) -> Option<&KeyOrigin> {
     key.and_then(|key| key.origin.as_ref())
 }
 
-fn is_same(one: &ForwardKey, other: &ForwardKey) -> bool {
-    (one.incarnation, one.boot, one.sequence) == (other.incarnation, other.boot, other.sequence)
+fn is_same_forward_key(one: &ForwardKey, other: &ForwardKey) -> bool {
+    (one.incarnation, one.series_id, one.sequence) == (other.incarnation, other.series_id, other.sequence)
 }
 
-fn refused(index: u64, message: &str, code: &str) -> KeyClaim {
+fn reject_write(index: u64, message: &str, code: &str) -> KeyLookup {
     let mut reply = WriteReply::failed(message, code);
     reply.index = index;
-    KeyClaim::Answered(reply)
+    KeyLookup::Resolved(reply)
 }
 
-fn place(sequence: u64) -> (usize, u8) {
-    let bit = sequence % SEQUENCES;
+fn bit_position(sequence: u64) -> (usize, u8) {
+    let bit = sequence % WINDOW_SIZE;
     ((bit / 8) as usize, 1 << (bit % 8))
 }
 
-fn is_marked(window: &StoredWindow, sequence: u64) -> bool {
-    let (byte, mask) = place(sequence);
+fn is_sequence_applied(window: &StoredWindow, sequence: u64) -> bool {
+    let (byte, mask) = bit_position(sequence);
     sequence <= window.highest && window.bits.get(byte).is_some_and(|bits| bits & mask != 0)
 }
 
-fn set(window: &mut StoredWindow, sequence: u64, ran: bool) {
-    let (byte, mask) = place(sequence);
+fn set_sequence_bit(window: &mut StoredWindow, sequence: u64, is_applied: bool) {
+    let (byte, mask) = bit_position(sequence);
     if let Some(bits) = window.bits.get_mut(byte) {
-        *bits = if ran { *bits | mask } else { *bits & !mask };
+        *bits = if is_applied { *bits | mask } else { *bits & !mask };
     }
 }
 
-/// Default time for which clients' keys are kept, in microseconds.
-const KEY_AGE_MAX_US: u64 = 24 * 3600 * 1_000_000;
-/// Default number of bytes that clients' keys and replies may take.
-const KEYS_BYTES_MAX: u64 = 256 * 1024 * 1024;
+/// Default retention time for client keys, in microseconds.
+const DEFAULT_KEY_AGE_MAX_US: u64 = 24 * 3600 * 1_000_000;
+/// Default size limit for client keys and their replies.
+const DEFAULT_KEYS_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
-/// Divisor for the share of the bytes that replies may take.
-const REPLY_SHARE: u64 = 4;
-/// Bytes that a key takes in the database: its row, and its entry in the index of hashes, which is two thirds full.
-const KEY_BYTES: u64 = 100;
-/// Bytes that a reply takes in addition to its content.
+/// Stored replies may use at most `1 / REPLY_BYTES_DIVISOR` of the size limit. The rest is reserved for keys.
+const REPLY_BYTES_DIVISOR: u64 = 4;
+/// Estimated size of a key in the database: its row plus its entry in the index on key hashes, assuming that index
+/// pages are two-thirds full.
+const ESTIMATED_KEY_BYTES: u64 = 100;
+/// Storage overhead of a reply, in addition to its content.
 const REPLY_OVERHEAD_BYTES: u64 = 16;
-/// Maximum time that counts between two keys.
-const STEP_MAX_US: i64 = 60 * 1_000_000;
-/// Maximum number of keys, and of replies, that one write removes: as many of the shortest replies as the longest has
-/// room for.
-const FORGOTTEN_MAX: usize = KEPT_REPLY_BYTES_MAX / REPLY_OVERHEAD_BYTES as usize;
-/// Time by which a client's clock may be ahead.
-const CLIENT_AHEAD_MAX_US: i64 = 10 * 1_000_000;
+/// Maximum amount, in microseconds, by which stored keys age between two consecutive keys. This cap prevents a forward
+/// clock jump from expiring all keys.
+const AGE_STEP_MAX_US: i64 = 60 * 1_000_000;
+/// Maximum number of keys that a single write evicts, and also the maximum number of replies. Evicting this many
+/// replies of minimal size frees enough space for one reply of maximum size.
+const EVICTIONS_PER_WRITE_MAX: usize = STORED_REPLY_BYTES_MAX / REPLY_OVERHEAD_BYTES as usize;
+/// How far a client's clock may be ahead of the cluster's clock, in microseconds.
+const CLIENT_CLOCK_SKEW_MAX_US: i64 = 10 * 1_000_000;
 
-const REUSED: &str = "this idempotency key was used before with another request";
+const KEY_REUSED_MESSAGE: &str = "this idempotency key was already used with a different request";
 
-/// Reads from the database which range of clients' keys is known.
-fn read_known(writer: &Writer) -> Result<KnownKeys, Error> {
+/// Reads the range of stored client keys from the database.
+fn read_known_keys(writer: &DatabaseWriter) -> Result<KnownKeys, Error> {
     let (first, last) = (writer.first_key()?, writer.last_key()?);
     let known = first.zip(last).map(|(first, last)| KnownKeys::new(&first, &last));
     Ok(known.unwrap_or_default())
 }
 
-/// Returns whether the write with a client's `key`, at `index` in the log, may run.
-fn claim_client(writer: &Writer, index: u64, key: &ClientKey) -> Result<KeyClaim, Error> {
-    let Some(kept) = writer.find_key(&key.key)? else {
-        return Ok(if may_be_forgotten(writer, key)? {
-            refused(index, UNKNOWN, "unknown")
+/// Checks whether the write with the client key `key` at log index `index` should run.
+fn check_client_key(writer: &DatabaseWriter, index: u64, key: &ClientKey) -> Result<KeyLookup, Error> {
+    let Some(stored) = writer.find_key(&key.key)? else {
+        return Ok(if may_be_evicted(writer, key)? {
+            reject_write(index, KEY_TOO_OLD_MESSAGE, "unknown")
         } else {
-            KeyClaim::Run
+            KeyLookup::New
         });
     };
-    if kept.body_hash != key.body_hash {
-        return Ok(refused(index, REUSED, "key_reused"));
+    if stored.body_hash != key.body_hash {
+        return Ok(reject_write(index, KEY_REUSED_MESSAGE, "key_reused"));
     }
-    let reply = writer.find_reply(kept.index)?;
+    let reply = writer.find_reply(stored.index)?;
     Ok(match reply.as_deref().map(WriteReply::decode) {
-        Some(Ok(reply)) => KeyClaim::Answered(reply),
-        Some(Err(_)) | None => refused(kept.index, REPLY_GONE, "reply_not_kept"),
+        Some(Ok(reply)) => KeyLookup::Resolved(reply),
+        Some(Err(_)) | None => reject_write(stored.index, REPLY_NOT_STORED_MESSAGE, "reply_not_kept"),
     })
 }
 
-/// Keeps a client's key with the reply of its write, which has run. Removes keys that are too old or have no room.
-fn keep_client(writer: &Writer, index: u64, key: &ClientKey, reply: &WriteReply) -> Result<KnownKeys, Error> {
+/// Stores a client key with the reply of its write, and evicts keys that exceed the age or size limit.
+fn store_client_key(
+    writer: &DatabaseWriter,
+    index: u64,
+    key: &ClientKey,
+    reply: &WriteReply,
+) -> Result<KnownKeys, Error> {
     let clock_us = writer.state().clock_us;
     let last = writer.last_key()?.unwrap_or(StoredKey {
         clock_us,
         ..StoredKey::default()
     });
-    let passed = clock_us.saturating_sub(last.clock_us).max(0);
-    let counted = passed.min(STEP_MAX_US);
-    fault!(AgeByClock, let counted = passed);
-    let kept = StoredKey {
+    // Key ages use a logical clock that never goes backward and advances by a bounded step, so that a leader with a
+    // wrong clock cannot expire all keys.
+    let elapsed_us = clock_us.saturating_sub(last.clock_us).max(0);
+    let step_us = elapsed_us.min(AGE_STEP_MAX_US);
+    fault!(AgeByClock, let step_us = elapsed_us);
+    let stored = StoredKey {
         index,
         body_hash: key.body_hash,
         number: last.number + 1,
-        age_us: last.age_us.saturating_add(counted),
+        age_us: last.age_us.saturating_add(step_us),
         clock_us,
     };
-    writer.keep_key(&key.key, &kept)?;
-    let bytes_max = or(key.bytes_max, KEYS_BYTES_MAX);
-    keep_reply(writer, index, reply, bytes_max / REPLY_SHARE)?;
-    let keys_max = (bytes_max - bytes_max / REPLY_SHARE) / KEY_BYTES;
-    let age_max_us = i64::try_from(or(key.age_max_us, KEY_AGE_MAX_US)).unwrap_or(i64::MAX);
-    let mut first = writer.first_key()?.unwrap_or(kept);
-    for _ in 0..FORGOTTEN_MAX {
-        let is_old = kept.age_us - first.age_us > age_max_us;
-        let has_room = kept.number - first.number < keys_max;
-        if first == kept || (has_room && !is_old) {
+    writer.store_key(&key.key, &stored)?;
+    let bytes_max = nonzero_or(key.bytes_max, DEFAULT_KEYS_BYTES_MAX);
+    store_reply(writer, index, reply, bytes_max / REPLY_BYTES_DIVISOR)?;
+    let keys_max = (bytes_max - bytes_max / REPLY_BYTES_DIVISOR) / ESTIMATED_KEY_BYTES;
+    let age_max_us = i64::try_from(nonzero_or(key.age_max_us, DEFAULT_KEY_AGE_MAX_US)).unwrap_or(i64::MAX);
+    let mut first = writer.first_key()?.unwrap_or(stored);
+    for _ in 0..EVICTIONS_PER_WRITE_MAX {
+        let is_old = stored.age_us - first.age_us > age_max_us;
+        let is_within_limit = stored.number - first.number < keys_max;
+        if first == stored || (is_within_limit && !is_old) {
             break;
         }
-        writer.forget_key(first.index)?;
-        first = writer.first_key()?.unwrap_or(kept);
+        writer.delete_key(first.index)?;
+        first = writer.first_key()?.unwrap_or(stored);
     }
-    Ok(KnownKeys::new(&first, &kept))
+    Ok(KnownKeys::new(&first, &stored))
 }
 
-fn keep_reply(writer: &Writer, index: u64, reply: &WriteReply, bytes_max: u64) -> Result<(), Error> {
-    let bytes = timeless(reply).encode_to_vec();
-    if bytes.len() > KEPT_REPLY_BYTES_MAX {
+fn store_reply(writer: &DatabaseWriter, index: u64, reply: &WriteReply, bytes_max: u64) -> Result<(), Error> {
+    let bytes = without_timings(reply).encode_to_vec();
+    if bytes.len() > STORED_REPLY_BYTES_MAX {
         return Ok(());
     }
-    let before = writer.last_reply()?.map_or(0, |last| last.through);
-    let through = before + bytes.len() as u64 + REPLY_OVERHEAD_BYTES;
-    writer.keep_reply(StoredReply { index, through }, &bytes)?;
-    for _ in 0..FORGOTTEN_MAX {
+    // `cumulative_bytes` is a running total of reply sizes, so subtracting the totals of two rows gives the space that
+    // the replies between them use.
+    let before = writer.last_reply()?.map_or(0, |last| last.cumulative_bytes);
+    let cumulative_bytes = before + bytes.len() as u64 + REPLY_OVERHEAD_BYTES;
+    writer.store_reply(
+        StoredReply {
+            index,
+            cumulative_bytes,
+        },
+        &bytes,
+    )?;
+    for _ in 0..EVICTIONS_PER_WRITE_MAX {
         match writer.first_reply()? {
-            Some(first) if through - first.through > bytes_max => writer.forget_reply(first.index)?,
+            Some(first) if cumulative_bytes - first.cumulative_bytes > bytes_max => writer.delete_reply(first.index)?,
             Some(_) | None => break,
         }
     }
     Ok(())
 }
 
-/// Returns whether the write of an unknown key says when it was first sent, and a key of that time may have been
-/// forgotten.
-fn may_be_forgotten(writer: &Writer, key: &ClientKey) -> Result<bool, Error> {
+/// Returns whether `key`, which is not stored, may have been stored earlier and then evicted. Always false if the write
+/// does not state when it was first sent.
+fn may_be_evicted(writer: &DatabaseWriter, key: &ClientKey) -> Result<bool, Error> {
     if key.since_index == 0 && key.sent_us == 0 {
         return Ok(false);
     }
@@ -384,22 +435,23 @@ fn may_be_forgotten(writer: &Writer, key: &ClientKey) -> Result<bool, Error> {
     if key.since_index > 0 {
         return Ok(key.since_index < known.since_index);
     }
-    // The first key may be from a time when the leader's clock was ahead.
+    // The oldest key's timestamp may be in the future if an earlier leader's clock was ahead. In that case, estimate
+    // the timestamp from the key's age.
     let now = writer.state().clock_us;
     let since_us = if known.since_us <= now {
         known.since_us
     } else {
         now.saturating_sub(last.age_us - first.age_us)
     };
-    Ok(key.sent_us < since_us.saturating_add(CLIENT_AHEAD_MAX_US))
+    Ok(key.sent_us < since_us.saturating_add(CLIENT_CLOCK_SKEW_MAX_US))
 }
 
-fn or(value: u64, usual: u64) -> u64 {
-    if value == 0 { usual } else { value }
+fn nonzero_or(value: u64, default: u64) -> u64 {
+    if value == 0 { default } else { value }
 }
 
-/// Returns a reply without the durations, which differ between nodes and are not replicated state.
-fn timeless(reply: &WriteReply) -> WriteReply {
+/// Returns a copy of `reply` without timings, which differ between nodes and must not become replicated state.
+fn without_timings(reply: &WriteReply) -> WriteReply {
     let mut reply = reply.clone();
     for outcome in &mut reply.outcomes {
         outcome.elapsed_ns = 0;

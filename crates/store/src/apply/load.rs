@@ -1,433 +1,447 @@
-//! Loads whole databases that arrive through the log (docs/internals/design-decisions.md#load-databases-through-the-log-in-chunks), and replaces the current database.
+//! Applies loads, which import a database file or an SQL dump through the log, and replaces the current database.
+//!
+//! A load can be much larger than a log entry, so it arrives as a series of `LoadChunk` entries followed by one `Load`
+//! entry. Every node appends the chunks to a staging file. Only the final entry changes the user's data, so an upload
+//! that is abandoned halfway has no effect. See
+//! docs/internals/design-decisions.md#load-databases-through-the-log-in-chunks.
 //!
 //! ```text
-//!  chunk ──► the file of the load, and the number of its valid bytes ──► committed with the transaction of the batch
-//!  load  ──► text: runs in a transaction of its own
-//!            file: gets the state after this entry, then replaces the current database
+//!  Chunk ──► written to the staging file ──► the file's valid length commits with the batch
+//!  Load  ──► SQL text: executed in its own transaction
+//!            database file: given the state as of this entry, then swapped in as the current database
 //! ```
 //!
 //! Invariants:
-//! * The valid bytes of a file depend on the log alone (D3). The node that proposes a load has checked that the file is
-//!   sound.
-//! * A file is removed only once the entry that made it useless is durable.
-//! * A file replaces the database only if its entry is not to be skipped by then, like any commit.
+//! * The valid part of a staging file depends only on the log (D3). The node that proposes a load has checked the
+//!   file's integrity.
+//! * A staging file is deleted only after the entry that made it obsolete is durable.
+//! * Like any commit, a file replaces the database only if no skip has been requested for its entry by then.
 
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use command::entry::{Action, Chunk, Form, Load};
+use command::entry::{CommandAction, LoadChunk, LoadEntry, LoadFormat};
 use command::fault;
 use command::request::WriteReply;
 use sqlite::transfer::load::{self, LoadFiles, StoredLoad};
-use sqlite::{Building, Error, Generation, RetryState, SavepointPolicy, ScriptEnd, clock};
+use sqlite::{Error, Generation, PendingGeneration, RetryState, SavepointPolicy, ScriptOutcome, clock};
 
-use crate::apply::checkpoint::{Checkpoints, START_FRAMES};
-use crate::apply::idempotency::KeyClaim;
-use crate::apply::{Applier, Entry, Open, indexed};
+use crate::apply::checkpoint::{Checkpoints, DEFAULT_THRESHOLD_FRAMES};
+use crate::apply::idempotency::KeyLookup;
+use crate::apply::{Applier, Entry, OpenDatabase, with_entry_index};
 
-/// Maximum number of loads under way. A new load replaces the one that was used least recently.
+/// Maximum number of loads in progress. At this limit, a new load evicts the load that has gone longest without a
+/// chunk.
 const LOADS_MAX: usize = 2;
 
-const GAP: &str =
-    "this piece does not follow on what was gathered of its load: the load was given up, or a piece is missing";
-const UNKNOWN: &str = "nothing was gathered under this load, or not all of it: begin it anew";
-const NOT_ALONE: &str = "not single-node";
-const NOT_BLANK: &str = "something was written to the database: it stays";
+const CHUNK_OUT_OF_SEQUENCE_MESSAGE: &str =
+    "load chunk is out of sequence: the load was abandoned or an earlier chunk is missing";
+const LOAD_INCOMPLETE_MESSAGE: &str = "the data for this load is missing or incomplete; start the load again";
+const NOT_SINGLE_NODE_MESSAGE: &str = "not single-node";
+const DATABASE_NOT_EMPTY_MESSAGE: &str = "could not restore from the backup: the database has already been written to";
 
-/// Text for error messages: the reason why the file of a load may be missing.
-pub const ONLY_THE_BOOTED: &str = "only the node that was asked for /boot has it";
+/// Part of the error message for a missing load file. A `/boot` import bypasses the log, so other nodes never receive
+/// its file.
+pub const BOOT_FILE_HINT: &str = "only the node that received the /boot request has this file";
 
-/// The code of a reply that refuses a load.
-const REFUSED: &str = "load_refused";
+/// Error code for a rejected load.
+const LOAD_REJECTED_CODE: &str = "load_rejected";
 
-/// Storage for the databases of a node, each in a folder of its own.
+/// Stores a node's database generations, each in its own directory. A load or a snapshot replaces the database by
+/// creating a new generation.
 pub trait Generations: Send + Sync {
-    /// Returns the folder of all databases.
-    fn home(&self) -> PathBuf;
-    /// Creates an empty folder for the next database.
+    /// Returns the directory that contains all generations.
+    fn root_dir(&self) -> PathBuf;
+    /// Creates an empty directory for the next generation.
+    fn begin(&self) -> Result<PendingGeneration, Error>;
+    /// Durably makes `pending` the current generation.
     ///
     /// # Errors
     ///
-    /// [`Error::Io`].
-    fn begin(&self) -> Result<Building, Error>;
-    /// Makes `building` the current database, durably.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`]: after a shortage nothing has changed; anything else is fatal.
-    fn switch(&self, building: Building) -> Result<Switched, Error>;
-    /// Returns whether `membership`, in the encoding of consensus, has one node.
-    fn is_lone(&self, membership: &[u8]) -> bool;
+    /// [`Error::Io`]. If the cause is resource exhaustion, nothing has changed. Any other error is fatal.
+    fn switch(&self, pending: PendingGeneration) -> Result<GenerationSwitch, Error>;
+    /// Returns whether `membership`, as encoded by the Raft module, contains exactly one node.
+    fn is_single_node(&self, membership: &[u8]) -> bool;
 }
 
-/// A database that has replaced another.
-pub struct Switched {
-    /// The current database.
+/// The result of switching to a new database generation.
+pub struct GenerationSwitch {
+    /// The new generation.
     pub current: Generation,
-    /// The previous one. Its folder stays while this is held.
+    /// The replaced generation. Its directory is not deleted while this handle exists.
     pub previous: Generation,
 }
 
-/// The outcome of an attempt to replace the database with the file of a load.
-enum ExchangeOutcome {
+/// The outcome of replacing the database with a load's file.
+enum SwapOutcome {
     Done(WriteReply),
-    /// The file cannot replace the database; a new transaction is open.
-    Refused(WriteReply),
-    /// The entry of the load is to be skipped.
-    Undone,
+    /// The file cannot replace the database. A SQLite transaction is open, in which the caller must record the
+    /// rejection.
+    Rejected(WriteReply),
+    /// The load's entry must be skipped.
+    NeedsSkip,
 }
 
-/// The files of loads, and the storage for databases that are made from them.
+/// The staging files of loads, and the storage for the databases created from them.
 pub(super) struct Loads {
     staging: LoadFiles,
     generations: Arc<dyn Generations>,
-    /// Loads whose files are no longer needed, and the indexes of the entries that made them useless.
-    useless: Vec<(u64, u64)>,
+    /// Loads whose staging files are no longer needed, as pairs of the load ID and the index of the entry that made the
+    /// file obsolete.
+    obsolete: Vec<(u64, u64)>,
 }
 
 impl Applier {
-    /// Applies chunks and loads from now on, with the databases of `generations`.
-    pub fn serve_loads(&mut self, generations: Arc<dyn Generations>) {
+    /// Enables support for loads. Databases that are loaded from a file are created in `generations`.
+    pub fn enable_loads(&mut self, generations: Arc<dyn Generations>) {
         self.loads = Some(Loads {
-            staging: LoadFiles::new(&generations.home()),
+            staging: LoadFiles::new(&generations.root_dir()),
             generations,
-            useless: Vec::new(),
+            obsolete: Vec::new(),
         });
     }
 
-    /// Returns whether the log must be read after a restart, because there are files or loads under way.
-    ///
-    /// # Errors
-    ///
-    /// Errors of the disk and of the database.
+    /// Returns whether there are staging files or loads in progress. If so, startup must scan the log to restage their
+    /// chunks.
     pub fn has_loads(&self) -> Result<bool, Error> {
         let files = self.loads.as_ref().map(|loads| loads.staging.is_empty()).transpose()?;
-        Ok(files == Some(false) || !self.as_open().writer.loads()?.is_empty())
+        Ok(files == Some(false) || !self.database().writer.loads()?.is_empty())
     }
 
-    /// Writes a chunk to its file again after a restart. The log still holds it, and its entry is applied.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
-    pub fn gather_again(&mut self, chunk: &Chunk) -> Result<(), Error> {
-        let known = self.gathered(chunk.load)?;
+    /// Rewrites an already applied chunk from the log to its staging file after a restart.
+    pub fn restage_chunk(&mut self, chunk: &LoadChunk) -> Result<(), Error> {
+        let known = self.staged_bytes(chunk.load_id)?;
         match &mut self.loads {
-            Some(loads) if known.is_some_and(|bytes| end(chunk) <= bytes) => {
-                loads.staging.write(chunk.load, chunk.offset, &chunk.bytes)
+            Some(loads) if known.is_some_and(|bytes| chunk_end(chunk) <= bytes) => {
+                loads.staging.write(chunk.load_id, chunk.offset, &chunk.bytes)
             }
             Some(_) | None => Ok(()),
         }
     }
 
-    /// Schedules the removal of files after a restart: those of loads that are neither under way nor `awaited`.
+    /// Schedules the deletion of staging files that are left over after a restart. A file is left over if its load is
+    /// neither in progress nor listed in `pending_loads`, the loads whose final entry has not been applied yet.
     ///
-    /// They stay until the entries that are applied by now are durable. After a power loss the database may be at an
-    /// earlier entry, which still needs them.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
-    pub fn sweep_loads(&mut self, awaited: &[u64]) -> Result<(), Error> {
-        let known = self.as_open().writer.loads()?;
+    /// The files are kept until all entries applied so far are durable, because a power loss may revert the database to
+    /// an earlier entry that still needs them.
+    pub fn schedule_load_cleanup(&mut self, pending_loads: &[u64]) -> Result<(), Error> {
+        let known = self.database().writer.loads()?;
         let applied = self.applied().position.map_or(0, |at| at.index);
-        let is_needed = |load: &u64| awaited.contains(load) || known.iter().any(|under_way| under_way.id == *load);
+        let is_needed = |load: &u64| pending_loads.contains(load) || known.iter().any(|active| active.id == *load);
         if let Some(loads) = &mut self.loads {
             let files = loads.staging.list()?.into_iter();
             loads
-                .useless
+                .obsolete
                 .extend(files.filter(|load| !is_needed(load)).map(|load| (load, applied)));
         }
         Ok(())
     }
 
-    /// Returns the number of bytes gathered of a load; `None` if it is not under way.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
-    pub fn gathered(&self, load: u64) -> Result<Option<u64>, Error> {
-        let loads = self.as_open().writer.loads()?;
+    /// Returns the number of bytes received for a load, or `None` if the load is not in progress.
+    pub fn staged_bytes(&self, load: u64) -> Result<Option<u64>, Error> {
+        let loads = self.database().writer.loads()?;
         Ok(loads.iter().find(|known| known.id == load).map(|known| known.bytes))
     }
 
-    /// Returns the loads under way that received no chunk after the entry at `index`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
-    pub fn silent_since(&self, index: u64) -> Result<Vec<u64>, Error> {
-        let loads = self.as_open().writer.loads()?.into_iter();
-        Ok(loads.filter(|load| load.used <= index).map(|load| load.id).collect())
+    /// Returns the loads in progress that have not received a chunk since entry `index`.
+    pub fn loads_idle_since(&self, index: u64) -> Result<Vec<u64>, Error> {
+        let loads = self.database().writer.loads()?.into_iter();
+        Ok(loads
+            .filter(|load| load.last_index <= index)
+            .map(|load| load.id)
+            .collect())
     }
 
-    /// Returns whether a load is under way that received a chunk after the entry at `index`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Node`].
-    pub fn has_gathered_after(&self, index: u64) -> Result<bool, Error> {
-        Ok(self.as_open().writer.loads()?.iter().any(|load| load.used > index))
+    /// Returns whether any load in progress has received a chunk since entry `index`.
+    pub fn has_chunks_after(&self, index: u64) -> Result<bool, Error> {
+        Ok(self
+            .database()
+            .writer
+            .loads()?
+            .iter()
+            .any(|load| load.last_index > index))
     }
 
-    /// Flushes the files of loads. Must be called before the database is made durable, since the log is purged after
-    /// that.
+    /// Fsyncs the staging files. Must be called before the database is made durable, because the chunks can then be
+    /// purged from the log.
     pub(super) fn flush_loads(&mut self) -> Result<(), Error> {
-        self.loads.as_mut().map_or(Ok(()), |loads| loads.staging.flush())
+        self.loads.as_mut().map_or(Ok(()), |loads| loads.staging.sync())
     }
 
-    /// Removes useless files after the database was made durable through `index`.
-    pub(super) fn remove_useless(&mut self, index: u64) -> Result<(), Error> {
-        if self.loads.as_ref().is_none_or(|loads| loads.useless.is_empty()) {
+    /// Deletes obsolete staging files after the database has been made durable through `index`.
+    pub(super) fn remove_obsolete_loads(&mut self, index: u64) -> Result<(), Error> {
+        if self.loads.as_ref().is_none_or(|loads| loads.obsolete.is_empty()) {
             return Ok(());
         }
-        let known = self.as_open().writer.loads()?;
+        let known = self.database().writer.loads()?;
         let Some(loads) = &mut self.loads else { return Ok(()) };
-        let (gone, left) = loads.useless.drain(..).partition(|(_, since)| *since <= index);
-        loads.useless = left;
-        let gone: Vec<(u64, u64)> = gone;
-        for (load, _) in gone {
-            // A late first chunk may have begun the load again.
-            if !known.iter().any(|under_way| under_way.id == load) {
+        let (removable, retained) = loads.obsolete.drain(..).partition(|(_, since)| *since <= index);
+        loads.obsolete = retained;
+        let removable: Vec<(u64, u64)> = removable;
+        for (load, _) in removable {
+            // Keep the file if a delayed duplicate of the first chunk has started the same load again.
+            if !known.iter().any(|active| active.id == load) {
                 loads.staging.remove(load)?;
             }
         }
         Ok(())
     }
 
-    /// Applies a chunk within the running transaction.
-    pub(super) fn apply_chunk(&mut self, entry: &Entry, chunk: &Chunk) -> Result<WriteReply, Error> {
+    /// Applies a chunk within the current transaction.
+    pub(super) fn apply_chunk(&mut self, entry: &Entry, chunk: &LoadChunk) -> Result<WriteReply, Error> {
         let index = entry.position.index;
-        let mut known = self.as_open().writer.loads()?;
-        let gathered = known.iter().find(|load| load.id == chunk.load).map(|load| load.bytes);
-        if chunk.offset > gathered.unwrap_or(0) {
-            return Ok(WriteReply::failed(GAP, REFUSED));
+        let mut known = self.database().writer.loads()?;
+        let staged_bytes = known
+            .iter()
+            .find(|load| load.id == chunk.load_id)
+            .map(|load| load.bytes);
+        if chunk.offset > staged_bytes.unwrap_or(0) {
+            return Ok(WriteReply::failed(CHUNK_OUT_OF_SEQUENCE_MESSAGE, LOAD_REJECTED_CODE));
         }
-        if gathered.is_none() {
-            known.sort_by_key(|load| load.used);
-            let too_many = (known.len() + 1).saturating_sub(LOADS_MAX);
-            for load in &known[..too_many] {
-                self.give_up(index, load.id)?;
+        if staged_bytes.is_none() {
+            known.sort_by_key(|load| load.last_index);
+            let excess = (known.len() + 1).saturating_sub(LOADS_MAX);
+            for load in &known[..excess] {
+                self.end_load(index, load.id)?;
             }
         }
-        let gathered = gathered.unwrap_or(0);
-        if end(chunk) > gathered
+        let staged_bytes = staged_bytes.unwrap_or(0);
+        if chunk_end(chunk) > staged_bytes
             && let Some(loads) = &mut self.loads
         {
-            loads.staging.write(chunk.load, chunk.offset, &chunk.bytes)?;
+            loads.staging.write(chunk.load_id, chunk.offset, &chunk.bytes)?;
         }
-        self.as_open().writer.keep_load(&StoredLoad {
-            id: chunk.load,
-            bytes: end(chunk).max(gathered),
-            used: index,
+        self.database().writer.save_load(&StoredLoad {
+            id: chunk.load_id,
+            bytes: chunk_end(chunk).max(staged_bytes),
+            last_index: index,
         })?;
         Ok(WriteReply::default())
     }
 
-    /// Applies the entry that ends a load, in transactions of its own.
-    pub(super) fn apply_load(&mut self, entry: &Entry, load: &Load) -> Result<WriteReply, Error> {
-        if self.is_skipped(entry) {
-            return self.apply_in_own_transaction(entry, SavepointPolicy::Quick, RetryState::default());
+    /// Applies the final entry of a load, outside any shared transaction.
+    pub(super) fn apply_load(&mut self, entry: &Entry, load: &LoadEntry) -> Result<WriteReply, Error> {
+        if self.begin_entry_and_check_skip(entry) {
+            return self.apply_in_own_transaction(entry, SavepointPolicy::AsNeeded, RetryState::default());
         }
-        self.begin()?;
-        if let KeyClaim::Answered(reply) = self.claim(entry, load.key.as_ref())? {
-            self.give_up(entry.position.index, load.load)?;
+        self.begin_transaction()?;
+        if let KeyLookup::Resolved(reply) = self.lookup_key(entry, load.key.as_ref())? {
+            self.end_load(entry.position.index, load.load_id)?;
             self.set_applied(entry);
             return self.commit_entry(entry, reply);
         }
         let reply = match load.form() {
-            Form::Nothing => WriteReply::default(),
-            Form::Restore if self.as_open().writer.committed().clock_us != 0 => WriteReply::failed(NOT_BLANK, REFUSED),
-            Form::File | Form::Restore | Form::Text if self.gathered(load.load)? != Some(load.bytes) => {
-                WriteReply::failed(UNKNOWN, REFUSED)
+            LoadFormat::Cancel => WriteReply::default(),
+            // A restore requires an empty database. `clock_us`, the timestamp of the last write, is 0 only if nothing
+            // has ever been written.
+            LoadFormat::Restore if self.database().writer.committed().clock_us != 0 => {
+                WriteReply::failed(DATABASE_NOT_EMPTY_MESSAGE, LOAD_REJECTED_CODE)
             }
-            Form::Boot if !self.is_lone() => WriteReply::failed(NOT_ALONE, REFUSED),
-            Form::Text => self.run_text(load)?,
-            Form::File | Form::Restore | Form::Boot => match self.exchange(entry, load)? {
-                ExchangeOutcome::Done(reply) => return Ok(reply),
-                ExchangeOutcome::Refused(reply) => reply,
-                ExchangeOutcome::Undone => return self.apply_again(entry),
+            LoadFormat::File | LoadFormat::Restore | LoadFormat::Sql
+                if self.staged_bytes(load.load_id)? != Some(load.bytes) =>
+            {
+                WriteReply::failed(LOAD_INCOMPLETE_MESSAGE, LOAD_REJECTED_CODE)
+            }
+            LoadFormat::Boot if !self.is_single_node() => {
+                WriteReply::failed(NOT_SINGLE_NODE_MESSAGE, LOAD_REJECTED_CODE)
+            }
+            LoadFormat::Sql => self.run_sql_dump(load)?,
+            LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot => match self.swap_database(entry, load)? {
+                SwapOutcome::Done(reply) => return Ok(reply),
+                SwapOutcome::Rejected(reply) => reply,
+                SwapOutcome::NeedsSkip => return self.reapply(entry),
             },
         };
-        if self.skips.has_stopped() {
-            return self.apply_again(entry);
+        if self.skips.is_interrupted() {
+            return self.reapply(entry);
         }
-        let reply = indexed(reply, entry);
-        // A load that was given up or refused has written nothing: a blank database stays blank.
-        if load.form() != Form::Nothing && reply.error.is_none() {
+        let reply = with_entry_index(reply, entry);
+        // An abandoned or rejected load must not advance `clock_us`, because a later restore relies on a value of 0 to
+        // recognize an empty database.
+        if load.form() != LoadFormat::Cancel && reply.error.is_none() {
             self.advance_clock(load.clock_us);
         }
-        self.give_up(entry.position.index, load.load)?;
-        self.keep(entry, load.key.as_ref(), &reply)?;
+        self.end_load(entry.position.index, load.load_id)?;
+        self.store_key(entry, load.key.as_ref(), &reply)?;
         self.set_applied(entry);
         self.commit_entry(entry, reply)
     }
 
-    fn run_text(&mut self, load: &Load) -> Result<WriteReply, Error> {
-        let path = self.path_of(load);
+    fn run_sql_dump(&mut self, load: &LoadEntry) -> Result<WriteReply, Error> {
+        let path = self.staging_path(load);
         let file = File::open(&path).map_err(Error::io(format!("open {}", path.display())))?;
-        let writer = &mut self.as_open_mut().writer;
-        let ran = match writer.run_script(&mut file.take(load.bytes), load.clock_us, load.seed)? {
-            ScriptEnd::Done(ran) => ran,
-            ScriptEnd::RolledBack(ran) => {
+        let writer = &mut self.database_mut().writer;
+        let executed = match writer.run_script(&mut file.take(load.bytes), load.clock_us, load.seed)? {
+            ScriptOutcome::Done(executed) => executed,
+            ScriptOutcome::RolledBack(executed) => {
                 self.rollback()?;
-                self.begin()?;
-                ran
+                self.begin_transaction()?;
+                executed
             }
         };
-        self.as_open_mut().writer.state_mut().effect = ran.effect;
-        Ok(ran.reply)
+        self.database_mut().writer.state_mut().effect = executed.effect;
+        Ok(executed.reply)
     }
 
-    /// Replaces the database with the gathered file, in the state after this entry.
-    fn exchange(&mut self, entry: &Entry, load: &Load) -> Result<ExchangeOutcome, Error> {
+    /// Replaces the database with the staging file, after copying the replicated state as of this entry into the file.
+    fn swap_database(&mut self, entry: &Entry, load: &LoadEntry) -> Result<SwapOutcome, Error> {
         let Some(loads) = &mut self.loads else {
-            return Ok(ExchangeOutcome::Refused(WriteReply::failed(UNKNOWN, REFUSED)));
+            return Ok(SwapOutcome::Rejected(WriteReply::failed(
+                LOAD_INCOMPLETE_MESSAGE,
+                LOAD_REJECTED_CODE,
+            )));
         };
-        // The file becomes the database: closing it later would drop the locks of every connection to that.
-        loads.staging.close(load.load);
-        let (path, generations) = (loads.staging.path(load.load), Arc::clone(&loads.generations));
+        // Close the staging file now, because it is about to become the database. With POSIX locks, closing the file
+        // later would release the locks of every connection to that database.
+        loads.staging.close(load.load_id);
+        let (path, generations) = (loads.staging.path(load.load_id), Arc::clone(&loads.generations));
         if !path.is_file() {
-            return Err(missing(entry, &path));
+            return Err(missing_file_error(entry, &path));
         }
-        let reply = indexed(WriteReply::default(), entry);
+        // Build the replicated state as of this entry (applied index, keys, clock) in a transaction on the old
+        // database. `adopt` copies that state to the new file, and the transaction is then rolled back.
+        let reply = with_entry_index(WriteReply::default(), entry);
         self.advance_clock(load.clock_us);
-        self.as_open().writer.forget_load(load.load)?;
-        self.keep(entry, load.key.as_ref(), &reply)?;
+        self.database().writer.delete_load(load.load_id)?;
+        self.store_key(entry, load.key.as_ref(), &reply)?;
         self.set_applied(entry);
-        load::exclusively(&path, |is_used| {
-            let building = generations.begin()?;
-            load::bring(&path, &building, is_used)?;
-            let open = self.as_open();
-            open.keys.write(&open.writer)?;
-            let adopted = open.writer.adopt(&building.database(), &self.options);
+        load::with_exclusive_access(&path, |is_used| {
+            let pending = generations.begin()?;
+            load::link_or_copy(&path, &pending, is_used)?;
+            let open = self.database();
+            open.keys.write_windows(&open.writer)?;
+            let adopted = open.writer.adopt(&pending.database(), &self.options);
             self.rollback()?;
             match adopted {
                 Ok(()) => {}
-                Err(Error::Unfit(why)) => {
-                    self.begin()?;
-                    let text = Error::Unfit(why).to_string();
-                    return Ok(ExchangeOutcome::Refused(WriteReply::failed(text, REFUSED)));
+                Err(Error::InvalidDatabase(reason)) => {
+                    self.begin_transaction()?;
+                    let message = Error::InvalidDatabase(reason).to_string();
+                    return Ok(SwapOutcome::Rejected(WriteReply::failed(message, LOAD_REJECTED_CODE)));
                 }
                 Err(error) => return Err(error),
             }
-            if !self.seal(entry.position.index) {
-                return Ok(ExchangeOutcome::Undone);
+            if !self.seal_entries(entry.position.index) {
+                return Ok(SwapOutcome::NeedsSkip);
             }
-            self.replace(|| generations.switch(building))?;
-            self.reset_changes(entry.position.index);
-            self.record_hash();
+            self.replace(|| generations.switch(pending))?;
+            self.append_reset_marker(entry.position.index);
+            self.record_effect_hash();
             self.publish_hashes();
             if let Some(loads) = &mut self.loads {
-                loads.staging.remove(load.load).map_err(Error::lasting)?;
+                loads.staging.remove(load.load_id).map_err(Error::into_fatal)?;
             }
-            Ok(ExchangeOutcome::Done(reply))
+            Ok(SwapOutcome::Done(reply))
         })
     }
 
-    /// Forgets a load within the running transaction. Its file is removed later.
-    fn give_up(&mut self, index: u64, load: u64) -> Result<(), Error> {
-        self.as_open().writer.forget_load(load)?;
+    /// Ends a load within the current transaction. Its staging file is deleted later.
+    fn end_load(&mut self, index: u64, load: u64) -> Result<(), Error> {
+        self.database().writer.delete_load(load)?;
         if let Some(loads) = &mut self.loads {
-            loads.useless.push((load, index));
+            loads.obsolete.push((load, index));
         }
         Ok(())
     }
 
-    fn path_of(&self, load: &Load) -> PathBuf {
-        let staging = self.loads.as_ref().map(|loads| loads.staging.path(load.load));
+    fn staging_path(&self, load: &LoadEntry) -> PathBuf {
+        let staging = self.loads.as_ref().map(|loads| loads.staging.path(load.load_id));
         staging.unwrap_or_default()
     }
 
-    fn is_lone(&self) -> bool {
-        let membership = &self.as_open().writer.state().membership;
+    fn is_single_node(&self) -> bool {
+        let membership = &self.database().writer.state().membership;
         self.loads
             .as_ref()
-            .is_some_and(|loads| loads.generations.is_lone(membership))
+            .is_some_and(|loads| loads.generations.is_single_node(membership))
     }
 
-    /// Sets the time of the entry, which is alone in its transaction, whether its text has set it or not.
+    /// Advances the database clock to the load's timestamp. The new value is derived from the last committed clock
+    /// value, so the result is the same whether or not running an SQL dump has already advanced the clock. The load
+    /// must be the only entry in its transaction.
     fn advance_clock(&mut self, clock_us: i64) {
-        let writer = &mut self.as_open_mut().writer;
-        writer.state_mut().clock_us = clock::following(writer.committed().clock_us, clock_us);
+        let writer = &mut self.database_mut().writer;
+        writer.state_mut().clock_us = clock::next_timestamp(writer.committed().clock_us, clock_us);
     }
 
-    /// Replaces the database with the one that `exchange` puts in its place.
+    /// Calls `switch` to install a new database generation, and then opens it.
     ///
     /// # Errors
     ///
-    /// Errors of `exchange` and of [`sqlite::Writer::open`]. After a shortage in `exchange` nothing has changed. After
-    /// any other error the applier is useless, and the node must stop.
-    pub fn replace(&mut self, exchange: impl FnOnce() -> Result<Switched, Error>) -> Result<(), Error> {
-        self.before = self.applied();
-        let Switched { current, previous } = exchange()?;
-        let checkpoints = self.close()?;
-        // The folder is removed now, unless it is still read.
+    /// Errors from `switch` and [`sqlite::DatabaseWriter::open`]. If `switch` runs out of resources, nothing has
+    /// changed. After any other error the applier is unusable, and the node must stop.
+    pub fn replace(&mut self, switch: impl FnOnce() -> Result<GenerationSwitch, Error>) -> Result<(), Error> {
+        self.applied_before_reopen = self.applied();
+        let GenerationSwitch { current, previous } = switch()?;
+        let checkpoints = self.close_database()?;
+        // This deletes the old directory, unless readers are still using it.
         drop(previous);
-        self.open_next(&current.database(), checkpoints)?;
+        self.open_database(&current.database(), checkpoints)?;
         fault!(ForgetKey, self.forget_keys()?);
         Ok(())
     }
 
-    /// Closes the database and opens it again.
+    /// Closes and reopens the database.
     pub(super) fn reopen(&mut self) -> Result<(), Error> {
-        self.before = self.applied();
-        let writer = &mut self.as_open_mut().writer;
-        // A power loss may have taken one frame of the WAL and left those after it. Entries that were applied again
-        // since have written that frame anew: SQLite would take those after it for committed.
-        writer.cut_wal().map_err(Error::lasting)?;
+        self.applied_before_reopen = self.applied();
+        let writer = &mut self.database_mut().writer;
+        // A power loss can destroy one WAL frame and leave the later frames intact. Reapplying the entries rewrites the
+        // lost frame, and SQLite would then treat the stale frames after it as committed. Truncate the stale frames
+        // before reopening the database.
+        writer.truncate_wal().map_err(Error::into_fatal)?;
         let path = writer.path().to_owned();
-        let checkpoints = self.close()?;
-        self.open_next(&path, checkpoints)
+        let checkpoints = self.close_database()?;
+        self.open_database(&path, checkpoints)
     }
 
-    fn close(&mut self) -> Result<Checkpoints, Error> {
+    fn close_database(&mut self) -> Result<Checkpoints, Error> {
         match self.open.take() {
-            Some(open) => open.checkpoints.join(),
-            None => Ok(Checkpoints::new(START_FRAMES)),
+            Some(open) => open.checkpoints.join_and_reset(),
+            None => Ok(Checkpoints::new(DEFAULT_THRESHOLD_FRAMES)),
         }
     }
 
-    fn open_next(&mut self, path: &Path, checkpoints: Checkpoints) -> Result<(), Error> {
-        let opened = Open::new(path, &self.options, checkpoints, &self.skips);
-        self.open = Some(opened.map_err(Error::lasting)?);
-        self.publish();
+    fn open_database(&mut self, path: &Path, checkpoints: Checkpoints) -> Result<(), Error> {
+        let opened = OpenDatabase::new(path, &self.options, checkpoints, &self.skips);
+        self.open = Some(opened.map_err(Error::into_fatal)?);
+        self.publish_state();
         Ok(())
     }
 
-    /// Forgets all clients' keys. A fault for the simulator.
+    /// Fault injection for the simulator: deletes all client idempotency keys.
     #[cfg(debug_assertions)]
     fn forget_keys(&mut self) -> Result<(), Error> {
-        self.begin()?;
-        let open = self.as_open_mut();
+        self.begin_transaction()?;
+        let open = self.database_mut();
         while let Some(first) = open.writer.first_key()? {
-            open.writer.forget_key(first.index)?;
+            open.writer.delete_key(first.index)?;
         }
         self.commit().map(drop)
     }
 }
 
-/// Returns the load that an entry ends.
-pub(super) fn load_of(entry: &Entry) -> Option<&Load> {
-    let Some(Action::Load(load)) = entry.action() else {
+/// Returns the `LoadEntry` if `entry` is the final entry of a load.
+pub(super) fn as_load(entry: &Entry) -> Option<&LoadEntry> {
+    let Some(CommandAction::Load(load)) = entry.action() else {
         return None;
     };
     Some(load)
 }
 
-/// Returns the error for an entry whose file was removed, or has never been on this node.
-fn missing(entry: &Entry, path: &Path) -> Error {
-    Error::Unsound {
+/// Returns the error for a load whose file was deleted or never existed on this node.
+fn missing_file_error(entry: &Entry, path: &Path) -> Error {
+    Error::CorruptDatabase {
         what: format!("load entry {}", entry.position.index),
         message: format!(
-            "{} is not there: {ONLY_THE_BOOTED}, or it was removed; this node must have the database of another one",
+            "staging file {} is missing: {BOOT_FILE_HINT}, or the file was deleted; this node must resync from \
+             another node",
             path.display()
         ),
     }
 }
 
-fn end(chunk: &Chunk) -> u64 {
+fn chunk_end(chunk: &LoadChunk) -> u64 {
     chunk.offset.saturating_add(chunk.bytes.len() as u64)
 }

@@ -1,22 +1,28 @@
-//! Applies committed entries: a batch becomes one SQLite transaction, and each entry gets a reply.
+//! Applies committed log entries to SQLite. Each batch runs as one SQLite transaction, and each entry gets a reply.
 //!
-//! Synchronous and single-threaded. The caller runs it, on a thread or in the simulator.
+//! Sharing a transaction amortizes the cost of the commit, but it must not be observable, because replicas batch the
+//! same entries differently. For example, suppose that entries 7, 8 and 9 form a batch and entry 8 fires a trigger that
+//! calls `RAISE(ROLLBACK)`. SQLite rolls back the whole transaction, including entry 7. The [`Applier`] therefore
+//! reapplies entries 7 and 8 in separate transactions, and then continues with entry 9.
 //!
 //! ```text
 //!  batch ──► begin ──► entry, entry, entry … ──► commit ──► replies
-//!                        │ must be undone
+//!                        │ needs a rollback
 //!                        ▼
-//!                     rollback ──► each entry in a transaction of its own, carefully
+//!                     rollback ──► reapply each entry so far in its own transaction
 //! ```
 //!
+//! This code is synchronous and single-threaded. The caller drives it, either on a thread or in the simulator.
+//!
 //! Invariants:
-//! * The applied index, the keys and the data commit together: each entry takes effect once (D2).
-//! * Replies, effect hash and content do not depend on the boundaries of batches (D3).
-//! * Statements behave as the settings in the database say, never as this node's flags do (D3).
-//! * An [`Error`] is this node's failure: nothing is applied after it. The failure of a statement is in its reply (D4).
-//! * A shortage is neither, since other replicas may have had room: the batch is undone, and applied again when there
-//!   is room.
-//! * The entries of a transaction are recorded before it begins ([`crash_guard`]).
+//! * The applied index, the idempotency keys and the data commit together, so each entry takes effect exactly once
+//!   (D2).
+//! * Replies, the effect hash and the content do not depend on batch boundaries (D3).
+//! * Statements follow the cluster settings stored in the database, never this node's flags (D3).
+//! * An [`Error`] is a failure of this node and stops apply. A failed statement is reported in its reply instead (D4).
+//! * Running out of disk space or memory is neither, because the entry may have succeeded on other replicas. The batch
+//!   is rolled back and retried when resources are available.
+//! * The index range of a transaction is recorded in the [`crash_guard`] before the transaction begins.
 
 pub mod changes;
 mod checkpoint;
@@ -34,305 +40,317 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
-use command::entry::{Action, Command, Settings, SettingsChange};
+use command::entry::{ClusterSettings, Command, CommandAction, SettingsChange};
 use command::fault;
-use command::request::{Key, WriteReply, WriteRequest};
+use command::request::{IdempotencyKey, WriteReply, WriteRequest};
 use parking_lot::Mutex;
 use prost::Message;
-use sqlite::{Conclusion, ForkPool, Options, Readers, RetryState, SavepointPolicy, Writer, reply_bytes};
+use sqlite::{
+    AttemptOutcome, DatabaseOptions, DatabaseWriter, ForkPool, ReaderPool, RetryState, SavepointPolicy, reply_bytes,
+};
 use tokio::time::Instant;
 
 use crate::apply::changes::ChangeWriter;
-use crate::apply::checkpoint::{Checkpoints, START_FRAMES};
-use crate::apply::idempotency::{KeyClaim, Keys, KnownKeys};
-use crate::apply::load::{Loads, load_of};
+use crate::apply::checkpoint::{Checkpoints, DEFAULT_THRESHOLD_FRAMES};
+use crate::apply::idempotency::{IdempotencyKeys, KeyLookup, KnownKeys};
+use crate::apply::load::{Loads, as_load};
 use crate::apply::recovery_hints::RecoveryHints;
 use crate::apply::skip::{Skips, is_skippable};
 use crate::apply::state_hash::{StateHash, StateHashes};
 use crate::apply::thread::InlineApplyPolicy;
-use crate::environment::Clocks;
+use crate::environment::ClockMonitor;
 use crate::environment::crash_guard::CrashGuard;
 
-pub use crate::apply::load::{Generations, ONLY_THE_BOOTED, Switched};
+pub use crate::apply::load::{BOOT_FILE_HINT, GenerationSwitch, Generations};
 #[cfg(debug_assertions)]
-pub use crate::apply::thread::listen;
+pub use crate::apply::thread::set_batch_listener;
 pub use command::Position;
 pub use sqlite::Error;
 
 #[cfg(test)]
 mod tests;
 
-const SKIPPED: &str = "this entry was skipped, since it held up all others: it has had no effect";
-const SETTINGS_FIXED: &str = "the cluster has settings already";
+const ENTRY_SKIPPED_MESSAGE: &str =
+    "the log entry was skipped because it was blocking all later entries; none of its changes were applied";
+const SETTINGS_ALREADY_INITIALIZED: &str = "the cluster settings are already initialized";
 
-/// Bytes of replies after which they are sent before further entries are applied. Each entry may have a long one.
+/// Limit on the total size of buffered replies. Any entry can produce a large reply, so once this limit is reached, the
+/// buffered replies are delivered before more entries are applied.
 const REPLIES_BYTES_MAX: usize = 16 << 20;
 
-/// The apply core: the database that this node writes to, and the state that belongs to it.
+/// Applies committed entries. Owns this node's write connection and the state associated with it.
 pub struct Applier {
-    /// `None` only while [`Self::replace`] exchanges the database, or after that failed.
-    open: Option<Open>,
-    /// The applied state before the database was last replaced or reopened, in case that failed.
-    before: Applied,
-    options: Options,
-    /// Entries to skip that the log names only later.
+    /// `None` only while [`Self::replace`] swaps the database, or after the swap has failed.
+    open: Option<OpenDatabase>,
+    /// The applied state from before the database was last replaced or reopened. [`Self::applied`] returns this state
+    /// if the replacement or reopening fails.
+    applied_before_reopen: LastApplied,
+    options: DatabaseOptions,
+    /// The entries that must be skipped. A `Skip` entry usually comes later in the log than its target, so this shared
+    /// handle notifies the applier of the skip before the applier reaches the `Skip` entry.
     skips: Arc<Skips>,
-    /// Records which entries are applied, and holds those that end the process.
-    guard: Arc<CrashGuard>,
-    backfill_beside: bool,
-    /// `None` while loads are not served.
+    /// Records which entries are being applied, and blocks entries that crash the process.
+    crash_guard: Arc<CrashGuard>,
+    checkpoints_in_background: bool,
+    /// `None` until [`Self::enable_loads`] is called.
     loads: Option<Loads>,
-    /// Committed hashes, which nodes compare.
+    /// Hashes of committed states, which the consistency check compares between replicas.
     state_hashes: Arc<StateHashes>,
     /// Number of entries between two effect hashes.
-    hash_entries: u64,
-    /// Effect hashes of the running transaction.
+    hash_interval: u64,
+    /// Effect hashes of the current transaction, which are published when the transaction commits.
     pending_hashes: Vec<StateHash>,
-    /// Facts that are needed if the database cannot be opened.
     recovery_hints: Option<RecoveryHints>,
-    /// Selects the batches that need no thread of their own.
+    /// Selects the batches that are applied inline.
     inline_policy: InlineApplyPolicy,
-    /// Set after a shortage that left too little room to undo the batch.
-    is_unfinished: bool,
-    /// State that is published to the rest of the node.
-    shown: Option<Shown>,
-    /// The file for captured row changes.
+    /// Set when a batch ran out of resources and its rollback has not completed yet.
+    needs_rollback: bool,
+    /// State that is shared with the rest of the node. `None` until [`Self::set_published_state`] is called.
+    published: Option<PublishedState>,
+    /// Writes captured row changes to the change log.
     changes: Option<ChangeWriter>,
 }
 
-/// A committed entry.
+/// A committed log entry.
 #[derive(Clone, Debug)]
 pub struct Entry {
     /// The entry's position in the log.
     pub position: Position,
     /// The entry's payload.
-    pub body: Body,
+    pub body: EntryBody,
 }
 
 /// The payload of an entry.
 #[derive(Clone, Debug)]
-pub enum Body {
-    /// No payload: the first entry of a new leader.
+pub enum EntryBody {
+    /// An empty entry, which a new leader appends at the start of its term.
     Blank,
-    /// A membership, in the encoding of consensus.
+    /// A cluster membership, encoded by the Raft module.
     Membership(Bytes),
-    /// A command.
+    /// A command for the state machine, e.g. a write.
     Command(Arc<Command>),
 }
 
-/// The state that has been applied and committed.
+/// The state as of the last entry that was applied and committed in SQLite.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Applied {
-    /// The position of the last entry; `None` before the first.
+pub struct LastApplied {
+    /// The position of the last applied entry, or `None` if no entry has been applied.
     pub position: Option<Position>,
-    /// The latest membership, in the encoding of consensus.
+    /// The latest cluster membership, encoded by the Raft module.
     pub membership: Option<Bytes>,
-    /// The position of the entry with that membership.
+    /// The position of the entry that set `membership`.
     pub membership_at: Option<Position>,
-    /// The settings of the cluster, once they are fixed.
-    pub settings: Option<Settings>,
-    /// A rolling hash over the effects of all entries.
+    /// The cluster settings, or `None` until they are initialized.
+    pub settings: Option<ClusterSettings>,
+    /// The effect hash: a rolling hash over the effects of all applied entries. Replicas compare this hash to detect
+    /// divergence.
     pub effect: u64,
-    /// The time of the latest entry, in microseconds since 1970 UTC.
+    /// The timestamp of the latest entry, in microseconds since the Unix epoch.
     pub clock_us: i64,
 }
 
 /// State of the applied database, shared with the rest of the node.
 #[derive(Clone)]
-pub(crate) struct Shown {
-    /// The range of clients' idempotency keys that are known.
+pub(crate) struct PublishedState {
+    /// The range of client idempotency keys that are still stored.
     pub known_keys: Arc<Mutex<KnownKeys>>,
-    /// True while foreign keys are enforced.
     pub enforces_foreign_keys: Arc<AtomicBool>,
-    /// Clocks of the nodes; they report when the time of writes goes back.
-    pub clocks: Arc<Clocks>,
-    /// The reason why the SQLite extensions that members were started with are not all in force; `None` if they are.
-    pub extensions_waiting: Arc<Mutex<Option<String>>>,
-    /// The times of the last VACUUM and the last ANALYZE.
-    pub last_upkeep: Arc<Mutex<LastUpkeep>>,
-    /// The last entry whose row changes were delivered to the endpoint of change data capture.
-    pub delivered: Arc<AtomicU64>,
-    /// True while row changes are captured.
+    /// Monitors clock skew between nodes. The applier notifies the monitor when write timestamps go backward.
+    pub clocks: Arc<ClockMonitor>,
+    /// Why a change to the enabled SQLite extensions is still pending, e.g. because only some members were started with
+    /// the new set. `None` if no change is pending.
+    pub extensions_pending_reason: Arc<Mutex<Option<String>>>,
+    pub last_maintenance: Arc<Mutex<MaintenanceTimes>>,
+    /// Index of the last entry whose row changes were delivered to the CDC endpoint.
+    pub cdc_delivered_index: Arc<AtomicU64>,
     pub captures_changes: Arc<AtomicBool>,
-    /// True once a client of this node, or its configuration, has asked for row changes.
+    /// Whether a client or this node's configuration has requested change capture. Cleared once capture is enabled.
     pub wants_changes: Arc<AtomicBool>,
 }
 
-/// The times at which this process last applied a VACUUM, and an ANALYZE of the whole database.
+/// When this process last applied a VACUUM and a whole-database ANALYZE.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct LastUpkeep {
+pub(crate) struct MaintenanceTimes {
     pub vacuum: Option<Instant>,
     pub analyze: Option<Instant>,
 }
 
-/// An open database, and the state that is kept with it.
-struct Open {
-    writer: Writer,
-    keys: Keys,
+/// The write connection and the state that is rebuilt whenever the database is reopened.
+struct OpenDatabase {
+    writer: DatabaseWriter,
+    keys: IdempotencyKeys,
     checkpoints: Checkpoints,
 }
 
-/// The outcome of an entry within a transaction.
+/// The outcome of applying an entry within a transaction.
 enum EntryOutcome {
-    /// The entry is part of the transaction.
-    In(WriteReply),
-    /// The transaction must be undone, and the entry run again in this way.
-    Undo(SavepointPolicy, RetryState),
+    /// The entry's effects are part of the transaction.
+    Applied(WriteReply),
+    /// The transaction must be rolled back, and the entry retried with these parameters.
+    Retry(SavepointPolicy, RetryState),
 }
 
-/// The outcome of a commit. The transaction still has to be rolled back unless this is `Yes`.
+/// The outcome of a commit. Unless it is `Committed`, the caller must roll back the transaction.
 enum CommitOutcome {
-    Yes,
-    /// The transaction cannot commit, for a reason that is no failure of the node.
+    Committed,
+    /// SQLite rejected the commit for a reason other than a node failure.
     Failed(String),
-    /// An entry of the transaction is to be skipped.
-    HasSkipped,
+    /// The transaction executed an entry that must be skipped.
+    NeedsSkip,
 }
 
 impl Applier {
-    /// Opens the database at `path`, and creates it if there is none.
+    /// Opens the database at `path`, creating it if it does not exist.
     ///
     /// # Errors
     ///
-    /// See [`Writer::open`].
-    pub fn open(path: &Path, options: &Options) -> Result<Self, Error> {
+    /// See [`DatabaseWriter::open`].
+    pub fn open(path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
         let skips = Arc::<Skips>::default();
         Ok(Self {
-            open: Some(Open::new(path, options, Checkpoints::new(START_FRAMES), &skips)?),
-            before: Applied::default(),
+            open: Some(OpenDatabase::new(
+                path,
+                options,
+                Checkpoints::new(DEFAULT_THRESHOLD_FRAMES),
+                &skips,
+            )?),
+            applied_before_reopen: LastApplied::default(),
             options: options.clone(),
             skips,
-            guard: Arc::default(),
-            backfill_beside: false,
+            crash_guard: Arc::default(),
+            checkpoints_in_background: false,
             loads: None,
             state_hashes: Arc::default(),
-            hash_entries: state_hash::HASH_ENTRIES,
+            hash_interval: state_hash::DEFAULT_HASH_INTERVAL,
             pending_hashes: Vec::new(),
             recovery_hints: None,
             inline_policy: InlineApplyPolicy::learned(),
-            shown: None,
+            published: None,
             changes: None,
-            is_unfinished: false,
+            needs_rollback: false,
         })
     }
 
-    /// Sets the guard that records the applied entries.
-    pub(crate) fn guard_by(&mut self, guard: Arc<CrashGuard>) {
-        self.guard = guard;
+    pub(crate) fn set_crash_guard(&mut self, crash_guard: Arc<CrashGuard>) {
+        self.crash_guard = crash_guard;
     }
 
-    /// Sets the size of the WAL, in frames, at which a checkpoint begins.
-    pub fn checkpoint_at(&mut self, frames: u32) {
-        self.as_open_mut().checkpoints.start_at(frames);
+    /// Sets the WAL size, in frames, that triggers a checkpoint.
+    pub fn set_checkpoint_threshold(&mut self, frames: u32) {
+        self.database_mut().checkpoints.set_threshold(frames);
     }
 
-    /// Sets the readers whose idle snapshots a checkpoint may close, and the forks that it gives up when the WAL is long.
-    pub fn read_by(&mut self, readers: Arc<Readers>, forks: Arc<ForkPool>) {
-        self.as_open_mut().checkpoints.read_by(readers, forks);
+    /// Registers the connection pools that can block a checkpoint. Checkpoints close the idle snapshots of `readers`,
+    /// and abort the transactions in `forks` when the WAL grows too large.
+    pub fn set_reader_pools(&mut self, readers: Arc<ReaderPool>, forks: Arc<ForkPool>) {
+        self.database_mut().checkpoints.set_reader_pools(readers, forks);
     }
 
-    /// Copies the WAL to the database on another thread from now on, instead of in [`Self::apply`].
-    pub fn backfill_beside(&mut self) {
-        self.backfill_beside = true;
+    /// Runs checkpoints on a background thread instead of inside [`Self::apply`].
+    pub fn enable_background_checkpoints(&mut self) {
+        self.checkpoints_in_background = true;
     }
 
-    /// Returns the state that has been applied and committed, which is not necessarily durable. After [`Self::replace`]
-    /// has failed, returns the state from before that call.
-    pub fn applied(&self) -> Applied {
+    /// Returns the state as of the last SQLite commit, which is not necessarily durable. If [`Self::replace`] has
+    /// failed, returns the state from before the failed replacement.
+    pub fn applied(&self) -> LastApplied {
         let Some(open) = &self.open else {
-            return self.before.clone();
+            return self.applied_before_reopen.clone();
         };
         let state = open.writer.committed();
-        Applied {
+        LastApplied {
             position: state.applied,
             membership: (!state.membership.is_empty()).then(|| state.membership.clone()),
             membership_at: state.membership_at,
-            settings: Settings::stored(&state.settings),
+            settings: ClusterSettings::decode_stored(&state.settings),
             effect: state.effect,
             clock_us: state.clock_us,
         }
     }
 
-    /// Returns whether there is a database: [`Self::replace`] has not failed.
+    /// Returns whether the database is open. Returns false after [`Self::replace`] has failed to open the new database.
     pub(crate) fn is_open(&self) -> bool {
         self.open.is_some()
     }
 
-    /// Returns whether another program may have written to the database: see [`Writer::was_closed_elsewhere`].
+    /// Returns whether another program may have written to the database. See
+    /// [`DatabaseWriter::was_closed_by_another_program`].
     pub(crate) fn was_closed_elsewhere(&self) -> bool {
-        self.as_open().writer.was_closed_elsewhere()
+        self.database().writer.was_closed_by_another_program()
     }
 
-    /// Returns the range of clients' idempotency keys that are known.
+    /// Returns the range of client idempotency keys that are still stored.
     pub fn known_keys(&self) -> KnownKeys {
-        self.as_open().keys.known()
+        self.database().keys.known_keys()
     }
 
-    /// Sets the state that is published after each commit.
-    pub(crate) fn show_to(&mut self, shown: Shown) {
-        self.shown = Some(shown);
-        self.publish();
+    /// Registers the shared state that the applier updates after each commit.
+    pub(crate) fn set_published_state(&mut self, published: PublishedState) {
+        self.published = Some(published);
+        self.publish_state();
     }
 
-    fn publish(&self) {
-        if let Some(shown) = &self.shown {
-            *shown.known_keys.lock() = self.known_keys();
-            let enforces = self.as_open().writer.enforces_foreign_keys();
-            shown.enforces_foreign_keys.store(enforces, Ordering::Relaxed);
-            let captures = self.as_open().writer.captures_changes();
-            shown.captures_changes.store(captures, Ordering::Relaxed);
+    fn publish_state(&self) {
+        if let Some(published) = &self.published {
+            *published.known_keys.lock() = self.known_keys();
+            let enforces = self.database().writer.enforces_foreign_keys();
+            published.enforces_foreign_keys.store(enforces, Ordering::Relaxed);
+            let captures = self.database().writer.captures_changes();
+            published.captures_changes.store(captures, Ordering::Relaxed);
         }
     }
 
-    /// Returns the entries to skip. Others may add to them.
+    /// Returns a shared handle through which other components can request skips.
     pub(crate) fn skips(&self) -> Arc<Skips> {
         self.skips.clone()
     }
 
-    /// Applies `batch`, which follows on the last applied entry, and returns a reply for each of its entries.
+    /// Applies `batch`, which must directly follow the last applied entry, and returns one reply per entry.
     ///
-    /// The entries are committed on return, but not durable: the log is. Blocks on the disk only when the page cache
-    /// overflows.
+    /// On return, the entries are committed in SQLite but not fsynced. The log provides their durability. Blocks on
+    /// disk I/O only when the page cache overflows.
     ///
     /// # Errors
     ///
-    /// A failure of this node, which must stop applying then. Entries before the failing one may have been applied.
-    /// After a shortage, only [`Self::apply_some`] returns the replies to those.
+    /// Any error is a failure of this node, which must stop applying. Entries before the failing one may have been
+    /// applied. To get their replies after resource exhaustion, use [`Self::apply_prefix`].
     ///
     /// # Panics
     ///
-    /// If `batch` does not follow: an entry would be lost or take effect twice, or the log contradict the database.
+    /// If `batch` does not follow the last applied entry. Continuing would lose an entry, apply it twice, or let the
+    /// database contradict the log.
     pub fn apply(&mut self, batch: &[Entry]) -> Result<Vec<WriteReply>, Error> {
         let mut replies = Vec::with_capacity(batch.len());
         while replies.len() < batch.len() {
-            let mut some = Vec::new();
-            self.apply_some(&batch[replies.len()..], &mut some)?;
-            replies.append(&mut some);
+            let mut prefix_replies = Vec::new();
+            self.apply_prefix(&batch[replies.len()..], &mut prefix_replies)?;
+            replies.append(&mut prefix_replies);
         }
         Ok(replies)
     }
 
-    /// Applies `batch` like [`Self::apply`], and adds the replies to `replies`, which must be empty. Stops before the end
-    /// of the batch once the replies have [`REPLIES_BYTES_MAX`].
+    /// Like [`Self::apply`], but may apply only a prefix of `batch`: stops once the total size of the replies reaches
+    /// [`REPLIES_BYTES_MAX`]. The replies are appended to `replies`, which must be empty.
     ///
     /// # Errors
     ///
-    /// See [`Self::apply`]. After an error that [`Error::may_succeed_later`], the first entries have a reply. The others have
-    /// had no effect, and can be applied once there is room.
+    /// See [`Self::apply`]. If [`Error::is_retryable`] is true, `replies` covers the entries that were applied. The
+    /// remaining entries had no effect and can be retried.
     ///
     /// # Panics
     ///
     /// See [`Self::apply`].
-    pub(crate) fn apply_some(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
+    pub(crate) fn apply_prefix(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
         #[cfg(debug_assertions)]
-        thread::show_to_listener(batch);
-        self.undo_unfinished()?;
-        let applied = self.apply_all(batch, replies);
+        thread::notify_batch_listener(batch);
+        self.finish_rollback()?;
+        let applied = self.apply_entries(batch, replies);
         if applied.is_err() {
-            self.guard.end();
+            self.crash_guard.abort_batch();
         }
-        if applied.as_ref().is_err_and(Error::may_succeed_later) {
-            self.undo_short()?;
+        if applied.as_ref().is_err_and(Error::is_retryable) {
+            self.rollback_for_retry()?;
+            // Keep only the replies of entries that committed before the failure.
             let through = self.applied().position;
             let done = batch.iter().take_while(|entry| Some(entry.position) <= through);
             replies.truncate(done.count());
@@ -340,18 +358,24 @@ impl Applier {
         applied
     }
 
-    fn apply_all(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
-        let (began, mut rest) = (Instant::now(), batch);
+    fn apply_entries(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
+        let (started, mut rest) = (Instant::now(), batch);
         let mut bytes = 0;
         while let Some(first) = rest.first().filter(|_| bytes < REPLIES_BYTES_MAX) {
-            let lack = self.options.extensions.check().err();
-            // The first entry must be examined alone if an extension is missing.
-            let most = if lack.is_some() { 1 } else { rest.len() };
-            if let Some(lack) = lack.filter(|_| is_skippable(first) && !self.is_skipped(first)) {
-                return Err(lack);
+            let missing_extension = self.options.extensions.check_none_missing().err();
+            // While an extension is missing, entries that touch user data have to wait, but other entries (such as a
+            // settings change that disables the extension) can proceed. Entries are therefore checked one at a time.
+            let count_max = if missing_extension.is_some() { 1 } else { rest.len() };
+            if let Some(missing_extension) =
+                missing_extension.filter(|_| is_skippable(first) && !self.begin_entry_and_check_skip(first))
+            {
+                return Err(missing_extension);
             }
-            let together_max = match self.guard.admit(first.position.index, most) {
-                Err(_) if is_skippable(first) && self.is_skipped(first) => 1,
+            // After a crash, the crash guard limits the batch size and blocks any entry that keeps crashing the
+            // process. A blocked entry may still proceed if the entry is being skipped, because its statements are then
+            // not executed.
+            let admitted_count = match self.crash_guard.allowed_batch_len(first.position.index, count_max) {
+                Err(_) if is_skippable(first) && self.begin_entry_and_check_skip(first) => 1,
                 admitted => admitted?,
             };
             if runs_outside_transaction(first) {
@@ -359,259 +383,275 @@ impl Applier {
                 rest = &rest[1..];
                 continue;
             }
-            let shared = rest[..together_max]
+            let shared = rest[..admitted_count]
                 .iter()
                 .take_while(|entry| !runs_outside_transaction(entry));
-            let together = shared.count();
-            let taken = self.apply_in_shared_transaction(&rest[..together], replies)?;
-            bytes += replies[replies.len() - taken..].iter().map(reply_bytes).sum::<usize>();
-            rest = &rest[taken..];
+            let shared_count = shared.count();
+            let applied_count = self.apply_in_shared_transaction(&rest[..shared_count], replies)?;
+            bytes += replies[replies.len() - applied_count..]
+                .iter()
+                .map(reply_bytes)
+                .sum::<usize>();
+            rest = &rest[applied_count..];
         }
-        self.inline_policy.learn(batch, began.elapsed());
-        self.maintain()
+        self.inline_policy.record_duration(batch, started.elapsed());
+        self.advance_checkpoint()
     }
 
-    /// Continues checkpoints while no batch comes. [`Self::apply`] does so after each batch.
+    /// Advances the WAL checkpoint. [`Self::apply`] calls this method after each batch, and the maintenance loop calls
+    /// it so that checkpoints also finish on an idle node.
     ///
     /// # Errors
     ///
-    /// A failed checkpoint is fatal and never retried (D5).
-    pub fn maintain(&mut self) -> Result<(), Error> {
-        let Some(open) = self.open.as_mut().filter(|_| !self.is_unfinished) else {
+    /// A failed checkpoint is fatal and is never retried (D5).
+    pub fn advance_checkpoint(&mut self) -> Result<(), Error> {
+        let Some(open) = self.open.as_mut().filter(|_| !self.needs_rollback) else {
             return Ok(());
         };
-        let copies_next = open.checkpoints.copies_next(&open.writer);
-        let changes = self.changes.as_mut().filter(|_| copies_next);
+        // A checkpoint makes the applied entries durable, so their row changes must be fsynced first.
+        let will_copy = open.checkpoints.will_copy_frames(&open.writer);
+        let changes = self.changes.as_mut().filter(|_| will_copy);
         changes.into_iter().for_each(ChangeWriter::flush);
         open.checkpoints
-            .advance(&mut open.writer, &self.options, self.backfill_beside)
+            .advance(&mut open.writer, &self.options, self.checkpoints_in_background)
     }
 
-    /// Returns the number of bytes of the WAL in use.
+    /// Returns the number of WAL bytes in use.
     pub fn wal_bytes(&self) -> u64 {
-        self.as_open().writer.wal_bytes()
+        self.database().writer.wal_bytes()
     }
 
-    /// Makes the last entry count as not applied; `before` is the position of the one before it. A fault for the
-    /// simulator.
+    /// Fault injection for the simulator: resets the applied position to `before`, so that the last entry counts as not
+    /// applied.
     #[cfg(debug_assertions)]
-    pub(crate) fn forget_last(&mut self, before: Position) -> Result<(), Error> {
-        self.begin()?;
-        self.as_open_mut().writer.state_mut().applied = Some(before);
+    pub(crate) fn rewind_applied(&mut self, before: Position) -> Result<(), Error> {
+        self.begin_transaction()?;
+        self.database_mut().writer.state_mut().applied = Some(before);
         self.commit().map(drop)
     }
 
-    /// Applies entries in one transaction, and returns how many of them it contains.
+    /// Applies a prefix of `entries`, in one transaction if possible, and returns the length of that prefix.
     fn apply_in_shared_transaction(
         &mut self,
         entries: &[Entry],
         replies: &mut Vec<WriteReply>,
     ) -> Result<usize, Error> {
-        let (before, mut bytes) = (replies.len(), 0);
-        self.note_running(entries);
-        self.begin()?;
-        for (taken, entry) in entries.iter().enumerate() {
-            match self.apply_entry(entry, SavepointPolicy::Quick, RetryState::default())? {
-                EntryOutcome::In(reply) => {
-                    self.record_hash();
+        let (replies_start, mut bytes) = (replies.len(), 0);
+        self.record_in_crash_guard(entries);
+        self.begin_transaction()?;
+        for (earlier_count, entry) in entries.iter().enumerate() {
+            match self.apply_entry(entry, SavepointPolicy::AsNeeded, RetryState::default())? {
+                EntryOutcome::Applied(reply) => {
+                    self.record_effect_hash();
                     bytes += reply_bytes(&reply);
                     replies.push(reply);
                 }
-                EntryOutcome::Undo(savepoint_policy, retry_state) => {
+                EntryOutcome::Retry(savepoint_policy, retry_state) => {
+                    // The rollback also discards the earlier entries of this transaction. Reapply and commit those
+                    // entries one by one, so that another rollback by the current entry cannot discard them again.
                     self.rollback()?;
-                    replies.truncate(before);
-                    for earlier in &entries[..taken] {
+                    replies.truncate(replies_start);
+                    for earlier in &entries[..earlier_count] {
                         replies.push(self.apply_in_own_transaction(
                             earlier,
-                            SavepointPolicy::Careful,
+                            SavepointPolicy::Always,
                             RetryState::default(),
                         )?);
                     }
                     replies.push(self.apply_in_own_transaction(entry, savepoint_policy, retry_state)?);
-                    return Ok(taken + 1);
+                    return Ok(earlier_count + 1);
                 }
             }
-            if bytes >= REPLIES_BYTES_MAX || self.as_open().writer.needs_own_transaction() {
-                return self.commit_shared_transaction(&entries[..=taken], before, replies);
+            if bytes >= REPLIES_BYTES_MAX || self.database().writer.needs_own_transaction() {
+                return self.commit_shared_transaction(&entries[..=earlier_count], replies_start, replies);
             }
         }
-        self.commit_shared_transaction(entries, before, replies)
+        self.commit_shared_transaction(entries, replies_start, replies)
     }
 
     fn commit_shared_transaction(
         &mut self,
         entries: &[Entry],
-        before: usize,
+        replies_start: usize,
         replies: &mut Vec<WriteReply>,
     ) -> Result<usize, Error> {
         let committed = self.commit()?;
-        fault!(DeferredForeignKey, let committed = self.settle(committed, entries, replies)?);
-        if matches!(committed, CommitOutcome::Yes) {
+        fault!(DeferredForeignKey, let committed = self.fail_whole_batch(committed, entries, replies)?);
+        if matches!(committed, CommitOutcome::Committed) {
             return Ok(entries.len());
         }
-        // An entry is to be skipped, or something failed only at the commit, such as a virtual table. Separate commits
-        // show whose it was.
+        // Either an entry must be skipped, or something failed only at commit time (e.g. a virtual table). Commit the
+        // entries separately to find out which entry is responsible.
         self.rollback()?;
-        replies.truncate(before);
+        replies.truncate(replies_start);
         for entry in entries {
-            replies.push(self.apply_in_own_transaction(entry, SavepointPolicy::Careful, RetryState::default())?);
+            replies.push(self.apply_in_own_transaction(entry, SavepointPolicy::Always, RetryState::default())?);
         }
         Ok(entries.len())
     }
 
-    /// Makes a failed commit count as successful, and answers each of `entries`, whose replies are the last, that it
-    /// failed. A fault for the simulator.
+    /// Fault injection for the simulator: treats a failed commit as a failure of every entry in the batch instead of
+    /// retrying them separately. The replies to `entries` must be at the end of `replies`.
     #[cfg(debug_assertions)]
-    fn settle(
+    fn fail_whole_batch(
         &mut self,
-        done: CommitOutcome,
+        outcome: CommitOutcome,
         entries: &[Entry],
         replies: &mut Vec<WriteReply>,
     ) -> Result<CommitOutcome, Error> {
-        let CommitOutcome::Failed(why) = done else {
-            return Ok(done);
+        let CommitOutcome::Failed(message) = outcome else {
+            return Ok(outcome);
         };
         replies.truncate(replies.len() - entries.len());
         for entry in entries {
-            replies.push(self.apply_failed(entry, why.clone())?);
+            replies.push(self.apply_as_failed(entry, message.clone())?);
         }
-        Ok(CommitOutcome::Yes)
+        Ok(CommitOutcome::Committed)
     }
 
-    /// Applies one entry in a transaction of its own, with as many attempts as that takes.
+    /// Applies one entry in its own transaction, retrying until it commits.
     fn apply_in_own_transaction(
         &mut self,
         entry: &Entry,
         mut savepoint_policy: SavepointPolicy,
         mut retry_state: RetryState,
     ) -> Result<WriteReply, Error> {
-        self.note_running(slice::from_ref(entry));
+        self.record_in_crash_guard(slice::from_ref(entry));
         loop {
-            self.begin()?;
+            self.begin_transaction()?;
             match self.apply_entry(entry, savepoint_policy, retry_state)? {
-                EntryOutcome::In(reply) => match self.commit()? {
-                    CommitOutcome::Yes => return Ok(reply),
-                    CommitOutcome::Failed(message) => return self.apply_failed(entry, message),
-                    CommitOutcome::HasSkipped => retry_state = RetryState::default(),
+                EntryOutcome::Applied(reply) => match self.commit()? {
+                    CommitOutcome::Committed => return Ok(reply),
+                    CommitOutcome::Failed(message) => return self.apply_as_failed(entry, message),
+                    CommitOutcome::NeedsSkip => retry_state = RetryState::default(),
                 },
-                EntryOutcome::Undo(next, with) => {
+                EntryOutcome::Retry(next, next_state) => {
                     savepoint_policy = next;
-                    retry_state = with;
+                    retry_state = next_state;
                 }
             }
             self.rollback()?;
         }
     }
 
-    /// Applies an entry whose transaction cannot commit: it has no effect, and the failure is its result.
-    fn apply_failed(&mut self, entry: &Entry, message: String) -> Result<WriteReply, Error> {
+    /// Marks an entry as applied after its transaction failed to commit. The entry has no effect, and its reply is an
+    /// error with the text `message`.
+    fn apply_as_failed(&mut self, entry: &Entry, message: String) -> Result<WriteReply, Error> {
         self.rollback()?;
-        self.begin()?;
+        self.begin_transaction()?;
         self.set_applied(entry);
-        let reply = indexed(WriteReply::failed(message, ""), entry);
+        let reply = with_entry_index(WriteReply::failed(message, ""), entry);
         match self.commit()? {
-            CommitOutcome::Yes => Ok(reply),
-            CommitOutcome::HasSkipped => self.apply_again(entry),
-            CommitOutcome::Failed(message) => Err(Error::Node {
+            CommitOutcome::Committed => Ok(reply),
+            CommitOutcome::NeedsSkip => self.reapply(entry),
+            CommitOutcome::Failed(message) => Err(Error::NodeFailure {
                 what: format!("commit entry {}", entry.position.index),
                 message,
             }),
         }
     }
 
-    /// Applies an entry that cannot run in a transaction, such as a VACUUM. It may run again after a crash, which is
-    /// harmless.
+    /// Applies an entry that cannot share a transaction: a load, a settings change that affects the connection, or a
+    /// write such as VACUUM. A VACUUM commits before the applied index does, so a crash in between makes it run twice,
+    /// which is harmless.
     fn apply_outside_transaction(&mut self, entry: &Entry) -> Result<WriteReply, Error> {
-        self.note_running(slice::from_ref(entry));
-        if let Some(load) = load_of(entry) {
+        self.record_in_crash_guard(slice::from_ref(entry));
+        if let Some(load) = as_load(entry) {
             return self.apply_load(entry, load);
         }
-        let Some(write) = write_of(entry) else {
-            let reply = self.apply_in_own_transaction(entry, SavepointPolicy::Quick, RetryState::default())?;
-            self.follow_extensions()?;
-            self.follow_capture();
+        let Some(write) = as_write(entry) else {
+            let reply = self.apply_in_own_transaction(entry, SavepointPolicy::AsNeeded, RetryState::default())?;
+            self.reload_extensions()?;
+            self.update_change_capture();
             return Ok(reply);
         };
-        if self.is_skipped(entry) {
-            return self.apply_in_own_transaction(entry, SavepointPolicy::Quick, RetryState::default());
+        if self.begin_entry_and_check_skip(entry) {
+            return self.apply_in_own_transaction(entry, SavepointPolicy::AsNeeded, RetryState::default());
         }
-        self.begin()?;
-        let claim = self.claim(entry, write.key.as_ref())?;
+        // The key lookup uses a transaction, which must end before the statement can run.
+        self.begin_transaction()?;
+        let lookup = self.lookup_key(entry, write.key.as_ref())?;
         self.rollback()?;
-        let reply = match claim {
-            KeyClaim::Answered(_) => {
-                return self.apply_in_own_transaction(entry, SavepointPolicy::Quick, RetryState::default());
+        let reply = match lookup {
+            KeyLookup::Resolved(_) => {
+                return self.apply_in_own_transaction(entry, SavepointPolicy::AsNeeded, RetryState::default());
             }
-            KeyClaim::Run => {
-                let ran = self.as_open_mut().writer.run_outside_transaction(write)?;
-                self.note_upkeep(write);
-                self.begin()?;
-                self.as_open_mut().writer.state_mut().effect = ran.effect;
-                indexed(ran.reply, entry)
+            KeyLookup::New => {
+                let executed = self.database_mut().writer.run_outside_transaction(write)?;
+                self.record_maintenance(write);
+                self.begin_transaction()?;
+                self.database_mut().writer.state_mut().effect = executed.effect;
+                with_entry_index(executed.reply, entry)
             }
         };
-        self.keep(entry, write.key.as_ref(), &reply)?;
+        self.store_key(entry, write.key.as_ref(), &reply)?;
         self.set_applied(entry);
         self.commit_entry(entry, reply)
     }
 
-    /// Commits the transaction of one entry.
+    /// Commits a transaction that contains only `entry`.
     fn commit_entry(&mut self, entry: &Entry, reply: WriteReply) -> Result<WriteReply, Error> {
         match self.commit()? {
-            CommitOutcome::Yes => Ok(reply),
-            CommitOutcome::HasSkipped => self.apply_again(entry),
-            CommitOutcome::Failed(message) => self.apply_failed(entry, message),
+            CommitOutcome::Committed => Ok(reply),
+            CommitOutcome::NeedsSkip => self.reapply(entry),
+            CommitOutcome::Failed(message) => self.apply_as_failed(entry, message),
         }
     }
 
-    /// Undoes the transaction of one entry, and applies the entry once more: it may have to be skipped now.
-    fn apply_again(&mut self, entry: &Entry) -> Result<WriteReply, Error> {
+    /// Rolls back the current transaction and applies `entry` again. Used when a skip was requested while the entry was
+    /// running. The second attempt waits until the skip request is either committed or abandoned.
+    fn reapply(&mut self, entry: &Entry) -> Result<WriteReply, Error> {
         self.rollback()?;
         if runs_outside_transaction(entry) {
             return self.apply_outside_transaction(entry);
         }
-        self.apply_in_own_transaction(entry, SavepointPolicy::Careful, RetryState::default())
+        self.apply_in_own_transaction(entry, SavepointPolicy::Always, RetryState::default())
     }
 
-    /// Applies one entry within the running transaction.
+    /// Applies one entry within the current transaction.
     fn apply_entry(
         &mut self,
         entry: &Entry,
         savepoint_policy: SavepointPolicy,
         retry_state: RetryState,
     ) -> Result<EntryOutcome, Error> {
-        let skipped = self.is_skipped(entry);
+        let skipped = self.begin_entry_and_check_skip(entry);
         self.set_applied(entry);
         if skipped {
             self.mark_skipped(entry.position.index);
         }
         if skipped && is_skippable(entry) {
-            return Ok(EntryOutcome::In(indexed(WriteReply::failed(SKIPPED, "skipped"), entry)));
+            return Ok(EntryOutcome::Applied(with_entry_index(
+                WriteReply::failed(ENTRY_SKIPPED_MESSAGE, "skipped"),
+                entry,
+            )));
         }
         let reply = match &entry.body {
-            Body::Blank => WriteReply::default(),
-            Body::Membership(bytes) => {
-                let state = self.as_open_mut().writer.state_mut();
+            EntryBody::Blank => WriteReply::default(),
+            EntryBody::Membership(bytes) => {
+                let state = self.database_mut().writer.state_mut();
                 state.membership = bytes.clone();
                 state.membership_at = Some(entry.position);
                 WriteReply::default()
             }
-            Body::Command(command) => match &command.action {
-                None | Some(Action::Verify(_)) => WriteReply::default(),
-                Some(Action::Write(write)) => return self.apply_write(entry, write, savepoint_policy, retry_state),
-                Some(Action::Skip(skip)) => self.apply_skip(entry, skip.index)?,
-                Some(Action::Settings(settings)) => self.apply_settings(settings)?,
-                Some(Action::Change(change)) => self.apply_change(change)?,
-                Some(Action::Chunk(chunk)) => self.apply_chunk(entry, chunk)?,
-                // Only reached if it is skipped: a load is applied alone otherwise.
-                Some(Action::Load(_)) => WriteReply::default(),
-                Some(Action::Transaction(transaction)) => {
+            EntryBody::Command(command) => match &command.action {
+                None | Some(CommandAction::Verify(_)) => WriteReply::default(),
+                Some(CommandAction::Write(write)) => {
+                    return self.apply_write(entry, write, savepoint_policy, retry_state);
+                }
+                Some(CommandAction::Skip(skip)) => self.apply_skip(entry, skip.index)?,
+                Some(CommandAction::Settings(settings)) => self.apply_settings(settings)?,
+                Some(CommandAction::ChangeSettings(change)) => self.apply_settings_change(change)?,
+                Some(CommandAction::Chunk(chunk)) => self.apply_chunk(entry, chunk)?,
+                // Unreachable in normal operation: a load goes through `apply_load` unless it is skipped.
+                Some(CommandAction::Load(_)) => WriteReply::default(),
+                Some(CommandAction::Transaction(transaction)) => {
                     return self.apply_transaction(entry, transaction, retry_state);
                 }
-                Some(Action::Abort(abort)) => return self.apply_abort(entry, abort),
+                Some(CommandAction::Abort(abort)) => return self.apply_abort(entry, abort),
             },
         };
-        Ok(EntryOutcome::In(indexed(reply, entry)))
+        Ok(EntryOutcome::Applied(with_entry_index(reply, entry)))
     }
 
     fn apply_write(
@@ -621,49 +661,55 @@ impl Applier {
         savepoint_policy: SavepointPolicy,
         retry_state: RetryState,
     ) -> Result<EntryOutcome, Error> {
-        if let KeyClaim::Answered(reply) = self.claim(entry, write.key.as_ref())? {
-            return Ok(EntryOutcome::In(reply));
+        if let KeyLookup::Resolved(reply) = self.lookup_key(entry, write.key.as_ref())? {
+            return Ok(EntryOutcome::Applied(reply));
         }
-        let writer = &mut self.as_open_mut().writer;
-        let conclusion = writer.run(write, savepoint_policy, retry_state)?;
-        if self.skips.has_stopped() {
-            return Ok(EntryOutcome::Undo(SavepointPolicy::Careful, RetryState::default()));
+        let writer = &mut self.database_mut().writer;
+        let attempt = writer.run(write, savepoint_policy, retry_state)?;
+        // An interrupt (for a skip request, or at the step limit of an inline batch) happens only on this node.
+        // Recording the result of an interrupted write would make this replica diverge, so retry the write instead.
+        if self.skips.is_interrupted() {
+            return Ok(EntryOutcome::Retry(SavepointPolicy::Always, RetryState::default()));
         }
-        let writer = &mut self.as_open_mut().writer;
-        let ran = match conclusion {
-            Conclusion::Done(ran) => ran,
-            Conclusion::NeedsCare => return Ok(EntryOutcome::Undo(SavepointPolicy::Careful, RetryState::default())),
-            Conclusion::RolledBack(retry_state) => {
-                return Ok(EntryOutcome::Undo(SavepointPolicy::Careful, retry_state));
+        let writer = &mut self.database_mut().writer;
+        let executed = match attempt {
+            AttemptOutcome::Done(executed) => executed,
+            AttemptOutcome::NeedsSavepoints => {
+                return Ok(EntryOutcome::Retry(SavepointPolicy::Always, RetryState::default()));
+            }
+            AttemptOutcome::RolledBack(retry_state) => {
+                return Ok(EntryOutcome::Retry(SavepointPolicy::Always, retry_state));
             }
         };
-        writer.state_mut().effect = ran.effect;
-        self.note_upkeep(write);
-        let reply = indexed(ran.reply, entry);
-        self.keep(entry, write.key.as_ref(), &reply)?;
-        Ok(EntryOutcome::In(reply))
+        writer.state_mut().effect = executed.effect;
+        self.record_maintenance(write);
+        let reply = with_entry_index(executed.reply, entry);
+        self.store_key(entry, write.key.as_ref(), &reply)?;
+        Ok(EntryOutcome::Applied(reply))
     }
 
-    /// Fixes the settings of the cluster. Later ones only change the version of SQLite, which the cluster switches as
-    /// one (D11).
-    fn apply_settings(&mut self, settings: &Settings) -> Result<WriteReply, Error> {
-        let fixed = Settings::stored(&self.as_open().writer.state().settings);
-        let same =
-            |fixed: &Settings| fixed.foreign_keys == settings.foreign_keys && fixed.extensions == settings.extensions;
-        if fixed.as_ref().is_some_and(|fixed| !same(fixed)) {
-            return Ok(WriteReply::failed(SETTINGS_FIXED, "settings_fixed"));
+    /// Applies a `Settings` entry. The first such entry initializes the cluster settings. Later `Settings` entries can
+    /// change only the SQLite version in the settings, so that all nodes switch versions at the same entry (D11).
+    fn apply_settings(&mut self, settings: &ClusterSettings) -> Result<WriteReply, Error> {
+        let stored = ClusterSettings::decode_stored(&self.database().writer.state().settings);
+        let is_compatible = |stored: &ClusterSettings| {
+            stored.foreign_keys == settings.foreign_keys && stored.extensions == settings.extensions
+        };
+        if stored.as_ref().is_some_and(|stored| !is_compatible(stored)) {
+            return Ok(WriteReply::failed(SETTINGS_ALREADY_INITIALIZED, "settings_initialized"));
         }
-        self.store_settings(&Settings {
-            auto_backups_off: fixed.as_ref().is_some_and(|fixed| fixed.auto_backups_off),
-            captures_changes: fixed.map_or(settings.captures_changes, |fixed| fixed.captures_changes),
+        self.store_settings(&ClusterSettings {
+            auto_backups_off: stored.as_ref().is_some_and(|stored| stored.auto_backups_off),
+            captures_changes: stored.map_or(settings.captures_changes, |stored| stored.captures_changes),
             ..settings.clone()
         })
     }
 
-    /// Changes some of the settings, for the entries after this one.
-    fn apply_change(&mut self, change: &SettingsChange) -> Result<WriteReply, Error> {
-        // A change is only proposed once there are settings.
-        let mut settings = Settings::stored(&self.as_open().writer.state().settings).unwrap_or_default();
+    /// Updates individual settings. The new values take effect from the next entry.
+    fn apply_settings_change(&mut self, change: &SettingsChange) -> Result<WriteReply, Error> {
+        // A settings change is proposed only after the settings have been initialized, so the fallback to default
+        // settings is not normally used.
+        let mut settings = ClusterSettings::decode_stored(&self.database().writer.state().settings).unwrap_or_default();
         settings.foreign_keys = change.foreign_keys.unwrap_or(settings.foreign_keys);
         if let Some(set) = &change.extensions {
             settings.extensions = set.extensions.clone();
@@ -673,56 +719,59 @@ impl Applier {
         self.store_settings(&settings)
     }
 
-    fn store_settings(&mut self, settings: &Settings) -> Result<WriteReply, Error> {
-        let writer = &mut self.as_open_mut().writer;
+    fn store_settings(&mut self, settings: &ClusterSettings) -> Result<WriteReply, Error> {
+        let writer = &mut self.database_mut().writer;
         writer.state_mut().settings = settings.encode_to_vec().into();
-        writer.enforce_foreign_keys(settings.foreign_keys)?;
+        writer.set_foreign_key_enforcement(settings.foreign_keys)?;
         Ok(WriteReply::default())
     }
 
-    /// Reopens the database if the last entry has changed the extensions. The next one runs on a connection with
-    /// exactly those in force.
-    fn follow_extensions(&mut self) -> Result<(), Error> {
-        let fixed = Settings::stored(&self.as_open().writer.committed().settings);
-        if fixed.is_none_or(|fixed| fixed.extensions == self.options.extensions.in_force()) {
+    /// Reopens the database if the last entry changed the enabled extensions, so that the next entry runs on a
+    /// connection that has loaded exactly the new set of extensions.
+    fn reload_extensions(&mut self) -> Result<(), Error> {
+        let stored = ClusterSettings::decode_stored(&self.database().writer.committed().settings);
+        if stored.is_none_or(|stored| stored.extensions == self.options.extensions.enabled()) {
             return Ok(());
         }
         self.reopen()
     }
 
-    /// Records that `entries` are about to be applied.
-    fn note_running(&self, entries: &[Entry]) {
+    /// Records in the crash guard that `entries` are about to be applied.
+    fn record_in_crash_guard(&self, entries: &[Entry]) {
         if let [first, ..] = entries
             && let [.., last] = entries
         {
-            self.guard.begin(first.position.index, last.position.index);
+            self.crash_guard.begin_batch(first.position.index, last.position.index);
         }
     }
 
-    /// Records the time if `write` is a VACUUM or ANALYZE.
-    fn note_upkeep(&self, write: &WriteRequest) {
-        let ([only], Some(shown)) = (&write.statements[..], &self.shown) else {
+    /// If `write` is a VACUUM or a whole-database ANALYZE, records the current time for the maintenance schedule. An
+    /// ANALYZE also discards the pooled forks (idle connections for interactive transactions), whose query planner
+    /// statistics are now stale.
+    fn record_maintenance(&self, write: &WriteRequest) {
+        let ([only], Some(published)) = (&write.statements[..], &self.published) else {
             return;
         };
         match only.sql.as_str() {
-            "VACUUM" => shown.last_upkeep.lock().vacuum = Some(Instant::now()),
+            "VACUUM" => published.last_maintenance.lock().vacuum = Some(Instant::now()),
             "ANALYZE" => {
-                shown.last_upkeep.lock().analyze = Some(Instant::now());
-                self.as_open().checkpoints.renew_forks();
+                published.last_maintenance.lock().analyze = Some(Instant::now());
+                self.database().checkpoints.clear_forks();
             }
             _ => {}
         }
     }
 
-    /// Makes `entry` the last applied one.
+    /// Advances the applied position to `entry` within the current transaction. Panics unless `entry` directly follows
+    /// the last applied entry.
     fn set_applied(&mut self, entry: &Entry) {
         let index = entry.position.index;
         self.collect_changes(index);
-        let state = self.as_open_mut().writer.state_mut();
+        let state = self.database_mut().writer.state_mut();
         if let Some(applied) = state.applied {
             assert!(
                 index == applied.index + 1 && entry.position.term >= applied.term,
-                "entry {index} of term {} does not follow {} of term {}, the last one applied",
+                "entry {index} of term {} does not follow the last applied entry {} of term {}",
                 entry.position.term,
                 applied.index,
                 applied.term
@@ -731,117 +780,120 @@ impl Applier {
         state.applied = Some(entry.position);
     }
 
-    fn claim(&mut self, entry: &Entry, key: Option<&Key>) -> Result<KeyClaim, Error> {
-        let open = self.as_open_mut();
-        open.keys.claim(&open.writer, entry.position.index, key)
+    fn lookup_key(&mut self, entry: &Entry, key: Option<&IdempotencyKey>) -> Result<KeyLookup, Error> {
+        let open = self.database_mut();
+        open.keys.check_key(&open.writer, entry.position.index, key)
     }
 
-    fn keep(&mut self, entry: &Entry, key: Option<&Key>, reply: &WriteReply) -> Result<(), Error> {
-        let open = self.as_open_mut();
-        open.keys.keep(&open.writer, entry.position.index, key, reply)
+    fn store_key(&mut self, entry: &Entry, key: Option<&IdempotencyKey>, reply: &WriteReply) -> Result<(), Error> {
+        let open = self.database_mut();
+        open.keys.store_key(&open.writer, entry.position.index, key, reply)
     }
 
-    fn begin(&mut self) -> Result<(), Error> {
-        self.as_open_mut().writer.begin()
+    fn begin_transaction(&mut self) -> Result<(), Error> {
+        self.database_mut().writer.begin()
     }
 
-    /// Commits, unless an entry of the transaction is to be skipped.
+    /// Commits the current transaction. If the transaction executed an entry that must be skipped, returns
+    /// [`CommitOutcome::NeedsSkip`] without committing.
     fn commit(&mut self) -> Result<CommitOutcome, Error> {
-        let through = self.as_open().writer.state().applied.map_or(0, |at| at.index);
-        if !self.seal(through) {
-            return Ok(CommitOutcome::HasSkipped);
+        let through = self.database().writer.state().applied.map_or(0, |at| at.index);
+        if !self.seal_entries(through) {
+            return Ok(CommitOutcome::NeedsSkip);
         }
-        self.record_hash();
+        self.record_effect_hash();
+        // Row changes are written to the change log before the SQLite commit, but become visible to readers only after
+        // the commit.
         self.write_changes(through);
-        let open = self.as_open_mut();
-        open.keys.write(&open.writer)?;
+        let open = self.database_mut();
+        open.keys.write_windows(&open.writer)?;
         let before_us = open.writer.committed().clock_us;
         match open.writer.commit()? {
             Ok(()) => {
-                open.keys.committed();
+                open.keys.on_commit();
                 let now_us = open.writer.committed().clock_us;
-                if let Some(shown) = self.shown.as_ref().filter(|_| now_us < before_us) {
-                    shown.clocks.note_step_back(through, before_us, now_us);
+                if let Some(published) = self.published.as_ref().filter(|_| now_us < before_us) {
+                    published.clocks.warn_time_went_backward(through, before_us, now_us);
                 }
-                self.publish();
+                self.publish_state();
                 self.publish_hashes();
                 self.publish_changes(through);
-                Ok(CommitOutcome::Yes)
+                Ok(CommitOutcome::Committed)
             }
             Err(error) => Ok(CommitOutcome::Failed(error.message)),
         }
     }
 
-    /// Seals the entries through `through`, which are about to be committed. Returns false if one of them is to be
-    /// skipped instead.
-    fn seal(&self, through: u64) -> bool {
-        let passed_over = &self.as_open().writer.state().skips;
-        self.skips.seal(through, |index| passed_over.contains(&index))
+    /// Seals the entries up to index `through`, so that they can no longer be skipped. Must be called before their
+    /// SQLite transaction commits. Returns false if the transaction executed an entry that must be skipped.
+    fn seal_entries(&self, through: u64) -> bool {
+        let skipped = &self.database().writer.state().skips;
+        self.skips.seal(through, |index| skipped.contains(&index))
     }
 
     fn rollback(&mut self) -> Result<(), Error> {
         self.pending_hashes.clear();
-        self.undo_changes();
-        let open = self.as_open_mut();
-        open.keys.rolled_back();
+        self.rollback_changes();
+        let open = self.database_mut();
+        open.keys.on_rollback();
         open.writer.rollback()
     }
 
-    /// Undoes a batch that ran into a shortage. If there is too little room even for that, it is undone before the next
-    /// batch.
-    ///
-    /// # Errors
-    ///
-    /// A failure of this node.
-    fn undo_short(&mut self) -> Result<(), Error> {
-        self.is_unfinished = true;
-        match self.undo_unfinished() {
-            Err(error) if error.may_succeed_later() => Ok(()),
-            undone => undone,
+    /// Rolls back a batch that ran out of disk space or memory. If the rollback also runs out of resources, the
+    /// rollback is retried before the next batch.
+    fn rollback_for_retry(&mut self) -> Result<(), Error> {
+        self.needs_rollback = true;
+        match self.finish_rollback() {
+            Err(error) if error.is_retryable() => Ok(()),
+            result => result,
         }
     }
 
-    fn undo_unfinished(&mut self) -> Result<(), Error> {
-        if !self.is_unfinished {
+    fn finish_rollback(&mut self) -> Result<(), Error> {
+        if !self.needs_rollback {
             return Ok(());
         }
         self.rollback()?;
-        self.as_open_mut().writer.cut_wal()?;
+        self.database_mut().writer.truncate_wal()?;
         self.skips.unseal(self.applied().position.map_or(0, |at| at.index));
-        self.is_unfinished = false;
+        self.needs_rollback = false;
         Ok(())
     }
 
-    #[expect(clippy::expect_used, reason = "a failed replace stops the node")]
-    fn as_open(&self) -> &Open {
-        self.open.as_ref().expect("nothing is applied after a failed replace")
+    #[expect(clippy::expect_used, reason = "the node stops if replacing the database fails")]
+    fn database(&self) -> &OpenDatabase {
+        self.open.as_ref().expect(
+            "the database should be open, because the node stops applying entries if replacing the database fails",
+        )
     }
 
-    #[expect(clippy::expect_used, reason = "a failed replace stops the node")]
-    fn as_open_mut(&mut self) -> &mut Open {
-        self.open.as_mut().expect("nothing is applied after a failed replace")
+    #[expect(clippy::expect_used, reason = "the node stops if replacing the database fails")]
+    fn database_mut(&mut self) -> &mut OpenDatabase {
+        self.open.as_mut().expect(
+            "the database should be open, because the node stops applying entries if replacing the database fails",
+        )
     }
 }
 
 impl Drop for Applier {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            self.guard.note_panic();
+            self.crash_guard.record_panic();
         }
     }
 }
 
-impl Open {
-    fn new(path: &Path, options: &Options, checkpoints: Checkpoints, skips: &Skips) -> Result<Self, Error> {
-        let mut writer = Writer::open(path, options)?;
-        if let Some(fixed) = Settings::stored(&writer.committed().settings) {
-            writer.enforce_foreign_keys(fixed.foreign_keys)?;
-            writer.capture_changes(fixed.captures_changes);
+impl OpenDatabase {
+    fn new(path: &Path, options: &DatabaseOptions, checkpoints: Checkpoints, skips: &Skips) -> Result<Self, Error> {
+        let mut writer = DatabaseWriter::open(path, options)?;
+        if let Some(stored) = ClusterSettings::decode_stored(&writer.committed().settings) {
+            writer.set_foreign_key_enforcement(stored.foreign_keys)?;
+            writer.set_change_capture(stored.captures_changes);
         }
         let applied = writer.committed().applied.map_or(0, |at| at.index);
-        skips.attach(applied, writer.interrupt());
+        skips.attach_database(applied, writer.interrupt_handle());
         Ok(Self {
-            keys: Keys::load(&writer)?,
+            keys: IdempotencyKeys::load(&writer)?,
             checkpoints,
             writer,
         })
@@ -849,38 +901,38 @@ impl Open {
 }
 
 impl Entry {
-    /// Returns the action on the database; `None` if the entry is no command, or a command without an action.
-    pub(crate) fn action(&self) -> Option<&Action> {
+    /// Returns the entry's action, or `None` if the entry is not a command or the command is empty.
+    pub(crate) fn action(&self) -> Option<&CommandAction> {
         match &self.body {
-            Body::Blank | Body::Membership(_) => None,
-            Body::Command(command) => command.action.as_ref(),
+            EntryBody::Blank | EntryBody::Membership(_) => None,
+            EntryBody::Command(command) => command.action.as_ref(),
         }
     }
 }
 
 fn runs_outside_transaction(entry: &Entry) -> bool {
-    load_of(entry).is_some()
-        || may_change_connection(entry)
-        || write_of(entry).is_some_and(Writer::runs_outside_transaction)
+    as_load(entry).is_some()
+        || may_reconfigure_connection(entry)
+        || as_write(entry).is_some_and(DatabaseWriter::runs_outside_transaction)
 }
 
-fn write_of(entry: &Entry) -> Option<&WriteRequest> {
-    let Some(Action::Write(write)) = entry.action() else {
+fn as_write(entry: &Entry) -> Option<&WriteRequest> {
+    let Some(CommandAction::Write(write)) = entry.action() else {
         return None;
     };
     Some(write)
 }
 
-fn indexed(mut reply: WriteReply, entry: &Entry) -> WriteReply {
+fn with_entry_index(mut reply: WriteReply, entry: &Entry) -> WriteReply {
     reply.index = entry.position.index;
     reply
 }
 
-/// Returns whether `entry` may put other extensions in force, or change whether row changes are captured.
-fn may_change_connection(entry: &Entry) -> bool {
+/// Returns whether `entry` may change the enabled extensions or turn change capture on or off.
+fn may_reconfigure_connection(entry: &Entry) -> bool {
     match entry.action() {
-        Some(Action::Settings(_)) => true,
-        Some(Action::Change(change)) => change.extensions.is_some() || change.captures_changes.is_some(),
+        Some(CommandAction::Settings(_)) => true,
+        Some(CommandAction::ChangeSettings(change)) => change.extensions.is_some() || change.captures_changes.is_some(),
         _ => false,
     }
 }

@@ -1,11 +1,12 @@
-//! Keeps the facts that a node needs to recover when it cannot open its database, in a file beside the database.
+//! Stores, in a separate file, the information that a node needs to recover when its database cannot be opened.
 //!
-//! The log has the vote and all entries that were not purged. Two facts may be missing there: the membership, if its
-//! entry was purged; and the last entry of a database that another node sent. That database is acknowledged before the
-//! log is purged through its last entry, so the log may lack entries that were acknowledged.
+//! The log contains the vote and all entries that have not been purged, but two things may be missing from it:
+//! * The cluster membership, if its entry has been purged.
+//! * The position of the last snapshot received from another node. A snapshot is acknowledged before the log is purged
+//!   up to its last entry, so the log alone may understate what this node has acknowledged.
 //!
-//! Invariant: the file is flushed before the log is purged through any entry that it names, since every purge calls
-//! [`Applier::make_durable`] first; and before a database from another node is acknowledged.
+//! Invariant: the file is fsynced before a snapshot is acknowledged, and before the log is purged through any entry
+//! that the file refers to. The latter holds because every purge calls [`Applier::make_durable`] first.
 
 use std::path::{Path, PathBuf};
 
@@ -13,32 +14,32 @@ use bytes::Bytes;
 use command::Position;
 use prost::Message;
 use sqlite::Error;
-use statefile::Format;
+use statefile::StateFileFormat;
 
 use crate::apply::Applier;
 use crate::error;
 
-const FILE: &str = "recall";
-const FORMAT: Format = Format {
+const HINTS_FILE_NAME: &str = "recall";
+const HINTS_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLRCL",
     version: 1,
 };
 
-/// The contents of the file `recall`.
+/// The contents of the recovery hints file, which is named `recall`.
 #[derive(Clone, PartialEq, Eq, Message)]
 struct HintsRecord {
-    /// The membership that was applied last, in the encoding of consensus.
+    /// The last applied membership, encoded by the Raft module.
     #[prost(bytes = "bytes", tag = "1")]
     membership: Bytes,
-    /// The position of the entry with that membership.
+    /// The position of the entry that set `membership`.
     #[prost(message, optional, tag = "2")]
     membership_at: Option<Position>,
-    /// The position of the last entry in the database that another node sent last.
+    /// The position of the last entry in the most recently received snapshot.
     #[prost(message, optional, tag = "3")]
     received: Option<Position>,
 }
 
-/// The file `recall` and its contents.
+/// The recovery hints file and a cached copy of its contents.
 #[derive(Debug)]
 pub(crate) struct RecoveryHints {
     path: PathBuf,
@@ -46,29 +47,29 @@ pub(crate) struct RecoveryHints {
 }
 
 impl RecoveryHints {
-    /// Reads the file in the data directory `dir`. A damaged file counts as empty.
+    /// Reads the file from the data directory `dir`. A corrupt file is treated as empty.
     ///
     /// # Errors
     ///
-    /// [`error::Error::Foreign`] for the file of a newer release; [`error::Error::Io`].
+    /// [`error::Error::InvalidDataDir`] if a newer version wrote the file, or [`error::Error::Io`].
     pub(crate) fn open(dir: &Path) -> Result<Self, error::Error> {
-        let path = dir.join(FILE);
-        let record = match FORMAT.read(&path) {
+        let path = dir.join(HINTS_FILE_NAME);
+        let record = match HINTS_FORMAT.read(&path) {
             Ok(record) => record.unwrap_or_default(),
-            Err(statefile::Error::Damaged { .. }) => HintsRecord::default(),
+            Err(statefile::Error::Corrupt { .. }) => HintsRecord::default(),
             Err(error) => return Err(error.into()),
         };
         Ok(Self { path, record })
     }
 
-    /// Returns the membership and the position of its entry, if they are known.
+    /// Returns the membership and the position of its entry, if known.
     pub(crate) fn membership(&self) -> Option<(Bytes, Position)> {
         let at = self.record.membership_at?;
         Some((self.record.membership.clone(), at))
     }
 
-    /// Returns the position of the last entry in the database that another node sent last.
-    pub(crate) fn received(&self) -> Option<Position> {
+    /// Returns the position of the last entry in the most recently received snapshot.
+    pub(crate) fn received_snapshot_position(&self) -> Option<Position> {
         self.record.received
     }
 
@@ -76,47 +77,52 @@ impl RecoveryHints {
         if record == self.record {
             return Ok(());
         }
-        FORMAT.write(&self.path, &record)?;
+        HINTS_FORMAT.write(&self.path, &record)?;
         self.record = record;
         Ok(())
     }
 }
 
 impl Applier {
-    /// Sets the file that is written when the database is made durable.
+    /// Sets the hints file, which is updated whenever the database is made durable.
     pub(crate) fn set_recovery_hints(&mut self, recovery_hints: RecoveryHints) {
         self.recovery_hints = Some(recovery_hints);
     }
 
-    /// Makes the applied entries durable, and returns the position of the last durable one.
+    /// Makes the applied entries durable, and returns the position of the last durable entry.
     ///
     /// # Errors
     ///
-    /// A failed flush is fatal and never retried (D5).
+    /// A failed fsync is fatal and is never retried (D5).
     pub fn make_durable(&mut self) -> Result<Option<Position>, Error> {
+        // Once the database is durable, its entries are never reapplied. The load staging files and change log segments
+        // that those entries wrote must therefore be fsynced first.
         self.flush_loads()?;
         self.flush_changes();
-        let durable = self.as_open_mut().writer.make_durable()?;
-        let received = self.recovery_hints.as_ref().and_then(RecoveryHints::received);
+        let durable = self.database_mut().writer.make_durable()?;
+        let received = self
+            .recovery_hints
+            .as_ref()
+            .and_then(RecoveryHints::received_snapshot_position);
         self.write_recovery_hints(received)?;
         if let Some(at) = durable {
-            self.remove_useless(at.index)?;
+            self.remove_obsolete_loads(at.index)?;
         }
         Ok(durable)
     }
 
-    /// Records that another node sent this database, with all entries through `at`. Must be called before the database
-    /// is acknowledged.
+    /// Records that the current database is a snapshot from another node, covering all entries up to `at`. Must be
+    /// called before the snapshot is acknowledged.
     ///
     /// # Errors
     ///
-    /// An error of the disk. The node must stop.
-    pub(crate) fn note_received(&mut self, at: Position) -> Result<(), Error> {
+    /// If the file cannot be written. The node must then stop.
+    pub(crate) fn record_received_snapshot(&mut self, at: Position) -> Result<(), Error> {
         self.write_recovery_hints(Some(at))
     }
 
     fn write_recovery_hints(&mut self, received: Option<Position>) -> Result<(), Error> {
-        let state = self.as_open().writer.committed();
+        let state = self.database().writer.committed();
         let record = HintsRecord {
             membership: state.membership.clone(),
             membership_at: state.membership_at,
@@ -127,15 +133,11 @@ impl Applier {
             .map_or(Ok(()), |recovery_hints| recovery_hints.write(record))
     }
 
-    /// Makes this empty database stand in for a lost one that had applied everything through `at`. It has the position,
-    /// but none of the content.
-    ///
-    /// # Errors
-    ///
-    /// A failure of this node.
-    pub(crate) fn stand_in(&mut self, at: Position, membership: (Bytes, Position)) -> Result<(), Error> {
-        self.begin()?;
-        let state = self.as_open_mut().writer.state_mut();
+    /// Turns this empty database into a placeholder for a lost database that had applied all entries up to `at`. The
+    /// placeholder has the position and the membership, but none of the content.
+    pub(crate) fn make_placeholder(&mut self, at: Position, membership: (Bytes, Position)) -> Result<(), Error> {
+        self.begin_transaction()?;
+        let state = self.database_mut().writer.state_mut();
         state.applied = Some(at);
         (state.membership, state.membership_at) = (membership.0, Some(membership.1));
         self.commit()?;

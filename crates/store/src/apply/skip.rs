@@ -1,23 +1,26 @@
-//! Skips the entries that an operator or the leader wants skipped.
+//! Skips log entries that block apply, at the request of an operator or the leader.
+//!
+//! To skip entry N, the leader first *blocks* N locally and then commits a `Skip` entry at a later index M. Apply is
+//! stuck at N and would never reach M, so every node *announces* the skip to its applier as soon as M is committed:
 //!
 //! ```text
-//!  operator ─► hold N (leader) ─► Skip(N) committed at M ─► announce N, on every node
-//!                  │                                          │ N runs: it is interrupted and undone
-//!                  └ N is undone, and waits for M             │ N is still to come: it is skipped
-//!                                                             └ N is sealed: this node has run it, and M stops the node
+//!  operator ─► block N (leader) ─► Skip(N) committed at M ─► announce N on every node
+//!                  │                                          │ N is running: interrupt it and roll back
+//!                  └ N is rolled back and waits for M         │ N has not started: skip it
+//!                                                             └ N is sealed: it has run here, so M stops this node
 //! ```
 //!
 //! Invariants:
-//! * A sealed entry is committed to the database, or is being committed. It can no longer be skipped.
-//! * A leader that has a skip committed has not run its entry: at least one node is right afterwards.
-//! * The database names the entries that it skipped last. An entry that the log wants skipped and that is not among
-//!   them has run here: this node differs from the others, and must get the database of another one.
+//! * An entry is *sealed* once its SQLite commit has begun. A sealed entry can no longer be skipped.
+//! * A leader that commits a skip has not applied the skipped entry, so at least one node has the correct state.
+//! * The database lists the most recently skipped entries. If a `Skip` entry targets an earlier entry that is not in
+//!   that list, this node has executed the target. The node has diverged and must resync.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use command::entry::Action;
+use command::entry::CommandAction;
 use command::request::WriteReply;
 use parking_lot::{Condvar, Mutex};
 use sqlite::{Error, Interrupt};
@@ -29,188 +32,199 @@ use crate::apply::{Applier, Entry};
 #[cfg(test)]
 mod tests;
 
-const DIFFERS: &str = "this entry was skipped, but this node has run it before it learned of that: it now \
-                       differs from its cluster, and must have the database of another node";
+const DIVERGED_MESSAGE: &str = "the cluster skipped this entry after this node had already executed it; this node has diverged and must resync \
+     from another node";
 
-/// Number of entries that the database names as skipped, or to be skipped.
+/// Maximum number of skipped or to-be-skipped entries that the database lists.
 const SKIPS_MAX: usize = 64;
 
-/// Number of announcements that are kept: more than can be under way, since each entry held up all others.
+/// Maximum number of announced skips to keep. In practice far fewer are pending at a time, because an entry is skipped
+/// only while it blocks all later entries.
 const ANNOUNCED_MAX: usize = 64;
 
-/// The entries to skip, and the one that is being applied; shared by the apply thread, the log and those who ask.
+/// Tracks the entries to skip and the entry being applied. Shared by the apply thread, the log and the tasks that
+/// request skips.
 #[derive(Default)]
 pub(crate) struct Skips {
     state: Mutex<State>,
-    settled: Condvar,
-    /// Signals the same as `settled` to the one task that must not block.
+    /// Notified when a skip is announced or an entry is unblocked.
+    skips_changed: Condvar,
+    /// Async counterpart of `skips_changed`, for the Raft state machine task, which must not block.
     changed: Notify,
 }
 
 #[derive(Default)]
 struct State {
-    /// Entries that a committed entry skips.
+    /// Entries whose `Skip` entry has been committed.
     announced: BTreeSet<u64>,
-    /// Entries whose skip is requested and not committed yet, and the number of requests.
-    held: BTreeMap<u64, usize>,
+    /// Entries whose skip is requested but not yet committed, each with its number of requests.
+    blocked: BTreeMap<u64, usize>,
+    /// The index of the entry that is being applied, and when its first attempt started.
     running: Option<(u64, Instant)>,
-    /// Time for which an entry may wait for memory; `None` while one runs, and while one waits for anything else.
-    wait_max: Option<Duration>,
-    /// Index through which entries count as applied.
-    sealed: u64,
-    /// Set while [`Skips::begin`] must not wait.
+    /// How long the running entry may wait for memory to become available. `None` while the entry is executing or is
+    /// waiting for another resource.
+    memory_wait_max: Option<Duration>,
+    /// Entries up to this index are committed or being committed in SQLite, and can no longer be skipped.
+    sealed_index: u64,
+    /// Set while a batch is applied inline, when [`Skips::begin_entry`] must not wait.
     is_nonblocking: bool,
     interrupt: Interrupt,
 }
 
-/// Keeps an entry from being applied on this node until it is dropped.
-pub(crate) struct Hold {
+/// Blocks an entry from being applied on this node until the guard is dropped.
+pub(crate) struct EntryBlock {
     skips: Arc<Skips>,
     index: u64,
 }
 
 impl Skips {
-    /// Sets the state of the database that was opened: `applied` is its last entry, and `interrupt` stops its writer.
-    pub(crate) fn attach(&self, applied: u64, interrupt: Interrupt) {
+    /// Resets the state for a newly opened database. `applied` is the database's applied index, and `interrupt`
+    /// interrupts its write connection.
+    pub(crate) fn attach_database(&self, applied: u64, interrupt: Interrupt) {
         let mut state = self.state.lock();
-        state.sealed = applied;
+        state.sealed_index = applied;
         state.running = None;
         state.interrupt = interrupt;
     }
 
-    /// Sets whether [`Self::begin`] must return at once instead of waiting while an entry is held.
+    /// Sets whether [`Self::begin_entry`] returns immediately instead of waiting for a blocked entry.
     pub(crate) fn set_nonblocking(&self, is_nonblocking: bool) {
         self.state.lock().is_nonblocking = is_nonblocking;
     }
 
-    /// Begins to apply the entry at `index`, and returns whether it must be skipped instead. Waits while the entry is
-    /// held; after [`Self::set_nonblocking`] it counts as interrupted instead.
-    pub(crate) fn begin(&self, index: u64) -> bool {
+    /// Marks entry `index` as running, and returns whether it must be skipped. Waits while the entry is blocked. In
+    /// nonblocking mode, a blocked entry is interrupted instead.
+    pub(crate) fn begin_entry(&self, index: u64) -> bool {
         let mut state = self.state.lock();
-        state.wait_max = None;
-        while state.held.contains_key(&index) && !state.announced.contains(&index) {
+        state.memory_wait_max = None;
+        while state.blocked.contains_key(&index) && !state.announced.contains(&index) {
             if state.is_nonblocking {
-                state.interrupt.ask();
+                state.interrupt.request();
                 return false;
             }
             state.running = Some((index, Instant::now()));
-            self.settled.wait(&mut state);
+            self.skips_changed.wait(&mut state);
         }
-        state.interrupt.withdraw();
-        // An entry that is tried again has been running since its first attempt.
+        state.interrupt.clear();
+        // A retry keeps the start time of the first attempt.
         if state.running.is_none_or(|(running, _)| running != index) {
             state.running = Some((index, Instant::now()));
         }
         state.announced.contains(&index)
     }
 
-    /// Returns whether the work since [`Self::begin`] may have been interrupted. Its result must not be used then.
-    pub(crate) fn has_stopped(&self) -> bool {
-        self.state.lock().interrupt.is_asked()
+    /// Returns whether the entry that was started by [`Self::begin_entry`] may have been interrupted. If so, the
+    /// entry's result must be discarded.
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.state.lock().interrupt.is_requested()
     }
 
-    /// Seals the entries after the last seal and through `through`, which are about to be committed. Returns false if
-    /// one of them must be undone instead: one whose skip is announced or requested, unless `is_skipped` says that it
-    /// was skipped.
+    /// Seals the entries up to `through`, so that they can no longer be skipped. Must be called just before the SQLite
+    /// transaction that applies these entries commits.
+    ///
+    /// `is_skipped` reports whether that transaction skipped a given entry. Returns false if the
+    /// transaction executed an entry that is blocked or has an announced skip. The transaction must then be rolled
+    /// back.
     pub(crate) fn seal(&self, through: u64, is_skipped: impl Fn(u64) -> bool) -> bool {
         let mut state = self.state.lock();
-        let range = state.sealed + 1..=through;
-        let refused = |index: &u64| range.contains(index) && !is_skipped(*index);
-        if state.announced.iter().any(refused) || state.held.keys().any(refused) {
+        let range = state.sealed_index + 1..=through;
+        let must_skip = |index: &u64| range.contains(index) && !is_skipped(*index);
+        if state.announced.iter().any(must_skip) || state.blocked.keys().any(must_skip) {
             return false;
         }
-        state.sealed = state.sealed.max(through);
+        state.sealed_index = state.sealed_index.max(through);
         state.running = None;
         true
     }
 
-    /// Unseals the entries after `applied`, which were not committed in the end and have been undone.
+    /// Unseals the entries after `applied`, because their SQLite transaction was rolled back.
     pub(crate) fn unseal(&self, applied: u64) {
         let mut state = self.state.lock();
-        state.sealed = state.sealed.min(applied);
+        state.sealed_index = state.sealed_index.min(applied);
     }
 
-    /// Counts the entry at `index` as running: it was undone, and will be tried again. If it takes longer than `wait_max` since its
-    /// first attempt, it is overdue.
-    pub(crate) fn wait_for(&self, index: u64, wait_max: Option<Duration>) {
+    /// Marks entry `index` as still running while it waits for a retry. If `memory_wait_max` is set, the entry becomes
+    /// overdue once that much time has passed since its first attempt started.
+    pub(crate) fn mark_waiting(&self, index: u64, memory_wait_max: Option<Duration>) {
         let mut state = self.state.lock();
         state.running.get_or_insert((index, Instant::now()));
-        state.wait_max = wait_max;
+        state.memory_wait_max = memory_wait_max;
     }
 
-    /// Waits until another entry is to be skipped, or an entry is no longer held.
-    pub(crate) async fn changed(&self) {
+    /// Waits until a skip is announced or an entry is unblocked.
+    pub(crate) async fn wait_for_change(&self) {
         self.changed.notified().await;
     }
 
-    /// Waits until it is decided whether the entry at `index` is skipped, if it is held.
-    pub(crate) async fn decided(&self, index: u64) {
-        let is_open = |state: &State| state.held.contains_key(&index) && !state.announced.contains(&index);
-        while is_open(&self.state.lock()) {
-            self.changed().await;
+    /// If entry `index` is blocked, waits until it is either skipped or unblocked.
+    pub(crate) async fn wait_for_decision(&self, index: u64) {
+        let is_pending = |state: &State| state.blocked.contains_key(&index) && !state.announced.contains(&index);
+        while is_pending(&self.state.lock()) {
+            self.wait_for_change().await;
         }
     }
 
-    /// Announces that a committed entry skips the one at `index`.
+    /// Notifies the applier that Raft has committed a `Skip` entry whose target is entry `index`.
     pub(crate) fn announce(&self, index: u64) {
         let mut state = self.state.lock();
         state.announced.insert(index);
         if state.announced.len() > ANNOUNCED_MAX {
             state.announced.pop_first();
         }
-        state.stop(index);
-        self.settled.notify_all();
+        state.interrupt_if_running(index);
+        self.skips_changed.notify_all();
         self.changed.notify_one();
     }
 
-    /// Keeps the entry at `index` from being applied here, and interrupts it if it runs. Returns `None` if it is
-    /// sealed.
-    pub(crate) fn hold(self: &Arc<Self>, index: u64) -> Option<Hold> {
+    /// Blocks entry `index` from being applied on this node, and interrupts it if it is running. Returns `None` if the
+    /// entry is already sealed.
+    pub(crate) fn block(self: &Arc<Self>, index: u64) -> Option<EntryBlock> {
         let mut state = self.state.lock();
-        if index <= state.sealed {
+        if index <= state.sealed_index {
             return None;
         }
-        *state.held.entry(index).or_default() += 1;
-        state.stop(index);
-        Some(Hold {
+        *state.blocked.entry(index).or_default() += 1;
+        state.interrupt_if_running(index);
+        Some(EntryBlock {
             skips: self.clone(),
             index,
         })
     }
 
-    /// Returns the entry that is being applied, if it has run for longer than it may.
-    pub(crate) fn overdue(&self) -> Option<u64> {
+    /// Returns the index of the running entry if it has exceeded its time limit.
+    pub(crate) fn overdue_entry(&self) -> Option<u64> {
         let state = self.state.lock();
         let (index, since) = state.running?;
-        let time_max = state.wait_max.or_else(|| state.interrupt.entry_time_max())?;
+        let time_max = state.memory_wait_max.or_else(|| state.interrupt.entry_time_max())?;
         (since.elapsed() > time_max).then_some(index)
     }
 
-    /// Returns the entry that is being applied, and for how long.
-    pub(crate) fn running(&self) -> Option<(u64, Duration)> {
+    /// Returns the index of the running entry and its elapsed time.
+    pub(crate) fn running_entry(&self) -> Option<(u64, Duration)> {
         let running = self.state.lock().running;
         running.map(|(index, since)| (index, since.elapsed()))
     }
 }
 
 impl State {
-    fn stop(&self, index: u64) {
+    fn interrupt_if_running(&self, index: u64) {
         if self.running.is_some_and(|(running, _)| running == index) {
-            self.interrupt.ask();
+            self.interrupt.request();
         }
     }
 }
 
-impl Hold {
-    /// Runs `skipping` to its end while the entry is held, even if the caller gives up. Otherwise the entry could be
-    /// released while its skip may still be committed: this node would run it as well, and no node would be right.
-    /// Returns `None` if the runtime ends first.
-    pub(crate) async fn until<T: Send + 'static>(
+impl EntryBlock {
+    /// Keeps the entry blocked until `skip_request` completes, even if the caller is canceled. Otherwise this node
+    /// could execute the entry while Raft may still commit the `Skip` entry, and no node would have the correct state.
+    ///
+    /// Returns the result of `skip_request`, or `None` if the Tokio runtime shuts down first.
+    pub(crate) async fn release_after<T: Send + 'static>(
         self,
-        skipping: impl Future<Output = T> + Send + 'static,
+        skip_request: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
         let skipped = tokio::spawn(async move {
-            let skipped = skipping.await;
+            let skipped = skip_request.await;
             drop(self);
             skipped
         });
@@ -218,34 +232,35 @@ impl Hold {
     }
 }
 
-impl Drop for Hold {
+impl Drop for EntryBlock {
     fn drop(&mut self) {
         let mut state = self.skips.state.lock();
-        if let Some(holders) = state.held.get_mut(&self.index) {
-            *holders -= 1;
-            if *holders == 0 {
-                state.held.remove(&self.index);
+        if let Some(count) = state.blocked.get_mut(&self.index) {
+            *count -= 1;
+            if *count == 0 {
+                state.blocked.remove(&self.index);
             }
         }
-        self.skips.settled.notify_all();
+        self.skips.skips_changed.notify_all();
         self.skips.changed.notify_one();
     }
 }
 
 impl Applier {
-    /// Returns the latest entries that the database names as skipped, or to be skipped.
-    pub(crate) fn passed_over(&self) -> Vec<u64> {
-        self.as_open().writer.committed().skips.clone()
+    /// Returns the indexes that the database lists as skipped or to be skipped.
+    pub(crate) fn skipped_indexes(&self) -> Vec<u64> {
+        self.database().writer.committed().skips.clone()
     }
 
-    /// Applies an entry that skips the one at `index`. That one is still to come, or was skipped already, because the
-    /// commit of this entry was seen before it ran.
+    /// Applies a `Skip` entry whose target is entry `index`. If the target comes later in the log, the target is
+    /// recorded so that it will be skipped. If the target comes earlier, an announcement must already have made this
+    /// node skip it, or else this node has diverged.
     pub(super) fn apply_skip(&mut self, entry: &Entry, index: u64) -> Result<WriteReply, Error> {
-        let known = self.as_open().writer.state().skips.contains(&index);
-        if !known && index < entry.position.index {
-            return Err(Error::Unsound {
+        let is_listed = self.database().writer.state().skips.contains(&index);
+        if !is_listed && index < entry.position.index {
+            return Err(Error::CorruptDatabase {
                 what: format!("skip entry {index}"),
-                message: DIFFERS.to_owned(),
+                message: DIVERGED_MESSAGE.to_owned(),
             });
         }
         self.mark_skipped(index);
@@ -253,7 +268,7 @@ impl Applier {
     }
 
     pub(super) fn mark_skipped(&mut self, index: u64) {
-        let skips = &mut self.as_open_mut().writer.state_mut().skips;
+        let skips = &mut self.database_mut().writer.state_mut().skips;
         if !skips.contains(&index) {
             skips.push(index);
             skips.sort_unstable();
@@ -263,19 +278,19 @@ impl Applier {
         }
     }
 
-    /// Returns whether `entry`, which is about to be applied, must be skipped instead. Waits while that is being
-    /// decided.
-    pub(super) fn is_skipped(&self, entry: &Entry) -> bool {
+    /// Marks `entry` as running, and returns whether it must be skipped. If a request to skip the entry is pending,
+    /// waits for the outcome of that request.
+    pub(super) fn begin_entry_and_check_skip(&self, entry: &Entry) -> bool {
         let index = entry.position.index;
-        self.skips.begin(index) || self.as_open().writer.state().skips.contains(&index)
+        self.skips.begin_entry(index) || self.database().writer.state().skips.contains(&index)
     }
 }
 
-/// Returns whether `entry` works on the user's data. Only such an entry may be skipped: skipping any other would make
-/// this node differ from its log.
+/// Returns whether `entry` operates on user data. Only such entries may be skipped, because skipping any other entry
+/// would make this node inconsistent with its log.
 pub(super) fn is_skippable(entry: &Entry) -> bool {
     matches!(
         entry.action(),
-        Some(Action::Write(_) | Action::Load(_) | Action::Transaction(_))
+        Some(CommandAction::Write(_) | CommandAction::Load(_) | CommandAction::Transaction(_))
     )
 }

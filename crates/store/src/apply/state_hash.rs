@@ -1,10 +1,13 @@
-//! Keeps hashes of this node's database at some indexes of the log, which nodes compare (`health`).
+//! Keeps recent hashes of this node's database, which nodes compare to detect divergence (see `health`).
 //!
-//! The hashes are in memory only: a process cannot vouch for what an earlier one has done. They are dropped when
-//! another database takes the place of this one.
+//! All nodes hash at the same log indexes. For example, each node records its effect hash after entries 256, 512 and so
+//! on. If two nodes report different hashes for index 512, at least one of them has diverged.
 //!
-//! Invariant: a hash is that of the state after the entry at its index, whatever the batch boundaries. Other nodes see
-//! it only once that entry is committed.
+//! The hashes are kept only in memory, because a process cannot verify what an earlier process did. They are cleared
+//! when the database is replaced.
+//!
+//! Invariant: a hash describes the state right after the entry at its index, regardless of batch boundaries. It is
+//! visible to other nodes only after that entry has committed.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -16,80 +19,83 @@ use crate::apply::Applier;
 #[cfg(test)]
 mod tests;
 
-/// A hash of the database after the entry at one index.
+/// A hash of the database state right after one log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateHash {
-    /// The subject of the hash.
-    pub kind: Kind,
-    /// The log index.
+    /// What was hashed.
+    pub kind: HashKind,
+    /// The index of the entry.
     pub index: u64,
-    /// The hash.
+    /// The hash value.
     pub hash: u64,
 }
 
-/// The subject of a hash.
+/// What a [`StateHash`] covers. All kinds except `Effect` are recorded during a *verification*, in which a `Verify`
+/// entry makes every node check its whole database at the same index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Kind {
-    /// The effects of all entries: at each multiple of [`crate::config::Config::mark_entries`].
+pub enum HashKind {
+    /// The effects of all entries so far. Recorded at every multiple of [`crate::config::Config::effect_hash_entries`].
     Effect,
-    /// The whole content, at a verification.
+    /// The entire database content. Recorded during a verification.
     Content,
-    /// The state that is stored besides the content (keys, windows, loads), at a verification.
-    Memory,
-    /// The result of SQLite's check of the file, at a verification: [`SOUND`] or [`UNSOUND`].
-    Check,
+    /// The replicated state other than user data: idempotency keys and loads in progress. Recorded during a
+    /// verification.
+    InternalState,
+    /// The result of SQLite's integrity check, [`INTACT`] or [`CORRUPT`]. Recorded during a verification.
+    IntegrityCheck,
 }
 
-/// Value of [`Kind::Check`] if SQLite found no fault.
-pub const SOUND: u64 = 1;
-/// Value of [`Kind::Check`] if SQLite found damaged pages, or an index that does not match its table.
-pub const UNSOUND: u64 = 0;
+/// Value of [`HashKind::IntegrityCheck`] if SQLite's integrity check passed.
+pub const INTACT: u64 = 1;
+/// Value of [`HashKind::IntegrityCheck`] if SQLite found corrupt pages, or an index that does not match its table.
+pub const CORRUPT: u64 = 0;
 
-/// Number of effect hashes that are kept. A node that lags by more entries than these span is compared once it has
-/// caught up.
-const EFFECTS_MAX: usize = 64;
+/// Number of effect hashes to keep. If a node lags so far behind that it shares no hashed index with the other nodes,
+/// the node cannot be compared with them until it catches up.
+const EFFECT_HASHES_MAX: usize = 64;
 
 /// Number of verifications whose hashes are kept.
-const VERIFIED_MAX: usize = 8;
+const VERIFICATIONS_MAX: usize = 8;
 
-/// The latest hashes of one node's database.
+/// The most recent hashes of a node's database.
 #[derive(Debug, Default)]
 pub(crate) struct StateHashes(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// Number of times that another database took the place of this node's.
+    /// Incremented whenever the database is replaced.
     epoch: u64,
-    rings: BTreeMap<Kind, VecDeque<(u64, u64)>>,
+    /// The recent `(index, hash)` pairs of each kind, oldest first.
+    rings: BTreeMap<HashKind, VecDeque<(u64, u64)>>,
 }
 
 impl StateHashes {
-    /// Adds a hash, and replaces one of the same kind and index.
-    pub(crate) fn note(&self, state_hash: StateHash) {
-        self.0.lock().note(state_hash);
+    /// Records a hash, replacing any existing hash with the same kind and index.
+    pub(crate) fn record(&self, state_hash: StateHash) {
+        self.0.lock().record(state_hash);
     }
 
-    /// Returns the number of the current database, for [`Self::note_since`].
+    /// Returns the epoch, a counter that is incremented whenever the database is replaced. Pass the epoch to
+    /// [`Self::record_in_epoch`].
     pub(crate) fn epoch(&self) -> u64 {
         self.0.lock().epoch
     }
 
-    /// Adds a hash like [`Self::note`], unless another database has replaced this one since `epoch`.
-    pub(crate) fn note_since(&self, epoch: u64, state_hash: StateHash) {
+    /// Like [`Self::record`], but ignores the hash if the database has been replaced since `epoch` was obtained.
+    pub(crate) fn record_in_epoch(&self, epoch: u64, state_hash: StateHash) {
         let mut state = self.0.lock();
         if state.epoch == epoch {
-            state.note(state_hash);
+            state.record(state_hash);
         }
     }
 
-    /// Drops all hashes, because another database takes the place of this one.
+    /// Clears all hashes and starts a new epoch. Called when the database is replaced.
     pub(crate) fn clear(&self) {
         let mut state = self.0.lock();
         state.epoch += 1;
         state.rings.clear();
     }
 
-    /// Returns all hashes.
     pub(crate) fn all(&self) -> Vec<StateHash> {
         let state = self.0.lock();
         let state_hashes = state.rings.iter().flat_map(|(kind, ring)| {
@@ -102,53 +108,55 @@ impl StateHashes {
         state_hashes.collect()
     }
 
-    /// Returns the latest hash of one kind.
-    pub(crate) fn last(&self, kind: Kind) -> Option<StateHash> {
+    /// Returns the most recent hash of the given kind.
+    pub(crate) fn last(&self, kind: HashKind) -> Option<StateHash> {
         let (index, hash) = *self.0.lock().rings.get(&kind)?.back()?;
         Some(StateHash { kind, index, hash })
     }
 }
 
 impl State {
-    fn note(&mut self, state_hash: StateHash) {
+    fn record(&mut self, state_hash: StateHash) {
         let StateHash { kind, index, hash } = state_hash;
         let ring = self.rings.entry(kind).or_default();
         ring.retain(|(known, _)| *known != index);
         ring.push_back((index, hash));
-        let most = match kind {
-            Kind::Effect => EFFECTS_MAX,
-            Kind::Content | Kind::Memory | Kind::Check => VERIFIED_MAX,
+        let capacity = match kind {
+            HashKind::Effect => EFFECT_HASHES_MAX,
+            HashKind::Content | HashKind::InternalState | HashKind::IntegrityCheck => VERIFICATIONS_MAX,
         };
-        if ring.len() > most {
+        if ring.len() > capacity {
             ring.pop_front();
         }
     }
 }
 
 /// Default number of entries between two effect hashes.
-pub(super) const HASH_ENTRIES: u64 = 256;
+pub(super) const DEFAULT_HASH_INTERVAL: u64 = 256;
 
 impl Applier {
-    /// Records the effect hash in `state_hashes` at each multiple of `entries` from now on.
-    pub(crate) fn hash_every(&mut self, entries: u64, state_hashes: Arc<StateHashes>) {
-        self.hash_entries = entries.max(1);
+    /// Configures the applier to record the effect hash in `state_hashes` at every log index that is a multiple of
+    /// `entries`.
+    pub(crate) fn configure_hashing(&mut self, entries: u64, state_hashes: Arc<StateHashes>) {
+        self.hash_interval = entries.max(1);
         self.state_hashes = state_hashes;
     }
 
-    /// Records the effect hash after the last applied entry, if nodes compare at its index. Published after the commit.
-    pub(super) fn record_hash(&mut self) {
-        let state = self.as_open().writer.state();
+    /// Records the effect hash if the last applied index is a multiple of the hash interval. The hash is published
+    /// after the commit.
+    pub(super) fn record_effect_hash(&mut self) {
+        let state = self.database().writer.state();
         let (index, hash) = (state.applied.map_or(0, |at| at.index), state.effect);
-        if index > 0 && index.is_multiple_of(self.hash_entries) {
-            let kind = Kind::Effect;
+        if index > 0 && index.is_multiple_of(self.hash_interval) {
+            let kind = HashKind::Effect;
             self.pending_hashes.push(StateHash { kind, index, hash });
         }
     }
 
-    /// Publishes the hashes that were recorded in the transaction that has just committed.
+    /// Publishes the hashes of the transaction that has just committed.
     pub(super) fn publish_hashes(&mut self) {
         self.pending_hashes
             .drain(..)
-            .for_each(|state_hash| self.state_hashes.note(state_hash));
+            .for_each(|state_hash| self.state_hashes.record(state_hash));
     }
 }

@@ -1,9 +1,9 @@
-//! Runs the apply core, one job at a time: on a thread of its own, or on the thread of the caller.
+//! Runs jobs on the [`Applier`] one at a time, either on the apply thread or on the caller's thread.
 //!
-//! In production the core has a thread, since a write may take long. Short batches run on the thread of the caller
-//! ([`Executor::run_at_once`]), while a [`Watchdog`] looks whether they block. The simulator runs everything on one
-//! thread. The core does not depend on this. A job that fails as a node ends the executor: nothing is applied any more
-//! (D4).
+//! In production the applier has a dedicated thread, because a write can take a long time. Short batches run inline on
+//! the caller's thread ([`Executor::try_run_inline`]), and a [`Watchdog`] detects when they block. The simulator runs
+//! everything on one thread. The applier behaves the same in all cases. A node failure in a job stops the executor, and
+//! no further entries are applied (D4).
 //!
 //! ```text
 //!  state machine ─┬─ short batch ────────┐
@@ -29,52 +29,54 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::apply::{Applier, CommitOutcome, Entry, EntryOutcome, runs_outside_transaction};
 use crate::environment::Runner;
-use crate::shape::{Shape, Shapes};
+use crate::shape::{FingerprintSet, WriteFingerprint};
 
 #[cfg(test)]
 mod tests;
 
-/// Maximum number of jobs that wait for the thread. A full queue blocks the sender: consensus applies one batch at a
-/// time anyway.
-const JOBS_MAX: usize = 16;
+/// Capacity of the job queue. Senders wait when the queue is full, which is acceptable because Raft applies only one
+/// batch at a time.
+const QUEUED_JOBS_MAX: usize = 16;
 
-/// The apply core, while no job runs on it; `None` after [`Executor::close`], or after a job that panicked.
+/// The applier between jobs. `None` after [`Executor::close`], or after a job has panicked.
 type SharedApplier = Option<Box<Applier>>;
 
 type Job = Box<dyn FnOnce(&mut SharedApplier) + Send>;
 
-/// A handle to the apply core; cheap to clone.
+/// A handle for running jobs on the [`Applier`]. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Executor {
     applier: Arc<Mutex<SharedApplier>>,
-    /// `None` if the caller runs all jobs.
-    thread: Option<Thread>,
-    /// Index below which all entries are known to be durable in SQLite: a purge of them need not wait for apply.
+    /// `None` if all jobs run on the caller's thread.
+    thread: Option<ApplyThread>,
+    /// All entries below this index are known to be durable in SQLite, so they can be purged from the log without
+    /// waiting for the applier.
     ///
-    /// A database that replaces another one is durable, and ahead of it, so the index stays valid.
-    durable: Arc<AtomicU64>,
+    /// Replacing the database does not invalidate this bound, because the new database is already durable and has a
+    /// higher applied index.
+    durable_below: Arc<AtomicU64>,
 }
 
-/// A handle to the thread for jobs that may take long.
+/// A handle to the apply thread.
 #[derive(Clone)]
-struct Thread {
+struct ApplyThread {
     jobs: mpsc::Sender<Job>,
-    /// `None` if no other thread may block.
+    /// `None` if jobs must not run inline.
     watchdog: Option<Arc<Watchdog>>,
 }
 
 impl Executor {
-    /// Starts to run `applier`. With a `watchdog`, short jobs may run on the threads of their callers.
+    /// Starts an executor for `applier`. With a `watchdog`, short jobs may run inline.
     ///
     /// # Errors
     ///
-    /// If the operating system refuses a thread.
+    /// If the apply thread cannot be spawned.
     pub(crate) fn start(applier: Applier, runner: Runner, watchdog: Option<Arc<Watchdog>>) -> io::Result<Self> {
         let shared = Arc::new(Mutex::new(Some(Box::new(applier))));
         let thread = match runner {
             Runner::Inline => None,
             Runner::Threads => {
-                let (tx, mut rx) = mpsc::channel::<Job>(JOBS_MAX);
+                let (tx, mut rx) = mpsc::channel::<Job>(QUEUED_JOBS_MAX);
                 let shared = shared.clone();
                 let thread = thread::Builder::new().name("apply".to_owned());
                 thread.stack_size(STACK_BYTES).spawn(move || {
@@ -82,75 +84,77 @@ impl Executor {
                         job(&mut shared.lock());
                     }
                 })?;
-                Some(Thread { jobs: tx, watchdog })
+                Some(ApplyThread { jobs: tx, watchdog })
             }
         };
         Ok(Self {
             applier: shared,
             thread,
-            durable: Arc::default(),
+            durable_below: Arc::default(),
         })
     }
 
-    /// Runs `job` on the apply core, after the earlier jobs.
+    /// Runs `job` on the applier after all previously submitted jobs.
     ///
     /// # Errors
     ///
-    /// If the core was closed.
+    /// If the executor has stopped.
     pub(crate) async fn run<R: Send + 'static>(
         &self,
         job: impl FnOnce(&mut Applier) -> R + Send + 'static,
     ) -> io::Result<R> {
-        let Some(Thread { jobs, .. }) = &self.thread else {
-            return run_in(&mut self.applier.lock(), job).ok_or_else(closed);
+        let Some(ApplyThread { jobs, .. }) = &self.thread else {
+            return run_job(&mut self.applier.lock(), job).ok_or_else(stopped_error);
         };
         let (tx, rx) = oneshot::channel();
         let boxed: Job = Box::new(move |shared| {
-            // The caller may have given up; the work is done all the same.
-            let _ = tx.send(run_in(shared, job));
+            // The caller may have been canceled. The job runs regardless.
+            let _ = tx.send(run_job(shared, job));
         });
-        jobs.send(boxed).await.map_err(|_| closed())?;
-        rx.await.ok().flatten().ok_or_else(closed)
+        jobs.send(boxed).await.map_err(|_| stopped_error())?;
+        rx.await.ok().flatten().ok_or_else(stopped_error)
     }
 
-    /// Runs `job`, which must be short, on the apply core and the current thread. Returns `None` without running it if
-    /// the core is busy or closed, or if this thread may not block.
-    pub(crate) fn run_at_once<R>(&self, job: impl FnOnce(&mut Applier) -> R) -> Option<R> {
-        let run = || run_in(&mut *self.applier.try_lock()?, job);
+    /// Runs a short `job` on the current thread. Returns `None` without running the job if the applier is busy or
+    /// closed, or if this thread must not block.
+    pub(crate) fn try_run_inline<R>(&self, job: impl FnOnce(&mut Applier) -> R) -> Option<R> {
+        let run = || run_job(&mut *self.applier.try_lock()?, job);
         match &self.thread {
             None => run(),
             Some(thread) => {
-                let _turn = thread.watchdog.as_ref()?.begin()?;
+                let _guard = thread.watchdog.as_ref()?.begin_inline_job()?;
                 run()
             }
         }
     }
 
-    /// Makes the applied entries durable in SQLite. Returns the position of the last one, and the membership there.
+    /// Makes the applied entries durable in SQLite. Returns the last durable position and the membership at that
+    /// position.
     ///
     /// # Errors
     ///
-    /// If the flush failed; the node must stop (D5).
+    /// If the fsync fails. The node must then stop (D5).
     pub(crate) async fn make_durable(&self) -> io::Result<(Option<Position>, Option<Bytes>)> {
-        // One job: the membership belongs to the index, whatever is applied before and after.
-        let made = self.run(|applier| {
+        // Use a single job, so that no entry is applied between reading the membership and the position.
+        let result = self.run(|applier| {
             let membership = applier.applied().membership;
             applier.make_durable().map(|durable| (durable, membership))
         });
-        let (durable, membership) = made.await?.map_err(io::Error::other)?;
+        let (durable, membership) = result.await?.map_err(io::Error::other)?;
         if let Some(at) = durable {
-            self.durable.fetch_max(at.index + 1, Ordering::AcqRel);
+            self.durable_below.fetch_max(at.index + 1, Ordering::AcqRel);
         }
         Ok((durable, membership))
     }
 
-    /// Makes the entries through `through` durable in SQLite. Returns at once if they are known to be.
+    /// Makes the entries up to `through` durable in SQLite. Returns immediately if they are already known to be
+    /// durable.
     ///
     /// # Errors
     ///
-    /// If the flush failed, or if SQLite has not applied that far: the log must not be purged then (D6).
+    /// If the fsync fails or `through` has not been applied yet. The log must not be purged in that case (D6).
     pub(crate) async fn make_durable_through(&self, through: Position) -> io::Result<()> {
-        if self.durable.load(Ordering::Acquire) > through.index {
+        if self.durable_below.load(Ordering::Acquire) > through.index {
             return Ok(());
         }
         let (durable, _) = self.make_durable().await?;
@@ -158,34 +162,34 @@ impl Executor {
             return Ok(());
         }
         Err(io::Error::other(format!(
-            "purge through {} refused: the database is durable only through {}",
+            "could not purge the log through entry {}: the database is durable only through entry {}",
             through.index,
             durable.map_or(0, |at| at.index)
         )))
     }
 
-    /// Drops the core and its database connection, after the earlier jobs.
+    /// Drops the applier and its database connection after all previously submitted jobs have run.
     pub(crate) async fn close(&self) {
-        let Some(Thread { jobs, .. }) = &self.thread else {
+        let Some(ApplyThread { jobs, .. }) = &self.thread else {
             drop(self.applier.lock().take());
             return;
         };
         let (tx, rx) = oneshot::channel();
         let job: Job = Box::new(move |shared| {
             drop(shared.take());
-            // The caller may have given up.
+            // The caller may have been canceled.
             let _ = tx.send(());
         });
         if jobs.send(job).await.is_ok() {
-            // An error means that the thread has ended.
+            // An error means that the thread has already exited.
             let _ = rx.await;
         }
     }
 }
 
-/// Runs `job` on the core, if there is one. After a panic there is none, and neither after a failed replacement of the
-/// database: nothing may be applied any more.
-fn run_in<R>(shared: &mut SharedApplier, job: impl FnOnce(&mut Applier) -> R) -> Option<R> {
+/// Runs `job` on the applier, or returns `None` if the applier has been dropped. If the job panics or fails to replace
+/// the database, the applier is not put back into `shared`, so no further entries can be applied.
+fn run_job<R>(shared: &mut SharedApplier, job: impl FnOnce(&mut Applier) -> R) -> Option<R> {
     let mut applier = shared.take()?;
     let result = job(&mut applier);
     if applier.is_open() {
@@ -194,167 +198,165 @@ fn run_in<R>(shared: &mut SharedApplier, job: impl FnOnce(&mut Applier) -> R) ->
     Some(result)
 }
 
-fn closed() -> io::Error {
-    io::Error::other("apply has stopped")
+fn stopped_error() -> io::Error {
+    io::Error::other("this node has stopped applying log entries")
 }
 
-/// Maximum number of entries in a batch that is applied inline. Larger ones come under load, when the other thread is
-/// worth its wake-up.
+/// Maximum number of entries in an inline batch. Larger batches occur only under load, when the cost of waking the
+/// apply thread is shared by many entries.
 const INLINE_ENTRIES_MAX: usize = 8;
 
-/// Maximum number of looks for one batch. The progress handler looks every 4,096 steps of SQLite's virtual machine, and
-/// each entry counts as one look.
-const LOOKS_MAX: u32 = 16;
+/// Maximum number of interrupt checks per inline batch, which limits how long the batch can run. SQLite's progress
+/// handler checks for an interrupt every 4,096 VM steps, and each entry counts as one more check.
+const INLINE_INTERRUPT_CHECKS_MAX: u32 = 16;
 
-/// Maximum duration of a short write.
-const SHORT_TIME_MAX: Duration = Duration::from_micros(200);
+/// A write counts as short, and may be applied inline next time, if it takes at most this long.
+const SHORT_WRITE_TIME_MAX: Duration = Duration::from_micros(200);
 
-/// The policy that selects the batches that are applied inline: on the thread that received them, not on the apply
-/// thread.
+/// Selects the batches that are applied inline, i.e. on the thread that received them instead of the apply thread.
 ///
-/// Waking a thread, and being woken by it, takes longer than applying a row. But the thread that runs consensus must
-/// not be blocked, so a batch is applied there only if all of its writes are known to be short. It is undone if they
-/// are not.
+/// Switching to another thread and back takes longer than writing a row. But the thread that runs Raft must not block,
+/// so a batch is applied inline only if all of its writes were short the last time they ran. If an inline batch turns
+/// out to be long, the batch is rolled back and handed to the apply thread.
 ///
 /// ```text
-///  batch ──► few writes, short last time, no checkpoint due? ──yes──► one transaction, limited looks ──► replies
-///                          │ no                                             │ longer, or out of the ordinary
-///                          └──────────► apply thread ◄── undone, without effect ◄┘
+///  batch ──► few writes, short last time, no checkpoint due? ──yes──► one transaction, limited steps ──► replies
+///                          │ no                                            │ too long, or needs a retry
+///                          └──────────► apply thread ◄── rolled back ◄─────┘
 /// ```
 ///
-/// Durations are remembered by the [`Shape`] of a write. The looks limit computation. A single step that takes long, or pages that
-/// must be read from a disk, block the thread once: their shape does not count as short the next time.
+/// Durations are tracked per [`WriteFingerprint`]. The limit on interrupt checks bounds only the number of VM steps. A
+/// single slow step or a disk read can still block the thread once, after which writes with that fingerprint no longer
+/// count as short.
 pub(crate) enum InlineApplyPolicy {
-    /// The writes that were short last time, as measured.
-    Learned(Shapes),
-    /// Pseudo-random choice for the simulator: most batches are applied inline, and some of them are interrupted at any
-    /// entry. The number tells nodes apart.
-    Scattered(u64),
+    /// The fingerprints of the writes that were short when last measured.
+    Learned(FingerprintSet),
+    /// A pseudo-random choice for the simulator. Most batches are applied inline, and some of those are interrupted at
+    /// an arbitrary entry. The value is a per-node seed.
+    Random(u64),
 }
 
 impl InlineApplyPolicy {
-    /// Returns a policy that has learned nothing yet.
+    /// Returns a measurement-based policy with no measurements yet.
     pub(crate) fn learned() -> Self {
-        Self::Learned(Shapes::default())
+        Self::Learned(FingerprintSet::default())
     }
 
-    /// Returns the number of looks that `batch` may take; `None` if it is for the apply thread.
-    fn looks(&self, batch: &[Entry]) -> Option<u32> {
+    /// Returns the number of interrupt checks that `batch` may use inline, or `None` if the batch must run on the apply
+    /// thread.
+    fn interrupt_checks_allowed(&self, batch: &[Entry]) -> Option<u32> {
         match self {
-            Self::Learned(short_shapes) => batch
+            Self::Learned(short_fingerprints) => batch
                 .iter()
-                .all(|entry| shape(entry).is_some_and(|shape| short_shapes.contains(shape)))
-                .then_some(LOOKS_MAX),
-            Self::Scattered(number) => {
+                .all(|entry| {
+                    write_fingerprint(entry).is_some_and(|fingerprint| short_fingerprints.contains(fingerprint))
+                })
+                .then_some(INLINE_INTERRUPT_CHECKS_MAX),
+            Self::Random(seed) => {
                 let first = batch.first().map_or(0, |entry| entry.position.index);
-                // Knuth's multiplicative hash; its upper bits are the good ones.
-                let draw = (first ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 60;
-                (draw > 1).then_some(draw as u32)
+                // Knuth's multiplicative hash. The high bits are the best mixed.
+                let hash = (first ^ seed).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 60;
+                (hash > 1).then_some(hash as u32)
             }
         }
     }
 
-    /// Remembers whether the writes of `batch`, which took this long together, were short.
-    pub(super) fn learn(&mut self, batch: &[Entry], took: Duration) {
-        let Self::Learned(short_shapes) = self else { return };
+    /// Records whether the writes in `batch` were short, given the total time that the batch took.
+    pub(super) fn record_duration(&mut self, batch: &[Entry], elapsed: Duration) {
+        let Self::Learned(short_fingerprints) = self else {
+            return;
+        };
         if batch.len() > INLINE_ENTRIES_MAX {
             return;
         }
-        let each = took / batch.len().max(1) as u32;
-        for shape in batch.iter().filter_map(shape) {
-            match each <= SHORT_TIME_MAX {
-                true => short_shapes.insert(shape),
-                false => short_shapes.remove(shape),
+        let per_entry = elapsed / batch.len().max(1) as u32;
+        for fingerprint in batch.iter().filter_map(write_fingerprint) {
+            match per_entry <= SHORT_WRITE_TIME_MAX {
+                true => short_fingerprints.insert(fingerprint),
+                false => short_fingerprints.remove(fingerprint),
             }
         }
     }
 }
 
 impl Applier {
-    /// Sets the policy that selects the batches to apply inline.
     pub(crate) fn set_inline_policy(&mut self, inline_policy: InlineApplyPolicy) {
         self.inline_policy = inline_policy;
     }
 
-    /// Applies `batch` like [`Self::apply`], if all of its writes are known to be short. Returns `None`, without any
-    /// effect, if they are not or turn out not to be.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::apply`].
-    ///
-    /// # Panics
-    ///
-    /// See [`Self::apply`].
-    pub(crate) fn apply_at_once(&mut self, batch: &[Entry]) -> Result<Option<Vec<WriteReply>>, Error> {
-        if batch.len() > INLINE_ENTRIES_MAX || batch.iter().any(runs_outside_transaction) || self.has_more_to_do(batch)
+    /// Like [`Self::apply`], but only for a batch whose writes are all known to be short. Returns `None` without any
+    /// effect if the batch is not eligible or turns out to be long. The caller must then use the apply thread.
+    pub(crate) fn try_apply_inline(&mut self, batch: &[Entry]) -> Result<Option<Vec<WriteReply>>, Error> {
+        if batch.len() > INLINE_ENTRIES_MAX || batch.iter().any(runs_outside_transaction) || self.has_extra_work(batch)
         {
             return Ok(None);
         }
-        let Some(looks) = self.inline_policy.looks(batch) else {
+        let Some(interrupt_checks_allowed) = self.inline_policy.interrupt_checks_allowed(batch) else {
             return Ok(None);
         };
         let first = batch.first().map_or(0, |entry| entry.position.index);
-        if self.guard.admit(first, batch.len()).ok() != Some(batch.len()) {
+        if self.crash_guard.allowed_batch_len(first, batch.len()).ok() != Some(batch.len()) {
             return Ok(None);
         }
-        let began = Instant::now();
-        let interrupt = self.as_open().writer.interrupt();
-        interrupt.after(looks);
+        let started = Instant::now();
+        let interrupt = self.database().writer.interrupt_handle();
+        interrupt.request_after(interrupt_checks_allowed);
         self.skips.set_nonblocking(true);
-        let applied = self.apply_whole(batch);
+        let applied = self.try_apply_atomically(batch);
         self.skips.set_nonblocking(false);
-        interrupt.after(0);
-        interrupt.withdraw();
+        interrupt.request_after(0);
+        interrupt.clear();
         let applied = match applied {
-            // The apply thread runs into the same shortage, or there is room by then.
-            Err(error) if error.may_succeed_later() => self.undo_short().map(|()| None),
+            // Leave the retry to the apply thread. If that thread gets the same error, it waits for resources to become
+            // available.
+            Err(error) if error.is_retryable() => self.rollback_for_retry().map(|()| None),
             applied => applied,
         };
         if !matches!(applied, Ok(Some(_))) {
-            self.guard.end();
+            self.crash_guard.abort_batch();
         }
-        // A batch that failed as a node may have been committed. One that was undone is shown when it is applied.
+        // Notify the simulator's listener even after a node failure, because the batch may have been committed. For a
+        // batch that was rolled back, the listener is notified when the apply thread applies the batch.
         #[cfg(debug_assertions)]
         if !matches!(applied, Ok(None)) {
-            show_to_listener(batch);
+            notify_batch_listener(batch);
         }
         if matches!(applied, Ok(Some(_))) {
-            self.inline_policy.learn(batch, began.elapsed());
+            self.inline_policy.record_duration(batch, started.elapsed());
         }
         applied
     }
 
-    /// Returns whether the next batch takes longer than its writes: a checkpoint is due or under way, each entry needs
-    /// a transaction of its own, or entries have to wait for an extension.
-    fn has_more_to_do(&self, batch: &[Entry]) -> bool {
-        let open = self.as_open();
-        let lacks_extensions = self.options.extensions.check().is_err();
-        let needs_several = batch.len() > 1 && open.writer.needs_own_transaction();
-        lacks_extensions || needs_several || open.checkpoints.is_due(&open.writer)
+    /// Returns whether applying `batch` involves more than its writes: a checkpoint is due or in progress, each entry
+    /// needs its own transaction, or an extension is missing.
+    fn has_extra_work(&self, batch: &[Entry]) -> bool {
+        let open = self.database();
+        let is_extension_missing = self.options.extensions.check_none_missing().is_err();
+        let needs_own_transactions = batch.len() > 1 && open.writer.needs_own_transaction();
+        is_extension_missing || needs_own_transactions || open.checkpoints.is_due(&open.writer)
     }
 
-    /// Applies `batch` in one transaction. Returns `None`, without any effect, if that needs more than one attempt or
-    /// takes too long.
-    fn apply_whole(&mut self, batch: &[Entry]) -> Result<Option<Vec<WriteReply>>, Error> {
+    /// Applies `batch` in one transaction. Returns `None` without any effect if an entry needs a retry or the batch is
+    /// interrupted for taking too long.
+    fn try_apply_atomically(&mut self, batch: &[Entry]) -> Result<Option<Vec<WriteReply>>, Error> {
         let mut replies = Vec::with_capacity(batch.len());
-        self.note_running(batch);
-        self.begin()?;
+        self.record_in_crash_guard(batch);
+        self.begin_transaction()?;
         for entry in batch {
-            let is_over = self.as_open().writer.interrupt().look();
-            let ended = match is_over {
+            let is_interrupted = self.database().writer.interrupt_handle().poll();
+            let outcome = match is_interrupted {
                 true => None,
-                false => Some(self.apply_entry(entry, SavepointPolicy::Quick, RetryState::default())?),
+                false => Some(self.apply_entry(entry, SavepointPolicy::AsNeeded, RetryState::default())?),
             };
-            let Some(EntryOutcome::In(reply)) = ended else {
+            let Some(EntryOutcome::Applied(reply)) = outcome else {
                 self.rollback()?;
                 return Ok(None);
             };
-            self.record_hash();
+            self.record_effect_hash();
             replies.push(reply);
         }
-        let needs_several = batch.len() > 1 && self.as_open().writer.needs_own_transaction();
-        if needs_several || !matches!(self.commit()?, CommitOutcome::Yes) {
+        let needs_own_transactions = batch.len() > 1 && self.database().writer.needs_own_transaction();
+        if needs_own_transactions || !matches!(self.commit()?, CommitOutcome::Committed) {
             self.rollback()?;
             return Ok(None);
         }
@@ -362,140 +364,142 @@ impl Applier {
     }
 }
 
-fn shape(entry: &Entry) -> Option<Shape> {
-    Shape::of(entry.action()?)
+fn write_fingerprint(entry: &Entry) -> Option<WriteFingerprint> {
+    WriteFingerprint::from_action(entry.action()?)
 }
 
-/// Time that a piece of work may block before another thread serves the sockets.
-const WATCH_INTERVAL: Duration = Duration::from_millis(5);
+/// How long an inline job may block before the watchdog wakes another Tokio worker to serve the sockets.
+const WATCHDOG_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Runs short pieces of work that may block on the disk, one at a time, and wakes another thread if one does.
+/// Wakes another runtime worker when an inline job blocks on disk I/O.
 ///
-/// Handing a microsecond of work to another thread costs tens of microseconds. But a write to a page in memory can wait
-/// for the disk, and a single thread of tokio's runtime waits for all sockets. If that thread takes up a task and
-/// blocks in it while the others sleep, no request is served. So a thread checks every few milliseconds, as long as
-/// there is such work. If it finds the same piece twice, it wakes another thread of the runtime, which then waits for
-/// the sockets (D10).
+/// Handing a microsecond of work to another thread costs tens of microseconds, so short jobs run inline. But even a
+/// write to a cached page can wait for the disk, and only one Tokio worker polls the sockets. If that worker blocks in
+/// a task while the others are parked, no requests are served. The watchdog thread therefore checks every few
+/// milliseconds while there are inline jobs. If it sees the same job twice, it wakes another worker, which takes over
+/// polling (D10).
 ///
 /// ```text
-///  piece of work ──► none under way? ──► runs here ──► done
-///                       │ no                └─ still the same after 5 ms ──► another thread is woken
-///                       └──► to the apply thread
+///  job ──► no other job running? ──► run inline ──► done
+///                 │ no                   └─ still running after 5 ms ──► wake another worker
+///                 └──► apply thread
 /// ```
 ///
-/// Invariant: one piece runs at a time, and only if the runtime has other threads.
+/// Invariant: at most one job runs inline at a time, and only if the runtime has other workers.
 pub(crate) struct Watchdog {
-    watched_job: Arc<WatchedJob>,
+    state: Arc<WatchdogState>,
     thread: thread::Thread,
 }
 
-/// The state of the work that a [`Watchdog`] runs.
+/// State shared with the [`Watchdog`] thread.
 #[derive(Default)]
-struct WatchedJob {
-    /// Number of pieces begun and ended, together: odd while one is under way.
-    turns: AtomicU64,
-    /// Set while the watching thread sleeps until it is woken.
-    is_unwatched: AtomicBool,
-    /// Set once no more work comes.
-    is_over: AtomicBool,
+struct WatchdogState {
+    /// Incremented when a job starts and when it ends, so it is odd while a job is running.
+    sequence: AtomicU64,
+    /// Set while the watchdog thread is parked.
+    is_parked: AtomicBool,
+    /// Set when the watchdog is dropped.
+    is_stopped: AtomicBool,
 }
 
 impl Watchdog {
-    /// Starts a thread that watches the current runtime. Returns `None` if the runtime has only one thread.
+    /// Starts a watchdog thread for the current runtime. Returns `None` if the runtime has only one worker.
     ///
     /// # Errors
     ///
-    /// If the operating system refuses a thread.
+    /// If the thread cannot be spawned.
     pub(crate) fn start() -> io::Result<Option<Self>> {
         let runtime = Handle::current();
         if runtime.metrics().num_workers() < 2 {
             return Ok(None);
         }
-        let watched_job = Arc::<WatchedJob>::default();
-        let watched = watched_job.clone();
+        let state = Arc::<WatchdogState>::default();
+        let watched = state.clone();
         let started = thread::Builder::new()
             .name("watchdog".to_owned())
-            .spawn(move || watch(&watched, &runtime))?;
+            .spawn(move || run_watchdog(&watched, &runtime))?;
         Ok(Some(Self {
-            watched_job,
+            state,
             thread: started.thread().clone(),
         }))
     }
 
-    /// Begins a piece of work on this thread, which ends when the result is dropped. Returns `None` while another is under way.
-    pub(crate) fn begin(&self) -> Option<WatchedTurn<'_>> {
-        let watched_job = &self.watched_job;
-        let turn = watched_job.turns.load(Ordering::Relaxed);
-        let is_free = turn.is_multiple_of(2)
-            && watched_job
-                .turns
-                .compare_exchange(turn, turn + 1, Ordering::SeqCst, Ordering::Relaxed)
+    /// Marks a job as running on this thread until the returned guard is dropped. Returns `None` if another job is
+    /// running.
+    pub(crate) fn begin_inline_job(&self) -> Option<InlineJobGuard<'_>> {
+        let state = &self.state;
+        let sequence = state.sequence.load(Ordering::Relaxed);
+        let is_free = sequence.is_multiple_of(2)
+            && state
+                .sequence
+                .compare_exchange(sequence, sequence + 1, Ordering::SeqCst, Ordering::Relaxed)
                 .is_ok();
         if !is_free {
             return None;
         }
-        if watched_job.is_unwatched.swap(false, Ordering::SeqCst) {
+        if state.is_parked.swap(false, Ordering::SeqCst) {
             self.thread.unpark();
         }
-        Some(WatchedTurn(&watched_job.turns))
+        Some(InlineJobGuard(&state.sequence))
     }
 }
 
 impl Drop for Watchdog {
     fn drop(&mut self) {
-        self.watched_job.is_over.store(true, Ordering::SeqCst);
+        self.state.is_stopped.store(true, Ordering::SeqCst);
         self.thread.unpark();
     }
 }
 
-/// A piece of work that is under way until this is dropped, also by a panic.
-pub(crate) struct WatchedTurn<'w>(&'w AtomicU64);
+/// Marks the inline job as finished when dropped, including during a panic.
+pub(crate) struct InlineJobGuard<'w>(&'w AtomicU64);
 
-impl Drop for WatchedTurn<'_> {
+impl Drop for InlineJobGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_add(1, Ordering::SeqCst);
     }
 }
 
-fn watch(watched_job: &WatchedJob, runtime: &Handle) {
+fn run_watchdog(state: &WatchdogState, runtime: &Handle) {
     let mut before = 0;
-    while !watched_job.is_over.load(Ordering::SeqCst) {
-        let now = watched_job.turns.load(Ordering::SeqCst);
+    while !state.is_stopped.load(Ordering::SeqCst) {
+        let now = state.sequence.load(Ordering::SeqCst);
         if now != before {
             before = now;
-            thread::sleep(WATCH_INTERVAL);
+            thread::sleep(WATCHDOG_INTERVAL);
         } else if now.is_multiple_of(2) {
-            watched_job.is_unwatched.store(true, Ordering::SeqCst);
-            // A piece that begins after this wakes the thread. One that began before is seen here.
-            if watched_job.turns.load(Ordering::SeqCst) == now {
+            state.is_parked.store(true, Ordering::SeqCst);
+            // A job that starts after `is_parked` is set unparks this thread. A job that started earlier is detected by
+            // reading `sequence` again here.
+            if state.sequence.load(Ordering::SeqCst) == now {
                 thread::park();
             }
         } else {
-            // The thread that is woken for this waits for the sockets next.
+            // Spawning an empty task wakes a parked worker, which then polls the sockets.
             runtime.spawn(async {});
-            thread::sleep(WATCH_INTERVAL);
+            thread::sleep(WATCHDOG_INTERVAL);
         }
     }
 }
 
-/// A function that receives each batch before it is applied. For the simulator, which runs all nodes on one thread.
+/// A simulator hook that observes each batch. It is thread-local because the simulator runs all nodes on one thread.
 #[cfg(debug_assertions)]
-type Listener = Box<dyn FnMut(&[Entry])>;
+type BatchListener = Box<dyn FnMut(&[Entry])>;
 
 #[cfg(debug_assertions)]
 thread_local! {
-    static LISTENER: RefCell<Option<Listener>> = const { RefCell::new(None) };
+    static LISTENER: RefCell<Option<BatchListener>> = const { RefCell::new(None) };
 }
 
-/// Shows `listener` each batch that any node of this thread applies from now on, also those that are applied again
-/// after a crash or once there is room.
+/// Calls `listener` with every batch that any node on this thread applies, including batches that are reapplied after a
+/// crash or after resource exhaustion.
 #[cfg(debug_assertions)]
-pub fn listen(listener: impl FnMut(&[Entry]) + 'static) {
+pub fn set_batch_listener(listener: impl FnMut(&[Entry]) + 'static) {
     LISTENER.set(Some(Box::new(listener)));
 }
 
 #[cfg(debug_assertions)]
-pub(super) fn show_to_listener(batch: &[Entry]) {
+pub(super) fn notify_batch_listener(batch: &[Entry]) {
     LISTENER.with_borrow_mut(|listener| {
         if let Some(listener) = listener {
             listener(batch);

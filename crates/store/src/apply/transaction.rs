@@ -1,69 +1,82 @@
-//! Applies the COMMIT of a transaction that its client ran over several requests, and its abort.
+//! Applies the commit or abort of an interactive transaction.
+//!
+//! Both entries carry the transaction's idempotency key, so whichever comes first in the log decides the outcome. For
+//! example, if the response to a COMMIT is lost, an abort with the same key either returns the stored result of the
+//! COMMIT or guarantees that the COMMIT never takes effect.
 //!
 //! ```text
-//!  Transaction ──► key known? ──yes──► the outcome that was decided first
+//!  Transaction ──► key stored? ──yes──► return the stored outcome
 //!                      │ no
 //!                      ▼
-//!          run again, compare the results ──► committed, or a conflict without effect
+//!          replay and compare the results ──► committed, or a conflict with no effect
 //!
-//!  Abort ────────► key known? ──yes──► the outcome that was decided first
+//!  Abort ────────► key stored? ──yes──► return the stored outcome
 //!                      │ no
-//!                      └──► aborted: the COMMIT with this key has no effect any more
+//!                      └──► aborted: a later COMMIT with this key has no effect
 //! ```
 
-use command::entry::{AbortTransaction, Transaction};
-use command::request::{Key, WriteReply};
-use sqlite::{Error, RetryState, SavepointPolicy, TransactionEnd};
+use command::entry::{AbortTransaction, TransactionCommit};
+use command::request::{IdempotencyKey, WriteReply};
+use sqlite::{Error, ReplayOutcome, RetryState, SavepointPolicy};
 
-use crate::apply::idempotency::KeyClaim;
-use crate::apply::{Applier, Entry, EntryOutcome, indexed};
+use crate::apply::idempotency::KeyLookup;
+use crate::apply::{Applier, Entry, EntryOutcome, with_entry_index};
 
-/// Code of the reply to a transaction that was aborted before its COMMIT.
-pub(crate) const ABORTED: &str = "transaction_aborted";
+/// Error code for a transaction that was aborted before its COMMIT.
+pub(crate) const ABORTED_CODE: &str = "transaction_aborted";
 
-const ABORTED_TEXT: &str = "this transaction was aborted before its COMMIT: nothing of it took effect";
+const ABORTED_MESSAGE: &str = "the transaction was aborted before its COMMIT and had no effect";
 
 impl Applier {
-    /// Applies the COMMIT of a transaction within the running SQLite transaction.
+    /// Replays an interactive transaction within the current SQLite transaction.
     pub(super) fn apply_transaction(
         &mut self,
         entry: &Entry,
-        transaction: &Transaction,
+        transaction: &TransactionCommit,
         retry_state: RetryState,
     ) -> Result<EntryOutcome, Error> {
-        if let KeyClaim::Answered(reply) = self.claim(entry, transaction.key.as_ref())? {
-            return Ok(EntryOutcome::In(reply));
+        if let KeyLookup::Resolved(reply) = self.lookup_key(entry, transaction.key.as_ref())? {
+            return Ok(EntryOutcome::Applied(reply));
         }
-        let writer = &mut self.as_open_mut().writer;
+        let writer = &mut self.database_mut().writer;
         let is_unchanged = writer.state().content_id() == transaction.base;
-        let end = writer.run_transaction(transaction, is_unchanged, retry_state)?;
-        if self.skips.has_stopped() {
-            return Ok(EntryOutcome::Undo(SavepointPolicy::Careful, RetryState::default()));
+        let outcome = writer.run_transaction(transaction, is_unchanged, retry_state)?;
+        if self.skips.is_interrupted() {
+            return Ok(EntryOutcome::Retry(SavepointPolicy::Always, RetryState::default()));
         }
-        let ran = match end {
-            TransactionEnd::Committed(ran) | TransactionEnd::Conflict(ran) => ran,
-            TransactionEnd::RolledBack(retry_state) => {
-                return Ok(EntryOutcome::Undo(SavepointPolicy::Careful, retry_state));
+        let executed = match outcome {
+            ReplayOutcome::Committed(executed) | ReplayOutcome::Conflict(executed) => executed,
+            ReplayOutcome::RolledBack(retry_state) => {
+                return Ok(EntryOutcome::Retry(SavepointPolicy::Always, retry_state));
             }
         };
-        self.as_open_mut().writer.state_mut().effect = ran.effect;
-        self.decide(entry, transaction.key.as_ref(), ran.reply)
-            .map(EntryOutcome::In)
+        self.database_mut().writer.state_mut().effect = executed.effect;
+        self.store_outcome(entry, transaction.key.as_ref(), executed.reply)
+            .map(EntryOutcome::Applied)
     }
 
-    /// Applies the abort of a transaction: its COMMIT finds the key taken.
+    /// Aborts an interactive transaction by storing its key, so that a later COMMIT is treated as a duplicate.
     pub(super) fn apply_abort(&mut self, entry: &Entry, abort: &AbortTransaction) -> Result<EntryOutcome, Error> {
-        let reply = match self.claim(entry, abort.key.as_ref())? {
-            KeyClaim::Answered(reply) => reply,
-            KeyClaim::Run => self.decide(entry, abort.key.as_ref(), WriteReply::failed(ABORTED_TEXT, ABORTED))?,
+        let reply = match self.lookup_key(entry, abort.key.as_ref())? {
+            KeyLookup::Resolved(reply) => reply,
+            KeyLookup::New => self.store_outcome(
+                entry,
+                abort.key.as_ref(),
+                WriteReply::failed(ABORTED_MESSAGE, ABORTED_CODE),
+            )?,
         };
-        Ok(EntryOutcome::In(reply))
+        Ok(EntryOutcome::Applied(reply))
     }
 
-    /// Keeps the outcome of a transaction under its key, and returns it.
-    fn decide(&mut self, entry: &Entry, key: Option<&Key>, reply: WriteReply) -> Result<WriteReply, Error> {
-        let reply = indexed(reply, entry);
-        self.keep(entry, key, &reply)?;
+    /// Stores the outcome of a transaction under its idempotency key, and returns the stored reply.
+    fn store_outcome(
+        &mut self,
+        entry: &Entry,
+        key: Option<&IdempotencyKey>,
+        reply: WriteReply,
+    ) -> Result<WriteReply, Error> {
+        let reply = with_entry_index(reply, entry);
+        self.store_key(entry, key, &reply)?;
         Ok(reply)
     }
 }

@@ -1,19 +1,19 @@
-//! Tests which clocks are taken to be wrong.
+//! Tests for clock skew detection.
 
 use super::*;
 use crate::member::Peer;
 
-/// A clock that stands still.
-pub(crate) struct Still;
+/// A clock that always returns the same time.
+pub(crate) struct FrozenClock;
 
-impl Clock for Still {
+impl Clock for FrozenClock {
     fn now_us(&self) -> i64 {
         1_000_000_000
     }
 }
 
-fn members(names: &[&str]) -> Vec<Member> {
-    let member = |(at, name): (usize, &&str)| Member {
+fn make_members(names: &[&str]) -> Vec<ClusterMember> {
+    let member = |(at, name): (usize, &&str)| ClusterMember {
         peer: Peer {
             id: NodeId(at as u64 + 1),
             name: (*name).to_owned(),
@@ -25,49 +25,52 @@ fn members(names: &[&str]) -> Vec<Member> {
     names.iter().enumerate().map(member).collect()
 }
 
-fn apart_of(names: &[&str], heard: &[(u64, i64)]) -> Vec<(String, i64)> {
-    let clocks = Clocks::new(Arc::new(Still));
-    let heard = heard.iter().map(|(id, ahead)| (NodeId(*id), *ahead));
-    clocks.compare(NodeId(1), &members(names), heard);
-    clocks.apart_us()
+fn detect_skews(names: &[&str], measured: &[(u64, i64)]) -> Vec<(String, i64)> {
+    let clocks = ClockMonitor::new(Arc::new(FrozenClock));
+    let measured = measured.iter().map(|(id, ahead)| (NodeId(*id), *ahead));
+    clocks.update_offsets(NodeId(1), &make_members(names), measured);
+    clocks.skews_us()
 }
 
 #[test]
-fn the_clock_in_the_middle_is_right() {
+fn median_clock_is_the_reference() {
     let names = ["a", "b", "c"];
-    assert_eq!(apart_of(&names, &[(2, 900_000), (3, -50_000)]), []);
+    assert_eq!(detect_skews(&names, &[(2, 900_000), (3, -50_000)]), []);
     assert_eq!(
-        apart_of(&names, &[(2, 30_000_000), (3, 10)]),
+        detect_skews(&names, &[(2, 30_000_000), (3, 10)]),
         [("b".to_owned(), 29_999_990)]
     );
-    // Its own, since all others say the same.
+    // The local clock is the skewed one, because all other clocks agree.
     assert_eq!(
-        apart_of(&names, &[(2, 5_000_000), (3, 5_000_000)]),
+        detect_skews(&names, &[(2, 5_000_000), (3, 5_000_000)]),
         [("a".to_owned(), -5_000_000)]
     );
-    assert_eq!(apart_of(&["a"], &[]), []);
+    assert_eq!(detect_skews(&["a"], &[]), []);
 }
 
 #[test]
-fn who_does_not_answer_is_remembered_until_it_is_no_member() {
-    let clocks = Clocks::new(Arc::new(Still));
-    let heard = [(NodeId(2), 30_000_000), (NodeId(3), 0)];
-    clocks.compare(NodeId(1), &members(&["a", "b", "c"]), heard.into_iter());
-    clocks.compare(NodeId(1), &members(&["a", "b", "c"]), std::iter::empty());
-    assert_eq!(clocks.apart_us(), [("b".to_owned(), 30_000_000)]);
-    clocks.compare(NodeId(1), &members(&["a"]), std::iter::empty());
-    assert_eq!(clocks.apart_us(), []);
+fn unreachable_node_keeps_its_offset_until_removed() {
+    let clocks = ClockMonitor::new(Arc::new(FrozenClock));
+    let measured = [(NodeId(2), 30_000_000), (NodeId(3), 0)];
+    clocks.update_offsets(NodeId(1), &make_members(&["a", "b", "c"]), measured.into_iter());
+    clocks.update_offsets(NodeId(1), &make_members(&["a", "b", "c"]), std::iter::empty());
+    assert_eq!(clocks.skews_us(), [("b".to_owned(), 30_000_000)]);
+    clocks.update_offsets(NodeId(1), &make_members(&["a"]), std::iter::empty());
+    assert_eq!(clocks.skews_us(), []);
 }
 
 #[test]
-fn an_answer_that_took_long_says_nothing() {
-    let clocks = Clocks::new(Arc::new(Still));
-    let now = Still.now_us();
-    assert_eq!(clocks.ahead_us(now - 100_000, now + 950_000), Some(1_000_000));
-    assert_eq!(clocks.ahead_us(now - 600_000, now), None);
+fn clock_offset_is_not_estimated_from_a_slow_response() {
+    let clocks = ClockMonitor::new(Arc::new(FrozenClock));
+    let now = FrozenClock.now_us();
     assert_eq!(
-        clocks.ahead_us(now, 0),
+        clocks.estimate_peer_offset_us(now - 100_000, now + 950_000),
+        Some(1_000_000)
+    );
+    assert_eq!(clocks.estimate_peer_offset_us(now - 600_000, now), None);
+    assert_eq!(
+        clocks.estimate_peer_offset_us(now, 0),
         None,
-        "of a release that does not tell the time"
+        "an older version does not report its time"
     );
 }

@@ -1,14 +1,15 @@
-//! Holds writes back in front of the log while an entry takes long, and then lets the quick ones go first.
+//! Admission control: delays writes while a slow entry is being applied, then admits fast writes first.
 //!
 //! ```text
-//!                            ┌─ its shape was answered quickly ──────────────────────┐
-//!  write ──► slow entry ends ┤                                                       ├──► turns of transactions ──► log
-//!                            └─ any other ──► the quick ones have got their replies ─┘
+//!                             ┌─ its fingerprint was fast before ────────────┐
+//!  write ──► slow entry ends ─┤                                              ├──► write lock ──► log
+//!                             └─ any other ──► the fast writes complete ─────┘
 //! ```
 //!
-//! In the log a write runs even if its client has given up, and nothing overtakes it. So a client that sends one slow write after
-//! the other could hold up all others for minutes. Here it holds up an application's usual writes for one entry at a time. Slow writes that
-//! arrive together all reach the log.
+//! Once a write is in the log, it runs even if its client has timed out, and no other write can overtake it. A client
+//! that sends a series of slow writes could therefore block all other clients for minutes. With admission control, such
+//! a client delays an application's usual writes by only one entry at a time. Slow writes that arrive together are
+//! still all admitted.
 
 use std::time::Duration;
 
@@ -18,108 +19,109 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::node::Node;
-use crate::node::write_turns::Turn;
+use crate::node::write_lock::WriteLockGuard;
 use crate::raft::proposal::Proposal;
-use crate::shape::{Shape, Shapes};
+use crate::shape::{FingerprintSet, WriteFingerprint};
 
-/// Time that an entry may take to apply before further writes wait in front of the log. A write is quick if it takes less.
-const SLOW_ENTRY_TIME: Duration = Duration::from_secs(1);
+/// New writes are delayed once an entry has been running for this long. A write that takes less time counts as fast.
+const SLOW_ENTRY_THRESHOLD: Duration = Duration::from_secs(1);
 
-/// The order of the writes that wait for a slow entry.
+/// Orders the writes that are waiting for a slow entry.
 #[derive(Default)]
 pub(crate) struct Admission {
-    /// The shapes of writes that were quick.
-    quick: Shapes,
-    /// Number of quick writes that have waited for a slow entry, and have no reply yet.
-    preceding: watch::Sender<usize>,
+    /// The fingerprints of writes that were fast when they last ran.
+    fast_fingerprints: FingerprintSet,
+    /// Number of fast writes that waited for a slow entry and have not completed yet.
+    priority_writes: watch::Sender<usize>,
 }
 
-/// Counts a write among [`Admission::preceding`] until it is dropped.
-struct Precedence<'a>(&'a watch::Sender<usize>);
+/// Counts a write in [`Admission::priority_writes`] until the guard is dropped.
+struct PriorityGuard<'a>(&'a watch::Sender<usize>);
 
-impl<'a> Precedence<'a> {
+impl<'a> PriorityGuard<'a> {
     fn new(admission: &'a Admission) -> Self {
-        admission.preceding.send_modify(|count| *count += 1);
-        Self(&admission.preceding)
+        admission.priority_writes.send_modify(|count| *count += 1);
+        Self(&admission.priority_writes)
     }
 }
 
-impl Drop for Precedence<'_> {
+impl Drop for PriorityGuard<'_> {
     fn drop(&mut self) {
         self.0.send_modify(|count| *count -= 1);
     }
 }
 
 impl Node {
-    /// Proposes a write or a COMMIT once it is admitted, and waits until it is applied. It waits for the turns of transactions,
-    /// unless it holds `turn`.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::write`].
+    /// Proposes a write or COMMIT once it is admitted, and waits until it is applied. The proposal first waits for the
+    /// write lock to be released, unless the caller holds the lock through `lock_guard`.
     pub(super) async fn propose_write(
         &self,
         mut proposal: Proposal,
-        turn: Option<&Turn>,
+        lock_guard: Option<&WriteLockGuard>,
         timeout: Duration,
     ) -> Result<WriteReply, Error> {
         let deadline = Instant::now() + timeout;
-        self.inner.check_room()?;
+        self.inner.check_writable()?;
         let admission = &self.inner.admission;
-        let shape = proposal.command().action.as_ref().and_then(Shape::of);
-        let quick_shape = shape.filter(|shape| admission.quick.contains(*shape));
-        let mut _precedence = None;
-        // The quick writes wait for the end of a turn, so its COMMIT must not wait for them.
-        let goes_first = quick_shape.is_some() || turn.is_some_and(Turn::is_held);
-        if self.must_wait(goes_first) {
-            _precedence = quick_shape.map(|_| Precedence::new(admission));
-            // Boxed, as the wait for a turn, to keep the future of every other write small.
-            Box::pin(self.wait_for_admission(goes_first, deadline)).await?;
-            proposal = proposal.at(self.inner.environment.clock.now_us());
-            // A quick reply adds the shape again below, so one that has become slow loses its precedence.
-            if let Some(shape) = quick_shape {
-                admission.quick.remove(shape);
+        let fingerprint = proposal
+            .command()
+            .action
+            .as_ref()
+            .and_then(WriteFingerprint::from_action);
+        let fast_fingerprint = fingerprint.filter(|fingerprint| admission.fast_fingerprints.contains(*fingerprint));
+        let mut _priority = None;
+        // The COMMIT of the write lock's holder also has priority. Fast writes wait for that lock, so making the COMMIT
+        // wait for the fast writes would block both.
+        let has_priority = fast_fingerprint.is_some() || lock_guard.is_some_and(WriteLockGuard::is_held);
+        if self.must_wait_for_admission(has_priority) {
+            _priority = fast_fingerprint.map(|_| PriorityGuard::new(admission));
+            // This future is boxed, like the wait for a permit below, so that it does not enlarge the future of writes
+            // that never wait.
+            Box::pin(self.wait_for_admission(has_priority, deadline)).await?;
+            proposal = proposal.refresh_timestamp_if_stale(self.inner.environment.clock.now_us());
+            // Forget the fingerprint, so that a write that has become slow loses its priority. The fingerprint is added
+            // again below if the write is still fast.
+            if let Some(fingerprint) = fast_fingerprint {
+                admission.fast_fingerprints.remove(fingerprint);
             }
         }
-        let turns = &self.inner.write_turns;
-        let _passage = match turns.try_pass() {
-            None if !turn.is_some_and(Turn::is_held) && self.leads() => Some(Box::pin(turns.pass()).await),
-            passage => passage,
+        let write_lock = &self.inner.write_lock;
+        let _permit = match write_lock.try_acquire_permit() {
+            None if !lock_guard.is_some_and(WriteLockGuard::is_held) && self.is_active_leader() => {
+                Some(Box::pin(write_lock.acquire_permit()).await)
+            }
+            permit => permit,
         };
-        let began = Instant::now();
-        let left = deadline.saturating_duration_since(began);
-        let reply = self.propose_encoded(proposal, left).await?;
-        if let Some(shape) = shape.filter(|_| began.elapsed() <= SLOW_ENTRY_TIME) {
-            admission.quick.insert(shape);
+        let started = Instant::now();
+        let remaining = deadline.saturating_duration_since(started);
+        let reply = self.propose_encoded(proposal, remaining).await?;
+        if let Some(fingerprint) = fingerprint.filter(|_| started.elapsed() <= SLOW_ENTRY_THRESHOLD) {
+            admission.fast_fingerprints.insert(fingerprint);
         }
         Ok(reply)
     }
 
-    /// Returns whether a write must wait in front of the log.
-    fn must_wait(&self, goes_first: bool) -> bool {
-        let running = self.inner.skips.running();
-        running.is_some_and(|(_, time)| time > SLOW_ENTRY_TIME)
-            || !goes_first && *self.inner.admission.preceding.borrow() > 0
+    /// Returns whether a write must wait before it is proposed.
+    fn must_wait_for_admission(&self, has_priority: bool) -> bool {
+        let running = self.inner.skips.running_entry();
+        running.is_some_and(|(_, time)| time > SLOW_ENTRY_THRESHOLD)
+            || !has_priority && *self.inner.admission.priority_writes.borrow() > 0
     }
 
-    /// Waits until a write may be proposed.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Enqueue`] at `deadline`; those of [`crate::node::Inner::check_room`].
-    async fn wait_for_admission(&self, goes_first: bool, deadline: Instant) -> Result<(), Error> {
+    /// Waits until a write may be proposed, or fails with [`Error::EnqueueTimeout`] at `deadline`.
+    async fn wait_for_admission(&self, has_priority: bool, deadline: Instant) -> Result<(), Error> {
         let mut applied = self.inner.raft_node.progress.applied.subscribe();
-        let mut preceding = self.inner.admission.preceding.subscribe();
-        while self.must_wait(goes_first) && self.leads() {
-            self.inner.check_room()?;
+        let mut priority_writes = self.inner.admission.priority_writes.subscribe();
+        while self.must_wait_for_admission(has_priority) && self.is_active_leader() {
+            self.inner.check_writable()?;
             if Instant::now() >= deadline {
-                return Err(Error::Enqueue);
+                return Err(Error::EnqueueTimeout);
             }
             tokio::select! {
                 biased;
                 _ = applied.changed() => {}
-                _ = preceding.changed(), if !goes_first => {}
-                () = tokio::time::sleep_until(deadline.min(Instant::now() + SLOW_ENTRY_TIME)) => {}
+                _ = priority_writes.changed(), if !has_priority => {}
+                () = tokio::time::sleep_until(deadline.min(Instant::now() + SLOW_ENTRY_THRESHOLD)) => {}
             }
         }
         Ok(())

@@ -1,15 +1,18 @@
-//! Exports the log in segments, for an archive outside of the cluster, and rebuilds past states of the database from
-//! them.
+//! Log archiving and replay, the two halves of point-in-time recovery.
+//!
+//! The leader exports its log in segments, which are stored outside the cluster together with occasional base backups.
+//! For example, to recover the database as of entry 235, [`ArchiveReplay`] opens the base backup and applies both of
+//! these segments, stopping after entry 235:
 //!
 //! ```text
-//!  a copy at 100 ──► segment 101–230 ──► segment 231–240 ──► …     each names the revision at its end
+//!  base backup at 100 ──► segment 101–230 ──► segment 231–240 ──► …
 //! ```
 //!
-//! Invariants:
-//! * Only applied entries are exported, so only committed ones.
-//! * A segment names the skipped entries in it, wherever in the log they were skipped.
+//! A segment records the revision after its last entry, so that the replay can detect divergence.
 //!
-//! [`Replay`] builds a past state of the database from a copy and the segments after it.
+//! Invariants:
+//! * Only applied entries are exported, so every archived entry is committed.
+//! * A segment lists which of its entries were skipped, even if the skip command comes later in the log.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -21,69 +24,67 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use command::Position;
-use command::entry::{Action, Form};
+use command::entry::{CommandAction, LoadFormat};
 use log::Log;
 use net::BoxFuture;
 use prost::Message;
-use sqlite::clock::BEHIND_MAX_US;
-use sqlite::{Cancel, Extension, Journal};
+use sqlite::clock::SKEW_MAX_US;
+use sqlite::{JournalMode, LocalExtension, QueryCancelToken};
 
-use crate::apply::state_hash::Kind;
+use crate::apply::state_hash::HashKind;
 use crate::apply::{Applier, Entry};
 use crate::config::Config;
-use crate::database::{Databases, behind, blocking};
+use crate::database::{Databases, run_blocking, run_low_priority};
 use crate::environment::{Environment, Runner};
 use crate::error::Error;
 use crate::node::Node;
-use crate::node::backup::{self, Begun, Revision};
+use crate::node::backup::{self, BackupSnapshot, Revision};
 use crate::raft::codec;
-use crate::raft::state_machine::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, applicable};
+use crate::raft::state_machine::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, to_apply_entry};
 
-/// The version of segments that this release writes, and the latest one that it reads.
-pub const VERSION: u32 = 1;
+/// The segment format version that this release writes, and the newest that it can read.
+pub const SEGMENT_FORMAT_VERSION: u32 = 1;
 
-/// Maximum number of places in [`Segment::steps`]. The earliest are dropped.
-const STEPS_MAX: usize = 100;
+/// Maximum length of [`ArchiveSegment::clock_regressions`]. The oldest regressions are dropped first.
+const CLOCK_REGRESSIONS_MAX: usize = 100;
 
 impl Node {
-    /// Returns the part of this node's log that follows the entry at `index`, as far as it is applied: about
-    /// `bytes_max` bytes. Delays neither writes nor apply.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Stopped`], and errors of the log.
-    pub fn segment_after(&self, index: u64, bytes_max: usize) -> BoxFuture<'_, Result<Following, Error>> {
+    /// Returns the next archive segment: about `bytes_max` bytes of the applied entries after `index`. Does not block
+    /// writes or apply.
+    pub fn read_segment_after(&self, index: u64, bytes_max: usize) -> BoxFuture<'_, Result<NextSegment, Error>> {
         Box::pin(async move {
-            let file = self.inner.databases.current().number();
+            let generation = self.inner.databases.current().number();
             let known = self.inner.executor.run(move |applier| {
-                let revision = Revision::of_applied(&applier.applied(), file);
-                (revision, applier.passed_over())
+                let revision = Revision::from_applied(&applier.applied(), generation);
+                (revision, applier.skipped_indexes())
             });
             let (revision, skips) = known.await.map_err(|error| Error::Stopped(error.to_string()))?;
             if revision.index <= index {
-                return Ok(Following::Nothing);
+                return Ok(NextSegment::UpToDate);
             }
             let log = self.inner.log.clone();
             let range = index + 1..revision.index + 1;
-            let read = behind(self.inner.environment.runner, move || read(&log, range, bytes_max));
+            let read = run_low_priority(self.inner.environment.runner, move || {
+                read_entries(&log, range, bytes_max)
+            });
             let entries = read.await??;
             let Some(last) = entries.last() else {
-                return Ok(Following::Gap);
+                return Ok(NextSegment::Gap);
             };
             let is_latest = last.index == revision.index;
             let state_hashes = self.inner.raft_node.progress.health.state_hashes.all();
-            let contents = state_hashes
+            let content_hashes = state_hashes
                 .iter()
-                .filter(|state_hash| state_hash.kind == Kind::Content);
-            Ok(Following::Segment(Segment {
-                version: VERSION,
+                .filter(|state_hash| state_hash.kind == HashKind::Content);
+            Ok(NextSegment::Segment(ArchiveSegment {
+                version: SEGMENT_FORMAT_VERSION,
                 revision: if is_latest { revision.id } else { String::new() },
                 entries,
                 skips,
-                whole_after: 0,
-                steps: Vec::new(),
-                release: release(),
-                contents: contents
+                contiguous_after: 0,
+                clock_regressions: Vec::new(),
+                release: release_name(),
+                content_hashes: content_hashes
                     .map(|state_hash| VerifiedContent {
                         index: state_hash.index,
                         hash: state_hash.hash,
@@ -93,73 +94,68 @@ impl Node {
         })
     }
 
-    /// Returns a base backup ([`backup::Form::Archive`]) of the cluster's initial state: an empty database to which only
-    /// entry 0, the founding membership, has been applied. The backup is rebuilt from the log in the empty directory
-    /// `scratch`, so it is available on any node, even after later writes have been applied.
+    /// Returns a base backup ([`backup::BackupKind::Archive`]) of the cluster's initial state: an empty database to
+    /// which only entry 0, the initial membership, has been applied. The backup is rebuilt from the log in the empty
+    /// directory `scratch`, so it is available on any node, even after later writes have been applied.
     ///
-    /// Returns `None` if entry 0 has been compacted, or if it belongs to the cluster that this one was recovered from.
-    ///
-    /// # Errors
-    ///
-    /// Errors of the log, of SQLite and of the disk.
+    /// Returns `None` if entry 0 has been purged, or if it belongs to the cluster that this one was recovered from.
     pub fn build_initial_backup(&self, scratch: PathBuf) -> BoxFuture<'_, Result<Option<Vec<u8>>, Error>> {
         Box::pin(async move {
             let (log, runner) = (self.inner.log.clone(), self.inner.environment.runner);
-            let current = self.revision().await?;
+            let current = self.fetch_revision().await?;
             let build = move || -> Result<Option<Vec<u8>>, Error> {
-                let Some(founding_entry) = read(&log, 0..1, 0)?.pop() else {
+                let Some(first_entry) = read_entries(&log, 0..1, 0)?.pop() else {
                     return Ok(None);
                 };
                 let databases = Databases::open(&Config::new(scratch, String::new(), String::new()), runner)?;
                 let mut applier = Applier::open(&databases.path(), databases.options())?;
-                applier.apply_some(&[founding_entry.decoded()?], &mut Vec::new())?;
-                let initial = backup::begin(&databases, &backup::Form::Archive, &Cancel::new())?;
-                if !current.is_of_same_cluster(&initial.revision.id) {
+                applier.apply_prefix(&[first_entry.decode_entry()?], &mut Vec::new())?;
+                let initial =
+                    backup::open_snapshot(&databases, &backup::BackupKind::Archive, &QueryCancelToken::new())?;
+                if !current.is_same_cluster(&initial.revision.id) {
                     return Ok(None);
                 }
                 let mut bytes = Vec::new();
-                initial.write(&mut |piece| {
-                    bytes.extend_from_slice(piece.as_ref());
+                initial.write(&mut |chunk| {
+                    bytes.extend_from_slice(chunk.as_ref());
                     ControlFlow::Continue(())
                 })?;
                 Ok(Some(bytes))
             };
-            behind(runner, build).await?
+            run_low_priority(runner, build).await?
         })
     }
 
-    /// Returns whether this node's log holds exactly this entry.
-    ///
-    /// # Errors
-    ///
-    /// Errors of the log.
-    pub fn holds(&self, entry: ArchivedEntry) -> BoxFuture<'_, Result<bool, Error>> {
+    /// Returns whether this node's log contains an entry with the same index, term and body as `entry`.
+    pub fn contains_entry(&self, entry: ArchivedEntry) -> BoxFuture<'_, Result<bool, Error>> {
         Box::pin(async move {
             let log = self.inner.log.clone();
-            let read = behind(self.inner.environment.runner, move || {
-                let held = log.read(entry.index..entry.index + 1, 0)?;
-                let is_held = |held: &log::Record| held.position.term == entry.term && held.bytes == entry.body;
-                Ok(held.first().is_some_and(is_held))
+            let read = run_low_priority(self.inner.environment.runner, move || {
+                let stored = log.read(entry.index..entry.index + 1, 0)?;
+                let is_match =
+                    |stored: &log::LogRecord| stored.position.term == entry.term && stored.bytes == entry.body;
+                Ok(stored.first().is_some_and(is_match))
             });
             read.await?
         })
     }
 }
 
-/// The part of the log that follows an entry.
+/// The result of [`Node::read_segment_after`].
 #[derive(Clone, Debug, PartialEq)]
-pub enum Following {
-    /// Nothing: that entry is the last one applied.
-    Nothing,
-    /// The entries from there on, or the first of them.
-    Segment(Segment),
-    /// The log does not continue from that entry: the next entries were purged, or a boot follows. Only a new copy of
-    /// the database leads on.
+pub enum NextSegment {
+    /// No later entry has been applied.
+    UpToDate,
+    /// The next entries. More may follow.
+    Segment(ArchiveSegment),
+    /// The next entry was purged, or is a `/boot` import whose data is not in the log. The archive can continue only
+    /// from a new base backup.
     Gap,
 }
 
-/// Returns the entries of `range` up to a boot; none if the first entry is missing or is a boot.
-fn read(log: &Log, range: Range<u64>, bytes_max: usize) -> Result<Vec<ArchivedEntry>, Error> {
+/// Reads the entries in `range`, stopping before the first `/boot` entry. Returns an empty list if the first entry has
+/// been purged.
+fn read_entries(log: &Log, range: Range<u64>, bytes_max: usize) -> Result<Vec<ArchivedEntry>, Error> {
     let records = log.read(range.clone(), bytes_max)?;
     if records.first().is_none_or(|first| first.position.index != range.start) {
         return Ok(Vec::new());
@@ -179,54 +175,55 @@ fn read(log: &Log, range: Range<u64>, bytes_max: usize) -> Result<Vec<ArchivedEn
     Ok(entries)
 }
 
-/// A part of the log, from one entry to another, without a gap.
+/// A contiguous range of log entries, as stored in the log archive.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Segment {
-    /// [`VERSION`].
+pub struct ArchiveSegment {
+    /// The format version; see [`SEGMENT_FORMAT_VERSION`].
     #[prost(uint32, tag = "1")]
     pub version: u32,
-    /// The entries; at least one.
+    /// The entries. Never empty.
     #[prost(message, repeated, tag = "2")]
     pub entries: Vec<ArchivedEntry>,
-    /// [`Revision::id`] after the last entry; empty if further entries had been applied by then.
+    /// The [`Revision::id`] after the last entry. Empty if later entries had already been applied at export time.
     #[prost(string, tag = "3")]
     pub revision: String,
-    /// Log indexes that are skipped, among these entries and others.
+    /// Indexes of skipped entries. May include entries outside this segment.
     #[prost(uint64, repeated, tag = "4")]
     pub skips: Vec<u64>,
-    /// The entry after which the archive has no gap. Set by the task that keeps the archive.
+    /// The log archive has no gaps between this index and the end of this segment. Set by the archiver.
     #[prost(uint64, tag = "5")]
-    pub whole_after: u64,
-    /// The release that applied the entries. Another release may produce a different content.
+    pub contiguous_after: u64,
+    /// The release that applied the entries. Replaying them with a different release may produce different content.
     #[prost(string, tag = "6")]
     pub release: String,
-    /// Content hashes of the latest verifications. Most belong to entries before these, since a verification takes
-    /// long.
+    /// Content hashes from recent verifications. Verification is slow, so most of them refer to earlier segments.
     #[prost(message, repeated, tag = "7")]
-    pub contents: Vec<VerifiedContent>,
-    /// Places where the time of writes goes back, in these entries and in earlier ones. Set with [`Self::note_steps`]
-    /// by the task that keeps the archive.
+    pub content_hashes: Vec<VerifiedContent>,
+    /// Clock regressions in this segment and earlier ones. The archiver sets this with
+    /// [`Self::record_clock_regressions`].
     #[prost(message, repeated, tag = "8")]
-    pub steps: Vec<StepBack>,
+    pub clock_regressions: Vec<ClockRegression>,
 }
 
-impl Segment {
+impl ArchiveSegment {
     /// Encodes the segment for the archive.
     pub fn to_bytes(&self) -> Vec<u8> {
         self.encode_to_vec()
     }
 
-    /// Decodes the bytes of [`Self::to_bytes`], without copying the entries.
+    /// Decodes the output of [`Self::to_bytes`] without copying the entries.
     ///
     /// # Errors
     ///
-    /// [`Error::Archive`] for damaged bytes, and for the version of a newer release.
+    /// Returns [`Error::Archive`] if the data is corrupt or was written in a newer format.
     pub fn from_bytes(bytes: Bytes) -> Result<Self, Error> {
-        let segment = Self::decode(bytes).map_err(|error| Error::Archive(format!("a damaged part: {error}")))?;
+        let segment =
+            Self::decode(bytes).map_err(|error| Error::Archive(format!("corrupt archive segment: {error}")))?;
         match segment.version {
-            1..=VERSION => Ok(segment),
+            1..=SEGMENT_FORMAT_VERSION => Ok(segment),
             version => Err(Error::Archive(format!(
-                "a part of version {version}, and this release reads up to {VERSION}: restore with the release that wrote it"
+                "unsupported archive segment version {version} (this release supports up to {SEGMENT_FORMAT_VERSION}); restore \
+                 with the release that wrote it"
             ))),
         }
     }
@@ -237,23 +234,21 @@ impl Segment {
         (index(self.entries.first()), index(self.entries.last()))
     }
 
-    /// Fills [`Self::steps`]: the places in this segment where the time of writes goes back, after the earlier places
-    /// in `known`. `latest_us` is the latest time of a write since the last such place, before the segment. Returns the same
-    /// after it.
+    /// Sets [`Self::clock_regressions`] to `earlier`, the regressions of previous segments, followed by the regressions
+    /// found in this segment.
     ///
-    /// # Errors
-    ///
-    /// [`Error::Io`] when an entry cannot be read.
-    pub fn note_steps(&mut self, known: &[StepBack], mut latest_us: i64) -> Result<i64, Error> {
-        self.steps = known.to_vec();
+    /// `latest_us` is the highest write timestamp since the last regression, as of the start of the segment. Returns
+    /// the corresponding value at the end of the segment, to pass to the next call.
+    pub fn record_clock_regressions(&mut self, earlier: &[ClockRegression], mut latest_us: i64) -> Result<i64, Error> {
+        self.clock_regressions = earlier.to_vec();
         for entry in &self.entries {
-            let time_us = codec::time_in(&entry.body).map_err(|source| Error::Io {
-                what: format!("read the time of entry {}", entry.index),
+            let time_us = codec::decode_timestamp(&entry.body).map_err(|source| Error::Io {
+                what: format!("could not read the timestamp of entry {}", entry.index),
                 source,
             })?;
             let Some(time_us) = time_us else { continue };
-            if latest_us.saturating_sub(time_us) > BEHIND_MAX_US {
-                self.steps.push(StepBack {
+            if latest_us.saturating_sub(time_us) > SKEW_MAX_US {
+                self.clock_regressions.push(ClockRegression {
                     index: entry.index,
                     before_us: latest_us,
                     after_us: time_us,
@@ -262,110 +257,105 @@ impl Segment {
             }
             latest_us = latest_us.max(time_us);
         }
-        let surplus = self.steps.len().saturating_sub(STEPS_MAX);
-        self.steps.drain(..surplus);
+        let excess = self.clock_regressions.len().saturating_sub(CLOCK_REGRESSIONS_MAX);
+        self.clock_regressions.drain(..excess);
         Ok(latest_us)
     }
 }
 
-/// An entry as the log stores it.
+/// A log entry in its on-disk encoding.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct ArchivedEntry {
-    /// The entry's term.
+    /// The Raft term.
     #[prost(uint64, tag = "1")]
     pub term: u64,
-    /// The entry's index.
+    /// The log index.
     #[prost(uint64, tag = "2")]
     pub index: u64,
-    /// The entry's body (docs/internals/formats.md, "An entry's body").
+    /// The encoded entry; see docs/internals/formats.md#entry-body.
     #[prost(bytes = "bytes", tag = "3")]
     pub body: Bytes,
 }
 
 impl ArchivedEntry {
-    /// Returns a description of the entry.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`] when it cannot be read.
-    pub fn describe(&self) -> Result<Described, Error> {
-        Ok(describe(&self.decoded()?))
+    /// Decodes the entry and returns a human-readable description.
+    pub fn describe(&self) -> Result<EntryDescription, Error> {
+        Ok(describe_entry(&self.decode_entry()?))
     }
 
-    fn decoded(&self) -> Result<Entry, Error> {
+    fn decode_entry(&self) -> Result<Entry, Error> {
         let at = Position {
             term: self.term,
             index: self.index,
         };
-        let entry = codec::entry(at, self.body.clone()).map_err(|source| Error::Io {
-            what: format!("read archived entry {}", self.index),
+        let entry = codec::decode_entry(at, self.body.clone()).map_err(|source| Error::Io {
+            what: format!("could not decode archived entry {}", self.index),
             source,
         })?;
-        Ok(applicable(&entry))
+        Ok(to_apply_entry(&entry))
     }
 
-    /// Returns whether the entry is a boot. Decodes no more of the entry than necessary, since this runs for each entry
-    /// while writes continue.
+    /// Returns whether the entry is a `/boot` import. A running node calls this for every entry that it archives, so
+    /// the entry is decoded only as far as necessary.
     fn is_boot(&self) -> Result<bool, Error> {
-        let load = codec::load_in(&self.body).map_err(|source| Error::Io {
-            what: format!("read entry {} for the archive", self.index),
+        let load = codec::decode_load(&self.body).map_err(|source| Error::Io {
+            what: format!("could not decode entry {} for archiving", self.index),
             source,
         })?;
-        Ok(load.is_some_and(|load| load.form() == Form::Boot))
+        Ok(load.is_some_and(|load| load.form() == LoadFormat::Boot))
     }
 }
 
-/// A description of an entry, for people who search the archive.
+/// A description of an entry, for operators who search the log archive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Described {
-    /// When the entry was proposed, in microseconds since 1970 UTC; `None` if it changes nothing.
+pub struct EntryDescription {
+    /// When the entry was proposed, in microseconds since the Unix epoch. `None` if the entry does not change any data.
     pub time_us: Option<i64>,
-    /// The entry's statements, or a description of what else it does; empty if it changes nothing.
+    /// The entry's SQL statements, or a summary of its action. Empty if the entry does not change any data.
     pub text: String,
     /// Whether the entry replaces the database with a file that is not in the log (`/boot`).
     pub is_boot: bool,
 }
 
-/// Returns a description of `entry`.
-fn describe(entry: &Entry) -> Described {
+fn describe_entry(entry: &Entry) -> EntryDescription {
     let (time_us, text) = match entry.action() {
-        Some(Action::Write(write)) => {
-            let texts: Vec<&str> = write
+        Some(CommandAction::Write(write)) => {
+            let sql: Vec<&str> = write
                 .statements
                 .iter()
                 .map(|statement| statement.sql.as_str())
                 .collect();
-            (write.clock_us, texts.join("; "))
+            (write.clock_us, sql.join("; "))
         }
-        Some(Action::Load(load)) => {
+        Some(CommandAction::Load(load)) => {
             let text = match load.form() {
-                Form::Nothing => return Described::default(),
-                Form::File => "(a SQLite file replaced the database)",
-                Form::Text => "(SQL text was loaded)",
-                Form::Boot => "(a SQLite file was booted)",
-                Form::Restore => "(the cluster began with a backup)",
+                LoadFormat::Cancel => return EntryDescription::default(),
+                LoadFormat::File => "(a SQLite file replaced the database)",
+                LoadFormat::Sql => "(a SQL dump was loaded)",
+                LoadFormat::Boot => "(a SQLite file replaced the database through /boot)",
+                LoadFormat::Restore => "(the cluster was restored from a backup)",
             };
             (load.clock_us, text.to_owned())
         }
-        Some(Action::Transaction(transaction)) => {
+        Some(CommandAction::Transaction(transaction)) => {
             let statements = transaction.statements.iter();
-            let texts: Vec<&str> = statements
+            let sql: Vec<&str> = statements
                 .filter(|it| !it.can_skip)
                 .filter_map(|it| Some(it.statement.as_ref()?.sql.as_str()))
                 .collect();
-            (transaction.clock_us, texts.join("; "))
+            (transaction.clock_us, sql.join("; "))
         }
         Some(
-            Action::Skip(_)
-            | Action::Settings(_)
-            | Action::Chunk(_)
-            | Action::Verify(_)
-            | Action::Change(_)
-            | Action::Abort(_),
+            CommandAction::Skip(_)
+            | CommandAction::Settings(_)
+            | CommandAction::Chunk(_)
+            | CommandAction::Verify(_)
+            | CommandAction::ChangeSettings(_)
+            | CommandAction::Abort(_),
         )
-        | None => return Described::default(),
+        | None => return EntryDescription::default(),
     };
-    Described {
+    EntryDescription {
         time_us: Some(time_us),
         text,
         is_boot: is_boot(entry),
@@ -373,323 +363,330 @@ fn describe(entry: &Entry) -> Described {
 }
 
 fn is_boot(entry: &Entry) -> bool {
-    matches!(entry.action(), Some(Action::Load(load)) if load.form() == Form::Boot)
+    matches!(entry.action(), Some(CommandAction::Load(load)) if load.form() == LoadFormat::Boot)
 }
 
-/// The content hash that the database had after an entry.
+/// The content hash of the database after a given entry.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct VerifiedContent {
-    /// The entry's index.
+    /// The log index.
     #[prost(uint64, tag = "1")]
     pub index: u64,
-    /// The hash (docs/internals/formats.md, "The content hash").
+    /// The hash; see docs/internals/formats.md#content-hash.
     #[prost(fixed64, tag = "2")]
     pub hash: u64,
 }
 
-/// A place in the log where the time of writes goes back, because a clock was wrong before or after it.
+/// A point in the log where write timestamps jump backward, because a leader's clock was wrong either before or after
+/// that point.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct StepBack {
-    /// The index of the first write after this place.
+pub struct ClockRegression {
+    /// Index of the first write after the jump.
     #[prost(uint64, tag = "1")]
     pub index: u64,
-    /// When the last write before this place was proposed, in microseconds since 1970 UTC.
+    /// Timestamp of the last write before the jump, in microseconds since the Unix epoch.
     #[prost(sint64, tag = "2")]
     pub before_us: i64,
-    /// When the first write after this place was proposed.
+    /// Timestamp of the first write after the jump.
     #[prost(sint64, tag = "3")]
     pub after_us: i64,
 }
 
-/// Entries among which the time of writes does not go back.
+/// A range of entries that contains no [`ClockRegression`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Stretch {
-    /// The index of the first entry.
+pub struct MonotonicRange {
+    /// Index of the first entry.
     pub first: u64,
-    /// The index after the last entry.
+    /// Index after the last entry.
     pub end: u64,
 }
 
-impl Stretch {
-    /// Returns the stretches of the log that contain `time_us`, in their order. There are several if a clock was wrong
-    /// around that time, and the log does not say which. A stretch that ends later than `now_us` ends with a wrong
-    /// clock, and is returned only if there is no other.
-    pub fn all_at(time_us: i64, steps: &[StepBack], now_us: i64) -> Vec<Self> {
+impl MonotonicRange {
+    /// Returns the ranges whose timestamps span `time_us`, in log order.
+    ///
+    /// If a clock was wrong around that time, several ranges can match, and the log does not show which is correct. For
+    /// example, if the clock jumped from 12:10 back to 12:00, then 12:05 occurs twice. A range whose last timestamp is
+    /// later than `now_us` was written with a wrong clock, so such a range is returned only if no other range matches.
+    pub fn all_containing(time_us: i64, clock_regressions: &[ClockRegression], now_us: i64) -> Vec<Self> {
         let (mut first, mut since_us) = (0, i64::MIN);
-        let (mut known, mut doubtful) = (Vec::new(), Vec::new());
-        for step in steps {
-            let stretch = Self { first, end: step.index };
-            if (since_us..=step.before_us).contains(&time_us) {
-                let found = if step.before_us > now_us {
-                    &mut doubtful
+        let (mut plausible, mut implausible) = (Vec::new(), Vec::new());
+        for regression in clock_regressions {
+            let range = Self {
+                first,
+                end: regression.index,
+            };
+            if (since_us..=regression.before_us).contains(&time_us) {
+                let found = if regression.before_us > now_us {
+                    &mut implausible
                 } else {
-                    &mut known
+                    &mut plausible
                 };
-                found.push(stretch);
+                found.push(range);
             }
-            (first, since_us) = (step.index, step.after_us);
+            (first, since_us) = (regression.index, regression.after_us);
         }
         if time_us >= since_us {
-            known.push(Self { first, end: u64::MAX });
+            plausible.push(Self { first, end: u64::MAX });
         }
-        if known.is_empty() { doubtful } else { known }
+        if plausible.is_empty() { implausible } else { plausible }
     }
 }
 
-/// Returns the names of this release and of its SQLite version.
-pub fn release() -> String {
+/// Returns the Quorlite and SQLite versions of this build.
+pub fn release_name() -> String {
     format!("quorlite {}, SQLite {}", env!("CARGO_PKG_VERSION"), sqlite::version())
 }
 
-/// The name of a restored node until it is started under its own.
+/// Placeholder name of a restored node, which is used until the operator starts the node with its real name.
 const RESTORED_NAME: &str = "restored";
 
-/// An address at which no node answers. A node that is alone in its cluster may be started at another address as long
-/// as no node answers at the old one.
+/// Placeholder address of a restored node. Nothing may listen at this address, because a single-node cluster can
+/// restart at a new address only if no node responds at the old address.
 const RESTORED_ADDRESS: &str = "127.0.0.1:1";
 
-/// Maximum time until a new node that is alone leads.
-const READY_TIME_MAX: Duration = Duration::from_secs(30);
+/// Timeout for the restored node to become the leader.
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Maximum time for the new node to check the database that it is given.
-const BOOT_TIME_MAX: Duration = Duration::from_secs(3600);
+/// Timeout for the restored node to validate and import the replayed database, as for a `/boot` request.
+const BOOT_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// A past state of the database, built without consensus: a copy for the archive, to which entries of the log are
-/// applied.
+/// Performs point-in-time recovery by applying archived entries to a base backup, without Raft.
 ///
 /// Invariants:
-/// * Entries are applied as nodes apply them: in the order of the log, each exactly once.
-/// * An entry that an operator had skipped is known to be skipped before its turn comes.
-/// * A replay that leads to another content than the cluster had goes no further. The effects are compared after each
-///   segment, and the whole content wherever the cluster has verified its own.
-pub struct Replay {
+/// * Entries are applied as on a running node: in log order and exactly once.
+/// * A skipped entry is marked as skipped before the replay reaches it.
+/// * The replay stops if it diverges from the cluster. It compares the effect hash after each segment, and the content
+///   hash at each index where the cluster ran a verification.
+pub struct ArchiveReplay {
     databases: Arc<Databases>,
     applier: Applier,
     config: Config,
-    /// Content hashes at the places where the cluster verified its own, until a segment has the cluster's result.
-    contents: BTreeMap<u64, u64>,
-    /// The last entry up to which the effects are known to be the cluster's.
-    sound: u64,
-    /// The last entry up to which the whole content was compared.
-    verified: u64,
+    /// Content hashes that the replay computed at `Verify` entries, by log index. Each hash is kept until a segment
+    /// provides the cluster's hash for the same index.
+    content_hashes: BTreeMap<u64, u64>,
+    /// The last index at which the replay is known to match the cluster.
+    last_valid_index: u64,
+    /// The last index at which the content hash matched the cluster's.
+    last_verified_index: u64,
 }
 
-impl Replay {
-    /// Begins with a copy for the archive ([`backup::Form::Archive`]) in `dir`, which is empty. `extensions` are all
-    /// extensions of the cluster except for those that are built in. `runner` says whether there may be threads.
-    /// Blocks.
+impl ArchiveReplay {
+    /// Starts a replay in the empty directory `dir` from a base backup ([`backup::BackupKind::Archive`]). Blocks.
     ///
-    /// # Errors
-    ///
-    /// Errors of reading and writing the copy, and of opening the database, also for lack of extensions.
-    pub fn begin(dir: &Path, extensions: Vec<Extension>, runner: Runner, copy: &mut dyn Read) -> Result<Self, Error> {
+    /// `extensions` must include all of the cluster's extensions that are not built in, or the database cannot be
+    /// opened. `runner` determines whether the replay may use threads.
+    pub fn begin(
+        dir: &Path,
+        extensions: Vec<LocalExtension>,
+        runner: Runner,
+        base_backup: &mut dyn Read,
+    ) -> Result<Self, Error> {
         let mut config = Config {
             extensions,
             ..Config::new(dir.to_owned(), String::new(), String::new())
         };
         let databases = Databases::open(&config, runner)?;
-        let building = databases.begin()?;
+        let building = databases.begin_generation()?;
         let path = building.database();
-        let written = File::create(&path).and_then(|mut file| io::copy(copy, &mut file));
+        let written = File::create(&path).and_then(|mut file| io::copy(base_backup, &mut file));
         written.map_err(|source| Error::Io {
-            what: format!("write {}", path.display()),
+            what: format!("could not write {}", path.display()),
             source,
         })?;
         databases.switch(building)?;
         let applied = Applier::open(&databases.path(), databases.options())?.applied();
         drop(databases);
-        // The cluster's flags change results.
+        // The cluster settings affect statement results, so reopen the database with them.
         if let Some(settings) = applied.settings {
             config.foreign_keys = settings.foreign_keys;
         }
         let databases = Arc::new(Databases::open(&config, runner)?);
         let mut applier = Applier::open(&databases.path(), databases.options())?;
-        applier.serve_loads(databases.clone());
-        let copied = applier.applied().position.map_or(0, |at| at.index);
+        applier.enable_loads(databases.clone());
+        let base_index = applier.applied().position.map_or(0, |at| at.index);
         Ok(Self {
             databases,
             applier,
             config,
-            contents: BTreeMap::new(),
-            sound: copied,
-            verified: copied,
+            content_hashes: BTreeMap::new(),
+            last_valid_index: base_index,
+            last_verified_index: base_index,
         })
     }
 
-    /// Replays the wanted entries of a segment. Skips entries that were replayed already. Blocks.
+    /// Applies the entries of `segment` up to the recovery target, ignoring any that were already applied. Blocks.
     ///
     /// # Errors
     ///
-    /// [`Error::Archive`] when the segment does not follow, or leads to another revision than in the cluster; SQLite's
-    /// errors.
-    pub fn apply(&mut self, segment: &Segment, until: Until) -> Result<Reached, Error> {
+    /// Returns [`Error::Archive`] if entries are missing before the segment, or if the result diverges from the
+    /// cluster.
+    pub fn apply(&mut self, segment: &ArchiveSegment, target: RecoveryTarget) -> Result<ReplayStop, Error> {
         let skips = self.applier.skips();
         segment.skips.iter().for_each(|index| skips.announce(*index));
         let (mut batch, mut bytes) = (Vec::new(), 0);
         let first = self.index() + 1;
-        let wanted = segment.entries.iter().skip_while(|entry| entry.index < first);
-        for (next, archived) in (first..).zip(wanted) {
+        let remaining = segment.entries.iter().skip_while(|entry| entry.index < first);
+        for (next, archived) in (first..).zip(remaining) {
             if archived.index != next {
-                self.sound = self.index();
+                self.last_valid_index = self.index();
                 let what = format!("entries {next} to {} are not in the archive", archived.index - 1);
                 return Err(Error::Archive(what));
             }
-            let entry = archived.decoded()?;
-            if until.ends_before(&entry) {
-                self.run(&mut batch)?;
-                return Ok(Reached::Wanted);
+            let entry = archived.decode_entry()?;
+            if target.is_before_entry(&entry) {
+                self.apply_batch(&mut batch)?;
+                return Ok(ReplayStop::TargetReached);
             }
-            let is_verified = matches!(entry.action(), Some(Action::Verify(_)));
+            let is_verification = matches!(entry.action(), Some(CommandAction::Verify(_)));
             batch.push(entry);
             bytes += archived.body.len();
-            if is_verified {
-                self.run(&mut batch)?;
-                self.contents.insert(next, self.content_hash()?);
+            if is_verification {
+                // The hash must cover exactly this index, so end the batch here.
+                self.apply_batch(&mut batch)?;
+                self.content_hashes.insert(next, self.content_hash()?);
             } else if batch.len() == BATCH_ENTRIES_MAX || bytes >= BATCH_BYTES_MAX {
-                self.run(&mut batch)?;
+                self.apply_batch(&mut batch)?;
                 bytes = 0;
             }
         }
-        self.run(&mut batch)?;
-        self.compare(segment)?;
-        Ok(Reached::End)
+        self.apply_batch(&mut batch)?;
+        self.check_divergence(segment)?;
+        Ok(ReplayStop::EndOfSegment)
     }
 
-    fn run(&mut self, batch: &mut Vec<Entry>) -> Result<(), Error> {
+    fn apply_batch(&mut self, batch: &mut Vec<Entry>) -> Result<(), Error> {
         while !batch.is_empty() {
             let mut replies = Vec::new();
-            self.applier.apply_some(batch, &mut replies)?;
+            self.applier.apply_prefix(batch, &mut replies)?;
             batch.drain(..replies.len());
         }
         Ok(())
     }
 
-    fn compare(&mut self, segment: &Segment) -> Result<(), Error> {
-        for verified in &segment.contents {
-            match self.contents.remove(&verified.index) {
-                Some(hash) if hash == verified.hash => self.verified = self.verified.max(verified.index),
+    fn check_divergence(&mut self, segment: &ArchiveSegment) -> Result<(), Error> {
+        for verified in &segment.content_hashes {
+            match self.content_hashes.remove(&verified.index) {
+                Some(hash) if hash == verified.hash => {
+                    self.last_verified_index = self.last_verified_index.max(verified.index)
+                }
                 Some(_) => {
-                    self.sound = self.verified;
-                    return Err(another_content(verified.index));
+                    self.last_valid_index = self.last_verified_index;
+                    return Err(divergence_error(verified.index));
                 }
                 None => {}
             }
         }
         let revision = self.revision();
-        let is_known = segment.range().1 == revision.index && !segment.revision.is_empty();
-        if is_known && segment.revision != revision.id {
-            return Err(another_content(revision.index));
+        // Revisions can be compared only if the replay is at the end of the segment and the leader recorded a revision
+        // for the segment.
+        let is_comparable = segment.range().1 == revision.index && !segment.revision.is_empty();
+        if is_comparable && segment.revision != revision.id {
+            return Err(divergence_error(revision.index));
         }
-        if is_known {
-            self.sound = revision.index;
+        if is_comparable {
+            self.last_valid_index = revision.index;
         }
         Ok(())
     }
 
-    /// Returns the last entry up to which the content is known to be the cluster's; for use after [`Self::apply`] has
-    /// failed.
-    pub fn sound(&self) -> u64 {
-        self.sound
+    /// Returns the last index at which the replay is known to match the cluster. Use this index as the new recovery
+    /// target after [`Self::apply`] fails.
+    pub fn last_valid_index(&self) -> u64 {
+        self.last_valid_index
     }
 
-    /// Returns the index of the last entry that was applied.
+    /// Returns the index of the last applied entry.
     pub fn index(&self) -> u64 {
         self.applier.applied().position.map_or(0, |at| at.index)
     }
 
-    /// Returns the revision of the present content.
+    /// Returns the revision of the current content.
     pub fn revision(&self) -> Revision {
-        Revision::of_applied(&self.applier.applied(), self.databases.current().number())
+        Revision::from_applied(&self.applier.applied(), self.databases.current().number())
     }
 
-    /// Returns whether the cluster enforced foreign keys at this point.
-    pub fn foreign_keys(&self) -> bool {
+    /// Returns whether the cluster enforced foreign keys at the current index.
+    pub fn enforces_foreign_keys(&self) -> bool {
         let settings = self.applier.applied().settings;
         settings.map_or(self.config.foreign_keys, |settings| settings.foreign_keys)
     }
 
-    /// Returns the extensions that the cluster used at this point.
-    pub fn extensions(&self) -> Vec<Extension> {
+    /// Returns the extensions that were enabled at the current index.
+    pub fn extensions(&self) -> Vec<LocalExtension> {
         self.databases.extensions().loaded()
     }
 
-    /// Computes the content hash. Blocks for as long as it takes to read the database.
-    ///
-    /// # Errors
-    ///
-    /// SQLite's errors.
+    /// Computes the content hash. Blocks while it reads the entire database.
     pub fn content_hash(&self) -> Result<u64, Error> {
         Ok(sqlite::content_hash(&self.databases.readers())?.hash)
     }
 
-    /// Makes `dir`, which is empty, the data directory of a new cluster of one node with this content, and returns the
-    /// content hash. That node may be started at any address, and under any name.
+    /// Creates a single-node cluster with the replayed content in the empty directory `dir`, and returns the content
+    /// hash. The node can then be started with any name and address.
     ///
     /// # Errors
     ///
-    /// [`Error::Archive`] when the new node has a different content; errors of opening and booting a node.
-    pub async fn found(self, dir: &Path, environment: Environment) -> Result<u64, Error> {
+    /// Returns [`Error::Archive`] if the new node's content does not match the replay.
+    pub async fn create_cluster(self, dir: &Path, environment: Environment) -> Result<u64, Error> {
         let config = Config {
-            foreign_keys: self.foreign_keys(),
+            foreign_keys: self.enforces_foreign_keys(),
             extensions: self.extensions(),
             ..Config::new(dir.to_owned(), RESTORED_NAME.to_owned(), RESTORED_ADDRESS.to_owned())
         };
         let node = Node::open(config, environment).await?;
-        let filled = self.fill(&node).await;
+        let result = self.boot_node(&node).await;
         node.shutdown().await;
-        filled
+        result
     }
 
-    async fn fill(self, node: &Node) -> Result<u64, Error> {
+    async fn boot_node(self, node: &Node) -> Result<u64, Error> {
         node.initialize(vec![node.peer().clone()]).await?;
-        node.ready(READY_TIME_MAX).await?;
+        node.wait_ready(READY_TIMEOUT).await?;
         let mut boot = node.begin_boot()?;
         let runner = node.inner.environment.runner;
-        let written = blocking(runner, move || {
+        let written = run_blocking(runner, move || {
             let hash = self.content_hash()?;
-            self.write(&mut |chunk| boot.upload.write(chunk))?;
+            self.stream_database(&mut |chunk| boot.upload.write(chunk))?;
             Ok::<_, Error>((hash, boot))
         });
         let (hash, boot) = written.await??;
-        node.boot(boot, BOOT_TIME_MAX).await?;
-        let found = node.content_hash().await?.hash;
-        match found == hash {
+        node.boot(boot, BOOT_TIMEOUT).await?;
+        let actual = node.content_hash().await?.hash;
+        match actual == hash {
             true => Ok(hash),
             false => Err(Error::Archive(format!(
-                "the new node holds another content than the archive: hash {found:016x} instead of {hash:016x}"
+                "restored database does not match the log archive: content hash is {actual:016x}, expected \
+                 {hash:016x}"
             ))),
         }
     }
 
-    /// Writes the content to `file` as a SQLite file without our own tables, and returns the number of bytes. Blocks.
-    ///
-    /// # Errors
-    ///
-    /// Errors of SQLite and of the disk.
-    pub fn save(&self, file: &mut File) -> Result<u64, Error> {
+    /// Writes the content to `file` as a SQLite database without Quorlite's internal tables, and returns its size.
+    /// Blocks.
+    pub fn save_database(&self, file: &mut File) -> Result<u64, Error> {
         let mut bytes = 0;
-        self.write(&mut |chunk| {
+        self.stream_database(&mut |chunk| {
             bytes += chunk.len() as u64;
             file.write_all(chunk)
-                .map_err(sqlite::Error::io("write a restored database"))
+                .map_err(sqlite::Error::io("write the restored database"))
         })?;
         Ok(bytes)
     }
 
-    /// Takes the snapshot of a backup. Blocks.
-    ///
-    /// # Errors
-    ///
-    /// See [`Node::begin_backup`].
-    pub fn begin_backup(&self, form: &backup::Form, cancel: &Cancel) -> Result<Begun, sqlite::Error> {
-        backup::begin(&self.databases, form, cancel)
+    /// Opens a snapshot for a backup, like [`Node::begin_backup`]. Blocks.
+    pub fn begin_backup(
+        &self,
+        kind: &backup::BackupKind,
+        cancel: &QueryCancelToken,
+    ) -> Result<BackupSnapshot, sqlite::Error> {
+        backup::open_snapshot(&self.databases, kind, cancel)
     }
 
-    /// Sends the content to `sink` as a SQLite file without our own tables.
-    fn write(&self, sink: &mut dyn FnMut(&[u8]) -> Result<(), sqlite::Error>) -> Result<(), Error> {
-        let begun = self.begin_backup(&backup::Form::File(Journal::Wal), &Cancel::new())?;
+    /// Streams the content to `sink` as a SQLite database without Quorlite's internal tables.
+    fn stream_database(&self, sink: &mut dyn FnMut(&[u8]) -> Result<(), sqlite::Error>) -> Result<(), Error> {
+        let snapshot = self.begin_backup(&backup::BackupKind::File(JournalMode::Wal), &QueryCancelToken::new())?;
         let mut failure = None;
-        let written = begun.write(&mut |piece| match sink(piece.as_ref()) {
+        let written = snapshot.write(&mut |chunk| match sink(chunk.as_ref()) {
             Ok(()) => ControlFlow::Continue(()),
             Err(error) => {
                 failure = Some(error);
@@ -703,27 +700,28 @@ impl Replay {
     }
 }
 
-fn another_content(index: u64) -> Error {
+fn divergence_error(index: u64) -> Error {
     Error::Archive(format!(
-        "the entries up to {index} come to another content here than they did in the cluster: restore with the release that it ran"
+        "replaying the entries up to {index} produced different content from what the cluster had at that index; \
+         restore with the release that the cluster was running"
     ))
 }
 
-/// The last entry that is wanted.
+/// The point at which a replay stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Until {
-    /// The last entry that was proposed by this time, in microseconds since 1970 UTC.
+pub enum RecoveryTarget {
+    /// The last entry proposed at or before this time, in microseconds since the Unix epoch.
     Time(i64),
-    /// The last entry of a stretch that was proposed by this time.
-    TimeIn(i64, Stretch),
-    /// The entry at this index, or the last one before it.
+    /// Like `Time`, but within the given range. Disambiguates a time that occurs more than once in the log.
+    TimeIn(i64, MonotonicRange),
+    /// The entry at this index, or the last available entry before it.
     Index(u64),
-    /// The last entry of all.
+    /// The end of the archive.
     End,
 }
 
-impl Until {
-    /// Returns the wanted time in microseconds since 1970 UTC, if a time is wanted.
+impl RecoveryTarget {
+    /// Returns the target time in microseconds since the Unix epoch, if the target is a time.
     pub fn time_us(self) -> Option<i64> {
         match self {
             Self::Time(time_us) | Self::TimeIn(time_us, _) => Some(time_us),
@@ -731,13 +729,13 @@ impl Until {
         }
     }
 
-    /// Returns whether `entry` comes after the last wanted one.
-    fn ends_before(self, entry: &Entry) -> bool {
+    /// Returns whether the recovery target is before `entry`, so that `entry` must not be applied.
+    fn is_before_entry(self, entry: &Entry) -> bool {
         match self {
-            Self::Time(wanted_us) => describe(entry).time_us.is_some_and(|time_us| time_us > wanted_us),
-            Self::TimeIn(wanted_us, stretch) => {
+            Self::Time(target_us) => describe_entry(entry).time_us.is_some_and(|time_us| time_us > target_us),
+            Self::TimeIn(target_us, range) => {
                 let index = entry.position.index;
-                index >= stretch.end || index >= stretch.first && Self::Time(wanted_us).ends_before(entry)
+                index >= range.end || index >= range.first && Self::Time(target_us).is_before_entry(entry)
             }
             Self::Index(index) => entry.position.index > index,
             Self::End => false,
@@ -745,11 +743,11 @@ impl Until {
     }
 }
 
-/// The position of a replay after a segment.
+/// Where [`ArchiveReplay::apply`] stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reached {
-    /// The last wanted entry: the next one is not wanted.
-    Wanted,
-    /// The end of the segment.
-    End,
+pub enum ReplayStop {
+    /// At the recovery target.
+    TargetReached,
+    /// At the end of the segment.
+    EndOfSegment,
 }

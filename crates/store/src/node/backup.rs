@@ -1,9 +1,10 @@
-//! Makes backups from one snapshot of this node's database, and identifies the revisions of its content.
+//! Streams backups from a consistent snapshot of the local database, and identifies database revisions.
 //!
-//! A snapshot keeps SQLite from starting the WAL over, so it is not held for a client that reads slowly. The rest of
-//! the backup then goes to a file without a name, at the speed of the disk, and the client is served from there.
+//! An open snapshot prevents SQLite from resetting the WAL, so a slow client must not keep it open. If a client reads
+//! too slowly, the rest of the backup is spilled to an anonymous temporary file at disk speed. The snapshot is then
+//! released, and the client is served from that file.
 //!
-//! A SQLite file is sent in large pieces, without copying them. Their buffers are used again once they are sent.
+//! SQLite files are sent in large chunks without copying, and each buffer is reused once its chunk has been sent.
 
 use std::fmt::Write;
 use std::io::{Read, Seek, Write as _};
@@ -16,101 +17,106 @@ use bytes::Bytes;
 use command::Position;
 use net::BoxFuture;
 use parking_lot::Mutex;
-use sqlite::{Cancel, DatabaseStream, Dump, Generation, Journal, SnapshotLimits, TemporaryFile};
+use sqlite::{DatabaseStream, Dump, Generation, JournalMode, QueryCancelToken, SnapshotLimits, TemporaryFile};
 
-use crate::apply::Applied;
+use crate::apply::LastApplied;
 use crate::database::Databases;
 use crate::error::Error;
 use crate::node::Node;
 use crate::raft::{codec, membership};
 
-/// Bytes of a piece of a SQLite file. Each costs a few switches between threads, whatever its length. A few are in
-/// memory at a time.
-const PIECE_BYTES: usize = 256 * 1024;
+/// Maximum chunk size for a SQLite file. Each chunk costs a few thread switches regardless of its size, and only a few
+/// are in memory at a time.
+const FILE_CHUNK_BYTES: usize = 256 * 1024;
 
-/// Bytes of the first piece. Each further piece is twice as long, up to [`PIECE_BYTES`]. So a small database, as in the
-/// simulator, is sent in several pieces as well, and other nodes write between them.
-const FIRST_PIECE_BYTES: usize = 32 * 1024;
+/// Size of the first chunk. Later chunks double in size up to [`FILE_CHUNK_BYTES`]. Starting small lets the simulator,
+/// whose databases are tiny, test backups that span several chunks with writes in between.
+const FIRST_CHUNK_BYTES: usize = 32 * 1024;
 
-/// Bytes of text that are sent at a time from the file for a slow client.
-const CHUNK_BYTES: usize = 64 * 1024;
+/// Chunk size for reading a spilled SQL dump.
+const DUMP_CHUNK_BYTES: usize = 64 * 1024;
 
-/// Time that a client may take before its snapshot may be released. The snapshot is then released once it is costly to
-/// hold.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// How long a backup may run before its remaining data is spilled to a temporary file. A backup in SQLite file format
+/// is spilled only if `DatabaseStream::should_spill` also reports that keeping the snapshot open has become expensive.
+const SPILL_DELAY: Duration = Duration::from_secs(5);
 
-/// Maximum time that a snapshot may be held at all. Reading a large database as text takes long.
+/// Maximum lifetime of a backup's snapshot. The limit is high because dumping a large database as SQL is slow.
 const SNAPSHOT_AGE_MAX: Duration = Duration::from_secs(3600);
 
 impl Node {
-    /// Sends a backup of this node's present database to `sink`. Blocks: run it off the runtime.
+    /// Streams a backup of the local database to `sink`. Blocks, so run it off the async runtime.
     ///
     /// # Errors
     ///
-    /// [`sqlite::Error::Interrupted`] after `sink` broke off or `cancel` was used; [`sqlite::Error::Loading`] for
-    /// [`Form::Archive`] while pieces of a load are stored beside the database, since the backup would lack them.
-    pub fn backup(&self, form: &Form, cancel: &Cancel, sink: Sink<'_>) -> Result<(), sqlite::Error> {
-        self.begin_backup(form, cancel)?.write(sink)
+    /// Returns [`sqlite::Error::Interrupted`] if `sink` stops or `cancel` is triggered. For [`BackupKind::Archive`],
+    /// returns [`sqlite::Error::LoadInProgress`] while a load is in progress, because the backup would not include its
+    /// staged chunks.
+    pub fn backup(
+        &self,
+        kind: &BackupKind,
+        cancel: &QueryCancelToken,
+        sink: BackupSink<'_>,
+    ) -> Result<(), sqlite::Error> {
+        self.begin_backup(kind, cancel)?.write(sink)
     }
 
-    /// Takes the snapshot of a backup. Blocks; for [`Form::Compact`] until SQLite has made the copy.
+    /// Opens the snapshot for a backup. This call blocks. For [`BackupKind::Compact`], the call returns only after
+    /// SQLite has vacuumed a copy of the database.
     ///
     /// # Errors
     ///
     /// See [`Self::backup`].
-    pub fn begin_backup(&self, form: &Form, cancel: &Cancel) -> Result<Begun, sqlite::Error> {
-        self.check_quarantine().map_err(|refused| sqlite::Error::Unsound {
-            what: "back up".to_owned(),
-            message: refused.to_string(),
-        })?;
-        begin(&self.inner.databases, form, cancel)
+    pub fn begin_backup(&self, kind: &BackupKind, cancel: &QueryCancelToken) -> Result<BackupSnapshot, sqlite::Error> {
+        self.check_quarantine()
+            .map_err(|error| sqlite::Error::CorruptDatabase {
+                what: "back up the database".to_owned(),
+                message: error.to_string(),
+            })?;
+        open_snapshot(&self.inner.databases, kind, cancel)
     }
 
-    /// Returns the revision of this node's database, after all entries that were handed to the apply thread.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Stopped`]
-    pub fn revision(&self) -> BoxFuture<'_, Result<Revision, Error>> {
+    /// Returns the revision of the local database. Waits for the entries that are already queued for the apply thread.
+    pub fn fetch_revision(&self) -> BoxFuture<'_, Result<Revision, Error>> {
         Box::pin(async move {
             let databases = Arc::clone(&self.inner.databases);
             let revision = self
                 .inner
                 .executor
-                .run(move |applier| Revision::of_applied(&applier.applied(), databases.current().number()));
+                .run(move |applier| Revision::from_applied(&applier.applied(), databases.current().number()));
             revision.await.map_err(|error| Error::Stopped(error.to_string()))
         })
     }
 
-    /// Returns the folder of the database, in which files for slow clients have their place.
-    pub fn database_folder(&self) -> PathBuf {
-        self.inner.databases.current().home().to_owned()
+    /// Returns the database directory, which is also used for the spill files of slow clients.
+    pub fn database_dir(&self) -> PathBuf {
+        self.inner.databases.current().db_dir().to_owned()
     }
 }
 
-/// The form in which a database leaves the node.
+/// What a backup contains, and in which format.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Form {
+pub enum BackupKind {
     /// A SQLite file.
-    File(Journal),
-    /// A SQLite file without free pages, with a rollback journal.
+    File(JournalMode),
+    /// A vacuumed SQLite file, in rollback journal mode.
     Compact,
-    /// SQL text of these tables; of all when none is named.
-    Text(Vec<String>),
-    /// The database as the node has it, with our own tables: the log can be applied to it.
+    /// A SQL dump of the named tables, or of all tables if the list is empty.
+    Sql(Vec<String>),
+    /// A base backup for the log archive. It includes Quorlite's internal tables, so that log entries can be applied to
+    /// it.
     Archive,
 }
 
-/// A piece of a backup.
+/// A chunk of backup data.
 #[derive(Clone, Debug)]
-pub enum Piece<'p> {
-    /// Many bytes, to be sent on without copying them.
+pub enum BackupChunk<'p> {
+    /// A large buffer that can be forwarded without copying.
     Large(Bytes),
-    /// Bytes of any length, which the receiver should collect into larger pieces.
+    /// A slice of any length. The receiver should batch these into larger chunks.
     Small(&'p [u8]),
 }
 
-impl AsRef<[u8]> for Piece<'_> {
+impl AsRef<[u8]> for BackupChunk<'_> {
     fn as_ref(&self) -> &[u8] {
         match self {
             Self::Large(bytes) => bytes,
@@ -119,147 +125,146 @@ impl AsRef<[u8]> for Piece<'_> {
     }
 }
 
-/// A function that takes a backup piece by piece, and says whether to continue.
-pub type Sink<'s> = &'s mut dyn FnMut(Piece<'_>) -> ControlFlow<()>;
+/// A callback that receives a backup chunk by chunk, and returns whether to continue.
+pub type BackupSink<'s> = &'s mut dyn FnMut(BackupChunk<'_>) -> ControlFlow<()>;
 
-/// A backup that has begun. Later writes do not change its content.
-pub struct Begun {
-    /// The revision of the database that the backup holds.
+/// An open snapshot from which a backup can be streamed. Later writes do not affect it.
+pub struct BackupSnapshot {
+    /// The database revision that the backup contains.
     pub revision: Revision,
-    source: Source,
+    source: SnapshotSource,
     generation: Generation,
 }
 
-impl Begun {
-    /// Sends the backup to `sink`. Blocks.
-    ///
-    /// # Errors
-    ///
-    /// See [`Node::backup`].
-    pub fn write(self, sink: Sink<'_>) -> Result<(), sqlite::Error> {
+impl BackupSnapshot {
+    /// Streams the backup to `sink`. Blocks. See [`Node::backup`] for errors.
+    pub fn write(self, sink: BackupSink<'_>) -> Result<(), sqlite::Error> {
         match self.source {
-            Source::Database(database) => stream(*database, self.generation.home(), sink),
-            Source::Text(dump) => write_text(*dump, self.generation.home(), sink),
+            SnapshotSource::Database(database) => stream_file(*database, self.generation.db_dir(), sink),
+            SnapshotSource::Text(dump) => stream_dump(*dump, self.generation.db_dir(), sink),
         }
     }
 }
 
-/// The snapshot that a backup is read from.
-enum Source {
+enum SnapshotSource {
     Database(Box<DatabaseStream>),
     Text(Box<Dump>),
 }
 
-/// Takes the snapshot of a backup of the current database.
-pub(crate) fn begin(databases: &Databases, form: &Form, cancel: &Cancel) -> Result<Begun, sqlite::Error> {
+/// Opens a backup snapshot of the current database.
+pub(crate) fn open_snapshot(
+    databases: &Databases,
+    kind: &BackupKind,
+    cancel: &QueryCancelToken,
+) -> Result<BackupSnapshot, sqlite::Error> {
     let (generation, options) = (databases.current(), databases.options());
-    let bounds = SnapshotLimits {
+    let limits = SnapshotLimits {
         age_max: SNAPSHOT_AGE_MAX,
         cancel: cancel.clone(),
     };
     let pin = |journal| {
         let clock = databases.clock();
-        DatabaseStream::pin_stripped(&generation, options, clock, bounds.clone(), journal)
+        DatabaseStream::pin_stripped(&generation, options, clock, limits.clone(), journal)
     };
-    let source = match form {
-        Form::File(journal) => Source::Database(Box::new(pin(*journal)?)),
-        Form::Compact => {
-            let mut database = pin(Journal::Rollback)?;
-            database.vacuum(generation.home(), options, cancel.clone())?;
-            Source::Database(Box::new(database))
+    let source = match kind {
+        BackupKind::File(journal) => SnapshotSource::Database(Box::new(pin(*journal)?)),
+        BackupKind::Compact => {
+            let mut database = pin(JournalMode::Rollback)?;
+            database.vacuum(generation.db_dir(), options, cancel.clone())?;
+            SnapshotSource::Database(Box::new(database))
         }
-        Form::Text(tables) => {
-            let dump = Dump::pin(&generation, options, databases.clock(), bounds.clone(), tables)?;
-            Source::Text(Box::new(dump))
+        BackupKind::Sql(tables) => {
+            let dump = Dump::pin(&generation, options, databases.clock(), limits.clone(), tables)?;
+            SnapshotSource::Text(Box::new(dump))
         }
-        Form::Archive => {
+        BackupKind::Archive => {
             let clock = databases.clock();
-            let database = DatabaseStream::pin(&generation, options, clock, bounds.clone(), Journal::Wal)?;
-            if !database.gathered().is_empty() {
-                return Err(sqlite::Error::Loading);
+            let database = DatabaseStream::pin(&generation, options, clock, limits.clone(), JournalMode::Wal)?;
+            if !database.pending_loads().is_empty() {
+                return Err(sqlite::Error::LoadInProgress);
             }
-            Source::Database(Box::new(database))
+            SnapshotSource::Database(Box::new(database))
         }
     };
     let state = match &source {
-        Source::Database(database) => database.state(),
-        Source::Text(dump) => dump.state(),
+        SnapshotSource::Database(database) => database.state(),
+        SnapshotSource::Text(dump) => dump.state(),
     };
-    Ok(Begun {
-        revision: Revision::of(state, generation.number()),
+    Ok(BackupSnapshot {
+        revision: Revision::from_state(state, generation.number()),
         source,
         generation,
     })
 }
 
-/// Sends a SQLite file. If its snapshot becomes costly to hold, copies the rest to a file in `folder` first.
-fn stream(mut database: DatabaseStream, folder: &Path, sink: Sink<'_>) -> Result<(), sqlite::Error> {
-    let began = Instant::now();
+/// Streams a SQLite file. If keeping the snapshot open becomes expensive, spills the remainder to a file in `dir`.
+fn stream_file(mut database: DatabaseStream, dir: &Path, sink: BackupSink<'_>) -> Result<(), sqlite::Error> {
+    let started = Instant::now();
     let buffer_pool = Arc::<BufferPool>::default();
-    let mut wanted = FIRST_PIECE_BYTES;
+    let mut chunk_bytes = FIRST_CHUNK_BYTES;
     loop {
         let mut buffer = buffer_pool.take();
-        let filled = database.read_chunk(&mut buffer[..wanted])?;
-        wanted = PIECE_BYTES.min(2 * wanted);
+        let filled = database.read_chunk(&mut buffer[..chunk_bytes])?;
+        chunk_bytes = FILE_CHUNK_BYTES.min(2 * chunk_bytes);
         if filled == 0 {
             return Ok(());
         }
-        let piece = Bytes::from_owner(PieceBuffer {
+        let chunk = Bytes::from_owner(ChunkBuffer {
             buffer,
             filled,
             buffer_pool: Arc::clone(&buffer_pool),
         });
-        if sink(Piece::Large(piece)).is_break() {
+        if sink(BackupChunk::Large(chunk)).is_break() {
             return Err(sqlite::Error::Interrupted);
         }
-        if began.elapsed() > PATIENCE && database.is_costly() {
-            database.spill(folder)?;
+        if started.elapsed() > SPILL_DELAY && database.should_spill() {
+            database.spill(dir)?;
         }
     }
 }
 
-/// Free buffers of [`PIECE_BYTES`].
+/// Free buffers of [`FILE_CHUNK_BYTES`] each.
 #[derive(Default)]
 struct BufferPool(Mutex<Vec<Vec<u8>>>);
 
 impl BufferPool {
     fn take(&self) -> Vec<u8> {
         let spare = self.0.lock().pop();
-        spare.unwrap_or_else(|| vec![0; PIECE_BYTES])
+        spare.unwrap_or_else(|| vec![0; FILE_CHUNK_BYTES])
     }
 }
 
-/// A buffer with a piece that is being sent. It returns to its pool when the last reference to the piece is dropped.
-struct PieceBuffer {
+/// The buffer of an in-flight chunk. The buffer goes back to the pool when the last reference to the chunk is dropped.
+struct ChunkBuffer {
     buffer: Vec<u8>,
     filled: usize,
     buffer_pool: Arc<BufferPool>,
 }
 
-impl AsRef<[u8]> for PieceBuffer {
+impl AsRef<[u8]> for ChunkBuffer {
     fn as_ref(&self) -> &[u8] {
         &self.buffer[..self.filled]
     }
 }
 
-impl Drop for PieceBuffer {
+impl Drop for ChunkBuffer {
     fn drop(&mut self) {
         let buffer = std::mem::take(&mut self.buffer);
         self.buffer_pool.0.lock().push(buffer);
     }
 }
 
-/// Sends SQL text. If the client is slow, writes the rest to a file in `folder`, and sends it from there.
-fn write_text(dump: Dump, folder: &Path, sink: Sink<'_>) -> Result<(), sqlite::Error> {
-    let began = Instant::now();
-    let what = || format!("write a dump aside to {}", folder.display());
-    let mut aside: Option<TemporaryFile> = None;
+/// Streams a SQL dump. If the client is slow, spills the remainder to a file in `dir` and streams it from there.
+fn stream_dump(dump: Dump, dir: &Path, sink: BackupSink<'_>) -> Result<(), sqlite::Error> {
+    let started = Instant::now();
+    let what = || format!("write the SQL dump to a temporary file in {}", dir.display());
+    let mut spill_file: Option<TemporaryFile> = None;
     let mut failed = None;
-    let ended = dump.write(&mut |piece| {
-        if aside.is_none() && began.elapsed() <= PATIENCE {
-            return sink(Piece::Small(piece));
+    let result = dump.write(&mut |chunk| {
+        if spill_file.is_none() && started.elapsed() <= SPILL_DELAY {
+            return sink(BackupChunk::Small(chunk));
         }
-        match write_aside(&mut aside, folder, piece) {
+        match append_to_spill_file(&mut spill_file, dir, chunk) {
             Ok(()) => ControlFlow::Continue(()),
             Err(error) => {
                 failed = Some(sqlite::Error::io(what())(error));
@@ -270,101 +275,102 @@ fn write_text(dump: Dump, folder: &Path, sink: Sink<'_>) -> Result<(), sqlite::E
     if let Some(failed) = failed {
         return Err(failed);
     }
-    ended?;
-    let Some(mut file) = aside else { return Ok(()) };
-    let mut chunk = vec![0; CHUNK_BYTES];
-    file.rewind().map_err(sqlite::Error::io(what()))?;
+    result?;
+    let Some(mut spilled) = spill_file else { return Ok(()) };
+    let mut buffer = vec![0; DUMP_CHUNK_BYTES];
+    spilled.rewind().map_err(sqlite::Error::io(what()))?;
     loop {
-        let filled = file.read(&mut chunk).map_err(sqlite::Error::io(what()))?;
+        let filled = spilled.read(&mut buffer).map_err(sqlite::Error::io(what()))?;
         if filled == 0 {
             return Ok(());
         }
-        if sink(Piece::Small(&chunk[..filled])).is_break() {
+        if sink(BackupChunk::Small(&buffer[..filled])).is_break() {
             return Err(sqlite::Error::Interrupted);
         }
     }
 }
 
-fn write_aside(aside: &mut Option<TemporaryFile>, folder: &Path, piece: &[u8]) -> std::io::Result<()> {
-    let file = match aside {
-        Some(file) => file,
-        None => aside.insert(sqlite::nameless_file(folder)?),
+fn append_to_spill_file(spill_file: &mut Option<TemporaryFile>, dir: &Path, chunk: &[u8]) -> std::io::Result<()> {
+    let spilled = match spill_file {
+        Some(spilled) => spilled,
+        None => spill_file.insert(sqlite::create_unlinked_file(dir)?),
     };
-    file.write_all(piece)
+    spilled.write_all(chunk)
 }
 
-/// The identity of a database's content, between two entries that may have changed it. Two revisions are compared
-/// without reading the database, so that a backup need not be made twice.
+/// Identifies a version of the database content. Comparing two revisions does not read the database, which makes it
+/// cheap to skip a backup when nothing has changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Revision {
-    /// The last entry that was applied. It also changes with entries that leave the content as it is.
+    /// The applied index. It also advances for entries that do not change the content.
     pub index: u64,
-    /// The id of the content: the same on every node of the cluster and after a restart, different after each write or
-    /// load, and in no other cluster.
+    /// The content ID. It is the same on every node and across restarts, changes with every write or load, and is
+    /// unique to the cluster.
     pub id: String,
-    /// The number of this node's database file, which a load replaces.
-    pub file: u64,
-    /// Whether nothing was ever written or loaded.
-    pub is_blank: bool,
-    /// The time of the latest write or load, in microseconds since 1970 UTC.
+    /// The generation number of the local database file, which changes when a load replaces the file.
+    pub generation: u64,
+    /// Whether nothing has ever been written or loaded.
+    pub is_pristine: bool,
+    /// Timestamp of the latest write or load, in microseconds since the Unix epoch.
     pub clock_us: i64,
 }
 
 impl Revision {
-    /// Returns whether both revisions have the same content, as far as one process can tell.
-    pub fn is_same(&self, other: &Self) -> bool {
-        self.id == other.id && self.file == other.file
+    /// Returns whether both revisions have the same content. Both must come from the same process, because generation
+    /// numbers are local to a node.
+    pub fn has_same_content(&self, other: &Self) -> bool {
+        self.id == other.id && self.generation == other.generation
     }
 
-    /// Returns whether `id` is the id of a revision of the same cluster.
-    pub fn is_of_same_cluster(&self, id: &str) -> bool {
+    /// Returns whether the revision ID `id` belongs to the same cluster.
+    pub fn is_same_cluster(&self, id: &str) -> bool {
         let cluster = |id: &str| id.split('-').next().map(str::to_owned);
         cluster(&self.id) == cluster(id)
     }
 
-    pub(crate) fn of_applied(applied: &Applied, file: u64) -> Self {
+    pub(crate) fn from_applied(applied: &LastApplied, generation: u64) -> Self {
         let state = AppliedState {
             applied: applied.position,
             membership: applied.membership.as_deref().unwrap_or_default(),
             effect: applied.effect,
             clock_us: applied.clock_us,
         };
-        Self::new(&state, file)
+        Self::new(&state, generation)
     }
 
-    fn of(state: &sqlite::State, file: u64) -> Self {
+    fn from_state(state: &sqlite::ReplicaState, generation: u64) -> Self {
         let state = AppliedState {
             applied: state.applied,
             membership: &state.membership,
             effect: state.effect,
             clock_us: state.clock_us,
         };
-        Self::new(&state, file)
+        Self::new(&state, generation)
     }
 
-    fn new(state: &AppliedState<'_>, file: u64) -> Self {
-        let stored = codec::stored_membership(state.membership).unwrap_or_default();
+    fn new(state: &AppliedState<'_>, generation: u64) -> Self {
+        let stored = codec::decode_stored_membership(state.membership).unwrap_or_default();
         let mut id = String::with_capacity(50);
         // Writing to a string cannot fail.
         let _ = write!(
             id,
             "{:016x}-{:016x}-{:016x}",
-            membership::cluster(stored.membership()),
+            membership::cluster_id(stored.membership()),
             state.effect,
             state.clock_us
         );
         Self {
             index: state.applied.map_or(0, |at| at.index),
             id,
-            file,
-            // Each write and each load moves the clock, which begins at 0.
-            is_blank: state.clock_us == 0,
+            generation,
+            // `clock_us` starts at 0, and every write or load advances it.
+            is_pristine: state.clock_us == 0,
             clock_us: state.clock_us,
         }
     }
 }
 
-/// The values that a database stores about the entries that were applied to it, from which its revision is made.
+/// The apply metadata from which a revision is derived.
 struct AppliedState<'a> {
     applied: Option<Position>,
     membership: &'a [u8],

@@ -1,8 +1,8 @@
-//! Has the cluster capture row changes as soon as one of its nodes asks for them.
+//! Enables change capture for the whole cluster as soon as any node needs it.
 //!
-//! ```text
-//!  -cdc-config, /db/changes ──► want_changes ══ reports ══► leader ──► entry ──► every node, for the writes behind it
-//! ```
+//! Capture is a cluster setting, so only the leader can enable it. For example, when a client opens `/db/changes` on a
+//! follower, the follower sets a flag in its health report. The leader sees the flag at its next consistency check and
+//! proposes a settings change. Every node then captures the writes after that entry.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,37 +19,33 @@ use crate::health::HealthReport;
 use crate::member::NodeId;
 use crate::node::{Inner, Node};
 
-/// Maximum time for the entry that has changes captured; it is tried again after that.
-const CHANGE_MAX: Duration = Duration::from_secs(1);
+/// Timeout for one attempt to enable change capture.
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Node {
-    /// Returns the captured row changes that this node keeps.
+    /// Returns the row changes retained on this node.
     pub fn changes(&self) -> &ChangeLog {
         &self.inner.changes
     }
 
-    /// Returns whether row changes are captured, as far as this node has applied the log.
+    /// Returns whether change capture is enabled as of this node's applied index.
     pub fn captures_changes(&self) -> bool {
-        let shown = &self.inner.raft_node.progress.shown;
-        shown.captures_changes.load(Ordering::Relaxed)
+        let published = &self.inner.raft_node.progress.apply_status;
+        published.captures_changes.load(Ordering::Relaxed)
     }
 
-    /// Asks the cluster to capture row changes. The leader learns of it within some seconds.
-    pub fn want_changes(&self) {
-        let shown = &self.inner.raft_node.progress.shown;
-        shown.wants_changes.store(true, Ordering::Relaxed);
+    /// Requests change capture for the cluster. The leader receives the request within a few seconds.
+    pub fn request_change_capture(&self) {
+        let published = &self.inner.raft_node.progress.apply_status;
+        published.wants_changes.store(true, Ordering::Relaxed);
     }
 
-    /// Has the cluster capture row changes from the next entry on (leader only). Proposes nothing if it does already.
-    ///
-    /// # Errors
-    ///
-    /// See [`Node::write`].
-    pub fn capture_changes(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
+    /// Enables change capture starting with the next entry, unless it is already enabled (leader only).
+    pub fn enable_change_capture(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
-            // The settings of a new cluster may say so.
-            let fixed = tokio::time::timeout(timeout, self.fix_settings()).await;
-            fixed.map_err(|_| Error::Enqueue)??;
+            // The initial settings of a new cluster may already enable capture.
+            let initialized = tokio::time::timeout(timeout, self.initialize_settings()).await;
+            initialized.map_err(|_| Error::EnqueueTimeout)??;
             if self.captures_changes() {
                 return Ok(());
             }
@@ -58,40 +54,41 @@ impl Node {
                 ..SettingsChange::default()
             };
             self.change_settings(change, timeout).await?;
-            info!("row changes are captured from now on");
+            info!("change capture enabled");
             Ok(())
         })
     }
 }
 
-/// Takes over the last delivered entry from the other nodes, and has changes captured if one of them asks for it.
-pub(crate) async fn follow(inner: &Arc<Inner>, reports: &BTreeMap<NodeId, HealthReport>) {
+/// Processes the peers' health reports. Adopts the highest CDC delivery index that any peer reports, and on the leader,
+/// enables change capture if any node has requested it.
+pub(crate) async fn handle_capture_reports(inner: &Arc<Inner>, reports: &BTreeMap<NodeId, HealthReport>) {
     let delivered = reports.values().map(|report| report.delivered).max();
     inner.changes.set_delivered(delivered.unwrap_or(0));
     let node = Node { inner: inner.clone() };
-    let wants = &inner.raft_node.progress.shown.wants_changes;
+    let requested = &inner.raft_node.progress.apply_status.wants_changes;
     if node.captures_changes() {
-        // Whoever switches it off by hand is not overruled by an old wish.
-        wants.store(false, Ordering::Relaxed);
+        // Clear the request. Otherwise the request would re-enable capture after an operator disables capture.
+        requested.store(false, Ordering::Relaxed);
         return;
     }
-    let is_wanted = wants.load(Ordering::Relaxed) || reports.values().any(|report| report.wants_changes);
-    if !is_wanted || !node.leads() || inner.raft_node.progress.apply_wait.reason().is_some() {
+    let is_requested = requested.load(Ordering::Relaxed) || reports.values().any(|report| report.wants_changes);
+    if !is_requested || !node.is_active_leader() || inner.raft_node.progress.apply_wait.reason().is_some() {
         return;
     }
-    if let Err(error) = node.capture_changes(CHANGE_MAX).await {
-        warn!(%error, "row changes are not captured yet");
+    if let Err(error) = node.enable_change_capture(PROPOSE_TIMEOUT).await {
+        warn!(%error, "could not enable change capture");
     }
 }
 
-/// Removes the kept changes that are too old.
-pub(crate) async fn expire(inner: Arc<Inner>) {
+/// Deletes row changes that have exceeded their retention time.
+pub(crate) async fn delete_expired_changes(inner: Arc<Inner>) {
     let now_us = inner.environment.clock.now_us();
-    if inner.changes.has_aged(now_us) {
-        // Fails only if the node has stopped.
+    if inner.changes.needs_rotation(now_us) {
+        // This fails only if the node has stopped.
         let _ = inner
             .executor
-            .run(move |applier| applier.end_aged_changes(now_us))
+            .run(move |applier| applier.rotate_change_log_if_old(now_us))
             .await;
     }
     inner.changes.trim(now_us);

@@ -1,14 +1,14 @@
-//! Activates the SQLite extensions that all members offer.
+//! Enables a set of SQLite extensions once it is available on every member.
 //!
-//! A node offers the extensions that it was started with, and reports them to the others, which ask in
-//! `node::comparison`. So an operator changes the flags, and restarts one node after the other. The old extensions stay
-//! in force until the last node is back.
+//! All replicas must run each entry with the same extensions, so a node's flags only make extensions available. Each
+//! node includes them in the health report that `node::consistency_check` collects. To add an extension, an operator
+//! changes the flags and does a rolling restart. The old set stays enabled until the last node is back.
 //!
 //! ```text
-//!  all offer the same? ──no──► shown in the status and the log
-//!         │ yes, and it is not in force
+//!  same set available on all nodes? ──no──► reported in the status and the log
+//!         │ yes, and it is not enabled
 //!         ▼
-//!  the leader proposes it ──► entry ──► every node, for the writes behind it
+//!  the leader proposes it ──► entry ──► every node enables it for subsequent writes
 //! ```
 
 use std::collections::BTreeMap;
@@ -16,54 +16,59 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use command::entry::{Extension, ExtensionSet, Settings, SettingsChange};
+use command::entry::{ClusterSettings, ExtensionId, ExtensionSet, SettingsChange};
 use sqlite::Extensions;
-use sqlite::extensions::named;
+use sqlite::extensions::display_name;
 use tracing::{info, warn};
 
-use crate::config::EXTENSIONS_FOLDER;
+use crate::config::EXTENSIONS_DIR;
 use crate::error::Error;
 use crate::health::HealthReport;
-use crate::member::{Member, NodeId};
+use crate::member::{ClusterMember, NodeId};
 use crate::node::{Inner, Node};
 
 #[cfg(test)]
 mod tests;
 
-/// Maximum time for the entry that changes the extensions; it is tried again after that.
-const CHANGE_MAX: Duration = Duration::from_secs(1);
+/// Timeout for one attempt to change the enabled extensions.
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Compares the extensions that the members offer. Once they are the same, the leader puts them in force.
-pub(crate) async fn activate(inner: &Arc<Inner>, members: &[Member], reports: &BTreeMap<NodeId, HealthReport>) {
+/// Compares the extensions that are available on each member. If all members have the same set, the leader enables that
+/// set.
+pub(crate) async fn enable_if_agreed(
+    inner: &Arc<Inner>,
+    members: &[ClusterMember],
+    reports: &BTreeMap<NodeId, HealthReport>,
+) {
     let extensions = inner.databases.extensions();
-    let (in_force, mine) = (extensions.in_force(), extensions.offered());
-    let offers: Vec<Offer<'_>> = members
+    let (enabled, local) = (extensions.enabled(), extensions.available());
+    let lists: Vec<MemberExtensions<'_>> = members
         .iter()
         .map(|member| {
-            let offer = match member.peer.id == inner.peer.id {
-                true => Some(mine.clone()),
+            let list = match member.peer.id == inner.peer.id {
+                true => Some(local.clone()),
                 false => reports
                     .get(&member.peer.id)
                     .and_then(|report| report.extensions.clone()),
             };
-            (member.peer.name.as_str(), offer)
+            (member.peer.name.as_str(), list)
         })
         .collect();
-    let agreed = match agreement(&in_force, &offers) {
-        Agreement::Kept => {
+    let agreed = match decide_extensions(&enabled, &lists) {
+        ExtensionDecision::Keep => {
             let committed = inner
                 .raft_node
                 .with_metrics(|metrics| metrics.cluster_committed.as_ref().map(|id| id.index));
             if committed.is_some_and(|index| *inner.raft_node.progress.applied.borrow() >= index) {
                 extensions.remove_unused();
             }
-            return set_waiting(inner, None);
+            return set_pending_reason(inner, None);
         }
-        Agreement::Waits(why) => return set_waiting(inner, Some(why)),
-        Agreement::Next(agreed) => agreed,
+        ExtensionDecision::Wait(reason) => return set_pending_reason(inner, Some(reason)),
+        ExtensionDecision::Enable(agreed) => agreed,
     };
-    // While an entry waits to be applied, this one would wait behind it, and delay those after it.
-    if !inner.raft_node.leads() || inner.raft_node.progress.apply_wait.reason().is_some() {
+    // While apply is suspended, a settings change could not be applied and would only delay later entries.
+    if !inner.raft_node.is_leader() || inner.raft_node.progress.apply_wait.reason().is_some() {
         return;
     }
     let change = SettingsChange {
@@ -73,72 +78,79 @@ pub(crate) async fn activate(inner: &Arc<Inner>, members: &[Member], reports: &B
         ..SettingsChange::default()
     };
     match (Node { inner: inner.clone() })
-        .change_settings(change, CHANGE_MAX)
+        .change_settings(change, PROPOSE_TIMEOUT)
         .await
     {
         Ok(_) => info!(
-            extensions = joined_names(&agreed),
-            "all nodes were started with these extensions: they are in force"
+            extensions = format_names(&agreed),
+            "enabled the extensions that are available on all nodes"
         ),
-        Err(error) => warn!(%error, "the extensions that all nodes offer are not in force yet"),
+        Err(error) => warn!(%error, "could not enable the extensions that are available on all nodes"),
     }
 }
 
-/// Calls [`activate`] if this node is the only member, so that its extensions are in force by the time the node is
+/// Calls [`enable_if_agreed`] in a single-node cluster, so that the extensions are enabled by the time the node is
 /// ready.
-pub(crate) async fn activate_if_alone(inner: &Arc<Inner>) {
+pub(crate) async fn enable_if_single_node(inner: &Arc<Inner>) {
     let members = (Node { inner: inner.clone() }).members();
     if members.iter().all(|member| member.peer.id == inner.peer.id) {
-        activate(inner, &members, &BTreeMap::new()).await;
+        enable_if_agreed(inner, &members, &BTreeMap::new()).await;
     }
 }
 
-/// A member's name, and the extensions that it was started with; `None` if the member does not report them.
-type Offer<'a> = (&'a str, Option<Vec<Extension>>);
+/// A member's name and its available extensions, or `None` if it has not reported them.
+type MemberExtensions<'a> = (&'a str, Option<Vec<ExtensionId>>);
 
-/// The decision about the extensions in force, after a comparison with what the members offer.
+/// Whether to change the enabled extensions.
 #[derive(Debug, PartialEq, Eq)]
-enum Agreement {
-    /// All members offer them.
-    Kept,
-    /// All members offer these instead.
-    Next(Vec<Extension>),
-    /// The members offer different ones; the text names them.
-    Waits(String),
+enum ExtensionDecision {
+    /// The enabled set matches the available extensions of every member that has reported them.
+    Keep,
+    /// All members have this set available, and it differs from the enabled set.
+    Enable(Vec<ExtensionId>),
+    /// A change is pending, but the members disagree or some are unreachable. The message describes each member's
+    /// extensions.
+    Wait(String),
 }
 
-fn agreement(in_force: &[Extension], offers: &[Offer<'_>]) -> Agreement {
-    let is_kept = |offer: &Vec<Extension>| merged([in_force, offer.as_slice()]).as_deref() == Some(in_force);
-    if offers.iter().filter_map(|(_, offer)| offer.as_ref()).all(is_kept) {
-        return Agreement::Kept;
-    }
-    let all: Option<Vec<&[Extension]>> = offers.iter().map(|(_, offer)| offer.as_deref()).collect();
-    if let Some(all) = all.and_then(merged) {
-        // Keeps the hashes of the libraries for other platforms.
-        return Agreement::Next(merged([in_force, all.as_slice()]).unwrap_or(all));
-    }
-    let offer = |(name, offer): &Offer<'_>| match offer {
-        Some(offer) => format!("{name} was started with {}", joined_names(offer)),
-        None => format!("{name} does not answer"),
+fn decide_extensions(enabled: &[ExtensionId], lists: &[MemberExtensions<'_>]) -> ExtensionDecision {
+    let is_unchanged = |available: &Vec<ExtensionId>| {
+        merge_extension_lists([enabled, available.as_slice()]).as_deref() == Some(enabled)
     };
-    let offers: Vec<String> = offers.iter().map(offer).collect();
-    Agreement::Waits(format!(
-        "in force: {}, until all nodes are started with the same others; {}",
-        joined_names(in_force),
-        offers.join("; ")
+    if lists
+        .iter()
+        .filter_map(|(_, available)| available.as_ref())
+        .all(is_unchanged)
+    {
+        return ExtensionDecision::Keep;
+    }
+    let all: Option<Vec<&[ExtensionId]>> = lists.iter().map(|(_, available)| available.as_deref()).collect();
+    if let Some(all) = all.and_then(merge_extension_lists) {
+        // Preserve the known library hashes for other platforms.
+        return ExtensionDecision::Enable(merge_extension_lists([enabled, all.as_slice()]).unwrap_or(all));
+    }
+    let available = |(name, available): &MemberExtensions<'_>| match available {
+        Some(available) => format!("{name} was started with {}", format_names(available)),
+        None => format!("{name} is unreachable"),
+    };
+    let lists: Vec<String> = lists.iter().map(available).collect();
+    ExtensionDecision::Wait(format!(
+        "enabled: {}; a change requires starting all nodes with the same extensions; {}",
+        format_names(enabled),
+        lists.join("; ")
     ))
 }
 
-/// Merges `offers` into one list, in which each library has its hashes for all platforms. Returns `None` if the offers
-/// differ.
-fn merged<'a>(offers: impl IntoIterator<Item = &'a [Extension]>) -> Option<Vec<Extension>> {
-    let mut offers = offers.into_iter();
-    let mut all = offers.next()?.to_vec();
-    for offer in offers {
-        if offer.len() != all.len() {
+/// Merges `lists` into one list in which each library has its hashes for all platforms. Returns `None` if the lists
+/// name different extensions, or have different hashes for the same platform.
+fn merge_extension_lists<'a>(lists: impl IntoIterator<Item = &'a [ExtensionId]>) -> Option<Vec<ExtensionId>> {
+    let mut lists = lists.into_iter();
+    let mut all = lists.next()?.to_vec();
+    for list in lists {
+        if list.len() != all.len() {
             return None;
         }
-        for (extension, other) in all.iter_mut().zip(offer) {
+        for (extension, other) in all.iter_mut().zip(list) {
             if extension.name != other.name || extension.hashes.is_empty() != other.hashes.is_empty() {
                 return None;
             }
@@ -152,74 +164,82 @@ fn merged<'a>(offers: impl IntoIterator<Item = &'a [Extension]>) -> Option<Vec<E
     Some(all)
 }
 
-/// Stores why other extensions are not in force yet. Logs the reason when it changes.
-fn set_waiting(inner: &Inner, waiting: Option<String>) {
-    let mut known = inner.raft_node.progress.shown.extensions_waiting.lock();
-    if *known == waiting {
+/// Records why an extension change is pending, and logs the reason whenever it changes.
+fn set_pending_reason(inner: &Inner, reason: Option<String>) {
+    let mut known = inner.raft_node.progress.apply_status.extensions_pending_reason.lock();
+    if *known == reason {
         return;
     }
-    if let Some(waiting) = &waiting {
-        warn!("extensions {waiting}");
+    if let Some(reason) = &reason {
+        warn!("extension change is pending; currently {reason}");
     }
-    *known = waiting;
+    *known = reason;
 }
 
-/// Checks that a node with `joiner`'s extensions can apply the cluster's writes.
+/// Checks that a joining node has the extensions that are needed to apply the cluster's writes. `joiner` contains the
+/// settings derived from that node's flags.
 ///
 /// # Errors
 ///
-/// [`Error::Membership`] with the extensions of both, and the way out.
-pub(crate) fn check_joiner(extensions: &Extensions, joiner: &Settings) -> Result<(), Error> {
-    let in_force = extensions.in_force();
-    if merged([in_force.as_slice(), &joiner.extensions]).is_some() {
+/// Returns [`Error::Membership`] with both sets of extensions and a hint.
+pub(crate) fn check_joiner(extensions: &Extensions, joiner: &ClusterSettings) -> Result<(), Error> {
+    let enabled = extensions.enabled();
+    if merge_extension_lists([enabled.as_slice(), &joiner.extensions]).is_some() {
         return Ok(());
     }
     Err(Error::Membership(format!(
-        "the cluster uses {}, the joining node was started with {}: give it the same -extensions and -extensions-path",
-        joined_names(&in_force),
-        joined_names(&joiner.extensions)
+        "the cluster uses {}, but the joining node was started with {}; start it with the same -extensions and \
+         -extensions-path",
+        format_names(&enabled),
+        format_names(&joiner.extensions)
     )))
 }
 
-/// Returns the names of `extensions` for messages.
-fn joined_names(extensions: &[Extension]) -> String {
+/// Formats the names of `extensions` for a message.
+fn format_names(extensions: &[ExtensionId]) -> String {
     match extensions {
         [] => "no extensions".to_owned(),
-        _ => extensions.iter().map(named).collect::<Vec<_>>().join(", "),
+        _ => extensions.iter().map(display_name).collect::<Vec<_>>().join(", "),
     }
 }
 
 /// The status of a node's extensions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ExtensionStatus {
-    /// The folder that holds the shared libraries.
-    pub folder: PathBuf,
-    /// The names of the extensions that connections load.
-    pub in_force: Vec<String>,
-    /// The names of the extensions that this node was started with.
-    pub offered: Vec<String>,
-    /// The shared libraries among them.
+    /// The directory that contains the shared libraries.
+    pub dir: PathBuf,
+    /// Names of the enabled extensions, which every connection loads.
+    pub enabled: Vec<String>,
+    /// Names of the extensions that this node was started with.
+    pub available: Vec<String>,
+    /// Paths of the available extensions that are shared libraries.
     pub paths: Vec<PathBuf>,
-    /// The reason why other extensions are not in force yet, or not on all nodes.
+    /// Why a change of extensions is still pending, or `None` if no change is pending.
     pub waiting: Option<String>,
 }
 
 /// Returns the status of this node's extensions.
 pub(crate) fn status(inner: &Inner) -> ExtensionStatus {
     let extensions = inner.databases.extensions();
-    let names = |extensions: Vec<Extension>| extensions.into_iter().map(|extension| extension.name).collect();
+    let names = |extensions: Vec<ExtensionId>| extensions.into_iter().map(|extension| extension.name).collect();
     ExtensionStatus {
-        folder: inner.config.dir.join(EXTENSIONS_FOLDER),
-        in_force: names(extensions.in_force()),
-        offered: names(extensions.offered()),
+        dir: inner.config.dir.join(EXTENSIONS_DIR),
+        enabled: names(extensions.enabled()),
+        available: names(extensions.available()),
         paths: inner.config.extensions.iter().filter_map(library_path).collect(),
-        waiting: inner.raft_node.progress.shown.extensions_waiting.lock().clone(),
+        waiting: inner
+            .raft_node
+            .progress
+            .apply_status
+            .extensions_pending_reason
+            .lock()
+            .clone(),
     }
 }
 
-fn library_path(extension: &sqlite::Extension) -> Option<PathBuf> {
+fn library_path(extension: &sqlite::LocalExtension) -> Option<PathBuf> {
     match extension {
-        sqlite::Extension::BuiltIn(_) => None,
-        sqlite::Extension::Library(library) => Some(library.path.clone()),
+        sqlite::LocalExtension::BuiltIn(_) => None,
+        sqlite::LocalExtension::Library(library) => Some(library.path.clone()),
     }
 }

@@ -1,400 +1,417 @@
-//! Loads whole databases: piece by piece through the log, or around it into a lone node (docs/internals/design-decisions.md#load-databases-through-the-log-in-chunks).
+//! Imports whole databases (docs/internals/design-decisions.md#load-databases-through-the-log-in-chunks).
+//!
+//! A *load* goes through the log. Its data is split into chunks, one per entry, and every node stages them next to its
+//! database. A final entry then replaces the database with the staged file, runs it as SQL, or discards it. Other
+//! writes continue between the chunks.
+//!
+//! A *boot* bypasses the log and works only in a single-node cluster. The file is uploaded directly, and only the final
+//! entry is logged.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use command::entry::{Action, Chunk, Command, Form, Load};
-use command::request::{Key, WriteReply};
+use command::entry::{Command, CommandAction, LoadChunk, LoadEntry, LoadFormat};
+use command::request::{IdempotencyKey, WriteReply};
 use log::Log;
 use net::BoxFuture;
 use parking_lot::Mutex;
-use sqlite::Building;
-use sqlite::transfer::load::{self, Upload, Use};
+use sqlite::PendingGeneration;
+use sqlite::transfer::load::{self, DatabaseUpload, LoadFileGuard};
 use tokio::time::Instant;
 use tracing::info;
 
 use crate::apply::load::Generations;
-use crate::apply::{Applier, Switched};
-use crate::database::{Databases, behind};
+use crate::apply::{Applier, GenerationSwitch};
+use crate::database::{Databases, run_low_priority};
 use crate::error::Error;
 use crate::node::{Node, maintenance};
 use crate::raft::codec;
 use crate::raft::proposal::EntryPayload;
 
-/// Bytes of the log that are read at a time after a restart.
-const READ_BYTES: usize = 4 * 1024 * 1024;
+/// Batch size for scanning the log at startup.
+const LOG_SCAN_BYTES: usize = 4 * 1024 * 1024;
 
-/// Maximum time to wait until the log is purged after a boot. The boot is answered after that in any case.
-const PURGE_WAIT_MAX: Duration = Duration::from_secs(10);
+/// How long a `/boot` import waits for the log to be purged. The import succeeds even if the wait times out.
+const PURGE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Length of a load's pause after each piece, as a multiple of the time that the piece took, if others write meanwhile.
-/// So two of three flushes belong to the others, without 128 KiB of the load before them.
-const YIELD_FACTOR: u32 = 2;
+/// While other clients are writing, a load pauses after each chunk for this multiple of the time that the chunk took.
+/// The load then occupies the log only a third of the time, so most other writes do not wait for a 128 KiB chunk to be
+/// fsynced.
+const CHUNK_PAUSE_FACTOR: u32 = 2;
 
-/// Maximum pause between two pieces, so that a load also makes progress on a busy node.
-const YIELD_MAX: Duration = Duration::from_millis(100);
+/// Maximum pause between chunks, so that a load still makes progress on a busy node.
+const CHUNK_PAUSE_MAX: Duration = Duration::from_millis(100);
 
-/// The reason why a node needs the database of another node after a power loss in the middle of a load.
-pub const TORN: &str = "a power loss may have taken a part of what was gathered of a load, and has taken the end of the log, which \
-                    would have it";
+/// The quarantine reason after a power failure during a load.
+pub const LOST_CHUNKS_REASON: &str = "data uploaded for an unfinished load may have been lost in a power failure, and the Raft log no longer \
+     contains that data";
 
-/// The error of a boot in a cluster of several nodes.
-const NOT_ALONE: &str = "not single-node";
+/// The error message for a `/boot` request in a multi-node cluster.
+const NOT_SINGLE_NODE_MESSAGE: &str = "not single-node";
 
-/// The code of a reply to the load of a file that no node can load.
-pub const UNFIT: &str = "load_unfit";
+/// The error code for a load of an invalid file.
+pub const INVALID_FILE_CODE: &str = "load_invalid";
 
-/// Interval at which the log reports that a check still runs.
-const CHECK_LOG_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a long-running validation logs its progress.
+const VALIDATION_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Node {
-    /// Returns a random number for a new load.
-    pub fn draw_load(&self) -> u64 {
+    /// Returns a random ID for a new load.
+    pub fn generate_load_id(&self) -> u64 {
         self.inner.environment.random.next()
     }
 
-    /// Stores a piece of a load on every node (leader only). Sending it again changes nothing. Waits after each piece
-    /// while others write.
-    ///
-    /// # Errors
-    ///
-    /// See [`Node::write`].
-    pub fn append_chunk(&self, chunk: Chunk, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
+    /// Stages a chunk of a load on every node (leader only). This call is idempotent. If other clients are writing, the
+    /// call pauses before it returns, so that the load does not starve their writes.
+    pub fn append_chunk(&self, chunk: LoadChunk, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
-            self.inner.check_room()?;
-            let (began, taken) = (Instant::now(), self.inner.budget.taken());
-            let reply = self.propose(Command::new(Some(Action::Chunk(chunk))), timeout).await?;
-            if self.inner.budget.taken() > taken + 1 {
-                tokio::time::sleep((began.elapsed() * YIELD_FACTOR).min(YIELD_MAX)).await;
+            self.inner.check_writable()?;
+            let (started, proposals_before) = (Instant::now(), self.inner.budget.acquired_count());
+            let reply = self
+                .propose(Command::new(Some(CommandAction::Chunk(chunk))), timeout)
+                .await?;
+            // This chunk accounts for one proposal. Any others came from concurrent writes.
+            if self.inner.budget.acquired_count() > proposals_before + 1 {
+                tokio::time::sleep((started.elapsed() * CHUNK_PAUSE_FACTOR).min(CHUNK_PAUSE_MAX)).await;
             }
             Ok(reply)
         })
     }
 
-    /// Loads the pieces that were stored, or discards them (leader only). A file is checked first, as thoroughly as
-    /// writes rely on it, while others write; see [`Status::load_check`](crate::node::status::Status::load_check).
+    /// Finishes a load by importing or discarding its staged chunks (leader only).
+    ///
+    /// A SQLite file is validated first, so that later writes can rely on its integrity. Validation does not block
+    /// other writes, and is reported in [`NodeStatus::load_check`](crate::node::status::NodeStatus::load_check).
     ///
     /// # Errors
     ///
-    /// See [`Node::write`]. The reply says if the file cannot be loaded.
-    pub fn load(&self, loading: Loading, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
+    /// See [`Node::write`]. An invalid file is reported in the reply.
+    pub fn finish_load(&self, request: LoadRequest, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
             self.inner.raft_node.ensure_elected()?;
-            if let Form::File | Form::Restore = loading.form {
-                // Pieces that were stored while another node led are applied here before this entry.
+            if let LoadFormat::File | LoadFormat::Restore = request.form {
+                // This empty entry is a barrier. It ensures that chunks staged under a previous leader have been
+                // applied on this node.
                 self.propose(Command::new(None), timeout).await?;
-                if let Some(why) = self.unfit(&loading).await? {
-                    // Without the key, since a repeated request would be answered that the file is loaded.
-                    let given_up = Loading {
-                        form: Form::Nothing,
+                if let Some(reason) = self.validate_staged_file(&request).await? {
+                    // Omit the idempotency key. Otherwise a retry would get this entry's reply and appear to have
+                    // succeeded.
+                    let discard = LoadRequest {
+                        form: LoadFormat::Cancel,
                         key: None,
-                        ..loading
+                        ..request
                     };
-                    self.propose_load(given_up, timeout).await?;
-                    return Ok(WriteReply::failed(why, UNFIT));
+                    self.propose_load(discard, timeout).await?;
+                    return Ok(WriteReply::failed(reason, INVALID_FILE_CODE));
                 }
             }
-            self.propose_load(loading, timeout).await
+            self.propose_load(request, timeout).await
         })
     }
 
-    /// Returns the reason why the stored pieces cannot be loaded. Returns `None` if they can be loaded, or if the reply
-    /// to the load's entry will give the reason.
-    async fn unfit(&self, loading: &Loading) -> Result<Option<String>, Error> {
-        let turn = self.inner.load_checks.begin(loading.bytes).await;
-        if !self.has_gathered(loading).await? {
+    /// Validates the staged file. Returns the reason if the file is invalid, and `None` otherwise. Also returns `None`
+    /// if chunks are missing, because the reply to the load's final entry reports that error.
+    async fn validate_staged_file(&self, request: &LoadRequest) -> Result<Option<String>, Error> {
+        let guard = self.inner.load_checks.begin(request.bytes).await;
+        if !self.is_fully_staged(request).await? {
             return Ok(None);
         }
-        let (databases, load, ticker) = (self.inner.databases.clone(), loading.load, turn.ticker());
-        let checked = behind(self.inner.environment.runner, move || {
-            let path = load::path(&databases.home_folder(), load);
-            let _use = Use::begin(&path);
-            load::validate(&path, databases.options(), ticker)
+        let (databases, load, progress_callback) =
+            (self.inner.databases.clone(), request.load_id, guard.progress_callback());
+        let checked = run_low_priority(self.inner.environment.runner, move || {
+            let path = load::staging_path(&databases.generations_dir(), load);
+            let _use = LoadFileGuard::acquire(&path);
+            load::validate(&path, databases.options(), progress_callback)
         });
         match checked.await? {
             Ok(()) => Ok(None),
-            // Another request to end this load came first, and removed the file.
-            Err(_) if !self.has_gathered(loading).await? => Ok(None),
-            Err(unfit @ sqlite::Error::Unfit(_)) => Ok(Some(unfit.to_string())),
+            // A concurrent request finished this load first and removed the file.
+            Err(_) if !self.is_fully_staged(request).await? => Ok(None),
+            Err(invalid @ sqlite::Error::InvalidDatabase(_)) => Ok(Some(invalid.to_string())),
             Err(error) => Err(error.into()),
         }
     }
 
-    /// Returns whether all pieces of a load are stored here.
-    async fn has_gathered(&self, loading: &Loading) -> Result<bool, Error> {
-        let load = loading.load;
-        let gathered = self.inner.executor.run(move |applier| applier.gathered(load)).await;
-        Ok(gathered.map_err(|error| Error::Stopped(error.to_string()))?? == Some(loading.bytes))
+    /// Returns whether all chunks of a load are staged on this node.
+    async fn is_fully_staged(&self, request: &LoadRequest) -> Result<bool, Error> {
+        let load = request.load_id;
+        let staged = self.inner.executor.run(move |applier| applier.staged_bytes(load)).await;
+        Ok(staged.map_err(|error| Error::Stopped(error.to_string()))?? == Some(request.bytes))
     }
 
-    async fn propose_load(&self, mut loading: Loading, timeout: Duration) -> Result<WriteReply, Error> {
-        self.limit(loading.key.as_mut());
-        let load = Load {
-            load: loading.load,
-            bytes: loading.bytes,
-            form: loading.form.into(),
+    async fn propose_load(&self, mut request: LoadRequest, timeout: Duration) -> Result<WriteReply, Error> {
+        self.set_key_limits(request.key.as_mut());
+        let load = LoadEntry {
+            load_id: request.load_id,
+            bytes: request.bytes,
+            form: request.form.into(),
             clock_us: self.inner.environment.clock.now_us(),
             seed: self.inner.environment.random.next(),
-            key: loading.key,
+            key: request.key,
         };
-        self.propose(Command::new(Some(Action::Load(load))), timeout).await
+        self.propose(Command::new(Some(CommandAction::Load(load))), timeout)
+            .await
     }
 
-    /// Discards the loads of which no piece came after the entry at `index` (leader only): their clients have gone.
-    ///
-    /// # Errors
-    ///
-    /// See [`Node::write`].
-    pub fn give_up_silent(&self, index: u64, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
+    /// Discards loads that have received no chunk since log entry `index`, on the assumption that their clients have
+    /// disconnected (leader only).
+    pub fn discard_abandoned_loads(&self, index: u64, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
-            let silent = self
+            let abandoned = self
                 .inner
                 .executor
-                .run(move |applier| applier.silent_since(index))
+                .run(move |applier| applier.loads_idle_since(index))
                 .await;
-            for load in silent.map_err(|error| Error::Stopped(error.to_string()))?? {
-                let given_up = Loading {
-                    load,
+            for load in abandoned.map_err(|error| Error::Stopped(error.to_string()))?? {
+                let discard = LoadRequest {
+                    load_id: load,
                     bytes: 0,
-                    form: Form::Nothing,
+                    form: LoadFormat::Cancel,
                     key: None,
                 };
-                self.propose_load(given_up, timeout).await?;
-                info!(load, "a load was given up that its client had left");
+                self.propose_load(discard, timeout).await?;
+                info!(load, "discarded the uploaded data of an abandoned load");
             }
             Ok(())
         })
     }
 
-    /// Begins to receive a file for [`Node::boot`].
+    /// Starts an upload for [`Node::boot`].
     ///
     /// # Errors
     ///
-    /// [`Error::NotLeader`]; [`Error::Membership`] in a cluster of several nodes; [`sqlite::Error::Io`].
-    pub fn begin_boot(&self) -> Result<Boot, Error> {
-        self.ensure_lone_leader()?;
-        let load = self.draw_load();
-        let upload = Upload::new(load::path(&self.inner.databases.home_folder(), load))?;
-        Ok(Boot { upload, load })
+    /// Returns [`Error::NotLeader`] or [`Error::Membership`] unless this node is the leader of a single-node cluster.
+    pub fn begin_boot(&self) -> Result<PendingBoot, Error> {
+        self.ensure_single_node_leader()?;
+        let load = self.generate_load_id();
+        let upload = DatabaseUpload::new(load::staging_path(&self.inner.databases.generations_dir(), load))?;
+        Ok(PendingBoot { upload, load_id: load })
     }
 
-    /// Replaces the database of this lone node with a file, around the log. Then purges the log, so that nodes that
-    /// join later are sent the new database.
+    /// Replaces the database of a single-node cluster with the uploaded file, bypassing the log. The log is then
+    /// purged, so that nodes that join later receive the new database as a snapshot.
     ///
     /// # Errors
     ///
-    /// [`Error::NotLeader`]; [`Error::Membership`] in a cluster of several nodes; [`sqlite::Error::Unfit`]; see
-    /// [`Node::write`].
-    pub fn boot(&self, boot: Boot, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
+    /// Like [`Node::begin_boot`] and [`Node::write`]. Returns [`sqlite::Error::InvalidDatabase`] if the file is
+    /// invalid.
+    pub fn boot(&self, boot: PendingBoot, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
-            self.ensure_lone_leader()?;
+            self.ensure_single_node_leader()?;
             let databases = self.inner.databases.clone();
             let bytes = boot.upload.bytes();
-            let turn = self.inner.load_checks.begin(bytes).await;
-            let ticker = turn.ticker();
-            let checked = behind(self.inner.environment.runner, move || {
-                boot.upload.finish(databases.options(), ticker)
+            let guard = self.inner.load_checks.begin(bytes).await;
+            let progress_callback = guard.progress_callback();
+            let checked = run_low_priority(self.inner.environment.runner, move || {
+                boot.upload.finish(databases.options(), progress_callback)
             });
             checked.await??;
-            drop(turn);
-            let loading = Loading {
-                load: boot.load,
+            drop(guard);
+            let request = LoadRequest {
+                load_id: boot.load_id,
                 bytes,
-                form: Form::Boot,
+                form: LoadFormat::Boot,
                 key: None,
             };
-            let reply = self.propose_load(loading, timeout).await?;
+            let reply = self.propose_load(request, timeout).await?;
             if let Some(failure) = reply.error {
                 return Err(Error::Membership(failure.message));
             }
-            info!(bytes, index = reply.index, "booted");
+            info!(
+                bytes,
+                index = reply.index,
+                "replaced the database with the file uploaded to /boot"
+            );
             maintenance::purge_through(&self.inner, reply.index).await?;
-            let purged = self.inner.raft_node.until(|metrics| {
+            let purged = self.inner.raft_node.wait_for_metrics(|metrics| {
                 let at = metrics.purged.as_ref().map_or(0, |at| at.index);
                 (at >= reply.index).then_some(())
             });
-            // No error if it is not purged in time: a joiner that is sent the log stops at this entry, and is sent the
-            // database.
-            let _ = tokio::time::timeout(PURGE_WAIT_MAX, purged).await;
+            // A timeout is harmless. If a new node replays the log before the purge, the node stops at the boot entry
+            // and then receives a snapshot.
+            let _ = tokio::time::timeout(PURGE_TIMEOUT, purged).await;
             Ok(())
         })
     }
 
-    fn ensure_lone_leader(&self) -> Result<(), Error> {
-        self.inner.raft_node.ensure_leads()?;
+    fn ensure_single_node_leader(&self) -> Result<(), Error> {
+        self.inner.raft_node.ensure_leader()?;
         if self.members().len() > 1 {
-            return Err(Error::Membership(NOT_ALONE.to_owned()));
+            return Err(Error::Membership(NOT_SINGLE_NODE_MESSAGE.to_owned()));
         }
         Ok(())
     }
 }
 
-/// A request to end a load.
+/// A request to finish a load.
 #[derive(Clone, Debug)]
-pub struct Loading {
-    /// The load's number.
-    pub load: u64,
-    /// Bytes of all pieces together.
+pub struct LoadRequest {
+    /// The load ID.
+    pub load_id: u64,
+    /// Total size of all chunks.
     pub bytes: u64,
-    /// The form of the load: what the data is, and what happens to it.
-    pub form: Form,
-    /// Makes a retry harmless.
-    pub key: Option<Key>,
+    /// The type of the uploaded data, which determines how the data is applied.
+    pub form: LoadFormat,
+    /// An idempotency key that makes it safe to retry the request.
+    pub key: Option<IdempotencyKey>,
 }
 
-/// A file that arrives for `/boot`.
-pub struct Boot {
-    /// The upload that holds the file's bytes.
-    pub upload: Upload,
-    load: u64,
+/// A file being uploaded for `/boot`.
+pub struct PendingBoot {
+    /// Receives the file's contents.
+    pub upload: DatabaseUpload,
+    load_id: u64,
 }
 
-/// The checks of files to load. One runs at a time, while others write.
+/// Ensures that only one uploaded database file is validated at a time. Validation does not block writes.
 #[derive(Default)]
 pub(crate) struct LoadChecks {
-    turn: tokio::sync::Mutex<()>,
+    lock: tokio::sync::Mutex<()>,
     running: Mutex<Option<LoadCheck>>,
 }
 
-/// A check that runs, as `/status` shows it.
+/// A running validation of an uploaded database file, as reported by `/status`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LoadCheck {
-    /// Bytes of the file.
+    /// Size of the file.
     pub bytes: u64,
-    /// When the check began.
-    pub began: Instant,
+    /// When the validation started.
+    pub started: Instant,
 }
 
-/// The right to check a file. The check ends early once this is dropped, since nothing waits for its result any more.
-struct CheckTurn<'c> {
+/// Exclusive permission to validate a file. Dropping the guard cancels the validation, because nothing is waiting for
+/// the result anymore.
+struct LoadCheckGuard<'c> {
     checks: &'c LoadChecks,
     check: LoadCheck,
-    is_wanted: Arc<AtomicBool>,
-    _turn: tokio::sync::MutexGuard<'c, ()>,
+    is_needed: Arc<AtomicBool>,
+    _guard: tokio::sync::MutexGuard<'c, ()>,
 }
 
 impl LoadChecks {
-    /// Returns the check that runs now.
+    /// Returns the running validation, if any.
     pub fn running(&self) -> Option<LoadCheck> {
         *self.running.lock()
     }
 
-    /// Waits until no other check runs, and begins one of a file of `bytes`.
-    async fn begin(&self, bytes: u64) -> CheckTurn<'_> {
-        let turn = self.turn.lock().await;
+    /// Waits for any other validation to finish, then registers a new one for a file of size `bytes`.
+    async fn begin(&self, bytes: u64) -> LoadCheckGuard<'_> {
+        let guard = self.lock.lock().await;
         let check = LoadCheck {
             bytes,
-            began: Instant::now(),
+            started: Instant::now(),
         };
         *self.running.lock() = Some(check);
-        CheckTurn {
+        LoadCheckGuard {
             checks: self,
             check,
-            is_wanted: Arc::new(AtomicBool::new(true)),
-            _turn: turn,
+            is_needed: Arc::new(AtomicBool::new(true)),
+            _guard: guard,
         }
     }
 }
 
-impl CheckTurn<'_> {
-    /// Returns a function that the check calls from time to time. It logs the progress, and returns whether to
-    /// continue.
-    fn ticker(&self) -> impl FnMut() -> bool + Send + 'static {
-        let (is_wanted, LoadCheck { bytes, began }) = (Arc::clone(&self.is_wanted), self.check);
-        let mut logged = began;
+impl LoadCheckGuard<'_> {
+    /// Returns a progress callback for the validation. The callback logs progress periodically, and returns whether the
+    /// validation should continue.
+    fn progress_callback(&self) -> impl FnMut() -> bool + Send + 'static {
+        let (is_needed, LoadCheck { bytes, started }) = (Arc::clone(&self.is_needed), self.check);
+        let mut logged = started;
         move || {
-            if logged.elapsed() >= CHECK_LOG_INTERVAL {
+            if logged.elapsed() >= VALIDATION_LOG_INTERVAL {
                 logged = Instant::now();
                 info!(
                     bytes,
-                    seconds = began.elapsed().as_secs(),
-                    "still checking a file to load"
+                    seconds = started.elapsed().as_secs(),
+                    "still validating the uploaded database file"
                 );
             }
-            is_wanted.load(Ordering::Relaxed)
+            is_needed.load(Ordering::Relaxed)
         }
     }
 }
 
-impl Drop for CheckTurn<'_> {
+impl Drop for LoadCheckGuard<'_> {
     fn drop(&mut self) {
-        self.is_wanted.store(false, Ordering::Relaxed);
+        self.is_needed.store(false, Ordering::Relaxed);
         *self.checks.running.lock() = None;
-        let LoadCheck { bytes, began } = self.check;
-        info!(bytes, ms = began.elapsed().as_millis() as u64, "checked a file to load");
+        let LoadCheck { bytes, started } = self.check;
+        info!(
+            bytes,
+            ms = started.elapsed().as_millis() as u64,
+            "validation of the uploaded database file ended; any failure is reported to the client"
+        );
     }
 }
 
-/// Lets `applier` apply loads, and stores again the pieces that the log still holds of unfinished ones.
+/// Enables loads in `applier`, and restages the chunks of unfinished loads that are still in the log.
 ///
-/// Returns the reason why this node needs the database of another one, if it does. Stored pieces are flushed when the
-/// log is purged, and the log still holds those that came later. But after a power loss the log may end before the last
-/// entry that SQLite has applied. Then it lacks pieces that count as stored, and they may be lost.
-///
-/// # Errors
-///
-/// Errors of the log and of the disk.
-pub(crate) fn resume(
+/// Returns a reason if this node must resync. Staged chunks are fsynced when the log is purged, and later chunks can
+/// normally be restaged from the log. After a power failure, however, the log may end before SQLite's applied index.
+/// Chunks that the database records as staged may then be missing from both the log and the staged file.
+pub(crate) fn resume_loads(
     applier: &mut Applier,
     databases: &Arc<Databases>,
     log: &Log,
 ) -> Result<Option<&'static str>, Error> {
-    applier.serve_loads(databases.clone());
+    applier.enable_loads(databases.clone());
     if !applier.has_loads()? {
         return Ok(None);
     }
     let position = applier.applied().position;
     let applied = position.map_or(0, |at| at.index);
-    let state = log.state();
+    let state = log.status();
     let flushed = state.purged.map_or(0, |at| at.index);
-    let is_held = position.is_none_or(|at| log.position_at(at.index).is_some_and(|held| held.term == at.term));
-    let is_torn = !is_held && applier.has_gathered_after(flushed)?;
+    let is_in_log = position.is_none_or(|at| log.position_at(at.index).is_some_and(|stored| stored.term == at.term));
+    let may_have_lost_chunks = !is_in_log && applier.has_chunks_after(flushed)?;
     let (mut next, last) = (
         state.purged.map_or(0, |at| at.index) + 1,
         state.last.map_or(0, |at| at.index),
     );
-    let mut awaited = Vec::new();
+    let mut pending_loads = Vec::new();
     while next <= last {
-        let records = log.read(next..last + 1, READ_BYTES)?;
+        let records = log.read(next..last + 1, LOG_SCAN_BYTES)?;
         let Some(record) = records.last() else { break };
         next = record.position.index + 1;
         for record in records {
             let at = record.position;
-            let entry = codec::entry(at, record.bytes).map_err(|source| Error::Io {
-                what: format!("read entry {} of the log", at.index),
+            let entry = codec::decode_entry(at, record.bytes).map_err(|source| Error::Io {
+                what: format!("could not decode log entry {}", at.index),
                 source,
             })?;
             let EntryPayload::Normal(proposal) = &entry.payload else {
                 continue;
             };
+            // Restage applied chunks, which may not have been fsynced. Keep the files of loads whose final entry is
+            // still to be applied.
             match &proposal.command().action {
-                Some(Action::Chunk(chunk)) if at.index <= applied => applier.gather_again(chunk)?,
-                Some(Action::Load(load)) if at.index > applied => awaited.push(load.load),
+                Some(CommandAction::Chunk(chunk)) if at.index <= applied => applier.restage_chunk(chunk)?,
+                Some(CommandAction::Load(load)) if at.index > applied => pending_loads.push(load.load_id),
                 _ => {}
             }
         }
     }
-    applier.sweep_loads(&awaited)?;
-    Ok(is_torn.then_some(TORN))
+    applier.schedule_load_cleanup(&pending_loads)?;
+    Ok(may_have_lost_chunks.then_some(LOST_CHUNKS_REASON))
 }
 
 impl Generations for Databases {
-    fn home(&self) -> PathBuf {
-        self.home_folder()
+    fn root_dir(&self) -> PathBuf {
+        self.generations_dir()
     }
 
-    fn begin(&self) -> Result<Building, sqlite::Error> {
-        Self::begin(self)
+    fn begin(&self) -> Result<PendingGeneration, sqlite::Error> {
+        Self::begin_generation(self)
     }
 
-    fn switch(&self, building: Building) -> Result<Switched, sqlite::Error> {
+    fn switch(&self, building: PendingGeneration) -> Result<GenerationSwitch, sqlite::Error> {
         Self::switch(self, building)
     }
 
-    fn is_lone(&self, membership: &[u8]) -> bool {
-        // Written by this program. Unreadable bytes would have been found at start.
-        codec::stored_membership(membership).is_ok_and(|stored| stored.membership().nodes().count() == 1)
+    fn is_single_node(&self, membership: &[u8]) -> bool {
+        // This process wrote the membership, and an undecodable one would have been detected at startup.
+        codec::decode_stored_membership(membership).is_ok_and(|stored| stored.membership().nodes().count() == 1)
     }
 }

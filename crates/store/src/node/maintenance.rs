@@ -1,10 +1,9 @@
-//! Runs the periodic work of a node: snapshots, checkpoints, promotions of learners, scheduled statements, and checks
-//! of the free disk space.
+//! Periodic background work: snapshots, checkpoints, learner promotion, scheduled statements and disk space monitoring.
 //!
 //! Invariants:
-//! * A snapshot makes the applied index durable. It copies nothing, and no write waits for it.
-//! * Writes are refused once free disk space is below the watermark, before one can fail: the disks of all replicas
-//!   fill up at the same time.
+//! * A snapshot only makes the applied index durable. It copies no data and never blocks writes.
+//! * Writes are rejected when free disk space falls below a watermark, before the disk is actually full. All replicas
+//!   store the same data, so their disks tend to fill up at the same time.
 
 use std::future::Future;
 use std::path::{Path, PathBuf};
@@ -12,54 +11,53 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use command::request::{Kind, OutcomeKind, Statement, WriteReply};
+use command::request::{OutcomeKind, RequestKind, Statement, WriteReply};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tracing::{debug, info, warn};
 
-use crate::apply::{Applier, LastUpkeep};
+use crate::apply::{Applier, MaintenanceTimes};
 use crate::config::Config;
-use crate::error::{Error, chain};
-use crate::node::comparison::Schedule;
+use crate::error::{Error, error_chain};
+use crate::node::consistency_check::PersistentSchedule;
 use crate::node::{Inner, Node, changes, skip};
 use crate::raft::proposal::LogId;
-use crate::raft::{Metrics, RaftNode, membership};
+use crate::raft::{RaftMetrics, RaftNode, membership};
 
 #[cfg(test)]
 mod tests;
 
-/// Interval of the maintenance loop while entries are applied; 100 ms of virtual time in the simulator.
+/// Interval of the maintenance loop while entries are being applied. In the simulator, this interval passes in virtual
+/// time.
 const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Maximum interval of the maintenance loop while no entries are applied: other programs may fill the disk, and the
-/// leader may be lost.
+/// Maximum interval of the maintenance loop on an idle node. Even an idle node must detect that the leader is gone, or
+/// that other programs are filling the disk.
 const IDLE_INTERVAL_MAX: Duration = Duration::from_millis(500);
 
-/// Bytes above the watermark below which the oldest row changes are removed, so that writes go on.
-const CHANGES_ROOM: u64 = 64 * 1024 * 1024;
+/// When less than this much disk space remains above the watermark, the oldest segments of the change log are deleted
+/// so that writes can continue.
+const CHANGES_HEADROOM_BYTES: u64 = 64 * 1024 * 1024;
 
-/// Minimum time between two snapshots. At full speed the number of entries alone would cause several a second, each
-/// with a flush of everything that SQLite has written.
-const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
+/// Minimum time between snapshots. Under full load, the entry count threshold alone would trigger several snapshots per
+/// second, and each snapshot fsyncs everything that SQLite has written.
+const SNAPSHOT_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
-/// Interval at which the connections for transactions are closed that nobody has needed since.
+/// How often idle pooled forks, the connections that interactive transactions run on, are closed.
 const FORKS_TRIM_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Factor by which the log may exceed its usual number of entries for a follower that is slow or is being sent the
-/// database.
-const STREAM_PATIENCE: u64 = 32;
+/// Factor by which the log may exceed its usual length for a follower that is slow or is receiving a snapshot.
+const SLOW_FOLLOWER_LOG_RETENTION_FACTOR: u64 = 32;
 
-/// Maximum time for one snapshot before the request for it fails. A snapshot takes an fdatasync on a slow disk, at
-/// most.
+/// Timeout for taking a snapshot, which at worst requires one fdatasync on a slow disk.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Time after which a snapshot is requested again, since consensus may have dropped the last request.
+/// Delay before a snapshot is requested again, in case Raft dropped the previous request.
 const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Runs the maintenance loop until the node is dropped or stops.
+/// Runs the maintenance loop until the node stops or is dropped.
 ///
-/// The loop itself waits only for its interval. Work that may take long runs in tasks beside it, one of each kind at a
-/// time.
+/// The loop waits only for its timer. Slow work runs in separate tasks, at most one of each kind at a time.
 pub(crate) async fn run(inner: Weak<Inner>) {
     let Some(mut applied) = inner
         .upgrade()
@@ -67,118 +65,120 @@ pub(crate) async fn run(inner: Weak<Inner>) {
     else {
         return;
     };
-    let mut known = Known::default();
+    let mut observed = ObservedCluster::default();
     let (mut snapshot_checked, mut forks_trimmed) = (Instant::now(), Instant::now());
-    let [mut snapshots, mut membership_changes, mut skips, mut expiries] = <[Slot; 4]>::default();
+    let [mut snapshots, mut membership_changes, mut skips, mut expiries] = <[TaskSlot; 4]>::default();
     loop {
-        // Ends at once if entries were applied since the last round.
-        if known.is_changing || tokio::time::timeout(IDLE_INTERVAL_MAX, applied.changed()).await.is_ok() {
+        // `changed` returns immediately if entries were applied since the last iteration.
+        if observed.has_membership_change || tokio::time::timeout(IDLE_INTERVAL_MAX, applied.changed()).await.is_ok() {
             tokio::time::sleep(BUSY_INTERVAL).await;
         }
         let Some(inner) = inner.upgrade() else { return };
         if inner.raft_node.progress.stopped.borrow().is_some() || *inner.closing.borrow() {
             return;
         }
-        observe_cluster(&inner, &mut known);
-        // In each round: at 100 MB/s the disk can pass the watermark and fill up within a second.
+        observe_cluster(&inner, &mut observed);
+        // Check the free disk space on every iteration. At 100 MB/s, free space can fall below the watermark and run
+        // out within a second.
         inner.disk_space.update();
-        if inner.disk_space.room() < CHANGES_ROOM && inner.changes.make_room() {
+        if inner.disk_space.headroom_bytes() < CHANGES_HEADROOM_BYTES && inner.changes.delete_oldest_segment() {
             inner.disk_space.update();
         }
-        inner.databases.readers().release_snapshot();
-        let may_snapshot = snapshot_checked.elapsed() >= SNAPSHOT_INTERVAL;
-        if may_snapshot {
+        inner.databases.readers().release_idle_snapshots();
+        let can_snapshot = snapshot_checked.elapsed() >= SNAPSHOT_INTERVAL_MIN;
+        if can_snapshot {
             snapshot_checked = Instant::now();
-            expiries.run(|| changes::expire(inner.clone()));
+            expiries.spawn_if_idle(|| changes::delete_expired_changes(inner.clone()));
         }
         if forks_trimmed.elapsed() >= FORKS_TRIM_INTERVAL {
             forks_trimmed = Instant::now();
-            inner.databases.forks().trim();
+            inner.databases.forks().close_unused_connections();
         }
-        snapshots.run(|| checkpoint_and_snapshot(inner.clone(), may_snapshot));
-        if let Some(index) = inner.skips.overdue().filter(|_| inner.raft_node.leads()) {
-            skips.run(|| skip::skip_overdue(inner.clone(), index));
+        snapshots.spawn_if_idle(|| checkpoint_and_snapshot(inner.clone(), can_snapshot));
+        if let Some(index) = inner.skips.overdue_entry().filter(|_| inner.raft_node.is_leader()) {
+            skips.spawn_if_idle(|| skip::skip_overdue_entry(inner.clone(), index));
         }
-        if inner.raft_node.has_unfinished(&inner.peer) {
-            membership_changes.run(|| finish_membership_changes(inner.clone()));
-        } else if let Some(name) = overdue(&inner, &known) {
-            membership_changes.run(|| async move { inner.raft_node.reap(&name).await });
+        if inner.raft_node.has_pending_change(&inner.peer) {
+            membership_changes.spawn_if_idle(|| finish_membership_changes(inner.clone()));
+        } else if let Some(name) = member_to_reap(&inner, &observed) {
+            membership_changes.spawn_if_idle(|| async move { inner.raft_node.reap_member(&name).await });
         }
     }
 }
 
-/// A task that is started again only after its last run has ended.
+/// Runs at most one task at a time. Requests are ignored while the previous task is still running.
 #[derive(Default)]
-struct Slot(Option<JoinHandle<()>>);
+struct TaskSlot(Option<JoinHandle<()>>);
 
-impl Slot {
-    fn run<F: Future<Output = ()> + Send + 'static>(&mut self, work: impl FnOnce() -> F) {
+impl TaskSlot {
+    fn spawn_if_idle<F: Future<Output = ()> + Send + 'static>(&mut self, work: impl FnOnce() -> F) {
         if self.0.as_ref().is_none_or(JoinHandle::is_finished) {
             self.0 = Some(tokio::spawn(work()));
         }
     }
 }
 
-/// The state that the maintenance loop saw last.
+/// The cluster state as of the previous maintenance iteration.
 #[derive(Default)]
-struct Known {
+struct ObservedCluster {
     leader: Option<u64>,
-    /// Index of the membership.
+    /// Log ID of the membership entry.
     membership: Option<LogId>,
-    /// The term in which this node leads, and since when it was seen to.
-    leads_since: Option<(u64, Instant)>,
-    /// Whether this leader has to finish a change of the membership. No entry says when other nodes are ready for it.
-    is_changing: bool,
+    /// The term in which this node is the leader, and when that was first observed.
+    leader_since: Option<(u64, Instant)>,
+    /// Whether this leader has a membership change to finish, e.g. a learner to promote. No log entry signals that the
+    /// other nodes have caught up, so the loop must poll.
+    has_membership_change: bool,
 }
 
-/// Reacts to changes of the leader and of the membership.
-fn observe_cluster(inner: &Inner, known: &mut Known) {
-    announce(inner, &mut known.leader);
-    inner.raft_node.note_lead();
-    let led = |metrics: &Metrics| membership::is_elected(metrics).then_some(metrics.current_term);
-    let has_led = known.leads_since.is_some();
-    known.leads_since = leads_since(known.leads_since, inner.raft_node.with_metrics(led));
-    if inner.config.stops_when_removed && has_led && inner.raft_node.with_metrics(membership::is_removed) {
-        info!("removed while it led: consensus stops on this node");
+/// Handles leader and membership changes.
+fn observe_cluster(inner: &Inner, observed: &mut ObservedCluster) {
+    log_leader_change(inner, &mut observed.leader);
+    inner.raft_node.record_leadership();
+    let leader_term = |metrics: &RaftMetrics| membership::is_elected(metrics).then_some(metrics.current_term);
+    let was_leader = observed.leader_since.is_some();
+    observed.leader_since = update_leader_since(observed.leader_since, inner.raft_node.with_metrics(leader_term));
+    if inner.config.stops_when_removed && was_leader && inner.raft_node.with_metrics(membership::is_removed) {
+        info!("this node was removed from the cluster while it was the leader; stopping Raft");
         let raft_node = inner.raft_node.clone();
         tokio::spawn(async move { raft_node.shutdown().await });
-        known.leads_since = None;
+        observed.leader_since = None;
     }
     inner.raft_node.with_metrics(|metrics| {
-        known.is_changing = membership::is_changing(metrics);
+        observed.has_membership_change = membership::is_membership_changing(metrics);
         let config = &metrics.membership_config;
-        if *config.log_id() != known.membership {
-            known.membership = *config.log_id();
-            inner.raft_node.addresses.follow(config.membership());
-            // A recovered node may receive entries from before the recovery, with the members of the old cluster.
+        if *config.log_id() != observed.membership {
+            observed.membership = *config.log_id();
+            inner.raft_node.addresses.update(config.membership());
+            // A recovered node may receive entries from before the recovery, which list the old cluster's members.
             if config.membership().get_node(&inner.peer.id.0).is_some() {
-                let cluster = membership::cluster(config.membership());
-                inner.environment.transport.belong_to(cluster);
+                let cluster = membership::cluster_id(config.membership());
+                inner.environment.transport.set_cluster_id(cluster);
             }
         }
     });
 }
 
-/// Returns the term in which this node leads, if any, with the time since which it has been seen to lead in it.
+/// Returns the term in which this node is the leader, if any, and when its leadership in that term was first observed.
 ///
-/// Between two calls the node may have lost leadership and been elected again. Then the time starts anew, since nobody
-/// can have been silent towards the new leader for longer.
-fn leads_since(before: Option<(u64, Instant)>, term: Option<u64>) -> Option<(u64, Instant)> {
+/// The node may have been deposed and reelected between two calls. The start time is then reset, because the automatic
+/// removal of unreachable members (reaping) counts only the time since the current leadership began.
+fn update_leader_since(before: Option<(u64, Instant)>, term: Option<u64>) -> Option<(u64, Instant)> {
     let term = term?;
     before
-        .filter(|(known, _)| *known == term)
+        .filter(|(previous_term, _)| *previous_term == term)
         .or_else(|| Some((term, Instant::now())))
 }
 
-/// Logs the leader and counts elections, whenever the leader changes.
-fn announce(inner: &Inner, known: &mut Option<u64>) {
+/// Logs leader changes and updates the election metrics.
+fn log_leader_change(inner: &Inner, observed: &mut Option<u64>) {
     let (leader, term) = inner
         .raft_node
         .with_metrics(|metrics| (metrics.current_leader, metrics.current_term));
-    if leader == *known {
+    if leader == *observed {
         return;
     }
-    *known = leader;
+    *observed = leader;
     if leader.is_some() {
         inner
             .raft_node
@@ -187,7 +187,7 @@ fn announce(inner: &Inner, known: &mut Option<u64>) {
             .leader_changes
             .fetch_add(1, Ordering::Relaxed);
     }
-    match known {
+    match observed {
         Some(id) if *id == inner.peer.id.0 => {
             inner
                 .raft_node
@@ -195,119 +195,133 @@ fn announce(inner: &Inner, known: &mut Option<u64>) {
                 .metrics
                 .elections_won
                 .fetch_add(1, Ordering::Relaxed);
-            info!(term, "this node leads");
+            info!(term, "became leader");
         }
         Some(id) => {
-            let leader = inner.raft_node.with_metrics(|metrics| membership::shown(metrics, *id));
+            let leader = inner
+                .raft_node
+                .with_metrics(|metrics| membership::describe_member(metrics, *id));
             info!(term, leader, "following leader");
         }
-        None => info!(term, "no leader known"),
+        None => info!(term, "this node does not know of a leader"),
     }
 }
 
-/// Returns the name of a member that has been silent for too long.
-fn overdue(inner: &Inner, known: &Known) -> Option<String> {
-    let led_for = known.leads_since?.1.elapsed();
-    let overdue = |metrics: &Metrics| membership::overdue(metrics, inner.config.reaping, led_for);
-    inner.raft_node.with_metrics(overdue)
+/// Returns the name of a member to remove automatically because it has been unreachable for longer than the reap
+/// timeout.
+fn member_to_reap(inner: &Inner, observed: &ObservedCluster) -> Option<String> {
+    let leader_for = observed.leader_since?.1.elapsed();
+    let find_member =
+        |metrics: &RaftMetrics| membership::find_member_to_reap(metrics, inner.config.reap_timeouts, leader_for);
+    inner.raft_node.with_metrics(find_member)
 }
 
-/// Finishes membership changes that have begun. Waits for a majority.
+/// Finishes pending membership changes, and waits until a quorum has committed them.
 async fn finish_membership_changes(inner: Arc<Inner>) {
-    inner.raft_node.finish(&inner.peer).await;
+    inner.raft_node.run_pending_change(&inner.peer).await;
 }
 
-/// Bytes of the log that stay for followers that are a little behind. With larger entries, fewer of them stay.
-const NEAR_BYTES: u64 = 256 * 1024 * 1024;
+/// Size limit for the trailing entries that are retained after a snapshot for followers that lag slightly.
+const TRAILING_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
-/// Makes checkpoints and snapshots. Both wait for the batch that is being applied.
-async fn checkpoint_and_snapshot(inner: Arc<Inner>, may_snapshot: bool) {
-    if inner.raft_node.progress.health.quarantine.is_on() {
-        // Nothing is applied, and the writer may have stopped in the middle of a transaction.
+/// Completes checkpoints and takes a snapshot if one is due. Both steps first wait for the batch that is being applied.
+async fn checkpoint_and_snapshot(inner: Arc<Inner>, can_snapshot: bool) {
+    if inner.raft_node.progress.health.quarantine.is_active() {
+        // Apply is suspended, and the writer may have stopped in the middle of a transaction.
         return;
     }
     finish_checkpoints(&inner).await;
-    give_up_the_slow(&inner);
-    if may_snapshot
+    limit_log_retention_for_slow_followers(&inner);
+    if can_snapshot
         && is_snapshot_due(&inner)
-        && let Err(error) = snapshot(&inner, None).await
+        && let Err(error) = snapshot_and_purge_log(&inner, None).await
     {
-        warn!(%error, "snapshot failed");
+        warn!(%error, "could not take a Raft snapshot");
     }
 }
 
-/// Lets the apply thread finish checkpoints between two batches.
+/// Lets the apply thread finish checkpoints between batches.
 async fn finish_checkpoints(inner: &Inner) {
-    match inner.executor.run(Applier::maintain).await {
+    match inner.executor.run(Applier::advance_checkpoint).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => {
-            inner.raft_node.progress.stop(format!("checkpoint: {}", chain(&error)));
+            inner
+                .raft_node
+                .progress
+                .stop(format!("checkpoint failed: {}", error_chain(&error)));
         }
-        // Unless the thread was closed, it has died, and nothing would be applied any more.
-        Err(error) if !*inner.closing.borrow() => inner.raft_node.progress.stop(chain(&error)),
+        // Outside of shutdown, an executor error means that the apply thread has crashed and no further entries can be
+        // applied.
+        Err(error) if !*inner.closing.borrow() => inner.raft_node.progress.stop(error_chain(&error)),
         Err(_) => {}
     }
 }
 
-/// Returns whether enough entries were applied since the last snapshot.
+/// Returns whether enough entries have been applied since the last snapshot to take a new one.
 ///
-/// While a follower is being sent the database, the log is kept so that the follower can continue from it. It is kept
-/// up to a cap only, so that one slow follower does not fill the disk.
+/// While a follower is receiving the database, the threshold is raised. This delays the log purge, so that the follower
+/// can catch up from the log afterward. The increase is bounded to keep a slow follower from filling the disk.
 fn is_snapshot_due(inner: &Inner) -> bool {
     let progress = &inner.raft_node.progress;
     let (_, last) = *progress.last_snapshot.borrow();
     let entries = progress.applied.borrow().saturating_sub(last);
-    let patience = if progress.is_streaming() { STREAM_PATIENCE } else { 1 };
-    let bytes_max = (2 * NEAR_BYTES).saturating_add(inner.config.log_bytes_kept);
-    // Large entries: the log is shortened before there are many of them.
-    let is_long = inner.log.state().disk_bytes > bytes_max.saturating_mul(patience);
-    let entries_min = if is_long {
+    let factor = if progress.is_transferring() {
+        SLOW_FOLLOWER_LOG_RETENTION_FACTOR
+    } else {
+        1
+    };
+    let bytes_max = (2 * TRAILING_BYTES_MAX).saturating_add(inner.config.retained_log_bytes);
+    // Large entries make the log big long before the entry threshold is reached, so snapshot earlier.
+    let is_log_large = inner.log.status().disk_bytes > bytes_max.saturating_mul(factor);
+    let entries_min = if is_log_large {
         inner.config.snapshot_entries / 32
     } else {
         inner.config.snapshot_entries
     };
-    entries >= entries_min.saturating_mul(patience)
+    entries >= entries_min.saturating_mul(factor)
 }
 
-/// Stops keeping the log for followers that are too slow. They are sent the database instead.
+/// Stops retaining the log for followers that are too slow. Those followers receive a snapshot instead.
 ///
-/// Consensus delays a purge while an entry below it is being sent to any follower. One that stays behind would delay it
-/// for ever.
-fn give_up_the_slow(inner: &Inner) {
+/// Raft postpones a purge while any of the affected entries is being sent to a follower. A follower that never catches
+/// up would postpone the purge forever.
+fn limit_log_retention_for_slow_followers(inner: &Inner) {
     let progress = &inner.raft_node.progress;
-    let wanted = progress.purge_through.load(Ordering::Relaxed);
-    let purged = inner.log.state().purged.map_or(0, |at| at.index);
-    let from = keep_from(wanted, purged, inner.config.snapshot_entries);
-    if from > 0 && progress.keep_from() == 0 {
+    let purge_target = progress.purge_through.load(Ordering::Relaxed);
+    let purged = inner.log.status().purged.map_or(0, |at| at.index);
+    let from = retention_cutoff(purge_target, purged, inner.config.snapshot_entries);
+    if from > 0 && progress.retain_from() == 0 {
         warn!(
-            wanted,
-            purged, "a follower is too slow for the log to be purged, it gets the database"
+            purge_target,
+            purged,
+            "a slow follower is preventing the log from being purged; the follower will receive a snapshot \
+                 instead"
         );
     }
-    progress.stop_keeping(from);
+    progress.set_retain_from(from);
 }
 
-/// Returns the index below which the log is no longer kept for slow followers; 0 while it may wait for all.
-fn keep_from(wanted: u64, purged: u64, snapshot_entries: u64) -> u64 {
-    let waits = wanted.saturating_sub(purged);
-    if waits > snapshot_entries.saturating_mul(STREAM_PATIENCE) {
-        wanted
+/// Returns the index below which entries are no longer retained for slow followers, or 0 if the purge can still wait.
+fn retention_cutoff(purge_target: u64, purged: u64, snapshot_entries: u64) -> u64 {
+    let unpurged = purge_target.saturating_sub(purged);
+    if unpurged > snapshot_entries.saturating_mul(SLOW_FOLLOWER_LOG_RETENTION_FACTOR) {
+        purge_target
     } else {
         0
     }
 }
 
-/// See [`crate::node::Node::snapshot`].
-pub(crate) async fn snapshot(inner: &Arc<Inner>, trailing: Option<u64>) -> Result<bool, Error> {
+/// See [`crate::node::Node::take_snapshot`].
+pub(crate) async fn snapshot_and_purge_log(inner: &Arc<Inner>, trailing: Option<u64>) -> Result<bool, Error> {
     let applied = *inner.raft_node.progress.applied.borrow();
     if applied == 0 || inner.raft_node.progress.last_snapshot.borrow().1 >= applied {
         return Ok(false);
     }
-    let index = make_snapshot(inner, applied).await?;
-    debug!(index, "snapshot made");
-    let kept = trailing.unwrap_or_else(|| entries_kept(&inner.config, &inner.log.state()));
-    if index > kept {
-        let through = index - kept;
+    let index = take_snapshot(inner, applied).await?;
+    debug!(index, "took snapshot");
+    let retained_entries = trailing.unwrap_or_else(|| trailing_entry_count(&inner.config, &inner.log.status()));
+    if index > retained_entries {
+        let through = index - retained_entries;
         inner
             .raft_node
             .progress
@@ -318,124 +332,129 @@ pub(crate) async fn snapshot(inner: &Arc<Inner>, trailing: Option<u64>) -> Resul
     Ok(true)
 }
 
-/// Returns the number of entries that stay in the log after a snapshot.
-fn entries_kept(config: &Config, log: &log::State) -> u64 {
-    // A follower that is a little behind can continue from these, and need not be sent the database.
-    let usual = config.snapshot_entries.saturating_mul(5) / 4;
+/// Returns the number of trailing entries to retain after a snapshot.
+fn trailing_entry_count(config: &Config, log: &log::LogStatus) -> u64 {
+    // A follower that lags slightly can catch up from these entries without a snapshot.
+    let default_count = config.snapshot_entries.saturating_mul(5) / 4;
     let index = |at: Option<command::Position>| at.map_or(0, |at| at.index);
-    let held = u128::from(index(log.last).saturating_sub(index(log.purged)));
-    // As many entries as fit, by their average length. A shorter log is kept whole.
+    let log_entries = u128::from(index(log.last).saturating_sub(index(log.purged)));
+    // Estimates how many entries fit in `bytes`, based on their average size. If the log is smaller than `bytes`, all
+    // entries fit.
     let fitting = |bytes: u64| {
-        let entries = held * u128::from(bytes) / u128::from(log.disk_bytes.max(bytes).max(1));
+        let entries = log_entries * u128::from(bytes) / u128::from(log.disk_bytes.max(bytes).max(1));
         u64::try_from(entries).unwrap_or(u64::MAX)
     };
-    let near = if log.disk_bytes > NEAR_BYTES {
-        usual.min(fitting(NEAR_BYTES))
+    let trailing = if log.disk_bytes > TRAILING_BYTES_MAX {
+        default_count.min(fitting(TRAILING_BYTES_MAX))
     } else {
-        usual
+        default_count
     };
-    near.max(fitting(config.log_bytes_kept))
+    trailing.max(fitting(config.retained_log_bytes))
 }
 
-/// Purges the log through `index`, without keeping any entries below it.
+/// Purges the log through `index`, retaining no trailing entries.
 pub(crate) async fn purge_through(inner: &Arc<Inner>, index: u64) -> Result<(), Error> {
-    make_snapshot(inner, index).await?;
+    take_snapshot(inner, index).await?;
     inner.raft_node.trigger_purge(index).await
 }
 
-/// Makes a snapshot of `applied` or a later index, and returns its index.
-async fn make_snapshot(inner: &Arc<Inner>, applied: u64) -> Result<u64, Error> {
+/// Takes a snapshot at `applied` or later, and returns its index.
+async fn take_snapshot(inner: &Arc<Inner>, applied: u64) -> Result<u64, Error> {
     match tokio::time::timeout(SNAPSHOT_TIMEOUT, request_snapshot(inner, applied)).await {
-        Ok(made) => made,
+        Ok(result) => result,
         Err(_) => Err(Error::Stopped(format!(
-            "snapshot of index {applied} not done in {SNAPSHOT_TIMEOUT:?}"
+            "could not take a Raft snapshot at index {applied} within {SNAPSHOT_TIMEOUT:?}"
         ))),
     }
 }
 
-/// Requests snapshots until there is one of `applied` or a later index.
+/// Requests snapshots until one covers `applied`.
 ///
-/// Consensus drops a request that comes while another snapshot is made, and that one may be older.
+/// Raft drops a request that arrives while another snapshot is in progress, and the snapshot in progress may not cover
+/// `applied`.
 async fn request_snapshot(inner: &Arc<Inner>, applied: u64) -> Result<u64, Error> {
-    let index = |metrics: &Metrics| metrics.snapshot.as_ref().map_or(0, |at| at.index);
+    let index = |metrics: &RaftMetrics| metrics.snapshot.as_ref().map_or(0, |at| at.index);
     loop {
         let before = inner.raft_node.with_metrics(index);
         if before >= applied {
             return Ok(before);
         }
         inner.raft_node.trigger_snapshot().await?;
-        // Consensus can purge the log only once its own metrics name the snapshot.
-        let known = inner.raft_node.until(|metrics| (index(metrics) > before).then_some(()));
-        match tokio::time::timeout(SNAPSHOT_RETRY_INTERVAL, known).await {
+        // Raft can purge the log only after the snapshot appears in its metrics.
+        let published = inner
+            .raft_node
+            .wait_for_metrics(|metrics| (index(metrics) > before).then_some(()));
+        match tokio::time::timeout(SNAPSHOT_RETRY_INTERVAL, published).await {
             Ok(Some(())) | Err(_) => {}
-            Ok(None) => return Err(Error::Stopped("consensus has stopped".to_owned())),
+            Ok(None) => return Err(Error::Stopped("Raft has stopped".to_owned())),
         }
     }
 }
 
-/// Returns whether this node has applied what it knew to be committed at start, and knows a leader.
+/// Returns whether this node knows a leader and has applied everything that it knew to be committed at startup.
 ///
-/// The leader is ready with the first entry of its own term. A follower is ready with the entries that the leader first
-/// reported as committed and, if it is to vote, once it does. A node that was ready loses this only with the leader,
-/// not by falling behind.
+/// A leader is ready once it has applied an entry from its own term. A follower is ready once it has applied the first
+/// commit index that the leader reported. A follower that joins as a voter must also have been promoted. Once ready, a
+/// node is unready only while it has no leader. Replication lag does not make the node unready.
 pub(crate) fn is_ready(inner: &Inner) -> bool {
     let leader = inner.raft_node.with_metrics(|metrics| {
-        let is_of_term = |id: &LogId| id.leader_id.term == metrics.current_term;
-        let known = membership::is_elected(metrics)
-            || metrics.current_leader.is_some_and(|id| id != metrics.id) && inner.raft_node.hears_leader();
-        known.then(|| {
+        let is_from_current_term = |id: &LogId| id.leader_id.term == metrics.current_term;
+        let has_leader = membership::is_elected(metrics)
+            || metrics.current_leader.is_some_and(|id| id != metrics.id) && inner.raft_node.has_leader_contact();
+        has_leader.then(|| {
             (
                 metrics.current_leader,
-                metrics.last_applied.as_ref().is_some_and(is_of_term),
+                metrics.last_applied.as_ref().is_some_and(is_from_current_term),
             )
         })
     });
-    let Some((leader, has_applied_of_term)) = leader else {
+    let Some((leader, has_applied_current_term)) = leader else {
         return false;
     };
-    if inner.ready.load(Ordering::Acquire) {
+    if inner.has_been_ready.load(Ordering::Acquire) {
         return true;
     }
     let applied = *inner.raft_node.progress.applied.borrow();
     let caught_up = if leader == Some(inner.peer.id.0) {
-        has_applied_of_term
+        has_applied_current_term
     } else {
-        let heard = inner.raft_node.last_heard();
-        heard.committed > 0 && applied >= heard.first_committed
+        let contact = inner.raft_node.last_leader_contact();
+        contact.committed > 0 && applied >= contact.first_committed
     };
     let has_joined = || inner.raft_node.with_metrics(membership::has_joined);
     let ready = caught_up && applied >= inner.committed_at_start && has_joined();
     if ready {
-        inner.ready.store(true, Ordering::Release);
+        inner.has_been_ready.store(true, Ordering::Release);
     }
     ready
 }
 
-/// Stands for election at once if this node is the only voter, which need not wait for the silence of others.
-pub(crate) async fn elect_if_alone(inner: &Inner) {
+/// Starts an election immediately if this node is the only voter, instead of waiting for the election timeout.
+pub(crate) async fn elect_if_only_voter(inner: &Inner) {
     let metrics = inner.raft_node.metrics();
     let voters: Vec<u64> = metrics.membership_config.membership().voter_ids().collect();
     if voters != [inner.peer.id.0] {
         return;
     }
     if let Err(error) = inner.raft_node.trigger_election().await {
-        warn!(%error, "could not stand for election");
+        warn!(%error, "could not start an election");
     }
-    let led = inner.raft_node.until(|metrics| metrics.current_leader);
-    // No error if it takes longer: the election timer continues.
-    let _ = tokio::time::timeout(Duration::from_secs(1), led).await;
+    let elected = inner.raft_node.wait_for_metrics(|metrics| metrics.current_leader);
+    // A timeout is harmless, because the election timer keeps running.
+    let _ = tokio::time::timeout(Duration::from_secs(1), elected).await;
 }
 
-/// Stops the node as soon as consensus has stopped by itself.
-pub(crate) async fn guard(raft_node: Arc<RaftNode>) {
-    if let Some(reason) = raft_node.ended().await {
-        // openraft must know of its end before `stop` makes other tasks give up their calls.
+/// Stops the node if Raft exits unexpectedly.
+pub(crate) async fn stop_on_raft_exit(raft_node: Arc<RaftNode>) {
+    if let Some(reason) = raft_node.wait_stopped().await {
+        // Shut openraft down first, because `NodeProgress::stop` makes other tasks abandon their pending calls to
+        // openraft.
         raft_node.shutdown().await;
         raft_node.progress.stop(reason);
     }
 }
 
-/// The free space on the disk of the data directory, as the maintenance loop last saw it.
+/// Free space on the data directory's disk, as last measured by the maintenance loop.
 pub(crate) struct DiskSpace {
     dir: PathBuf,
     watermark: u64,
@@ -453,11 +472,7 @@ impl DiskSpace {
         disk_space
     }
 
-    /// Checks that there is room for writes.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::DiskFull`] below the watermark.
+    /// Fails with [`Error::DiskFull`] if free space is below the watermark.
     pub(crate) fn check(&self) -> Result<(), Error> {
         let free = self.free.load(Ordering::Relaxed);
         if free >= self.watermark {
@@ -470,8 +485,8 @@ impl DiskSpace {
         }
     }
 
-    /// Returns how many bytes the disk may still take before writes are refused.
-    pub(crate) fn room(&self) -> u64 {
+    /// Returns the free space above the watermark.
+    pub(crate) fn headroom_bytes(&self) -> u64 {
         self.free.load(Ordering::Relaxed).saturating_sub(self.watermark)
     }
 
@@ -482,52 +497,55 @@ impl DiskSpace {
         let free = stat.f_bavail.saturating_mul(stat.f_frsize);
         let before = self.free.swap(free, Ordering::Relaxed);
         match (before >= self.watermark, free >= self.watermark) {
-            (true, false) => warn!(free, watermark = self.watermark, "disk nearly full, refusing writes"),
-            (false, true) => info!(free, "disk has room again, taking writes"),
+            (true, false) => warn!(free, watermark = self.watermark, "disk nearly full; rejecting writes"),
+            (false, true) => info!(free, "disk space is available again; accepting writes"),
             (true, true) | (false, false) => {}
         }
     }
 }
 
 impl Inner {
-    /// Checks that this node can take a write.
+    /// Checks that this node can accept a write.
     ///
     /// # Errors
     ///
-    /// [`Error::DiskFull`] below the watermark; [`Error::Waiting`] while apply waits; [`Error::Transferring`] when
-    /// another voter is about to take over leadership because of that.
-    pub(crate) fn check_room(&self) -> Result<(), Error> {
+    /// Returns [`Error::DiskFull`] below the watermark. While apply is suspended, returns [`Error::TransferInProgress`]
+    /// if another voter is about to take over, and [`Error::ApplyPaused`] otherwise.
+    pub(crate) fn check_writable(&self) -> Result<(), Error> {
         self.disk_space.check()?;
         match self.raft_node.progress.apply_wait.reason() {
-            Some(_) if self.should_yield() => Err(Error::Transferring),
-            Some(reason) => Err(Error::Waiting(reason)),
+            Some(_) if self.should_step_down() => Err(Error::TransferInProgress),
+            Some(reason) => Err(Error::ApplyPaused(reason)),
             None => Ok(()),
         }
     }
 
-    /// Returns whether this node holds an entry while another voter applies all of its own, and so should lead instead.
-    pub(crate) fn should_yield(&self) -> bool {
-        if self.raft_node.progress.apply_wait.held().is_none() {
+    /// Returns whether this node should give up leadership, because it is blocked on an entry while another voter is
+    /// applying entries normally.
+    pub(crate) fn should_step_down(&self) -> bool {
+        if self.raft_node.progress.apply_wait.blocked_index().is_none() {
             return false;
         }
         let voters = self.raft_node.other_voters().into_iter().map(|peer| peer.id);
-        self.raft_node.progress.health.any_applies(voters)
+        self.raft_node.progress.health.can_any_apply_entries(voters)
     }
 }
 
-/// Interval at which the schedules are checked.
+/// How often to check whether a scheduled VACUUM or ANALYZE is due.
 const SCHEDULE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Maximum time that the leader waits for a scheduled statement. The statement continues after that.
-const STATEMENT_WAIT_MAX: Duration = Duration::from_secs(3600);
+/// How long the leader waits for a scheduled statement. The statement keeps running after the timeout.
+const SCHEDULED_STATEMENT_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// Has all nodes run VACUUM and ANALYZE on a schedule (`-auto-vacuum-int`, `-auto-optimize-int`), until the node is
-/// dropped or stops. Ends at once if nothing is scheduled.
+/// Runs VACUUM and ANALYZE on a schedule (`-auto-vacuum-int`, `-auto-optimize-int`) until the node stops or is dropped.
+/// Returns immediately if nothing is scheduled.
 ///
-/// The leader proposes them like a client's write. Every node notes in its data directory when it has applied one,
-/// whoever requested it. So the next leader continues the schedule, and a restart does not delay it.
+/// The leader proposes them like client writes. Every node records in its data directory when it last applied each
+/// statement, regardless of who requested it. The schedule therefore survives leader changes and restarts.
 pub(crate) async fn run_scheduled_statements(inner: Weak<Inner>) {
-    let mut jobs = inner.upgrade().map_or_else(Vec::new, |inner| jobs(&inner));
+    let mut jobs = inner
+        .upgrade()
+        .map_or_else(Vec::new, |inner| load_scheduled_statements(&inner));
     while !jobs.is_empty() {
         tokio::time::sleep(SCHEDULE_CHECK_INTERVAL).await;
         let Some(inner) = inner.upgrade() else { return };
@@ -540,21 +558,21 @@ pub(crate) async fn run_scheduled_statements(inner: Weak<Inner>) {
     }
 }
 
-/// A statement that runs on a schedule, on all nodes.
-struct Job {
+/// A statement that runs periodically on all nodes.
+struct ScheduledStatement {
     statement: &'static str,
-    schedule: Schedule,
-    /// Returns when this process last applied the statement.
-    last: fn(&LastUpkeep) -> Option<Instant>,
+    schedule: PersistentSchedule,
+    /// Selects this statement's field of [`MaintenanceTimes`], i.e. when this process last applied the statement.
+    last_applied_at: fn(&MaintenanceTimes) -> Option<Instant>,
 }
 
-fn jobs(inner: &Inner) -> Vec<Job> {
+fn load_scheduled_statements(inner: &Inner) -> Vec<ScheduledStatement> {
     let (now, now_us) = (Instant::now(), inner.environment.clock.now_us());
     let config = &inner.config;
-    let job = |statement, file, interval, last| Job {
+    let job = |statement, file, interval, last| ScheduledStatement {
         statement,
-        schedule: Schedule::open(&config.dir, file, interval, now, now_us),
-        last,
+        schedule: PersistentSchedule::open(&config.dir, file, interval, now, now_us),
+        last_applied_at: last,
     };
     let mut jobs = Vec::new();
     if !config.vacuum_interval.is_zero() {
@@ -566,34 +584,34 @@ fn jobs(inner: &Inner) -> Vec<Job> {
     jobs
 }
 
-impl Job {
-    /// Proposes the statement if this node leads and it is due.
+impl ScheduledStatement {
+    /// Proposes the statement if it is due and this node is the leader.
     async fn run_if_due(&mut self, inner: &Arc<Inner>) {
-        let last = (self.last)(&inner.raft_node.progress.shown.last_upkeep.lock());
-        self.schedule.note(last, inner.environment.clock.now_us());
-        if !inner.raft_node.leads() || !self.schedule.is_due(Instant::now()) {
+        let last = (self.last_applied_at)(&inner.raft_node.progress.apply_status.last_maintenance.lock());
+        self.schedule.record_run(last, inner.environment.clock.now_us());
+        if !inner.raft_node.is_leader() || !self.schedule.is_due(Instant::now()) {
             return;
         }
-        info!(statement = self.statement, "due on all nodes");
+        info!(statement = self.statement, "running scheduled statement");
         let node = Node { inner: inner.clone() };
-        let write = node.stamp(vec![Statement::new(self.statement)], Kind::Execute, true);
-        let failure = match node.write(write, STATEMENT_WAIT_MAX).await {
-            Ok(reply) => failure(reply),
+        let write = node.stamp(vec![Statement::new(self.statement)], RequestKind::Execute, true);
+        let failure = match node.write(write, SCHEDULED_STATEMENT_TIMEOUT).await {
+            Ok(reply) => error_message(reply),
             Err(error) => Some(error.to_string()),
         };
         if let Some(error) = failure {
             warn!(
                 statement = self.statement,
-                error, "scheduled statement failed, and is tried again after its interval"
+                error, "scheduled statement failed; retrying at the next interval"
             );
             self.schedule
-                .note(Some(Instant::now()), inner.environment.clock.now_us());
+                .record_run(Some(Instant::now()), inner.environment.clock.now_us());
         }
     }
 }
 
-/// Returns the reason why the only statement of a write had no effect; `None` if it had an effect.
-fn failure(reply: WriteReply) -> Option<String> {
+/// Returns the error message of a single-statement write, or `None` if it succeeded.
+fn error_message(reply: WriteReply) -> Option<String> {
     let outcome = reply.outcomes.into_iter().next().and_then(|outcome| outcome.kind);
     match (reply.error, outcome) {
         (Some(failure), _) => Some(failure.message),

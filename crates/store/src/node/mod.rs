@@ -1,13 +1,21 @@
-//! Provides [`Node`], the handle through which the rest of the server uses the store.
+//! [`Node`] is the handle through which the rest of the server uses the store.
 //!
-//! This file has its writes, reads, members, state and shutdown. The methods that open a node, load, back up, archive or
-//! skip stand in the files of these names.
+//! A write is proposed to Raft and returns once it is committed and applied on this node. A read does not go through
+//! the log. The caller first waits until the local database satisfies the consistency level, then queries it directly:
+//!
+//! ```text
+//!  write:  stamp ──► write ──► log ──► quorum ──► apply ──► reply
+//!  read:   confirm_read ──► readers ──► rows
+//! ```
+//!
+//! This file contains writes, reads, membership, status and shutdown. The submodules add the methods for startup,
+//! transactions, loads, backups, the log archive and skipping entries.
 
 mod admission;
 pub mod archive;
 pub mod backup;
 mod changes;
-mod comparison;
+mod consistency_check;
 pub mod extensions;
 pub mod load;
 mod maintenance;
@@ -15,19 +23,21 @@ mod open;
 mod skip;
 pub mod status;
 pub mod transaction;
-mod write_turns;
+mod write_lock;
 
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use command::entry::{Action, Command, Settings, SettingsChange, Verify};
+use command::entry::{ClusterSettings, Command, CommandAction, SettingsChange, VerifyEntry};
 use command::fault;
-use command::request::{Key, KeyOrigin, Kind, ReadLevel, Statement, WriteReply, WriteRequest, steps_in};
+use command::request::{
+    IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply, WriteRequest, steps_for_timeout,
+};
 use net::{BoxFuture, Channel, Duplex};
 use parking_lot::Mutex;
-use sqlite::Readers;
+use sqlite::ReaderPool;
 use tokio::sync::{OnceCell, watch};
 use tokio::time::Instant;
 use tracing::warn;
@@ -35,31 +45,32 @@ use tracing::warn;
 use crate::apply::changes::ChangeLog;
 use crate::apply::skip::Skips;
 use crate::apply::thread::Executor;
-use crate::config::{Config, Flags};
-use crate::database::{Databases, behind, blocking};
+use crate::config::{Config, FlagSettings};
+use crate::database::{Databases, run_blocking, run_low_priority};
 use crate::environment::Environment;
 use crate::error::Error;
-use crate::member::{Joined, Majority, Member, Peer};
+use crate::member::{AddMemberOutcome, ClusterMember, Peer, RemovalPolicy};
 use crate::metrics;
 use crate::node::admission::Admission;
 use crate::node::load::LoadChecks;
 use crate::node::maintenance::DiskSpace;
-use crate::node::open::Flushing;
-use crate::node::status::Status;
-use crate::node::write_turns::WriteTurns;
-use crate::raft::proposal::{Budget, Proposal};
-use crate::raft::{Metrics, RaftNode, control, membership};
+use crate::node::open::FlushThread;
+use crate::node::status::NodeStatus;
+use crate::node::write_lock::WriteLock;
+use crate::raft::proposal::{Proposal, ProposalBudget};
+use crate::raft::{RaftMetrics, RaftNode, control, membership};
 use crate::recovery::identity::DirectoryLock;
 
 pub use crate::recovery::identity::is_data_directory;
 
-/// Pause before a write is proposed again to a leader whose lease has expired.
-const LEASE_PAUSE: Duration = Duration::from_millis(10);
+/// Delay before a leader proposes a write again after its lease has expired. The lease expires when no quorum has
+/// responded to the leader recently.
+const LEASE_RETRY_DELAY: Duration = Duration::from_millis(10);
 
-/// A running node; cheap to clone.
+/// A handle to a running node. Cloning it is cheap.
 ///
-/// Its methods return boxed futures, so that consensus is compiled with this crate alone, and not again with each crate
-/// that awaits them.
+/// Its methods return boxed futures so that the generic Raft code is compiled once, in this crate, instead of again in
+/// every crate that awaits them.
 #[derive(Clone)]
 pub struct Node {
     pub(crate) inner: Arc<Inner>,
@@ -69,73 +80,73 @@ pub(crate) struct Inner {
     pub config: Config,
     pub environment: Environment,
     pub peer: Peer,
-    /// The member that the data directory belonged to before; `None` if this node was a member itself when it started.
-    pub former: Option<Peer>,
-    /// The clusters that this one was recovered from.
-    pub former_clusters: Vec<u64>,
+    /// The member that previously owned the data directory, or `None` if this node was already a member at startup.
+    pub former_member: Option<Peer>,
+    /// IDs of the clusters that this cluster was recovered from.
+    pub former_cluster_ids: Vec<u64>,
     pub raft_node: Arc<RaftNode>,
     pub executor: Executor,
     pub log: log::Log,
     pub databases: Arc<Databases>,
     pub changes: ChangeLog,
-    pub flags: Flags,
+    pub flags: FlagSettings,
     pub skips: Arc<Skips>,
-    /// Set once the cluster's settings are known to be fixed.
-    pub settings_fixed: OnceCell<()>,
-    pub budget: Budget,
+    /// Set once the cluster settings are known to be initialized.
+    pub settings_initialized: OnceCell<()>,
+    /// Limits the total size of pending proposals.
+    pub budget: ProposalBudget,
     pub admission: Admission,
-    pub write_turns: Arc<WriteTurns>,
+    pub write_lock: Arc<WriteLock>,
     pub load_checks: LoadChecks,
-    /// Whether the node has been ready; see [`Node::is_ready`].
-    pub ready: AtomicBool,
-    /// Index and term that the database had applied when it was opened. They count as the snapshot until the next one.
+    /// Whether the node has become ready at least once; see [`Node::is_ready`].
+    pub has_been_ready: AtomicBool,
+    /// Index and term of the last applied entry at startup. Reported as the latest snapshot until a newer one is taken.
     pub snapshot_at_start: (u64, u64),
-    /// The highest index that this node knew to be committed when the process started.
+    /// The highest index known to be committed at startup.
     pub committed_at_start: u64,
     pub disk_space: DiskSpace,
-    /// Set when shutdown begins, which ends the streams of peers.
+    /// Set during shutdown to close incoming peer streams.
     pub closing: watch::Sender<bool>,
-    /// The flush thread, until shutdown has joined it.
-    pub flushing: Mutex<Flushing>,
-    /// The lock of the data directory, held until the end of shutdown.
+    /// The thread that writes and fsyncs the log. [`Node::shutdown`] takes the handle and joins the thread.
+    pub flush_thread: Mutex<FlushThread>,
+    /// The data directory lock, released at the end of shutdown.
     pub lock: Mutex<Option<DirectoryLock>>,
 }
 
-/// Writes, and other commands that go through the log.
+/// Writes and other commands that go through the log.
 impl Node {
-    /// Proposes a write, and waits until it is applied here. On return it is flushed on a majority (D1).
+    /// Proposes a write and waits until it is applied on this node. On success, the write is durable on a quorum (D1).
     ///
     /// # Errors
     ///
-    /// The variants of [`Error`] say whether the outcome is known.
+    /// [`Error::outcome`] reports whether a failed write may still take effect.
     pub fn write(&self, write: WriteRequest, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
-        Box::pin(async move { self.write_prepared(&self.prepare(write), timeout).await })
+        Box::pin(async move { self.write_prepared(&self.prepare_write(write), timeout).await })
     }
 
-    /// Encodes `write` with the limits that this node's flags set. All replicas follow the limits in the entry.
+    /// Encodes `write` as a log entry, together with this node's limits for execution steps and idempotency key
+    /// retention. The limits are part of the entry so that every replica enforces the same values.
     ///
-    /// The write gets as many of the requested steps as [`Config::write_timeout_max`] allows.
-    pub fn prepare(&self, mut write: WriteRequest) -> Prepared {
-        write.steps_max = write.steps_max.min(steps_in(self.inner.config.write_timeout_max));
-        self.limit(write.key.as_mut());
-        Prepared(Proposal::new(Command::new(Some(Action::Write(write)))))
+    /// The requested step budget is capped according to [`Config::write_timeout_max`].
+    pub fn prepare_write(&self, mut write: WriteRequest) -> PreparedWrite {
+        write.steps_max = write
+            .steps_max
+            .min(steps_for_timeout(self.inner.config.write_timeout_max));
+        self.set_key_limits(write.key.as_mut());
+        PreparedWrite(Proposal::new(Command::new(Some(CommandAction::Write(write)))))
     }
 
-    /// Proposes a write like [`Self::write`], but leaves it with the caller, who can propose it again.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::write`].
+    /// Like [`Self::write`], but borrows an already encoded write so that the caller can retry it.
     pub fn write_prepared<'a>(
         &'a self,
-        prepared: &'a Prepared,
+        prepared: &'a PreparedWrite,
         timeout: Duration,
     ) -> BoxFuture<'a, Result<WriteReply, Error>> {
         Box::pin(async move { self.propose_write(prepared.0.clone(), None, timeout).await })
     }
 
-    /// Builds a write request with the time of this node's clock and a random seed.
-    pub fn stamp(&self, statements: Vec<Statement>, kind: Kind, atomic: bool) -> WriteRequest {
+    /// Builds a write request, stamped with this node's current time and a random seed.
+    pub fn stamp(&self, statements: Vec<Statement>, kind: RequestKind, atomic: bool) -> WriteRequest {
         WriteRequest {
             statements,
             atomic,
@@ -146,8 +157,8 @@ impl Node {
         }
     }
 
-    /// Sets how long, and in how much room, a client's key is remembered.
-    pub(crate) fn limit(&self, key: Option<&mut Key>) {
+    /// Sets the retention limits (age and bytes) on a client's idempotency key.
+    pub(crate) fn set_key_limits(&self, key: Option<&mut IdempotencyKey>) {
         if let Some(KeyOrigin::Client(key)) = key.and_then(|key| key.origin.as_mut()) {
             let config = &self.inner.config;
             key.age_max_us = u64::try_from(config.key_age_max.as_micros()).unwrap_or(u64::MAX);
@@ -155,57 +166,44 @@ impl Node {
         }
     }
 
-    /// Requests that all nodes verify their databases, each at the index that the reply names, while writes continue
-    /// (leader only).
+    /// Proposes an entry that makes every node verify its database, without blocking writes (leader only). The reply
+    /// contains the index at which the nodes verify.
     ///
-    /// On return this node has begun. Its result appears in [`Status`], and is compared with that of other nodes later.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::write`].
+    /// Returns once verification has started on this node. The result appears in [`NodeStatus`], and a later
+    /// consistency check compares it with the other nodes' results.
     pub fn verify(&self, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
-            self.propose(Command::new(Some(Action::Verify(Verify {}))), timeout)
+            self.propose(Command::new(Some(CommandAction::Verify(VerifyEntry {}))), timeout)
                 .await
         })
     }
 
-    /// Changes settings of the cluster for every later write (leader only).
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::write`].
+    /// Changes the cluster settings for all subsequent writes (leader only).
     pub fn change_settings(
         &self,
         change: SettingsChange,
         timeout: Duration,
     ) -> BoxFuture<'_, Result<WriteReply, Error>> {
-        Box::pin(async move { self.propose(Command::new(Some(Action::Change(change))), timeout).await })
+        Box::pin(async move {
+            self.propose(Command::new(Some(CommandAction::ChangeSettings(change))), timeout)
+                .await
+        })
     }
 
-    /// Returns the settings of the cluster, as far as this node has applied the log; `None` before the first write has
-    /// fixed them.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Stopped`]
-    pub fn cluster_settings(&self) -> BoxFuture<'_, Result<Option<Settings>, Error>> {
+    /// Returns the cluster settings as of this node's applied index, or `None` until the first write initializes them.
+    pub fn cluster_settings(&self) -> BoxFuture<'_, Result<Option<ClusterSettings>, Error>> {
         Box::pin(async move {
             let settings = self.inner.executor.run(|applier| applier.applied().settings);
             settings.await.map_err(|error| Error::Stopped(error.to_string()))
         })
     }
 
-    /// Returns the settings that this node's flags give to a new cluster.
-    pub fn own_settings(&self) -> Settings {
-        self.inner.flags.own().clone()
+    /// Returns the settings that a new cluster would get from this node's flags.
+    pub fn initial_settings(&self) -> ClusterSettings {
+        self.inner.flags.settings().clone()
     }
 
-    /// Proposes any command, and waits until it is applied here.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::write`].
+    /// Proposes a command and waits until it is applied on this node.
     pub(crate) fn propose(
         &self,
         command: Command,
@@ -214,56 +212,60 @@ impl Node {
         self.propose_encoded(Proposal::new(command), timeout)
     }
 
-    /// Proposes a command that is encoded already. Proposes it again while this leader waits for a majority to renew
-    /// its lease.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::write`].
+    /// Proposes an encoded command, retrying while this leader waits for a quorum to renew its lease.
     async fn propose_encoded(&self, mut proposal: Proposal, timeout: Duration) -> Result<WriteReply, Error> {
         let deadline = Instant::now() + timeout;
-        fault!(is_next(&self.inner.config.dir), proposal = proposal.of_next_release());
+        fault!(
+            is_upgraded(&self.inner.config.dir),
+            proposal = proposal.with_unknown_field()
+        );
         if self.is_in_quarantine() {
-            // This node would append the entry, but not apply and answer it. Leadership is being handed over.
+            // A quarantined leader could append the entry, but would never apply the entry or respond. Such a leader is
+            // about to transfer leadership.
             self.inner.raft_node.ensure_elected()?;
-            return Err(Error::Transferring);
+            return Err(Error::TransferInProgress);
         }
-        let mut permit = self.inner.budget.take(proposal.size())?;
-        if !self.inner.settings_fixed.initialized() {
-            // No command is proposed before this succeeds. Boxed to keep the future of every other write small.
-            Box::pin(tokio::time::timeout_at(deadline, self.fix_settings()))
+        let mut permit = self.inner.budget.try_acquire(proposal.size())?;
+        if !self.inner.settings_initialized.initialized() {
+            // The cluster settings must precede every other command in the log. This rarely needed future is boxed so
+            // that it does not enlarge the future of every write.
+            Box::pin(tokio::time::timeout_at(deadline, self.initialize_settings()))
                 .await
-                .map_err(|_| Error::Enqueue)??;
+                .map_err(|_| Error::EnqueueTimeout)??;
         }
-        let enqueue = timeout.min(self.inner.config.apply_timeout);
+        let enqueue_timeout = timeout.min(self.inner.config.apply_timeout);
         let _waiting = Arc::clone(&self.inner.raft_node.progress.proposers);
         loop {
-            // Pinned here, since each future around it would copy it when it is moved.
-            let proposed = pin!(self.inner.raft_node.propose(proposal.clone(), permit, enqueue));
+            // The future is pinned here, because passing it by value to `timeout_at` would copy it.
+            let proposed = pin!(self.inner.raft_node.propose(proposal.clone(), permit, enqueue_timeout));
             match tokio::time::timeout_at(deadline, proposed).await {
-                // Not appended: no majority has answered within the lease. After a stall of the disks it soon will.
+                // The leader lease has expired, so the entry was not appended. If a disk stall was the cause, a quorum
+                // will renew the lease soon.
                 Ok(Err(Error::NotLeader { leader: None }))
-                    if self.leads() && Instant::now() + LEASE_PAUSE < deadline =>
+                    if self.is_active_leader() && Instant::now() + LEASE_RETRY_DELAY < deadline =>
                 {
-                    tokio::time::sleep(LEASE_PAUSE).await;
-                    proposal = proposal.at(self.inner.environment.clock.now_us());
-                    permit = self.inner.budget.take(proposal.size())?;
+                    tokio::time::sleep(LEASE_RETRY_DELAY).await;
+                    proposal = proposal.refresh_timestamp_if_stale(self.inner.environment.clock.now_us());
+                    permit = self.inner.budget.try_acquire(proposal.size())?;
                 }
-                Ok(answer) => return answer.map(|answer| answer.0),
-                Err(_) => return Err(Error::Unconfirmed),
+                Ok(response) => return response.map(|response| response.0),
+                Err(_) => return Err(Error::ApplyTimeout),
             }
         }
     }
 
-    /// Makes sure that the cluster has settings: proposes this node's own if no command was applied yet.
+    /// Proposes this node's settings as the cluster settings, unless the cluster settings are already initialized.
     ///
     /// # Errors
     ///
-    /// Only errors that say that the caller's command was not proposed.
-    async fn fix_settings(&self) -> Result<(), Error> {
-        // One caller proposes them, and the others wait for it.
-        let fixed = self.inner.settings_fixed.get_or_try_init(|| self.propose_settings());
-        fixed.await.copied()
+    /// After any error, the command that the caller was about to propose has definitely not been appended.
+    async fn initialize_settings(&self) -> Result<(), Error> {
+        // One caller proposes the settings while concurrent callers wait.
+        let initialized = self
+            .inner
+            .settings_initialized
+            .get_or_try_init(|| self.propose_settings());
+        initialized.await.copied()
     }
 
     async fn propose_settings(&self) -> Result<(), Error> {
@@ -271,9 +273,9 @@ impl Node {
         inner.raft_node.ensure_elected()?;
         let applied = inner.executor.run(|applier| applier.applied().settings).await;
         if applied.map_err(|e| Error::Stopped(e.to_string()))?.is_none() {
-            let command = Command::new(Some(Action::Settings(inner.flags.own().clone())));
+            let command = Command::new(Some(CommandAction::Settings(inner.flags.settings().clone())));
             let proposal = Proposal::new(command);
-            let permit = inner.budget.take(proposal.size())?;
+            let permit = inner.budget.try_acquire(proposal.size())?;
             match inner
                 .raft_node
                 .propose(proposal, permit, inner.config.apply_timeout)
@@ -285,23 +287,24 @@ impl Node {
                 Err(error) => return Err(error),
             }
         }
-        // The state machine has compared them with this node's flags when it applied them.
+        // There is no need to compare the cluster settings with this node's flags here, because the state machine
+        // compares them when it applies the entry.
         Ok(())
     }
 }
 
-/// A write with the bytes that go into the log. It is encoded once, however often it is proposed.
+/// A write in its log encoding, so that it can be retried without being encoded again.
 ///
-/// A write that is proposed again needs a key, or it may take effect twice (D9).
+/// A retried write needs an idempotency key, or it may take effect twice (D9).
 #[derive(Clone, Debug)]
-pub struct Prepared(Proposal);
+pub struct PreparedWrite(Proposal);
 
-impl Prepared {
-    /// Returns the write. Copies it only if consensus still holds it.
+impl PreparedWrite {
+    /// Returns the write request. The request is cloned only if Raft still has a reference to it.
     pub fn into_write(self) -> WriteRequest {
         let command = Arc::unwrap_or_clone(self.0.into_command());
-        let Some(Action::Write(write)) = command.action else {
-            unreachable!("it is made from a write")
+        let Some(CommandAction::Write(write)) = command.action else {
+            unreachable!("a prepared write always contains a write action")
         };
         write
     }
@@ -309,33 +312,34 @@ impl Prepared {
 
 /// Reads.
 impl Node {
-    /// Waits until a local read at this level may begin.
+    /// Waits until the local database satisfies the consistency level of `read`.
     ///
     /// # Errors
     ///
-    /// [`Error::NotLeader`] when the read must be forwarded, [`Error::Stale`], [`Error::ReadTimeout`], …
-    pub fn confirm(&self, read: ReadRequest) -> BoxFuture<'_, Result<Confirmed, Error>> {
+    /// Returns [`Error::NotLeader`] if the read must be forwarded, [`Error::StaleRead`] if the freshness bound is
+    /// exceeded, and [`Error::ReadTimeout`] if this node does not catch up in time.
+    pub fn confirm_read(&self, read: ReadRequest) -> BoxFuture<'_, Result<ReadConfirmation, Error>> {
         Box::pin(async move {
-            let began = Instant::now();
-            let confirmed = self.confirm_at(&read).await;
-            self.metrics().confirmed(read.level, began);
+            let started = Instant::now();
+            let confirmed = self.confirm_unless_quarantined(&read).await;
+            self.metrics().record_read(read.level, started);
             confirmed
         })
     }
 
-    async fn confirm_at(&self, read: &ReadRequest) -> Result<Confirmed, Error> {
+    async fn confirm_unless_quarantined(&self, read: &ReadRequest) -> Result<ReadConfirmation, Error> {
         if self.is_in_quarantine() {
-            self.refuse_read(read.level)?;
+            self.reject_quarantined_read(read.level)?;
         }
-        let confirmed = self.confirm_level(read).await?;
-        // The node may have gone into quarantine while the read waited.
+        let confirmed = self.wait_for_read_level(read).await?;
+        // The node may have entered quarantine while the read was waiting.
         self.check_quarantine()?;
         Ok(confirmed)
     }
 
-    /// Returns the error with which a node in quarantine answers a read. The error names the leader if the leader
-    /// answers reads of this level.
-    fn refuse_read(&self, level: ReadLevel) -> Result<(), Error> {
+    /// Rejects a read on a quarantined node. For levels that the leader can serve, the error redirects the read to the
+    /// leader.
+    fn reject_quarantined_read(&self, level: ReadLevel) -> Result<(), Error> {
         let me = self.inner.peer.id;
         match (level, self.leader().filter(|leader| leader.id != me)) {
             (ReadLevel::Weak | ReadLevel::Linearizable | ReadLevel::Strong, Some(leader)) => {
@@ -345,7 +349,7 @@ impl Node {
         }
     }
 
-    async fn confirm_level(&self, read: &ReadRequest) -> Result<Confirmed, Error> {
+    async fn wait_for_read_level(&self, read: &ReadRequest) -> Result<ReadConfirmation, Error> {
         let raft_node = &self.inner.raft_node;
         let level = match read.level {
             ReadLevel::Auto if self.is_voter() => ReadLevel::Weak,
@@ -357,38 +361,39 @@ impl Node {
         match level {
             ReadLevel::None | ReadLevel::Auto => self.check_freshness(read)?,
             ReadLevel::Weak => {
-                raft_node.ensure_leads()?;
+                raft_node.ensure_leader()?;
                 if !self.is_ready() {
-                    self.ready(read.timeout).await?;
+                    self.wait_ready(read.timeout).await?;
                 }
             }
             ReadLevel::Linearizable => {
-                let bound = tokio::time::timeout(read.timeout, raft_node.read_index_anywhere()).await;
-                let at = bound.map_err(|_| Error::Unverified("no majority answered in time".to_owned()))??;
+                let read_index = tokio::time::timeout(read.timeout, raft_node.fetch_read_index_on_any_node()).await;
+                let at =
+                    read_index.map_err(|_| Error::LeaderUnverified("timed out waiting for a quorum".to_owned()))??;
                 raft_node.wait_applied(at, read.timeout).await?;
             }
-            // Boxed to keep the future of every other read small.
+            // Boxed to keep the future small for reads at other levels.
             ReadLevel::Strong => index = Box::pin(self.propose(Command::new(None), read.timeout)).await?.index,
         }
         if read.min_index > 0 {
             raft_node.wait_applied(read.min_index, read.timeout).await?;
         }
-        Ok(Confirmed { index })
+        Ok(ReadConfirmation { index })
     }
 
-    /// Checks that the data of a node that does not lead are fresh enough for a read of level none.
+    /// Checks the freshness bound of a read at level `none`. The leader's data is always fresh.
     fn check_freshness(&self, read: &ReadRequest) -> Result<(), Error> {
-        let Some(limit) = read.freshness else { return Ok(()) };
-        if self.inner.raft_node.ensure_leads().is_ok() {
+        let Some(freshness) = read.freshness else { return Ok(()) };
+        if self.inner.raft_node.ensure_leader().is_ok() {
             return Ok(());
         }
-        let heard = self.inner.raft_node.last_heard();
-        if heard.at.is_none_or(|at| at.elapsed() > limit) {
-            return Err(Error::Stale);
+        let contact = self.inner.raft_node.last_leader_contact();
+        if contact.at.is_none_or(|at| at.elapsed() > freshness) {
+            return Err(Error::StaleRead);
         }
         let applied = *self.inner.raft_node.progress.applied.borrow();
-        if read.freshness_strict && heard.committed > applied && heard.behind_for(applied) > limit {
-            return Err(Error::Stale);
+        if read.freshness_strict && contact.committed > applied && contact.time_behind(applied) > freshness {
+            return Err(Error::StaleRead);
         }
         Ok(())
     }
@@ -402,86 +407,89 @@ impl Node {
         Box::pin(async move { self.inner.raft_node.wait_applied(index, timeout).await })
     }
 
-    /// Returns the read-only connections of the current database. Their use blocks: run it off the runtime.
-    pub fn readers(&self) -> Arc<Readers> {
+    /// Returns the pool of read-only connections to the current database. Queries block, so do not run them on a Tokio
+    /// worker thread.
+    pub fn readers(&self) -> Arc<ReaderPool> {
         self.inner.databases.readers()
     }
 
-    /// Computes the content hash of one snapshot, off the runtime. Takes as long as reading the database.
+    /// Computes the content hash of a database snapshot in the background. This reads the entire database.
     ///
     /// # Errors
     ///
-    /// [`Error::Quarantined`], since such a node may have an empty database in the place of the damaged one, and
-    /// SQLite's failures.
-    pub fn content_hash(&self) -> BoxFuture<'_, Result<ContentHash, Error>> {
+    /// Returns [`Error::Quarantined`] on a quarantined node, which may have replaced a corrupt database with an empty
+    /// one.
+    pub fn content_hash(&self) -> BoxFuture<'_, Result<IndexedContentHash, Error>> {
         Box::pin(async move {
             self.check_quarantine()?;
             let readers = self.readers();
-            let hashed = behind(self.inner.environment.runner, move || sqlite::content_hash(&readers)).await?;
+            let hashed =
+                run_low_priority(self.inner.environment.runner, move || sqlite::content_hash(&readers)).await?;
             let hashed = hashed?;
-            Ok(ContentHash {
+            Ok(IndexedContentHash {
                 index: hashed.index,
                 hash: hashed.hash,
             })
         })
     }
 
-    /// Returns the member that this node's directory belonged to before, at another address. That member has to be gone
-    /// before this node takes its place. Returns `None` if this node was a member itself when it started.
-    pub fn former(&self) -> Option<&Peer> {
-        self.inner.former.as_ref()
+    /// Returns the member that previously owned this data directory at another address, or `None` if this node was
+    /// already a member at startup. The former member must no longer be running when this node takes its place in the
+    /// cluster.
+    pub fn former_member(&self) -> Option<&Peer> {
+        self.inner.former_member.as_ref()
     }
 
-    /// Returns the number of this node's cluster; 0 while it is in none.
-    pub fn cluster(&self) -> u64 {
-        let cluster = |metrics: &Metrics| membership::cluster(metrics.membership_config.membership());
+    /// Returns the cluster ID, or 0 if this node is not in a cluster.
+    pub fn cluster_id(&self) -> u64 {
+        let cluster = |metrics: &RaftMetrics| membership::cluster_id(metrics.membership_config.membership());
         self.inner.raft_node.with_metrics(cluster)
     }
 
-    /// Returns the numbers of the clusters that this node's cluster was recovered from.
-    pub fn former_clusters(&self) -> &[u64] {
-        &self.inner.former_clusters
+    /// Returns the IDs of the clusters that this cluster was recovered from.
+    pub fn former_cluster_ids(&self) -> &[u64] {
+        &self.inner.former_cluster_ids
     }
 }
 
-/// The requirements of a read.
+/// The consistency requirements of a read.
 #[derive(Clone, Copy, Debug)]
 pub struct ReadRequest {
-    /// The level.
+    /// The consistency level.
     pub level: ReadLevel,
-    /// For level none on a follower: maximum time since the leader was last heard.
+    /// Maximum time since the last contact with the leader. Applies to level `none` on a follower.
     pub freshness: Option<Duration>,
     /// Whether `freshness` also limits the age of the applied data.
     pub freshness_strict: bool,
-    /// The index that must be applied first (session reads); 0 = none.
+    /// An index that must be applied before the read starts (for session reads), or 0 for no requirement.
     pub min_index: u64,
-    /// Maximum time of each wait.
+    /// Timeout that applies separately to each step that waits, e.g. confirming the leader and then catching up.
     pub timeout: Duration,
 }
 
-/// Permission to read locally now. The snapshot must be taken after it was given.
+/// Proof that a local read may start. The read must open its snapshot after receiving this value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Confirmed {
-    /// The index of the empty entry of a strong read; 0 otherwise.
+pub struct ReadConfirmation {
+    /// For a strong read, the index of its empty log entry. Otherwise 0.
     pub index: u64,
 }
 
-/// A content hash and the log index at which it was taken.
+/// A content hash and the log index at which it was computed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ContentHash {
-    /// The applied index that the hashed transaction saw.
+pub struct IndexedContentHash {
+    /// The applied index of the hashed snapshot.
     pub index: u64,
-    /// XXH3 over the content; docs/internals/formats.md, "The content hash".
+    /// XXH3 hash of the content; see docs/internals/formats.md#content-hash.
     pub hash: u64,
 }
 
-/// The cluster: members and leadership.
+/// Membership and leadership.
 impl Node {
-    /// Forms a new cluster of exactly these voters; this node is one of them.
+    /// Bootstraps a new cluster with exactly these voters, which must include this node.
     ///
     /// # Errors
     ///
-    /// [`Error::Membership`] when it is already part of one.
+    /// Returns [`Error::Membership`] if this node already belongs to a cluster.
     pub fn initialize(&self, voters: Vec<Peer>) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let cluster = self.inner.environment.random.next().max(1);
@@ -489,147 +497,143 @@ impl Node {
         })
     }
 
-    /// Adds a node (leader only): as a learner at once, promoted in the background when `voter`.
+    /// Adds a node as a learner (leader only). If `voter` is true, the node is later promoted in the background.
+    pub fn add_member(&self, peer: Peer, voter: bool) -> BoxFuture<'_, Result<AddMemberOutcome, Error>> {
+        Box::pin(async move { self.inner.raft_node.add_member(peer, voter).await })
+    }
+
+    /// Removes a node by name (leader only). Removing an unknown node succeeds.
     ///
     /// # Errors
     ///
-    /// [`Error::NotLeader`], [`Error::Membership`].
-    pub fn add(&self, peer: Peer, voter: bool) -> BoxFuture<'_, Result<Joined, Error>> {
-        Box::pin(async move { self.inner.raft_node.add(peer, voter).await })
+    /// Returns [`Error::Membership`] for the last voter, or with [`RemovalPolicy::PreserveQuorum`] if too few of the
+    /// remaining voters are reachable.
+    pub fn remove_member<'a>(&'a self, name: &'a str, policy: RemovalPolicy) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { self.inner.raft_node.remove_member(name, policy).await })
     }
 
-    /// Removes a node by name (leader only); an unknown name is success.
+    /// Transfers leadership to the voter named `target`, or to the most up-to-date voter if `target` is `None`, and
+    /// waits for that voter to take over. The request is repeated if the voter does not start an election in time.
     ///
     /// # Errors
     ///
-    /// [`Error::NotLeader`]; [`Error::Membership`] for the last voter, and with [`Majority::Keep`] when too few others
-    /// answer.
-    pub fn remove<'a>(&'a self, name: &'a str, majority: Majority) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move { self.inner.raft_node.remove(name, majority).await })
+    /// Returns [`Error::UnknownNode`], [`Error::AlreadyLeader`] or [`Error::NoPeer`] if there is no valid target, and
+    /// [`Error::Membership`] if a different voter took over or the transfer timed out.
+    pub fn transfer_leadership<'a>(
+        &'a self,
+        target: Option<&'a str>,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { self.inner.raft_node.transfer_leadership(target, timeout).await })
     }
 
-    /// Hands leadership to the named voter, or to the most up-to-date one, and waits for the hand-over. A voter that
-    /// does not stand for election in time is asked again.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotLeader`], [`Error::UnknownNode`], [`Error::AlreadyLeader`], [`Error::NoPeer`]; [`Error::Membership`]
-    /// when another voter than the named one took over, or none did in time.
-    pub fn transfer<'a>(&'a self, target: Option<&'a str>, timeout: Duration) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move { self.inner.raft_node.transfer(target, timeout).await })
-    }
-
-    /// Returns the members of the cluster, as far as this node has its log.
-    pub fn members(&self) -> Vec<Member> {
-        let members = |metrics: &Metrics| membership::members(metrics.membership_config.membership());
+    /// Returns the cluster members according to this node's log.
+    pub fn members(&self) -> Vec<ClusterMember> {
+        let members = |metrics: &RaftMetrics| membership::members(metrics.membership_config.membership());
         self.inner.raft_node.with_metrics(members)
     }
 
-    /// Checks whether a node with `joiner`'s flags may join the cluster.
+    /// Checks whether a node may join the cluster. `joiner` contains the settings derived from the joining node's
+    /// flags.
     ///
     /// # Errors
     ///
-    /// [`Error::Membership`] with the way out.
-    pub fn check_joiner(&self, joiner: &Settings) -> Result<(), Error> {
+    /// Returns [`Error::Membership`] with a hint on how to fix the mismatch.
+    pub fn check_joiner(&self, joiner: &ClusterSettings) -> Result<(), Error> {
         extensions::check_joiner(self.inner.databases.extensions(), joiner)
     }
 
-    /// Returns the leader, if one is known and there was a sign of it a moment ago.
+    /// Returns the leader, if it is known and was recently active.
     pub fn leader(&self) -> Option<Peer> {
         self.inner.raft_node.leader()
     }
 
-    /// Returns whether there was a sign of a leader a moment ago. If none is known now, the next one is being elected,
-    /// and waiting for it makes sense.
+    /// Returns whether a leader was recently active. If so, and no leader is currently known, an election is probably
+    /// in progress. Callers should then wait for the election to finish instead of failing.
     pub fn expects_leader(&self) -> bool {
         !*self.inner.closing.borrow() && self.inner.raft_node.expects_leader()
     }
 
-    /// Returns whether [`Self::leader`] is this node. Cheap enough to call for every request.
-    pub fn leads(&self) -> bool {
-        self.inner.raft_node.leads()
+    /// Returns whether this node is the elected leader and is in recent contact with a quorum. This check is cheap
+    /// enough to run for every request.
+    pub fn is_active_leader(&self) -> bool {
+        self.inner.raft_node.is_leader()
     }
 
-    /// Returns whether consensus has this node as the leader, even if no majority has answered it lately.
+    /// Returns whether Raft considers this node the leader, even if it has lost contact with its quorum.
     pub fn is_leader(&self) -> bool {
         self.inner.raft_node.with_metrics(membership::is_elected)
     }
 
     fn is_voter(&self) -> bool {
         let me = self.inner.peer.id.0;
-        let votes = |metrics: &Metrics| metrics.membership_config.membership().voter_ids().any(|id| id == me);
+        let votes = |metrics: &RaftMetrics| metrics.membership_config.membership().voter_ids().any(|id| id == me);
         self.inner.raft_node.with_metrics(votes)
     }
 }
 
-/// The state of this node.
+/// Node status.
 impl Node {
     /// Returns this node's name, address and identity.
     pub fn peer(&self) -> &Peer {
         &self.inner.peer
     }
 
-    /// Returns whether the log holds a membership: the node has been part of a cluster.
+    /// Returns whether this node has ever been part of a cluster.
     ///
-    /// Reads the log itself, whose first entry is always a membership. The metrics of consensus follow a moment later,
-    /// and a caller that believed them would found a second cluster.
+    /// This checks the log, whose first entry is always a membership. Raft's metrics are not used because they lag
+    /// slightly behind, which could lead a caller to bootstrap a second cluster.
     pub fn is_initialized(&self) -> bool {
-        let log = self.inner.log.state();
+        let log = self.inner.log.status();
         log.last.or(log.purged).is_some()
     }
 
-    /// Returns whether this node has applied everything that it knew to be committed at start, and knows a leader.
+    /// Returns whether this node knows a leader and has applied everything that it knew to be committed at startup.
     pub fn is_ready(&self) -> bool {
         maintenance::is_ready(&self.inner)
     }
 
-    /// Waits until this node is ready.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotReady`] after `timeout`.
-    pub fn ready(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
+    /// Waits until this node is ready, or fails with [`Error::NotReady`] after `timeout`.
+    pub fn wait_ready(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             if self.is_ready() {
                 return Ok(());
             }
-            // The metrics change with every apply. The result does not matter: readiness is checked again below.
-            let ready = self.inner.raft_node.until(|_| self.is_ready().then_some(()));
+            // Raft's metrics change whenever entries are applied, so recheck readiness at each change. A timeout is
+            // ignored here because readiness is checked again below.
+            let ready = self.inner.raft_node.wait_for_metrics(|_| self.is_ready().then_some(()));
             let _ = tokio::time::timeout(timeout, ready).await;
             if self.is_ready() { Ok(()) } else { Err(Error::NotReady) }
         })
     }
 
-    /// Returns the last index applied here.
+    /// Returns this node's applied index.
     pub fn applied(&self) -> u64 {
         *self.inner.raft_node.progress.applied.borrow()
     }
 
     /// Returns the highest log index that this node knows to be committed, which it may not have applied yet.
     pub fn committed(&self) -> u64 {
-        self.inner.raft_node.committed()
+        self.inner.raft_node.commit_index()
     }
 
-    /// Returns the settings given by this node's own flags.
-    pub fn settings(&self) -> &Settings {
-        self.inner.flags.own()
+    /// Returns the settings derived from this node's flags, which may differ from the cluster settings.
+    pub fn flag_settings(&self) -> &ClusterSettings {
+        self.inner.flags.settings()
     }
 
-    /// Returns the SQLite extensions of this node that are shared libraries.
-    pub fn extensions(&self) -> Vec<sqlite::Extension> {
-        self.inner.databases.extensions().libraries()
+    /// Returns this node's SQLite extensions that are loaded from shared libraries.
+    pub fn extensions(&self) -> Vec<sqlite::LocalExtension> {
+        self.inner.databases.extensions().present_extensions()
     }
 
-    /// Returns how many bytes the data directory's disk may still take before writes are refused.
-    pub fn room(&self) -> u64 {
-        self.inner.disk_space.room()
+    /// Returns how much free disk space remains above the watermark, in bytes. The watermark is the minimum free space
+    /// that is required to accept writes.
+    pub fn disk_headroom_bytes(&self) -> u64 {
+        self.inner.disk_space.headroom_bytes()
     }
 
-    /// Checks that this node may serve reads and take writes.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Quarantined`] with the reason.
+    /// Fails with [`Error::Quarantined`] if this node must not serve reads or accept writes.
     pub fn check_quarantine(&self) -> Result<(), Error> {
         match self.inner.raft_node.progress.health.quarantine.reason() {
             Some(reason) => Err(Error::Quarantined(reason)),
@@ -638,46 +642,44 @@ impl Node {
     }
 
     fn is_in_quarantine(&self) -> bool {
-        self.inner.raft_node.progress.health.quarantine.is_on()
+        self.inner.raft_node.progress.health.quarantine.is_active()
     }
 
-    /// Puts this node into quarantine because an operator knows that its database is wrong. The leader re-seeds it.
+    /// Quarantines this node on an operator's request, so that it resyncs its database from the leader.
     ///
     /// # Errors
     ///
-    /// [`Error::Membership`] when no other voter that is not in quarantine is known: no node could re-seed this one.
-    pub fn distrust(&self) -> Result<(), Error> {
+    /// Returns [`Error::Membership`] if there is no other voter outside quarantine to resync from.
+    pub fn request_resync(&self) -> Result<(), Error> {
         let health = &self.inner.raft_node.progress.health;
         let members = self.members();
         let mut others = members
             .iter()
             .filter(|member| member.voter && !member.catching_up && member.peer.id != self.inner.peer.id);
         if others.all(|member| health.is_in_quarantine(member.peer.id)) {
-            let what = "no other voter has a database to re-seed this node with";
-            return Err(Error::Membership(what.to_owned()));
+            let message = "could not resync this node: no other voter has a usable database";
+            return Err(Error::Membership(message.to_owned()));
         }
         let generation = self.inner.databases.current().number();
-        health
-            .quarantine
-            .enter(generation, "an operator asked for another database");
+        health.quarantine.enter(generation, "an operator requested a resync");
         Ok(())
     }
 
-    /// Returns the metrics of this node's store.
-    pub fn metrics(&self) -> &Arc<metrics::Metrics> {
+    /// Returns the store metrics.
+    pub fn metrics(&self) -> &Arc<metrics::StoreMetrics> {
         &self.inner.raft_node.progress.metrics
     }
 
-    /// Returns the complete status of this node, without waiting.
-    pub fn status(&self) -> Status {
+    /// Returns this node's current status without blocking.
+    pub fn status(&self) -> NodeStatus {
         let inner = &self.inner;
         let metrics = inner.raft_node.metrics();
-        let log = inner.log.state();
+        let log = inner.log.status();
         let voter = self.is_voter();
         let pair = |at: Option<command::Position>| at.map_or((0, 0), |at| (at.index, at.term));
         let snapshot = *inner.raft_node.progress.last_snapshot.borrow();
-        let applied = metrics.last_applied.as_ref().map_or(0, |id| id.leader_id.term);
-        Status {
+        let applied_term = metrics.last_applied.as_ref().map_or(0, |id| id.leader_id.term);
+        NodeStatus {
             peer: inner.peer.clone(),
             leader: inner.raft_node.leader(),
             role: inner.raft_node.role(),
@@ -687,50 +689,51 @@ impl Node {
             last_log: pair(log.last.or(log.purged)),
             flushed: log.flushed.map_or(0, |at| at.index),
             committed: metrics.cluster_committed.as_ref().map_or(0, |id| id.index),
-            applied: (*inner.raft_node.progress.applied.borrow(), applied),
+            applied: (*inner.raft_node.progress.applied.borrow(), applied_term),
             snapshot: (snapshot.1, snapshot.0).max(inner.snapshot_at_start),
             purged: log.purged.map_or(0, |at| at.index),
             members: membership::members(metrics.membership_config.membership()),
-            cluster: membership::cluster(metrics.membership_config.membership()),
-            joint: metrics.membership_config.membership().get_joint_config().len() > 1,
+            cluster_id: membership::cluster_id(metrics.membership_config.membership()),
+            is_joint: metrics.membership_config.membership().get_joint_config().len() > 1,
             membership_index: metrics.membership_config.log_id().as_ref().map_or(0, |id| id.index),
             last_contact: if self.is_leader() {
                 Some(Duration::ZERO)
             } else {
-                inner.raft_node.last_heard().at.map(|at| at.elapsed())
+                inner.raft_node.last_leader_contact().at.map(|at| at.elapsed())
             },
             database: inner.databases.path(),
             log_bytes: log.disk_bytes,
             log_flushes: log.flushes,
-            applying: inner.skips.running(),
-            waiting: inner.raft_node.progress.apply_wait.reason(),
-            held: inner.raft_node.progress.apply_wait.held(),
-            matched: membership::followers(&metrics, inner.peer.id),
-            snapshots: inner.raft_node.progress.snapshots.load(Ordering::Relaxed),
-            restores: inner.raft_node.progress.restores.load(Ordering::Relaxed),
-            soundness: inner.raft_node.progress.health.soundness(),
-            clocks_apart_us: inner.raft_node.progress.shown.clocks.apart_us(),
-            known_keys: *inner.raft_node.progress.shown.known_keys.lock(),
+            applying: inner.skips.running_entry(),
+            apply_wait_reason: inner.raft_node.progress.apply_wait.reason(),
+            blocked_entry: inner.raft_node.progress.apply_wait.blocked_index(),
+            matched: membership::follower_match_indexes(&metrics, inner.peer.id),
+            snapshots: inner.raft_node.progress.snapshots_taken.load(Ordering::Relaxed),
+            restores: inner.raft_node.progress.snapshots_installed.load(Ordering::Relaxed),
+            health: inner.raft_node.progress.health.summary(),
+            clock_skews_us: inner.raft_node.progress.apply_status.clocks.skews_us(),
+            known_keys: *inner.raft_node.progress.apply_status.known_keys.lock(),
             load_check: inner.load_checks.running(),
             extensions: extensions::status(inner),
             enforces_foreign_keys: inner
                 .raft_node
                 .progress
-                .shown
+                .apply_status
                 .enforces_foreign_keys
                 .load(Ordering::Relaxed),
         }
     }
 }
 
-/// Operation and shutdown.
+/// Peer streams, snapshots and shutdown.
 impl Node {
-    /// Serves an incoming stream of a peer until it breaks. Streams of [`Channel::Service`] are served elsewhere.
-    pub fn accept(&self, channel: Channel, duplex: Duplex) -> BoxFuture<'_, ()> {
+    /// Serves an incoming peer stream until it closes. [`Channel::Service`] streams are handled elsewhere.
+    pub fn serve_peer_stream(&self, channel: Channel, duplex: Duplex) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let mut closing = self.inner.closing.subscribe();
             tokio::select! {
-                // Polled first: a node that closes must not answer, least of all the process that replaces it.
+                // Check for shutdown first. A node that is shutting down must not respond to any peer, and especially
+                // not to a new process that is replacing this node.
                 biased;
                 _ = closing.wait_for(|closing| *closing) => {}
                 () = control::serve(self.inner.raft_node.clone(), channel, duplex) => {}
@@ -738,21 +741,18 @@ impl Node {
         })
     }
 
-    /// Makes the applied index durable, and purges the log below it except for the latest entries: `trailing` of them,
-    /// or as many as the configuration says. Returns false if there was nothing to do.
-    ///
-    /// # Errors
-    ///
-    /// Failures of SQLite and of the log.
-    pub fn snapshot(&self, trailing: Option<u64>) -> BoxFuture<'_, Result<bool, Error>> {
-        Box::pin(async move { maintenance::snapshot(&self.inner, trailing).await })
+    /// Takes a snapshot: makes the applied entries durable in SQLite, and purges them from the log except for the last
+    /// `trailing` entries (by default, the configured number). Returns `false` if nothing was applied since the last
+    /// snapshot.
+    pub fn take_snapshot(&self, trailing: Option<u64>) -> BoxFuture<'_, Result<bool, Error>> {
+        Box::pin(async move { maintenance::snapshot_and_purge_log(&self.inner, trailing).await })
     }
 
-    /// Resolves with the reason when the node has stopped itself to protect data. The process must then exit.
-    pub fn stopped(&self) -> BoxFuture<'_, String> {
+    /// Waits until the node stops itself to protect its data, and returns the reason. The process must then exit.
+    pub fn wait_stopped(&self) -> BoxFuture<'_, String> {
         Box::pin(async move {
             let mut stopped = self.inner.raft_node.progress.stopped.subscribe();
-            // Cloned at once, since a future that holds the borrowed value is not `Send`.
+            // Clone immediately, because holding the borrow would make the future `!Send`.
             let reason = stopped.wait_for(Option::is_some).await.map(|reason| reason.clone());
             match reason {
                 Ok(reason) => reason.unwrap_or_default(),
@@ -761,31 +761,33 @@ impl Node {
         })
     }
 
-    /// Stops consensus, makes the database durable, and closes everything. On return the directory is free.
+    /// Stops Raft, makes the database durable, closes all files and unlocks the data directory.
     ///
-    /// Waits for the batch that is being applied. Writes in progress are answered, or fail with an unknown outcome.
+    /// Waits for the batch that is being applied. In-flight writes either complete or fail with an unknown outcome.
     pub fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let inner = &self.inner;
             inner.raft_node.shutdown().await;
-            inner.databases.forks().give_up_before(u64::MAX);
-            // Only now, so that consensus does not see its peers' streams break while it still runs.
+            inner.databases.forks().abort_before(u64::MAX);
+            // Close peer streams only after Raft has stopped, so that Raft does not see the closed streams as failures.
             inner.closing.send_replace(true);
             if let Err(error) = inner.executor.make_durable().await {
-                warn!(%error, "the database could not be made durable; the log will be replayed");
+                warn!(%error, "could not make the database durable; the log will be replayed at the next startup");
             }
             inner.executor.close().await;
             inner.log.close();
-            let flushing = inner.flushing.lock().take();
-            if let Some(flushing) = flushing {
-                // The thread finishes the writes that wait. The directory stays locked until then.
-                let ended = blocking(inner.environment.runner, move || flushing.join()).await;
-                if !matches!(ended, Ok(Ok(()))) {
-                    warn!("the flush thread did not end cleanly");
+            let flush_thread = inner.flush_thread.lock().take();
+            if let Some(flush_thread) = flush_thread {
+                // The flush thread completes its pending writes before it exits. The data directory must stay locked
+                // until then.
+                let joined = run_blocking(inner.environment.runner, move || flush_thread.join()).await;
+                if !matches!(joined, Ok(Ok(()))) {
+                    warn!("the log flush thread did not exit cleanly");
                 }
             }
-            // The next process builds databases in the same folders.
-            inner.databases.until_built().await;
+            // Wait until partially built databases have been cleaned up, because the next process builds its databases
+            // in the same directories.
+            inner.databases.wait_for_pending_generations().await;
             drop(inner.lock.lock().take());
         })
     }

@@ -1,10 +1,13 @@
-//! Opens a node: turns a data directory into a running replica.
+//! Node startup: turns a data directory into a running replica.
 //!
-//! ```text
-//!  lock ─► identity ─► log (recovered) ─► database (applied index) ─► settings agree? ─► reconciled ─► consensus
-//! ```
+//! 1. Lock the directory and read the node's identity.
+//! 2. Open the log, recovering it after a crash.
+//! 3. Open the database, read its applied index and resume unfinished loads.
+//! 4. Compare the cluster settings with this node's flags.
+//! 5. Reconcile the log with the database, and install a new membership if the operator requested one.
+//! 6. Apply the committed entries, then start Raft and the background tasks.
 //!
-//! The time of a restart depends on the part of the log beyond the applied index, not on the size of the database.
+//! Restart time depends on the number of entries after the applied index, not on the size of the database.
 
 use std::io;
 use std::sync::Arc;
@@ -12,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 
 use command::fault;
-use log::{Flusher, Log, Step};
+use log::{FlushStep, Flusher, Log};
 use net::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OnceCell, watch};
@@ -22,69 +25,68 @@ use crate::apply::changes::{self, ChangeLimits, ChangeLog};
 use crate::apply::recovery_hints::RecoveryHints;
 use crate::apply::skip::Skips;
 use crate::apply::thread::{Executor, InlineApplyPolicy, Watchdog};
-use crate::apply::{Applied, Applier};
-use crate::config::{Config, Flags};
+use crate::apply::{Applier, LastApplied};
+use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
 use crate::environment::{Clock, Environment, Random, Runner};
-use crate::error::{Error, chain};
+use crate::error::{Error, error_chain};
 use crate::health::ReplicaHealth;
 use crate::member::{NodeId, Peer};
 use crate::node::admission::Admission;
 use crate::node::load::{self, LoadChecks};
 use crate::node::maintenance::{self, DiskSpace};
-use crate::node::write_turns::WriteTurns;
-use crate::node::{Inner, Node, comparison, extensions};
+use crate::node::write_lock::WriteLock;
+use crate::node::{Inner, Node, consistency_check, extensions};
 use crate::raft::log_check::LogConsistencyCheck;
 use crate::raft::log_storage::{self, LogStorage};
 use crate::raft::network::{NetworkFactory, PeerDialer};
 use crate::raft::progress::NodeProgress;
-use crate::raft::proposal::{Budget, Membership};
+use crate::raft::proposal::{Membership, ProposalBudget};
 use crate::raft::state_machine::{EntrySource, StateMachine};
 use crate::raft::{self, Raft, RaftNode, membership, runtime};
-use crate::recovery::identity::{self, Identity};
-use crate::recovery::{self, DamagedDatabase, new_membership};
+use crate::recovery::identity::{self, NodeIdentity};
+use crate::recovery::{self, DatabaseRecovery, new_membership};
 use crate::supervisor::restart_on_panic;
 
-/// A frame of SQLite's WAL: a page of the default size and its header.
+/// Size of a SQLite WAL frame: a page of the default size plus the frame header.
 const WAL_FRAME_BYTES: u64 = 4096 + 24;
 
 impl Node {
-    /// Opens the data directory and starts consensus, which replays the end of the log. Joins no cluster.
+    /// Opens the data directory, replays the tail of the log and starts Raft. Does not join a cluster.
     ///
     /// # Errors
     ///
-    /// [`Error::Locked`], [`Error::Foreign`], and the errors of log and SQLite.
+    /// Returns [`Error::DataDirLocked`] if another process is using the directory, and [`Error::InvalidDataDir`] if
+    /// this node cannot use its contents.
     pub fn open(config: Config, environment: Environment) -> BoxFuture<'static, Result<Self, Error>> {
-        // Boxed, so that consensus is compiled with this crate alone, and not again with each that opens a node.
-        Box::pin(Self::assemble(config, environment))
+        // Boxed so that the generic Raft code is compiled once, here, instead of in every crate that opens a node.
+        Box::pin(Self::open_and_start(config, environment))
     }
 
-    async fn assemble(config: Config, environment: Environment) -> Result<Self, Error> {
-        let lock = identity::lock(&config.dir)?;
-        fault!(
-            ReuseNodeId,
-            identity::reuse(&config.dir, &config.name, &config.address)?
-        );
-        let identity = identity::open(&config.dir, &config.address, environment.random.as_ref())?;
+    async fn open_and_start(config: Config, environment: Environment) -> Result<Self, Error> {
+        let lock = identity::lock_data_dir(&config.dir)?;
+        let identity = open_identity(&config, &environment)?;
         let databases = Arc::new(Databases::open(&config, environment.runner)?);
         let health = ReplicaHealth::open(&config.dir, &databases.current())?;
         let progress = Arc::new(NodeProgress::new(health, environment.clock.clone()));
-        let (log, flushing) = open_log(&config, &environment, identity.salt, &progress)?;
-        let damaged_database = DamagedDatabase::new(identity.id(), &log, &databases, &progress.health);
-        let mut applier = open_applier(&config, &damaged_database, environment.runner)?;
-        resume_loads(&mut applier, &damaged_database, &databases)?;
-        let flags = Flags::new(&config);
+        let (log, flush_thread) = open_log(&config, &environment, identity.salt, &progress)?;
+        let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &progress.health);
+        let mut applier = open_applier(&config, &database_recovery, environment.runner)?;
+        resume_loads(&mut applier, &database_recovery, &databases)?;
+        let flags = FlagSettings::new(&config);
         fault!(ApplyTwice, apply_twice(&log, &mut applier)?);
         let applied = applier.applied();
-        applied.settings.iter().for_each(|fixed| flags.compare(fixed));
+        if let Some(settings) = &applied.settings {
+            flags.warn_if_ignored(settings);
+        }
         let identity = claim_unless_recovering(identity, &log, &applied, (&config, &environment)).await?;
-        let committed_at_start = log.state().committed.map_or(0, |at| at.index);
+        let committed_at_start = log.status().committed.map_or(0, |at| at.index);
 
-        let (skips, changes) = (applier.skips(), keep_changes(&mut applier, &config, &progress));
-        let executor = start_applying(applier, (&config, &environment), &progress)?;
+        let (skips, changes) = (applier.skips(), open_change_log(&mut applier, &config, &progress));
+        let executor = start_executor(applier, (&config, &environment), &progress)?;
         recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
-        let identity = recover(identity, &log, &applied, (&config, &environment), &progress).await?;
-        let raft_node = start(Parts {
+        let identity = recover_cluster(identity, &log, &applied, (&config, &environment), &progress).await?;
+        let raft_node = start_raft(RaftParts {
             config: &config,
             environment: &environment,
             id: identity.id(),
@@ -98,12 +100,12 @@ impl Node {
         .await?;
         let inner = Arc::new(Inner {
             disk_space: DiskSpace::new(&config.dir, config.disk_watermark),
-            settings_fixed: OnceCell::new_with(applied.settings.is_some().then_some(())),
-            budget: Budget::new(),
+            settings_initialized: OnceCell::new_with(applied.settings.is_some().then_some(())),
+            budget: ProposalBudget::new(),
             admission: Admission::default(),
-            write_turns: WriteTurns::new(config.transactions),
+            write_lock: WriteLock::new(config.transactions),
             load_checks: LoadChecks::default(),
-            ready: AtomicBool::new(false),
+            has_been_ready: AtomicBool::new(false),
             snapshot_at_start: applied.position.map_or((0, 0), |at| (at.index, at.term)),
             committed_at_start,
             peer: Peer {
@@ -111,8 +113,8 @@ impl Node {
                 name: config.name.clone(),
                 address: config.address.clone(),
             },
-            former: identity.former.map(Peer::from),
-            former_clusters: identity.former_clusters,
+            former_member: identity.former.map(Peer::from),
+            former_cluster_ids: identity.former_clusters,
             config,
             environment,
             raft_node,
@@ -123,22 +125,31 @@ impl Node {
             flags,
             skips,
             closing: watch::Sender::new(false),
-            flushing: Mutex::new(flushing),
+            flush_thread: Mutex::new(flush_thread),
             lock: Mutex::new(Some(lock)),
         });
-        maintenance::elect_if_alone(&inner).await;
-        start_tasks(&inner).await;
+        maintenance::elect_if_only_voter(&inner).await;
+        start_background_tasks(&inner).await;
         Ok(Self { inner })
     }
 }
 
-fn no_vote(source: io::Error) -> Error {
-    let what = "read the vote".to_owned();
+/// Reads this node's identity from the data directory, or generates it at the first start.
+fn open_identity(config: &Config, environment: &Environment) -> Result<NodeIdentity, Error> {
+    fault!(
+        ReuseNodeId,
+        identity::derive_from_name(&config.dir, &config.name, &config.address)?
+    );
+    identity::read_or_generate(&config.dir, &config.address, environment.random.as_ref())
+}
+
+fn vote_read_error(source: io::Error) -> Error {
+    let what = "could not read the persisted vote".to_owned();
     Error::Io { what, source }
 }
 
-/// The flush thread; none in the simulator.
-pub(crate) type Flushing = Option<JoinHandle<()>>;
+/// The flush thread, or `None` in the simulator.
+pub(crate) type FlushThread = Option<JoinHandle<()>>;
 
 /// Opens the log and starts its flush loop.
 fn open_log(
@@ -146,8 +157,8 @@ fn open_log(
     environment: &Environment,
     salt: u64,
     progress: &Arc<NodeProgress>,
-) -> Result<(Log, Flushing), Error> {
-    let mut options = log::Options {
+) -> Result<(Log, FlushThread), Error> {
+    let mut options = log::LogOptions {
         salt,
         ..config.log.clone()
     };
@@ -155,15 +166,15 @@ fn open_log(
         Runner::Threads => {
             let (log, flusher) = log::open(environment.disk.clone(), options)?;
             let progress = progress.clone();
-            let flushing = thread::Builder::new()
+            let flush_thread = thread::Builder::new()
                 .name("flush".to_owned())
                 .spawn(move || {
                     if let Err(error) = flusher.run() {
-                        progress.stop(format!("log: {}", chain(&error)));
+                        progress.stop(format!("log failure: {}", error_chain(&error)));
                     }
                 })
-                .map_err(no_thread("the flush thread"))?;
-            Ok((log, Some(flushing)))
+                .map_err(spawn_error("the flush thread"))?;
+            Ok((log, Some(flush_thread)))
         }
         Runner::Inline => {
             let work = Arc::new(Notify::new());
@@ -181,175 +192,184 @@ fn open_log(
     }
 }
 
-/// The flush loop of the simulator: a flush takes as long as the clock says.
+/// The simulator's flush loop. The simulated clock determines how long each fsync takes.
 async fn flush_inline(mut flusher: Flusher, work: Arc<Notify>, clock: Arc<dyn Clock>, random: Arc<dyn Random>) {
     loop {
         match flusher.step() {
-            Step::Idle => work.notified().await,
-            Step::Progress => tokio::time::sleep(clock.flush_time(random.next())).await,
-            // Consensus learns of a failure from the completions, and `maintenance::guard` stops the node.
-            Step::Closed => return,
+            FlushStep::Idle => work.notified().await,
+            FlushStep::Progress => tokio::time::sleep(clock.simulated_flush_delay(random.next())).await,
+            // Raft receives any failure through the append callbacks, and `maintenance::stop_on_raft_exit` stops the
+            // node.
+            FlushStep::Closed => return,
         }
     }
 }
 
-/// Opens the database. Puts another in its place if it is too damaged to be read.
-fn open_applier(config: &Config, damaged_database: &DamagedDatabase<'_>, runner: Runner) -> Result<Applier, Error> {
-    let databases = damaged_database.databases;
+/// Opens the database, replacing it with an empty one if it is too corrupt to read.
+fn open_applier(config: &Config, database_recovery: &DatabaseRecovery<'_>, runner: Runner) -> Result<Applier, Error> {
+    let databases = database_recovery.databases;
     let recovery_hints = RecoveryHints::open(&config.dir)?;
     let opened = Applier::open(&databases.path(), databases.options());
-    let mut applier = match opened.and_then(|applier| damaged_database.examine(applier)) {
-        Err(damage) if damage.is_unreadable() => {
-            damaged_database.rescue(&recovery_hints, &damage)?;
+    let mut applier = match opened.and_then(|applier| database_recovery.validate(applier)) {
+        Err(corruption) if corruption.is_unreadable() => {
+            database_recovery.recover(&recovery_hints, &corruption)?;
             Applier::open(&databases.path(), databases.options())?
         }
         opened => opened?,
     };
     applier.set_recovery_hints(recovery_hints);
-    applier.read_by(databases.readers(), databases.forks());
+    applier.set_reader_pools(databases.readers(), databases.forks());
     match runner {
-        Runner::Threads => applier.backfill_beside(),
-        Runner::Inline => applier.set_inline_policy(InlineApplyPolicy::Scattered(damaged_database.id.0)),
+        Runner::Threads => applier.enable_background_checkpoints(),
+        Runner::Inline => applier.set_inline_policy(InlineApplyPolicy::Random(database_recovery.id.0)),
     }
     if config.snapshot_wal_bytes > 0 {
-        applier.checkpoint_at(u32::try_from(config.snapshot_wal_bytes / WAL_FRAME_BYTES).unwrap_or(u32::MAX));
+        applier
+            .set_checkpoint_threshold(u32::try_from(config.snapshot_wal_bytes / WAL_FRAME_BYTES).unwrap_or(u32::MAX));
     }
-    applier.hash_every(config.mark_entries, damaged_database.health.state_hashes.clone());
+    applier.configure_hashing(
+        config.effect_hash_entries,
+        database_recovery.health.state_hashes.clone(),
+    );
     Ok(applier)
 }
 
-/// Opens the row changes that were kept, and has `applier` add to them.
-fn keep_changes(applier: &mut Applier, config: &Config, progress: &NodeProgress) -> ChangeLog {
+/// Opens the change log and makes `applier` append captured row changes to it.
+fn open_change_log(applier: &mut Applier, config: &Config, progress: &NodeProgress) -> ChangeLog {
     let (changes, change_writer) = ChangeLog::open(
-        config.dir.join(changes::FOLDER),
+        config.dir.join(changes::CHANGES_DIR),
         ChangeLimits {
             age_max: config.changes_age_max,
             bytes_max: config.changes_bytes_max,
         },
         applier.applied().position.map_or(0, |at| at.index),
-        progress.shown.delivered.clone(),
+        progress.apply_status.cdc_delivered_index.clone(),
     );
-    applier.keep_changes(change_writer);
-    applier.take_over_changes();
+    applier.set_change_writer(change_writer);
+    applier.import_changes();
     changes
 }
 
-/// Resumes the loads that were under way. If a power loss took a part of one, this node enters quarantine, so that
-/// another voter re-seeds it; without another voter it continues.
+/// Resumes unfinished loads. If a power failure may have lost some of their chunks, the node enters quarantine to
+/// resync from another voter. If there is no other voter, the node starts normally.
 fn resume_loads(
     applier: &mut Applier,
-    damaged_database: &DamagedDatabase<'_>,
+    database_recovery: &DatabaseRecovery<'_>,
     databases: &Arc<Databases>,
 ) -> Result<(), Error> {
-    let Some(torn) = load::resume(applier, databases, damaged_database.log)? else {
+    let Some(reason) = load::resume_loads(applier, databases, database_recovery.log)? else {
         return Ok(());
     };
-    let others = recovery::others_vote(damaged_database.id, applier.applied().membership.as_deref());
-    if others.map_err(|source| Error::Io {
-        what: "read the membership".to_owned(),
+    let has_other_voters = recovery::has_other_voters(database_recovery.id, applier.applied().membership.as_deref());
+    if has_other_voters.map_err(|source| Error::Io {
+        what: "could not read the membership".to_owned(),
         source,
     })? {
         let generation = databases.current().number();
-        damaged_database.health.quarantine.enter(generation, torn);
+        database_recovery.health.quarantine.enter(generation, reason);
     }
     Ok(())
 }
 
-/// Has the last applied entry applied again, if the log holds it and the one before it. A fault for the simulator.
+/// Injects a fault for the simulator: rewinds the applied index so that the last entry is applied twice. Requires that
+/// entry and its predecessor to be in the log.
 #[cfg(debug_assertions)]
 fn apply_twice(log: &Log, applier: &mut Applier) -> Result<(), Error> {
     let applied = applier.applied().position.map_or(0, |at| at.index);
-    let state = log.state();
-    let is_held = state.last.is_some_and(|last| last.index >= applied);
+    let state = log.status();
+    let is_in_log = state.last.is_some_and(|last| last.index >= applied);
     let before = log.position_at(applied.saturating_sub(1));
-    if let Some(before) = before.filter(|_| is_held) {
-        applier.forget_last(before)?;
+    if let Some(before) = before.filter(|_| is_in_log) {
+        applier.rewind_applied(before)?;
     }
     Ok(())
 }
 
-/// Claims the node's identity, unless the cluster is to get other members first, which [`recover`] does.
+/// Calls [`claim_identity`], unless a cluster recovery is pending. In that case, [`recover_cluster`] claims the
+/// identity later, after replacing the membership.
 async fn claim_unless_recovering(
-    identity: Identity,
+    identity: NodeIdentity,
     log: &Log,
-    applied: &Applied,
-    beginning: (&Config, &Environment),
-) -> Result<Identity, Error> {
-    match beginning.0.recovery {
+    applied: &LastApplied,
+    context: (&Config, &Environment),
+) -> Result<NodeIdentity, Error> {
+    match context.0.recovery {
         Some(_) => Ok(identity),
-        None => claim_identity(identity, log, applied, beginning).await,
+        None => claim_identity(identity, log, applied, context).await,
     }
 }
 
-/// Decides under which identity the node continues, by the last membership in its directory.
+/// Determines the node's identity from the latest membership in its data directory.
 async fn claim_identity(
-    identity: Identity,
+    identity: NodeIdentity,
     log: &Log,
-    applied: &Applied,
+    applied: &LastApplied,
     (config, environment): (&Config, &Environment),
-) -> Result<Identity, Error> {
+) -> Result<NodeIdentity, Error> {
     let membership = log_storage::last_membership(log, applied).map_err(|source| Error::Io {
-        what: "read the last membership".to_owned(),
+        what: "could not read the latest membership".to_owned(),
         source,
     })?;
     let ids = [Some(identity.id), identity.former.as_ref().map(|former| former.id)];
     let is_own = |membership: &&Membership| ids.iter().flatten().any(|id| membership.get_node(id).is_some());
     let own = membership.as_ref().filter(is_own);
-    environment.transport.belong_to(own.map_or(0, membership::cluster));
-    identity::settle(identity, membership.as_ref(), config, environment).await
+    environment
+        .transport
+        .set_cluster_id(own.map_or(0, membership::cluster_id));
+    identity::resolve_identity(identity, membership.as_ref(), config, environment).await
 }
 
-/// Starts the apply thread with its watchdog.
-fn start_applying(
+/// Starts the apply thread and its watchdog.
+fn start_executor(
     mut applier: Applier,
     (config, environment): (&Config, &Environment),
     progress: &NodeProgress,
 ) -> Result<Executor, Error> {
-    applier.show_to(progress.shown.clone());
+    applier.set_published_state(progress.apply_status.clone());
     let applied = applier.applied().position;
     info!(applied = applied.map_or(0, |at| at.index), "database opened");
-    let guard = &environment.guard;
+    let guard = &environment.crash_guard;
     guard.attach(&config.dir, environment, applied.map_or(0, |at| at.index))?;
-    applier.guard_by(Arc::clone(guard));
+    applier.set_crash_guard(Arc::clone(guard));
     progress.applied.send_replace(applied.map_or(0, |at| at.index));
     let has_data = applied.is_some();
     progress
         .metrics
-        .databases_kept
+        .started_with_existing_database
         .store(has_data.into(), Ordering::Relaxed);
-    // Nothing blocks in the simulator.
+    // The simulator never blocks, so it needs no watchdog.
     let watchdog = match environment.runner {
-        Runner::Threads => Watchdog::start().map_err(no_thread("the watchdog"))?,
+        Runner::Threads => Watchdog::start().map_err(spawn_error("the watchdog"))?,
         Runner::Inline => None,
     };
-    Executor::start(applier, environment.runner, watchdog.map(Arc::new)).map_err(no_thread("the apply thread"))
+    Executor::start(applier, environment.runner, watchdog.map(Arc::new)).map_err(spawn_error("the apply thread"))
 }
 
-/// Replaces the members of the cluster if the configuration says so, and claims an identity among them.
-async fn recover(
-    identity: Identity,
+/// Replaces the membership if a cluster recovery is configured, and claims this node's identity in the new cluster.
+async fn recover_cluster(
+    identity: NodeIdentity,
     log: &Log,
-    applied: &Applied,
-    beginning: (&Config, &Environment),
+    applied: &LastApplied,
+    context: (&Config, &Environment),
     progress: &NodeProgress,
-) -> Result<Identity, Error> {
-    if beginning.0.recovery.is_none() {
+) -> Result<NodeIdentity, Error> {
+    if context.0.recovery.is_none() {
         return Ok(identity);
     }
     let (before, quarantine) = (identity.id(), progress.health.quarantine.reason());
-    let recovered = new_membership::recover(identity, log, applied, beginning.0, quarantine).await?;
-    // Each node gets a new identity in a recovered cluster.
+    let recovered = new_membership::force_new_membership(identity, log, applied, context.0, quarantine).await?;
+    // Recovery assigns a new identity to every node.
     let is_recovered = recovered.id() != before;
     progress
         .metrics
         .recoveries
         .store(is_recovered.into(), Ordering::Relaxed);
-    claim_identity(recovered, log, applied, beginning).await
+    claim_identity(recovered, log, applied, context).await
 }
 
-/// The parts of a node with which consensus starts.
+/// The components needed to start Raft.
 #[derive(Clone, Copy)]
-struct Parts<'a> {
+struct RaftParts<'a> {
     config: &'a Config,
     environment: &'a Environment,
     id: NodeId,
@@ -357,13 +377,13 @@ struct Parts<'a> {
     executor: &'a Executor,
     databases: &'a Arc<Databases>,
     progress: &'a Arc<NodeProgress>,
-    flags: &'a Flags,
+    flags: &'a FlagSettings,
     skips: &'a Arc<Skips>,
 }
 
-/// Starts consensus; returns once the committed part of the log is applied.
-async fn start(parts: Parts<'_>) -> Result<Arc<RaftNode>, Error> {
-    let Parts {
+/// Applies the committed part of the log and starts Raft.
+async fn start_raft(parts: RaftParts<'_>) -> Result<Arc<RaftNode>, Error> {
+    let RaftParts {
         config,
         environment,
         id,
@@ -374,24 +394,24 @@ async fn start(parts: Parts<'_>) -> Result<Arc<RaftNode>, Error> {
         flags: _,
         skips,
     } = parts;
-    let raft_config = raft::config(config.heartbeat_interval, config.election_timeout)
+    let raft_config = raft::make_openraft_config(config.heartbeat_interval, config.election_timeout)
         .validate()
-        .map_err(|error| Error::Membership(format!("consensus timings: {error}")))?;
-    let dialler = PeerDialer {
+        .map_err(|error| Error::Membership(format!("invalid Raft timeouts: {error}")))?;
+    let dialer = PeerDialer {
         me: id,
-        process: environment.random.next(),
+        process_id: environment.random.next(),
         transport: environment.transport.clone(),
         addresses: Arc::default(),
         acknowledged: Arc::default(),
     };
     let network = NetworkFactory {
-        dialler: dialler.clone(),
+        dialer: dialer.clone(),
         runner: environment.runner,
         progress: progress.clone(),
     };
-    let log_check = LogConsistencyCheck::new(log.clone()).map_err(no_vote)?;
-    let led_term = log_storage::led_term(&log.state(), id).map_err(no_vote)?;
-    progress.led_term.store(led_term, Ordering::Relaxed);
+    let log_check = LogConsistencyCheck::new(log.clone()).map_err(vote_read_error)?;
+    let last_leader_term = log_storage::last_leader_term(&log.status(), id).map_err(vote_read_error)?;
+    progress.last_leader_term.store(last_leader_term, Ordering::Relaxed);
     let applied = *progress.applied.borrow();
     let storage = LogStorage::new(
         log.clone(),
@@ -400,38 +420,39 @@ async fn start(parts: Parts<'_>) -> Result<Arc<RaftNode>, Error> {
         applied,
         progress.metrics.clone(),
     );
-    let committed = log.state().committed.map_or(0, |at| at.index);
-    storage.announce_skips(committed).map_err(|source| Error::Io {
-        what: "read the log for entries to pass over".to_owned(),
+    let committed = log.status().committed.map_or(0, |at| at.index);
+    storage.announce_skip_targets(committed).map_err(|source| Error::Io {
+        what: "could not scan the log for skipped entries".to_owned(),
         source,
     })?;
-    let mut state_machine = state_machine(&parts, storage.clone());
-    state_machine.replay().await.map_err(|source| Error::Io {
-        what: "apply what is committed".to_owned(),
+    let mut state_machine = build_state_machine(&parts, storage.clone());
+    state_machine.replay_committed().await.map_err(|source| Error::Io {
+        what: "could not apply the committed entries".to_owned(),
         source,
     })?;
     let raft = Raft::new(id.0, Arc::new(raft_config), network, storage, state_machine)
         .await
-        .map_err(|error| Error::Stopped(format!("start consensus: {}", chain(&error))))?;
+        .map_err(|error| Error::Stopped(format!("could not start Raft: {}", error_chain(&error))))?;
     let raft_node = RaftNode::new(
         raft,
         progress.clone(),
         databases.clone(),
-        dialler,
+        dialer,
         environment.runner,
         log_check,
     );
-    // The metrics are empty until consensus has run once: an old node would look like a new one.
-    let last = log.state().last.map(|at| at.index);
-    let started = raft_node.until(|metrics| (metrics.last_log_index >= last).then_some(()));
+    // Raft's metrics are empty until its core task has run once. Without this wait, a node that is already a cluster
+    // member would briefly appear to be uninitialized.
+    let last = log.status().last.map(|at| at.index);
+    let started = raft_node.wait_for_metrics(|metrics| (metrics.last_log_index >= last).then_some(()));
     started
         .await
-        .ok_or_else(|| Error::Stopped("consensus stopped while it started".to_owned()))?;
+        .ok_or_else(|| Error::Stopped("Raft stopped during startup".to_owned()))?;
     Ok(Arc::new(raft_node))
 }
 
-fn state_machine(parts: &Parts<'_>, log: LogStorage) -> StateMachine {
-    let origin = EntrySource {
+fn build_state_machine(parts: &RaftParts<'_>, log: LogStorage) -> StateMachine {
+    let source = EntrySource {
         id: parts.id,
         log,
         runner: parts.environment.runner,
@@ -441,31 +462,37 @@ fn state_machine(parts: &Parts<'_>, log: LogStorage) -> StateMachine {
         parts.databases.clone(),
         parts.progress.clone(),
         parts.flags.clone(),
-        origin,
+        source,
     )
 }
 
 /// Starts the background tasks of a node.
-async fn start_tasks(inner: &Arc<Inner>) {
+async fn start_background_tasks(inner: &Arc<Inner>) {
     let raft_node = inner.raft_node.clone();
-    tokio::spawn(restart_on_panic("guard", move || maintenance::guard(raft_node.clone())));
-    tokio::spawn(inner.raft_node.clone().yield_to_another());
+    tokio::spawn(restart_on_panic("raft-monitor", move || {
+        maintenance::stop_on_raft_exit(raft_node.clone())
+    }));
+    tokio::spawn(inner.raft_node.clone().stop_if_duplicate());
     let raft_node = inner.raft_node.clone();
-    tokio::spawn(restart_on_panic("heartbeats", move || runtime::run(raft_node.clone())));
+    tokio::spawn(restart_on_panic("heartbeats", move || {
+        runtime::run_timer(raft_node.clone())
+    }));
     let node = Arc::downgrade(inner);
     tokio::spawn(restart_on_panic("maintenance", move || maintenance::run(node.clone())));
     let node = Arc::downgrade(inner);
-    tokio::spawn(restart_on_panic("comparison", move || comparison::run(node.clone())));
+    tokio::spawn(restart_on_panic("consistency-check", move || {
+        consistency_check::run(node.clone())
+    }));
     let node = Arc::downgrade(inner);
-    tokio::spawn(restart_on_panic("upkeep", move || {
+    tokio::spawn(restart_on_panic("scheduled-statements", move || {
         maintenance::run_scheduled_statements(node.clone())
     }));
-    extensions::activate_if_alone(inner).await;
+    extensions::enable_if_single_node(inner).await;
 }
 
-fn no_thread(which: &str) -> impl FnOnce(io::Error) -> Error {
+fn spawn_error(thread_name: &str) -> impl FnOnce(io::Error) -> Error {
     move |source| Error::Io {
-        what: format!("start {which}"),
+        what: format!("could not start {thread_name}"),
         source,
     }
 }

@@ -1,43 +1,49 @@
-//! Decides whether an entry that holds up all others is skipped or tried again. [`crate::apply::skip`] carries out a skip.
+//! Decides whether to skip or retry an entry that is blocking apply. [`crate::apply::skip`] performs the skip.
 //!
-//! Invariant: only an operator can skip an entry that a client may have been told is done.
+//! Invariant: only an operator can skip an entry that may have been acknowledged to a client.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use command::entry::{Action, Command, Skip};
+use command::entry::{Command, CommandAction, SkipEntry};
 use command::request::WriteReply;
 use net::BoxFuture;
 use tokio::time::Instant;
 use tracing::warn;
 
-use crate::error::{Error, chain};
+use crate::error::{Error, error_chain};
 use crate::member::SkipCheck;
 use crate::node::{Inner, Node};
 use crate::raft::control;
 use crate::raft::proposal::Proposal;
 
-/// Maximum time until an overdue entry is skipped, and interval of the warnings while it is not.
+/// Timeout for skipping an overdue entry. Also the interval between warnings while attempts to skip the entry keep
+/// failing.
 const SKIP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Pause before the skip of an overdue entry is tried again.
-const SKIP_PAUSE: Duration = Duration::from_millis(500);
+/// Delay between attempts to skip an overdue entry.
+const SKIP_RETRY_DELAY: Duration = Duration::from_millis(500);
 
-const APPLIED: &str = "has been applied already";
-const MAY_ANSWER: &str = "may have acknowledged it before its last start, or be about to";
+const ALREADY_APPLIED_REASON: &str = "has already been applied";
+const MAY_ACKNOWLEDGE_REASON: &str = "may have acknowledged the entry before restarting, or may still acknowledge it";
 
 impl Node {
-    /// Skips the committed entry at `index`, even while it is being applied (leader only): it has no effect, and its
-    /// sender is told so. On return this node has skipped it.
+    /// Skips the committed entry at `index`, even if it is being applied (leader only). The entry has no effect, and
+    /// its client receives an error. Returns once this node has skipped it.
     ///
-    /// A node that has run the entry before it receives the skip goes into quarantine, and is re-seeded.
+    /// A node that has already applied the entry enters quarantine and resyncs.
     ///
     /// # Errors
     ///
-    /// [`Error::Unskippable`] when the entry neither waits nor runs here; [`Error::Doubtful`] when `check` finds that
-    /// it may have taken effect; otherwise see [`Self::write`].
-    pub fn skip(&self, index: u64, check: SkipCheck, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
+    /// Returns [`Error::Unskippable`] if the entry is neither waiting nor running on this node, and
+    /// [`Error::UnsafeSkip`] if `check` finds that it may have taken effect. Otherwise see [`Self::write`].
+    pub fn skip_entry(
+        &self,
+        index: u64,
+        check: SkipCheck,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
             let raft_node = &self.inner.raft_node;
             raft_node.ensure_elected()?;
@@ -48,97 +54,103 @@ impl Node {
                 return Err(unskippable("is not committed"));
             }
             if index <= self.applied() {
-                return Err(unskippable(APPLIED));
+                return Err(unskippable(ALREADY_APPLIED_REASON));
             }
-            // Asks before the entry is interrupted, since it must begin anew after that.
+            // Check that the skip is safe before interrupting the entry, because an interrupted entry must restart from
+            // the beginning if the skip is rejected.
             self.check_skip(index, check).await?;
-            let held = self.inner.skips.hold(index).ok_or(unskippable(APPLIED))?;
-            // Does not call `fix_settings`, which would wait behind the entry. An entry waits, so settings are fixed.
-            let proposal = Proposal::new(Command::new(Some(Action::Skip(Skip { index }))));
-            let permit = self.inner.budget.take_reserved()?;
-            let enqueue = timeout.min(self.inner.config.apply_timeout);
+            let block = self
+                .inner
+                .skips
+                .block(index)
+                .ok_or(unskippable(ALREADY_APPLIED_REASON))?;
+            // Propose directly instead of through `Node::propose`, whose call to `initialize_settings` would wait
+            // behind the stuck entry. That call is not needed here, since the settings precede every skippable entry.
+            let proposal = Proposal::new(Command::new(Some(CommandAction::Skip(SkipEntry { index }))));
+            let permit = self.inner.budget.try_acquire_reserved()?;
+            let enqueue_timeout = timeout.min(self.inner.config.apply_timeout);
             let raft_node = raft_node.clone();
-            let proposed = held.until(async move { raft_node.propose(proposal, permit, enqueue).await });
+            let proposed =
+                block.release_after(async move { raft_node.propose(proposal, permit, enqueue_timeout).await });
             match tokio::time::timeout(timeout, proposed).await {
-                Ok(Some(answer)) => answer.map(|answer| answer.0),
-                Ok(None) => Err(Error::Stopped("the node is closing".to_owned())),
-                Err(_) => Err(Error::Unconfirmed),
+                Ok(Some(response)) => response.map(|response| response.0),
+                Ok(None) => Err(Error::Stopped("the node is shutting down".to_owned())),
+                Err(_) => Err(Error::ApplyTimeout),
             }
         })
     }
 
-    /// Checks that the entry at `index` has not taken effect on a voter, as far as `check` demands.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Doubtful`]
+    /// Checks, as strictly as `check` requires, that the entry at `index` has not taken effect on any voter.
     async fn check_skip(&self, index: u64, check: SkipCheck) -> Result<(), Error> {
         if check == SkipCheck::Force {
             return Ok(());
         }
         let raft_node = &self.inner.raft_node;
-        // A node that has acknowledged an entry has applied it, but may have lost that in a power cut.
+        // A former leader applies an entry before acknowledging it to the client, but may have lost that applied state
+        // in a power failure. The former leader's applied index alone therefore does not prove that the entry was never
+        // acknowledged.
         let term = self.inner.log.position_at(index).map_or(0, |position| position.term);
-        let may_have_answered = |led_term: u64| check == SkipCheck::Unacknowledged && led_term >= term;
+        let may_have_acknowledged =
+            |last_leader_term: u64| check == SkipCheck::Unacknowledged && last_leader_term >= term;
         let mut voters = Vec::new();
-        for (name, report) in control::ask_all(raft_node, raft_node.other_voters()).await {
+        for (name, report) in control::fetch_health_reports(raft_node, raft_node.other_voters()).await {
             match report {
-                None => voters.push(format!("{name} does not answer")),
+                None => voters.push(format!("{name} is unreachable")),
                 Some(report) if report.applied >= index => voters.push(format!("{name} has applied it")),
-                Some(report) if may_have_answered(report.led_term) => voters.push(format!("{name} {MAY_ANSWER}")),
+                Some(report) if may_have_acknowledged(report.last_leader_term) => {
+                    voters.push(format!("{name} {MAY_ACKNOWLEDGE_REASON}"))
+                }
                 Some(_) => {}
             }
         }
-        if may_have_answered(raft_node.progress.led_term.load(Ordering::Relaxed)) {
-            voters.push(format!("{} {MAY_ANSWER}", self.inner.peer.name));
+        if may_have_acknowledged(raft_node.progress.last_leader_term.load(Ordering::Relaxed)) {
+            voters.push(format!("{} {MAY_ACKNOWLEDGE_REASON}", self.inner.peer.name));
         }
         let changed_at = raft_node.with_metrics(|metrics| metrics.membership_config.log_id().map_or(0, |id| id.index));
         if check == SkipCheck::Unacknowledged && changed_at > index {
-            voters.push("the members have changed since".to_owned());
+            voters.push("the membership has changed since the entry was appended".to_owned());
         }
         match voters.is_empty() {
             true => Ok(()),
-            false => Err(Error::Doubtful { index, voters }),
+            false => Err(Error::UnsafeSkip { index, voters }),
         }
     }
 
-    /// Tries once more to apply the entry at `index`, which this node holds. Returns before it is applied: the entry
-    /// may end the process again, and the next process then holds it.
+    /// Retries the entry at `index`, which is blocked because it crashed the process. Does not wait for the result. If
+    /// the entry crashes the process again, the entry is blocked again after the restart.
     ///
     /// # Errors
     ///
-    /// [`Error::NotHeld`]
-    pub fn retry(&self, index: u64) -> Result<(), Error> {
+    /// Returns [`Error::EntryNotBlocked`] if this node is not blocked on that entry.
+    pub fn retry_blocked_entry(&self, index: u64) -> Result<(), Error> {
         let wait = &self.inner.raft_node.progress.apply_wait;
-        if wait.held() != Some(index) {
-            return Err(Error::NotHeld { index });
+        if wait.blocked_index() != Some(index) {
+            return Err(Error::EntryNotBlocked { index });
         }
-        self.inner.environment.guard.retry(index);
+        self.inner.environment.crash_guard.allow_retry(index);
         wait.retry();
         Ok(())
     }
 }
 
-/// Skips the entry at `index`, which takes too long, or more memory than there is.
+/// Skips the entry at `index`, which has exceeded the time limit or the available memory.
 ///
-/// The budget of steps bounds no time: a step may work on a value of 64 MiB, or on a virtual table. So the leader decides by the
-/// clock, and the log carries its decision to all nodes (D13). An entry that may have taken effect runs on undisturbed.
-pub(crate) async fn skip_overdue(inner: Arc<Inner>, index: u64) {
-    let (node, began) = (Node { inner }, Instant::now());
-    while node.inner.skips.overdue() == Some(index) && node.leads() {
-        let Err(error) = node.skip(index, SkipCheck::Unacknowledged, SKIP_TIMEOUT).await else {
-            return warn!(
-                index,
-                "a write took too long, or more memory than there is: it was skipped"
-            );
+/// The step budget does not bound execution time, because one step can process a 64 MiB value or call a virtual table.
+/// The leader therefore decides by elapsed time and replicates its decision through the log (D13). An entry that may
+/// have taken effect is left running.
+pub(crate) async fn skip_overdue_entry(inner: Arc<Inner>, index: u64) {
+    let (node, started) = (Node { inner }, Instant::now());
+    while node.inner.skips.overdue_entry() == Some(index) && node.is_active_leader() {
+        let Err(error) = node.skip_entry(index, SkipCheck::Unacknowledged, SKIP_TIMEOUT).await else {
+            return warn!(index, "skipped a write that exceeded the time or memory limit");
         };
-        // Most reasons pass soon: a voter is slow to answer, or this leader is new.
-        tokio::time::sleep(SKIP_PAUSE).await;
-        if began.elapsed() >= SKIP_TIMEOUT {
+        // Most failures are transient, e.g. a voter is slow to respond or this leader was just elected.
+        tokio::time::sleep(SKIP_RETRY_DELAY).await;
+        if started.elapsed() >= SKIP_TIMEOUT {
             return warn!(
                 index,
-                error = chain(&error),
-                "a write holds up all others, and was not skipped"
+                error = error_chain(&error),
+                "could not skip a write that is blocking all other writes"
             );
         }
     }

@@ -1,80 +1,81 @@
-//! Defines the status report of a node: plain data, collected without waiting.
+//! A node's status report: plain data that is collected without blocking.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::health::DatabaseHealth;
-use crate::member::{Member, Peer, Role};
+use crate::member::{ClusterMember, Peer, Role};
 use crate::node::load::LoadCheck;
 
 pub use crate::apply::idempotency::KnownKeys;
 pub use crate::node::extensions::ExtensionStatus;
 
-/// A snapshot of a node's state.
+/// A point-in-time view of a node's state.
 #[derive(Clone, Debug)]
-pub struct Status {
+pub struct NodeStatus {
     /// This node.
     pub peer: Peer,
-    /// The leader, when one is known.
+    /// The leader, if known.
     pub leader: Option<Peer>,
     /// This node's role.
     pub role: Role,
     /// Whether this node is a voter.
     pub voter: bool,
-    /// Whether everything committed at start has been applied, and a leader is known or none is needed.
+    /// Whether this node is ready to serve requests; see `Node::is_ready`.
     pub ready: bool,
     /// The current term.
     pub term: u64,
     /// Index and term of the last entry in the log.
     pub last_log: (u64, u64),
-    /// The last index that is flushed here.
+    /// The last index that is durable on this node.
     pub flushed: u64,
     /// The last committed index.
     pub committed: u64,
     /// Index and term of the last applied entry.
     pub applied: (u64, u64),
-    /// Index and term of the last snapshot: applied entries that are durable, and that consensus knows to be.
+    /// Index and term of the last snapshot, i.e. the last applied entry that Raft knows to be durable in the database.
     pub snapshot: (u64, u64),
-    /// The index after which the log starts.
+    /// The last purged index. The log starts after it.
     pub purged: u64,
-    /// The members in order of name, learners included.
-    pub members: Vec<Member>,
-    /// The index of the membership's entry.
+    /// All members, including learners, sorted by name.
+    pub members: Vec<ClusterMember>,
+    /// Index of the membership entry.
     pub membership_index: u64,
-    /// Whether the voters are being changed, which needs majorities of both the old and the new ones.
-    pub joint: bool,
-    /// Time since the leader was last heard: zero on the leader, `None` if never.
+    /// Whether a joint consensus is in progress, which requires a quorum of both the old and the new voters.
+    pub is_joint: bool,
+    /// Time since the last contact with the leader. Zero on the leader, and `None` if there has been no contact.
     pub last_contact: Option<Duration>,
     /// The current database file.
     pub database: PathBuf,
-    /// Bytes of the log on disk.
+    /// Size of the log on disk, in bytes.
     pub log_bytes: u64,
-    /// Number of flushes of the log since start.
+    /// Number of log fsyncs since startup.
     pub log_flushes: u64,
-    /// The entry that is being applied, and for how long.
+    /// The index of the entry that is being applied, and how long it has been running.
     pub applying: Option<(u64, Duration)>,
-    /// The reason why apply waits with an entry, such as too little room for it on this node.
-    pub waiting: Option<String>,
-    /// The entry that this node holds, since applying it has ended the process.
-    pub held: Option<u64>,
-    /// On the leader, how far each follower's log is known to agree with it, by the follower's name.
+    /// Why apply is suspended, e.g. because this node is out of disk space.
+    pub apply_wait_reason: Option<String>,
+    /// The index of the entry that is blocked because applying it crashed the process.
+    pub blocked_entry: Option<u64>,
+    /// On the leader, each follower's name and match index.
     pub matched: Vec<(String, u64)>,
-    /// The number of the cluster; 0 while this node is in none.
-    pub cluster: u64,
-    /// Number of snapshots made since start.
+    /// The cluster ID, or 0 if this node is not in a cluster.
+    pub cluster_id: u64,
+    /// Number of snapshots taken since startup.
     pub snapshots: u64,
-    /// Number of snapshots installed since start.
+    /// Number of snapshots installed since startup.
     pub restores: u64,
-    /// The result of comparing this node's database with those of other nodes.
-    pub soundness: DatabaseHealth,
-    /// Nodes whose clocks differ from the others' by more than a second, and the microseconds by which they are ahead.
-    pub clocks_apart_us: Vec<(String, i64)>,
-    /// The range of clients' idempotency keys that are known.
+    /// The results of consistency checks against the other replicas.
+    pub health: DatabaseHealth,
+    /// The names of the nodes whose clocks are skewed by more than a second, each with how far its clock is ahead, in
+    /// microseconds.
+    pub clock_skews_us: Vec<(String, i64)>,
+    /// The range of idempotency keys that are still stored.
     pub known_keys: KnownKeys,
-    /// The check of a file to load, while it runs on this node.
+    /// The file validation for a load or boot that is running on this node, if any.
     pub load_check: Option<LoadCheck>,
-    /// The SQLite extensions of the cluster and of this node.
+    /// The cluster's enabled extensions and this node's available extensions.
     pub extensions: ExtensionStatus,
-    /// Whether the cluster enforces foreign keys, as far as this node has applied the log.
+    /// Whether the cluster enforces foreign keys as of this node's applied index.
     pub enforces_foreign_keys: bool,
 }

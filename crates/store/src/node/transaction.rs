@@ -1,311 +1,332 @@
-//! Runs transactions that last over several requests.
+//! Interactive transactions, which span several requests.
 //!
-//! The statements run in a private fork of this node's database. COMMIT adds them to the log as one entry, which every replica
-//! runs again and compares with what the client was shown: see [`command::entry::Transaction`].
+//! The statements run optimistically in a fork, a private view of this node's database. COMMIT appends them to the log
+//! as a single entry. Every replica replays that entry and commits it only if each result matches what the client
+//! received (see [`command::entry::TransactionCommit`]). For example, if a transaction read a balance of 100 and
+//! another client has since changed it to 90, the replayed SELECT returns a different result and the COMMIT fails with
+//! a conflict.
 //!
 //! ```text
 //!  begin ──► run, run, … ──► commit ──► on the leader: log ──► Committed or Conflict
-//!                       └──► rollback, or drop: nothing took effect
+//!                       └──► rollback or drop: no effect
 //! ```
 //!
 //! Invariants:
-//! * A fork is made after a linearizable confirmation: it shows every write that was acknowledged before.
-//! * A transaction that is over never runs a statement, not even outside of itself.
+//! * A fork is opened after a linearizable read confirmation, so it contains every previously acknowledged write.
+//! * Once a transaction has ended, it rejects all statements. They never run in autocommit mode instead.
 
 use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use command::entry::{self, AbortTransaction, Action, Command, TransactionStatement};
+use command::entry::{self, AbortTransaction, Command, CommandAction, TransactionStatement};
 use command::request::{
-    Key, Kind, OutcomeKind, ReadLevel, SessionCounters, Statement, StatementResult, WriteReply, steps_in,
+    IdempotencyKey, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement, StatementResult, WriteReply,
+    steps_for_timeout,
 };
 use net::BoxFuture;
 use prost::Message;
-use sqlite::limits::HeldMemory;
-use sqlite::{CONFLICT_CODE, Fork, ForkHandle, ForkOptions, RunLimits, result_bytes};
+use sqlite::limits::MemoryReservation;
+use sqlite::{CONFLICT_CODE, Fork, ForkHandle, ForkOptions, ForkStatementLimits, result_bytes};
 use tokio::time::Instant;
 
-use crate::apply::transaction::ABORTED;
-use crate::database::behind;
+use crate::apply::transaction::ABORTED_CODE;
+use crate::database::run_low_priority;
 use crate::environment::Environment;
 use crate::error::{Error, WriteOutcome};
-use crate::node::write_turns::Turn;
+use crate::node::write_lock::WriteLockGuard;
 use crate::node::{Node, ReadRequest};
 use crate::raft::proposal::{COMMAND_BYTES_MAX, Proposal};
 
-/// Bytes that a statement takes in memory beyond its encoding.
-const STATEMENT_BYTES: usize = 200;
+/// In-memory overhead of a statement, in addition to its encoded size.
+const STATEMENT_OVERHEAD_BYTES: usize = 200;
 
-const CUT_OFF: &str = "a request of it was cut off";
-const ENDED: &str = "it has ended already";
-const ROLLED_BACK: &str = "one of its statements has rolled it back";
-const NO_TURN: &str = "its turn to write did not come in time";
-const CHANGED: &str = "other clients had changed what it has read";
-const TOO_LARGE: &str = "its statements take more than 64 MiB: commit in smaller steps";
-const UNKNOWN: &str = "the outcome of its COMMIT is unknown";
+// Reasons why a transaction has ended. Each follows "transaction aborted: " in the error message.
+const REQUEST_CANCELED_REASON: &str = "a request in the transaction was canceled";
+const ALREADY_ENDED_REASON: &str = "the transaction has already ended";
+const ROLLED_BACK_REASON: &str = "an earlier statement rolled back the transaction";
+const LOCK_TIMEOUT_REASON: &str = "timed out waiting for the write lock";
+const READ_CONFLICT_REASON: &str = "another client changed data that the transaction had read";
+const TOO_LARGE_REASON: &str = "the transaction's statements exceed 64 MiB; use smaller transactions";
+const OUTCOME_UNKNOWN_REASON: &str = "the outcome of the COMMIT is unknown";
 
-/// The way in which a transaction shares the database with others, as its client asks for it at BEGIN.
+/// The concurrency mode that the client selects with BEGIN.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransactionMode {
-    /// Only reads, on any node (`BEGIN READONLY`).
+    /// Read-only, on any node (`BEGIN READONLY`).
     Read,
-    /// Waits for its turn at the first write, on the leader (`BEGIN`).
+    /// Acquires the write lock at the first write, on the leader (`BEGIN`).
     Deferred,
-    /// Never waits, on any node. COMMIT may end in a conflict (`BEGIN CONCURRENT`).
+    /// Takes no lock and runs on any node. COMMIT may fail with a conflict (`BEGIN CONCURRENT`).
     Concurrent,
-    /// Waits for its turn at once, on the leader (`BEGIN IMMEDIATE`).
+    /// Acquires the write lock immediately, on the leader (`BEGIN IMMEDIATE`).
     Write,
 }
 
 /// The outcome of a COMMIT.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CommitOutcome {
-    /// Everything has taken effect by this index of the log. A transaction that wrote nothing has the index of its snapshot.
+    /// The transaction committed at this log index. If it wrote nothing, this is the index of its snapshot.
     Committed(u64),
-    /// Other clients have changed what the transaction has read or written. Nothing took effect: run it again from its BEGIN.
+    /// Another client changed data that the transaction read or wrote. The transaction had no effect and can be retried
+    /// from BEGIN.
     Conflict,
-    /// The transaction was aborted before its COMMIT. Nothing took effect.
+    /// The transaction was aborted before its COMMIT and had no effect.
     Aborted,
-    /// The COMMIT is too long ago for its outcome to be known.
+    /// The COMMIT is so old that its outcome is no longer stored.
     Unknown,
-    /// A foreign key is violated. The transaction is still open; the text is SQLite's.
-    Refused(String),
+    /// A deferred foreign key constraint is violated. Contains SQLite's error message. The transaction remains open.
+    ForeignKeyViolation(String),
 }
 
 /// An open transaction. Dropping it rolls it back.
-pub struct Transaction {
+pub struct InteractiveTransaction {
     node: Node,
-    /// [`TransactionMode::Write`] also for one that has had its turn.
+    /// A deferred transaction changes to [`TransactionMode::Write`] when it requests the write lock.
     mode: TransactionMode,
     counters: SessionCounters,
-    /// Whether foreign keys are enforced; `None` is the cluster's setting.
+    /// Whether foreign keys are enforced. `None` uses the cluster setting.
     foreign_keys: Option<bool>,
-    turn: Option<Turn>,
-    state: State,
+    lock_guard: Option<WriteLockGuard>,
+    phase: Phase,
 }
 
-enum State {
+enum Phase {
     /// No statement has run yet.
-    Begun,
-    Open(Box<Work>),
-    /// The entry of a COMMIT that was not proposed.
-    Unsent(Box<entry::Transaction>),
-    /// The transaction is over, for this reason.
-    Over(String),
+    NotStarted,
+    Open(Box<TransactionState>),
+    /// The COMMIT could not be proposed. Its entry is kept so that the COMMIT can be retried or forwarded to the
+    /// leader.
+    Unsent(Box<entry::TransactionCommit>),
+    /// The transaction has ended, for the given reason.
+    Ended(String),
 }
 
-/// The work of a transaction so far.
-struct Work {
+/// The fork of an open transaction and the statements that have run in it.
+struct TransactionState {
     fork: Fork,
-    entry: entry::Transaction,
+    entry: entry::TransactionCommit,
     /// Encoded size of the statements.
     bytes: usize,
-    memory: HeldMemory,
+    memory: MemoryReservation,
     has_written: bool,
-    /// Whether a statement has rolled back the transaction.
+    /// Whether a statement caused a rollback.
     has_rolled_back: bool,
 }
 
-/// Stops a fork whose request is dropped before it ends.
-struct StopOnDrop(Option<ForkHandle>);
+/// Cancels a fork's running statement if the request's future is dropped.
+struct CancelOnDrop(Option<ForkHandle>);
 
 impl Node {
-    /// Begins a transaction on this node. Its statements see every write that was acknowledged before the first of them.
+    /// Begins a transaction on this node. It sees every write acknowledged before its first statement.
     ///
-    /// `counters` are those with which the client's previous transaction has ended ([`Transaction::counters`]).
+    /// `counters` carries over the session counters from the client's previous transaction
+    /// ([`InteractiveTransaction::counters`]).
     ///
     /// # Errors
     ///
-    /// [`Error::NotLeader`] for modes that need the leader, [`Error::TransactionBusy`] if the turn did not come in time.
-    pub fn begin(
+    /// Returns [`Error::NotLeader`] if the mode requires the leader, and [`Error::TransactionBusy`] if waiting for the
+    /// write lock times out.
+    pub fn begin_transaction(
         &self,
         mode: TransactionMode,
         counters: SessionCounters,
         timeout: Duration,
-    ) -> BoxFuture<'_, Result<Transaction, Error>> {
+    ) -> BoxFuture<'_, Result<InteractiveTransaction, Error>> {
         Box::pin(async move {
             self.check_quarantine()?;
             if matches!(mode, TransactionMode::Write | TransactionMode::Deferred) {
                 self.inner.raft_node.ensure_elected()?;
             }
-            let mut transaction = Transaction {
+            let mut transaction = InteractiveTransaction {
                 node: self.clone(),
                 mode,
                 counters,
                 foreign_keys: None,
-                turn: None,
-                state: State::Begun,
+                lock_guard: None,
+                phase: Phase::NotStarted,
             };
             if mode == TransactionMode::Write {
-                transaction.take_turn(Instant::now() + timeout).await?;
+                transaction.acquire_write_lock(Instant::now() + timeout).await?;
             }
             Ok(transaction)
         })
     }
 
-    /// Commits a transaction of another node (leader only): what [`Transaction::take_entry`] has returned there.
+    /// Commits an entry that another node obtained from [`InteractiveTransaction::take_entry`] (leader only).
     ///
     /// # Errors
     ///
-    /// See [`Node::write`]. If the outcome is unknown, ask for it with [`Self::abort_transaction`].
+    /// See [`Node::write`]. Use [`Self::abort_transaction`] to resolve an unknown outcome.
     pub fn commit_transaction(
         &self,
-        entry: entry::Transaction,
+        entry: entry::TransactionCommit,
         timeout: Duration,
     ) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
         Box::pin(async move {
-            let proposal = self.commit_proposal(entry);
+            let proposal = self.make_commit_proposal(entry);
             self.propose_commit(proposal, None, timeout).await
         })
     }
 
-    /// Aborts the transaction whose COMMIT has this key, unless that has an outcome already, and returns the outcome (leader
-    /// only).
-    ///
-    /// # Errors
-    ///
-    /// See [`Node::write`]. The call may be repeated.
-    pub fn abort_transaction(&self, mut key: Key, timeout: Duration) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
+    /// Aborts the transaction whose COMMIT has the idempotency key `key`, unless that transaction already has an
+    /// outcome (leader only). Returns the final outcome in either case. This call is idempotent.
+    pub fn abort_transaction(
+        &self,
+        mut key: IdempotencyKey,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
         Box::pin(async move {
-            self.limit(Some(&mut key));
-            let abort = Action::Abort(AbortTransaction { key: Some(key) });
+            self.set_key_limits(Some(&mut key));
+            let abort = CommandAction::Abort(AbortTransaction { key: Some(key) });
             let reply = self.propose(Command::new(Some(abort)), timeout).await?;
-            judge(&reply)
+            to_commit_outcome(&reply)
         })
     }
 
-    /// Returns the number of transactions that may be open on this node.
+    /// Returns the maximum number of open transactions on this node.
     pub fn transactions_max(&self) -> usize {
         self.inner.config.transactions.open_max
     }
 
-    fn commit_proposal(&self, mut entry: entry::Transaction) -> Proposal {
-        self.limit(entry.key.as_mut());
+    fn make_commit_proposal(&self, mut entry: entry::TransactionCommit) -> Proposal {
+        self.set_key_limits(entry.key.as_mut());
         entry.clock_us = self.inner.environment.clock.now_us();
-        Proposal::new(Command::new(Some(Action::Transaction(entry))))
+        Proposal::new(Command::new(Some(CommandAction::Transaction(entry))))
     }
 
-    /// Proposes a COMMIT. It waits for the turns of others, but not for its own.
+    /// Proposes a COMMIT. Like any write, the COMMIT first waits for the write lock to be released, unless the
+    /// transaction itself holds the lock through `lock_guard`.
     async fn propose_commit(
         &self,
         proposal: Proposal,
-        turn: Option<&Turn>,
+        lock_guard: Option<&WriteLockGuard>,
         timeout: Duration,
     ) -> Result<CommitOutcome, Error> {
         self.inner.raft_node.ensure_elected()?;
-        let proposal = proposal.at(self.inner.environment.clock.now_us());
-        judge(&self.propose_write(proposal, turn, timeout).await?)
+        let proposal = proposal.refresh_timestamp_if_stale(self.inner.environment.clock.now_us());
+        to_commit_outcome(&self.propose_write(proposal, lock_guard, timeout).await?)
     }
 }
 
-/// Returns the outcome that a reply of apply tells.
-fn judge(reply: &WriteReply) -> Result<CommitOutcome, Error> {
+/// Converts the reply of an applied COMMIT or abort entry to its outcome.
+fn to_commit_outcome(reply: &WriteReply) -> Result<CommitOutcome, Error> {
     let Some(failure) = &reply.error else {
         return Ok(CommitOutcome::Committed(reply.index));
     };
     match failure.code.as_str() {
         CONFLICT_CODE => Ok(CommitOutcome::Conflict),
-        ABORTED | "skipped" => Ok(CommitOutcome::Aborted),
+        ABORTED_CODE | "skipped" => Ok(CommitOutcome::Aborted),
         "unknown" | "reply_not_kept" => Ok(CommitOutcome::Unknown),
         _ => Err(Error::TransactionAborted(failure.message.clone())),
     }
 }
 
-impl Transaction {
-    /// Has foreign keys enforced or not, whatever the cluster's setting is. Call it before the first statement.
-    pub fn enforce_foreign_keys(&mut self, on: bool) {
-        self.foreign_keys = Some(on);
+impl InteractiveTransaction {
+    /// Overrides the cluster's foreign key setting. Must be called before the first statement.
+    pub fn enforce_foreign_keys(&mut self, enabled: bool) {
+        self.foreign_keys = Some(enabled);
     }
 
-    /// Runs statements one after the other, and returns the result of each, also where one fails.
+    /// Runs statements in order and returns one result per statement, including statements that fail.
     ///
-    /// The transaction is aborted if the returned future is dropped before it ends.
+    /// Dropping the returned future before it completes aborts the transaction.
     ///
     /// # Errors
     ///
-    /// [`Error::TransactionAborted`], [`Error::TransactionConflict`] and [`Error::TransactionBusy`], after which the transaction is
-    /// over. Errors of a linearizable read before the first statement, which may be sent again.
+    /// [`Error::TransactionAborted`], [`Error::TransactionConflict`] and [`Error::TransactionBusy`] end the
+    /// transaction. The first request can also fail like a linearizable read, and can then be retried.
     pub fn run(
         &mut self,
         statements: Vec<Statement>,
-        kind: Kind,
+        kind: RequestKind,
         timeout: Duration,
     ) -> BoxFuture<'_, Result<Vec<StatementResult>, Error>> {
         Box::pin(async move {
             self.node.check_quarantine()?;
-            self.turn.iter().for_each(|turn| turn.set_running(true));
-            let ran = self.run_all(statements, kind, Instant::now() + timeout).await;
-            self.turn.iter().for_each(|turn| turn.set_running(false));
-            if matches!(self.state, State::Over(_)) {
-                self.turn = None;
+            self.lock_guard
+                .iter()
+                .for_each(|lock_guard| lock_guard.set_running(true));
+            let executed = self.run_all(statements, kind, Instant::now() + timeout).await;
+            self.lock_guard
+                .iter()
+                .for_each(|lock_guard| lock_guard.set_running(false));
+            if matches!(self.phase, Phase::Ended(_)) {
+                self.lock_guard = None;
             }
-            ran
+            executed
         })
     }
 
     async fn run_all(
         &mut self,
         statements: Vec<Statement>,
-        kind: Kind,
+        kind: RequestKind,
         deadline: Instant,
     ) -> Result<Vec<StatementResult>, Error> {
-        // What is left if this future is dropped.
-        let mut work = match mem::replace(&mut self.state, State::Over(CUT_OFF.to_owned())) {
-            State::Open(work) => work,
-            State::Begun => match self.fork(self.counters, deadline).await {
-                Ok(work) => work,
+        // If this future is dropped, the transaction stays in the `Ended` phase that is stored here.
+        let mut state = match mem::replace(&mut self.phase, Phase::Ended(REQUEST_CANCELED_REASON.to_owned())) {
+            Phase::Open(state) => state,
+            Phase::NotStarted => match self.open_fork(self.counters, deadline).await {
+                Ok(state) => state,
                 Err(error) => {
-                    self.state = State::Begun;
+                    self.phase = Phase::NotStarted;
                     return Err(error);
                 }
             },
-            State::Unsent(_) => return Err(self.end(ENDED)),
-            State::Over(reason) => return Err(self.end(&reason)),
+            Phase::Unsent(_) => return Err(self.end_with_reason(ALREADY_ENDED_REASON)),
+            Phase::Ended(reason) => return Err(self.end_with_reason(&reason)),
         };
-        let shown = work.entry.statements.len();
-        let mut stop = StopOnDrop(Some(work.fork.handle()));
+        let sent_count = state.entry.statements.len();
+        let mut cancel = CancelOnDrop(Some(state.fork.handle()));
         let environment = self.node.inner.environment.clone();
-        let steps_max = steps_in(deadline.saturating_duration_since(Instant::now()));
-        // Never on this thread, however short the text was last time: nothing could stop it when its client has gone.
-        let ran = behind(environment.runner, move || {
-            let results = work.run_all(statements, kind, steps_max, &environment)?;
-            Ok((work, results))
+        let steps_max = steps_for_timeout(deadline.saturating_duration_since(Instant::now()));
+        // Never run the statements inline, even if the same SQL was fast before. An inline statement could not be
+        // canceled when the client disconnects.
+        let executed = run_low_priority(environment.runner, move || {
+            let results = state.run_all(statements, kind, steps_max, &environment)?;
+            Ok((state, results))
         });
-        let ran: Result<_, String> = ran.await?;
-        stop.0 = None;
-        let (mut work, mut results) = ran.map_err(|reason| self.end(&reason))?;
-        if self.mode == TransactionMode::Deferred && work.has_written && !work.has_rolled_back {
-            if let Err(error) = self.take_turn(deadline).await {
-                self.end(NO_TURN);
+        let executed: Result<_, String> = executed.await?;
+        cancel.0 = None;
+        let (mut state, mut results) = executed.map_err(|reason| self.end_with_reason(&reason))?;
+        // A deferred transaction takes the write lock after its first write has run in the fork. Other writes may have
+        // committed since the fork was opened, so the transaction is then replayed on the latest content.
+        if self.mode == TransactionMode::Deferred && state.has_written && !state.has_rolled_back {
+            if let Err(error) = self.acquire_write_lock(deadline).await {
+                self.end_with_reason(LOCK_TIMEOUT_REASON);
                 return Err(error);
             }
-            if self.turn.is_some() {
-                (work, results) = self.renew(work, results, shown, deadline).await?;
+            if self.lock_guard.is_some() {
+                (state, results) = self.rebase(state, results, sent_count, deadline).await?;
             }
         }
-        self.counters = work.fork.counters();
-        self.state = match work.has_rolled_back {
-            true => State::Over(ROLLED_BACK.to_owned()),
-            false => State::Open(work),
+        self.counters = state.fork.counters();
+        self.phase = match state.has_rolled_back {
+            true => Phase::Ended(ROLLED_BACK_REASON.to_owned()),
+            false => Phase::Open(state),
         };
         Ok(results)
     }
 
-    /// Waits for this transaction's turn, which comes once. Takes none if the node does not lead any more.
-    async fn take_turn(&mut self, deadline: Instant) -> Result<(), Error> {
+    /// Acquires the write lock, at most once per transaction. Does nothing if this node is no longer the leader.
+    async fn acquire_write_lock(&mut self, deadline: Instant) -> Result<(), Error> {
         self.mode = TransactionMode::Write;
         let inner = &self.node.inner;
-        if inner.config.transactions.has_turns && self.node.leads() {
-            let turn = inner.write_turns.take(deadline).await;
-            self.turn = Some(turn.ok_or(Error::TransactionBusy)?);
+        if inner.config.transactions.uses_write_lock && self.node.is_active_leader() {
+            let lock_guard = inner.write_lock.acquire(deadline).await;
+            self.lock_guard = Some(lock_guard.ok_or(Error::TransactionBusy)?);
         }
         Ok(())
     }
 
-    /// Opens a fork of the latest content.
-    async fn fork(&mut self, counters: SessionCounters, deadline: Instant) -> Result<Box<Work>, Error> {
+    /// Opens a fork of the latest committed content.
+    async fn open_fork(
+        &mut self,
+        counters: SessionCounters,
+        deadline: Instant,
+    ) -> Result<Box<TransactionState>, Error> {
         let inner = &self.node.inner;
         let read = ReadRequest {
             level: ReadLevel::Linearizable,
@@ -314,167 +335,172 @@ impl Transaction {
             min_index: 0,
             timeout: deadline.saturating_duration_since(Instant::now()),
         };
-        self.node.confirm(read).await?;
-        let shown = &inner.raft_node.progress.shown;
+        self.node.confirm_read(read).await?;
+        let published = &inner.raft_node.progress.apply_status;
         let options = ForkOptions {
             is_read_only: self.mode == TransactionMode::Read,
             foreign_keys: self
                 .foreign_keys
-                .unwrap_or_else(|| shown.enforces_foreign_keys.load(Ordering::Relaxed)),
+                .unwrap_or_else(|| published.enforces_foreign_keys.load(Ordering::Relaxed)),
             counters,
             steps_max: 0,
         };
         let forks = inner.databases.forks();
-        let opened = behind(inner.environment.runner, move || forks.open(&options)).await?;
+        let opened = run_low_priority(inner.environment.runner, move || forks.open(&options)).await?;
         let fork = opened.map_err(|error| match error {
             sqlite::Error::Busy => {
-                Error::Overloaded("too many transactions are open, or memory is short; try again later")
+                Error::Overloaded("too many open transactions or not enough memory; try again later")
             }
             error => error.into(),
         })?;
-        let entry = entry::Transaction {
+        let entry = entry::TransactionCommit {
             base: fork.content_id(),
             foreign_keys: options.foreign_keys,
             last_insert_rowid: counters.last_insert_rowid,
             changes: counters.changes,
             total_changes: counters.total_changes,
-            ..entry::Transaction::default()
+            ..entry::TransactionCommit::default()
         };
-        Ok(Box::new(Work {
+        Ok(Box::new(TransactionState {
             fork,
             entry,
             bytes: 0,
-            memory: HeldMemory::default(),
+            memory: MemoryReservation::default(),
             has_written: false,
             has_rolled_back: false,
         }))
     }
 
-    /// Runs the work again on the latest content if that has changed. The client has seen the results of the first `shown`
-    /// statements: if one differs now, the transaction is over.
-    async fn renew(
+    /// Replays the transaction in a new fork if the database has changed. The client has already received the first
+    /// `sent_count` results, so the transaction ends with a conflict if any of those results differs in the replay.
+    async fn rebase(
         &mut self,
-        work: Box<Work>,
+        state: Box<TransactionState>,
         results: Vec<StatementResult>,
-        shown: usize,
+        sent_count: usize,
         deadline: Instant,
-    ) -> Result<(Box<Work>, Vec<StatementResult>), Error> {
+    ) -> Result<(Box<TransactionState>, Vec<StatementResult>), Error> {
         let counters = SessionCounters {
-            last_insert_rowid: work.entry.last_insert_rowid,
-            changes: work.entry.changes,
-            total_changes: work.entry.total_changes,
+            last_insert_rowid: state.entry.last_insert_rowid,
+            changes: state.entry.changes,
+            total_changes: state.entry.total_changes,
         };
-        let mut latest = self.fork(counters, deadline).await.inspect_err(|error| {
-            self.state = State::Over(error.to_string());
+        let mut latest = self.open_fork(counters, deadline).await.inspect_err(|error| {
+            self.phase = Phase::Ended(error.to_string());
         })?;
-        if latest.entry.base == work.entry.base {
-            return Ok((work, results));
+        if latest.entry.base == state.entry.base {
+            return Ok((state, results));
         }
-        let mut stop = StopOnDrop(Some(latest.fork.handle()));
-        let repeated = behind(self.node.inner.environment.runner, move || {
-            let results = latest.repeat(work.entry.statements, shown)?;
+        let mut cancel = CancelOnDrop(Some(latest.fork.handle()));
+        let replayed = run_low_priority(self.node.inner.environment.runner, move || {
+            let results = latest.replay(state.entry.statements, sent_count)?;
             Ok(results.map(|results| (latest, results)))
         });
-        let repeated: Result<_, String> = repeated.await?;
-        stop.0 = None;
-        let repeated = repeated.map_err(|reason| self.end(&reason))?;
-        repeated.ok_or_else(|| {
-            self.end(CHANGED);
+        let replayed: Result<_, String> = replayed.await?;
+        cancel.0 = None;
+        let replayed = replayed.map_err(|reason| self.end_with_reason(&reason))?;
+        replayed.ok_or_else(|| {
+            self.end_with_reason(READ_CONFLICT_REASON);
             Error::TransactionConflict
         })
     }
 
-    /// Ends the transaction for this reason, and returns the error that says so.
-    fn end(&mut self, reason: &str) -> Error {
-        self.state = State::Over(reason.to_owned());
+    /// Ends the transaction and returns an error with the reason.
+    fn end_with_reason(&mut self, reason: &str) -> Error {
+        self.phase = Phase::Ended(reason.to_owned());
         Error::TransactionAborted(reason.to_owned())
     }
 
-    /// Commits the transaction, which is over then, unless the outcome is [`CommitOutcome::Refused`].
+    /// Commits the transaction. The transaction ends, unless the outcome is [`CommitOutcome::ForeignKeyViolation`].
     ///
-    /// `key` must be that of this transaction alone, and the same whenever its COMMIT is repeated.
+    /// `key` must be unique to this transaction, and the same for every retry of its COMMIT.
     ///
     /// # Errors
     ///
-    /// See [`Node::write`]. If nothing was appended, as with [`Error::NotLeader`], the COMMIT may be sent again, or
-    /// [`Self::take_entry`] to the leader's [`Node::commit_transaction`]. If the outcome is unknown, ask for it with
-    /// [`Node::abort_transaction`].
-    pub fn commit(&mut self, key: Key, timeout: Duration) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
+    /// See [`Node::write`]. If nothing was appended, e.g. with [`Error::NotLeader`], either retry or pass
+    /// [`Self::take_entry`] to [`Node::commit_transaction`] on the leader. Use [`Node::abort_transaction`] to resolve
+    /// an unknown outcome.
+    pub fn commit(&mut self, key: IdempotencyKey, timeout: Duration) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
         Box::pin(async move {
-            let mut entry = match mem::replace(&mut self.state, State::Over(UNKNOWN.to_owned())) {
-                State::Open(work) => {
-                    if let Err(violation) = work.fork.check_deferred_foreign_keys() {
-                        self.state = State::Open(work);
-                        return Ok(CommitOutcome::Refused(violation.message));
+            let mut entry = match mem::replace(&mut self.phase, Phase::Ended(OUTCOME_UNKNOWN_REASON.to_owned())) {
+                Phase::Open(state) => {
+                    if let Err(violation) = state.fork.check_deferred_foreign_keys() {
+                        self.phase = Phase::Open(state);
+                        return Ok(CommitOutcome::ForeignKeyViolation(violation.message));
                     }
-                    // A write that was refused counts as one. Nothing refuses it in a log entry.
-                    if !work.has_written || self.mode == TransactionMode::Read {
-                        self.end(ENDED);
-                        return Ok(CommitOutcome::Committed(work.fork.base()));
+                    // In a read-only transaction, a rejected write still sets `has_written`. Such a transaction must
+                    // not reach the log, because the replicas would execute the write.
+                    if !state.has_written || self.mode == TransactionMode::Read {
+                        self.end_with_reason(ALREADY_ENDED_REASON);
+                        return Ok(CommitOutcome::Committed(state.fork.base_index()));
                     }
-                    work.entry
+                    state.entry
                 }
-                State::Unsent(entry) => *entry,
-                State::Begun => {
-                    self.end(ENDED);
+                Phase::Unsent(entry) => *entry,
+                Phase::NotStarted => {
+                    self.end_with_reason(ALREADY_ENDED_REASON);
                     return Ok(CommitOutcome::Committed(
                         *self.node.inner.raft_node.progress.applied.borrow(),
                     ));
                 }
-                State::Over(reason) => return Err(self.end(&reason)),
+                Phase::Ended(reason) => return Err(self.end_with_reason(&reason)),
             };
             entry.key = Some(key);
-            let proposal = self.node.commit_proposal(entry);
-            let turn = self.turn.take();
-            let committed = self.node.propose_commit(proposal.clone(), turn.as_ref(), timeout).await;
+            let proposal = self.node.make_commit_proposal(entry);
+            let lock_guard = self.lock_guard.take();
+            let committed = self
+                .node
+                .propose_commit(proposal.clone(), lock_guard.as_ref(), timeout)
+                .await;
             match committed.as_ref().map_err(Error::outcome) {
                 Err(WriteOutcome::NotAppended) => {
                     let command = Arc::unwrap_or_clone(proposal.into_command());
-                    if let Some(Action::Transaction(entry)) = command.action {
-                        self.state = State::Unsent(Box::new(entry));
+                    if let Some(CommandAction::Transaction(entry)) = command.action {
+                        self.phase = Phase::Unsent(Box::new(entry));
                     }
                 }
                 Err(WriteOutcome::Unknown) => {}
-                Ok(_) | Err(WriteOutcome::Refused) => drop(self.end(ENDED)),
+                Ok(_) | Err(WriteOutcome::Rejected) => drop(self.end_with_reason(ALREADY_ENDED_REASON)),
             }
             committed
         })
     }
 
     /// Returns the entry that [`Self::commit`] could not propose on this node.
-    pub fn take_entry(&mut self) -> Option<entry::Transaction> {
-        match mem::replace(&mut self.state, State::Over(ENDED.to_owned())) {
-            State::Unsent(entry) => Some(*entry),
+    pub fn take_entry(&mut self) -> Option<entry::TransactionCommit> {
+        match mem::replace(&mut self.phase, Phase::Ended(ALREADY_ENDED_REASON.to_owned())) {
+            Phase::Unsent(entry) => Some(*entry),
             other => {
-                self.state = other;
+                self.phase = other;
                 None
             }
         }
     }
 
-    /// Rolls the transaction back: nothing of it takes effect.
+    /// Rolls the transaction back. Equivalent to dropping it.
     pub fn rollback(self) {}
 
-    /// Returns the counters of the client's connection after the last statement.
+    /// Returns the session counters after the last statement.
     pub fn counters(&self) -> SessionCounters {
         self.counters
     }
 
-    /// Returns the reason why the transaction is over; `None` while it is open.
-    pub fn aborted(&self) -> Option<String> {
-        match &self.state {
-            State::Over(reason) => Some(reason.clone()),
-            State::Begun | State::Open(_) | State::Unsent(_) => None,
+    /// Returns why the transaction ended, or `None` while it is open.
+    pub fn abort_reason(&self) -> Option<String> {
+        match &self.phase {
+            Phase::Ended(reason) => Some(reason.clone()),
+            Phase::NotStarted | Phase::Open(_) | Phase::Unsent(_) => None,
         }
     }
 }
 
-impl Work {
-    /// Runs statements at the time and with the random numbers of this node. Returns the reason if one ends the transaction.
+impl TransactionState {
+    /// Stamps each statement with this node's time and a random seed, and runs the statement in the fork. On error,
+    /// returns the reason for aborting the transaction.
     fn run_all(
         &mut self,
         statements: Vec<Statement>,
-        kind: Kind,
+        kind: RequestKind,
         steps_max: u64,
         environment: &Environment,
     ) -> Result<Vec<StatementResult>, String> {
@@ -485,28 +511,28 @@ impl Work {
             seed: environment.random.next(),
             ..TransactionStatement::default()
         });
-        let (mut memory, mut bytes) = (HeldMemory::default(), 0);
+        let (mut memory, mut bytes) = (MemoryReservation::default(), 0);
         let results = stamped.map(|statement| {
-            let result = self.run(statement, steps_max)?;
+            let result = self.run_statement(statement, steps_max)?;
             bytes += result_bytes(&result);
             memory.try_set(bytes).map(|()| result)
         });
         results.collect()
     }
 
-    /// Runs the statements of an older fork again. Returns the results after the first `shown`, or `None` if one of those differs
-    /// from what the client has seen.
-    fn repeat(
+    /// Replays statements that ran in an older fork. The client has already received the first `sent_count` results.
+    /// Returns the remaining results, or `None` if the replay changes a result that the client has received.
+    fn replay(
         &mut self,
         statements: Vec<TransactionStatement>,
-        shown: usize,
+        sent_count: usize,
     ) -> Result<Option<Vec<StatementResult>>, String> {
-        let (mut results, mut memory, mut bytes) = (Vec::new(), HeldMemory::default(), 0);
-        for (place, statement) in statements.into_iter().enumerate() {
+        let (mut results, mut memory, mut bytes) = (Vec::new(), MemoryReservation::default(), 0);
+        for (position, statement) in statements.into_iter().enumerate() {
             let digest = statement.digest.clone();
-            let result = self.run(statement, 0)?;
+            let result = self.run_statement(statement, 0)?;
             let is_equal = self.entry.statements.last().is_some_and(|last| last.digest == digest);
-            if place >= shown {
+            if position >= sent_count {
                 bytes += result_bytes(&result);
                 memory.try_set(bytes)?;
                 results.push(result);
@@ -517,36 +543,40 @@ impl Work {
         Ok(Some(results))
     }
 
-    fn run(&mut self, mut statement: TransactionStatement, steps_max: u64) -> Result<StatementResult, String> {
+    fn run_statement(
+        &mut self,
+        mut statement: TransactionStatement,
+        steps_max: u64,
+    ) -> Result<StatementResult, String> {
         if self.has_rolled_back {
-            let text = format!("transaction aborted: {ROLLED_BACK}");
-            return Ok(StatementResult::new(OutcomeKind::Error(text)));
+            let message = format!("transaction aborted: {ROLLED_BACK_REASON}");
+            return Ok(StatementResult::new(OutcomeKind::Error(message)));
         }
         let (kind, clock_us, seed) = (statement.kind(), statement.clock_us, statement.seed);
-        let text = statement.statement.get_or_insert_default();
-        let limits = RunLimits { steps_max };
-        let ran = self.fork.run(text, kind, clock_us, seed, limits);
-        let shown = ran.map_err(|error| error.to_string())?;
-        statement.digest = shown.digest.to_vec().into();
-        statement.can_skip = shown.can_skip;
+        let sql = statement.statement.get_or_insert_default();
+        let limits = ForkStatementLimits { steps_max };
+        let executed = self.fork.run(sql, kind, clock_us, seed, limits);
+        let output = executed.map_err(|error| error.to_string())?;
+        statement.digest = output.digest.to_vec().into();
+        statement.can_skip = output.can_skip;
         self.bytes += statement.encoded_len() + statement.statement.as_ref().map_or(0, Statement::overhead_bytes);
         if self.bytes > COMMAND_BYTES_MAX {
-            return Err(TOO_LARGE.to_owned());
+            return Err(TOO_LARGE_REASON.to_owned());
         }
         self.memory
-            .try_set(self.bytes + self.entry.statements.len() * STATEMENT_BYTES)?;
-        self.entry.is_once |= shown.is_once;
+            .try_set(self.bytes + self.entry.statements.len() * STATEMENT_OVERHEAD_BYTES)?;
+        self.entry.requires_unchanged_base |= output.requires_unchanged;
         self.entry.statements.push(statement);
-        self.has_written |= shown.has_written;
-        self.has_rolled_back = shown.ended_transaction;
-        Ok(shown.result)
+        self.has_written |= output.has_written;
+        self.has_rolled_back = output.ended_transaction;
+        Ok(output.result)
     }
 }
 
-impl Drop for StopOnDrop {
+impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         if let Some(fork) = self.0.take() {
-            fork.give_up();
+            fork.abort();
         }
     }
 }

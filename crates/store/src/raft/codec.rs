@@ -1,25 +1,27 @@
-//! Encodes entries, votes and memberships; drawn in docs/internals/formats.md, "Consensus".
+//! Encodes and decodes log entries, votes and memberships. See docs/internals/formats.md#log-entries.
 //!
-//! An entry's body is one kind byte and then a protobuf message. The log frames and checksums it; position and length
-//! stand in the log's frame, not here.
+//! An entry's body is a kind byte followed by a protobuf message. The log's frame adds the position, the length and the
+//! checksum.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use bytes::{Buf, Bytes};
 use command::Position;
-use command::entry::{Command, Form, Load};
+use command::entry::{Command, LoadEntry, LoadFormat};
 use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;
 use prost::Message;
 
-use crate::raft::proposal::{Entry, LogId, Membership, Proposal, Record, StoredMembership, Vote, log_id, position};
+use crate::raft::proposal::{
+    LogId, MemberRecord, Membership, Proposal, RaftEntry, StoredMembership, Vote, log_id, position,
+};
 
 const KIND_BLANK: u8 = 0;
 const KIND_MEMBERSHIP: u8 = 1;
 const KIND_COMMAND: u8 = 2;
 
-/// A vote: the node that was voted for in a term, and whether a majority has granted it.
+/// A vote: the node that was voted for in a term, and whether a quorum has granted the vote.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct VoteMessage {
     #[prost(uint64, tag = "1")]
@@ -30,14 +32,14 @@ pub(crate) struct VoteMessage {
     pub committed: bool,
 }
 
-/// A membership: one set of voters, or two while it is joint, and every node's record.
+/// A membership: the voters (two sets in a joint configuration) and a record for every node.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct MembershipMessage {
     #[prost(message, repeated, tag = "1")]
     pub voter_sets: Vec<VoterSet>,
     #[prost(message, repeated, tag = "2")]
     pub nodes: Vec<NodeMessage>,
-    /// The entry that it came with; absent inside the entry itself.
+    /// The position of the membership's log entry. Omitted when the message is stored inside that entry.
     #[prost(message, optional, tag = "3")]
     pub position: Option<Position>,
 }
@@ -85,31 +87,31 @@ impl From<VoteMessage> for Vote {
     }
 }
 
-/// Encodes the body of a command's record.
-pub(crate) fn command_body(command: &Command) -> Bytes {
-    body(KIND_COMMAND, command)
+/// Encodes a command as the body of a log record.
+pub(crate) fn encode_command(command: &Command) -> Bytes {
+    encode_body(KIND_COMMAND, command)
 }
 
-/// Returns the body of an entry's record. Encodes nothing for a command, which holds its body.
-pub(crate) fn entry_body(entry: &Entry) -> Bytes {
+/// Returns the body of an entry's log record. A command reuses its existing encoding.
+pub(crate) fn encode_entry(entry: &RaftEntry) -> Bytes {
     match &entry.payload {
         EntryPayload::Blank => Bytes::from_static(&[KIND_BLANK]),
         EntryPayload::Normal(proposal) => proposal.bytes().clone(),
-        EntryPayload::Membership(membership) => body(KIND_MEMBERSHIP, &membership_message(membership, None)),
+        EntryPayload::Membership(membership) => encode_body(KIND_MEMBERSHIP, &to_membership_message(membership, None)),
     }
 }
 
-/// Reads an entry back from its position and body.
+/// Decodes an entry from its position and body.
 ///
 /// # Errors
 ///
-/// `InvalidData` naming the position when the body is of an unknown kind or does not decode.
-pub(crate) fn entry(at: Position, mut bytes: Bytes) -> io::Result<Entry> {
+/// Returns `InvalidData`, including the position, if the body is malformed or has an unknown kind.
+pub(crate) fn decode_entry(at: Position, mut bytes: Bytes) -> io::Result<RaftEntry> {
     let invalid = |what: String| {
         let text = format!("entry {} of term {}: {what}", at.index, at.term);
         io::Error::new(io::ErrorKind::InvalidData, text)
     };
-    let whole = bytes.clone();
+    let encoded = bytes.clone();
     if bytes.is_empty() {
         return Err(invalid("empty body".to_owned()));
     }
@@ -117,116 +119,100 @@ pub(crate) fn entry(at: Position, mut bytes: Bytes) -> io::Result<Entry> {
         KIND_BLANK => EntryPayload::Blank,
         KIND_MEMBERSHIP => {
             let message = MembershipMessage::decode(bytes).map_err(|e| invalid(e.to_string()))?;
-            EntryPayload::Membership(membership(&message).map_err(|e| invalid(e.to_string()))?)
+            EntryPayload::Membership(to_membership(&message).map_err(|e| invalid(e.to_string()))?)
         }
         KIND_COMMAND => {
             let command = Command::from_bytes(bytes).map_err(|e| invalid(e.to_string()))?;
-            EntryPayload::Normal(Proposal::decoded(whole, command))
+            EntryPayload::Normal(Proposal::from_decoded(encoded, command))
         }
         kind => {
             return Err(invalid(format!(
-                "kind {kind} is unknown: a newer release wrote it, upgrade this node"
+                "unknown entry kind {kind}: the entry was written by a newer version of Quorlite; upgrade this node"
             )));
         }
     };
-    Ok(Entry {
+    Ok(RaftEntry {
         log_id: log_id(at),
         payload,
     })
 }
 
-/// Returns the membership in the body of the entry at `at`, if it is one.
-///
-/// # Errors
-///
-/// As [`entry`].
-pub(crate) fn membership_in(at: Position, body: &Bytes) -> io::Result<Option<Membership>> {
+/// Decodes the entry at `at` if it is a membership entry, and returns `None` otherwise.
+pub(crate) fn decode_if_membership(at: Position, body: &Bytes) -> io::Result<Option<Membership>> {
     if body.first() != Some(&KIND_MEMBERSHIP) {
         return Ok(None);
     }
-    match entry(at, body.clone())?.payload {
+    match decode_entry(at, body.clone())?.payload {
         EntryPayload::Membership(membership) => Ok(Some(membership)),
         EntryPayload::Blank | EntryPayload::Normal(_) => Ok(None),
     }
 }
 
-/// A command of which only a load is decoded ([`command::entry::Action::Load`]).
+/// A partial view of a command that decodes only its database import action ([`command::entry::CommandAction::Load`]).
 #[derive(Clone, PartialEq, Message)]
-struct LoadAlone {
+struct LoadView {
     #[prost(message, optional, tag = "6")]
-    load: Option<Load>,
+    load: Option<LoadEntry>,
 }
 
-/// Returns the load in an entry's body, if it is one. Copies nothing of a write.
-///
-/// # Errors
-///
-/// `InvalidData` when the body does not decode.
-pub(crate) fn load_in(body: &[u8]) -> io::Result<Option<Load>> {
+/// Returns the database import (load) action in an entry's body, if there is one. If the entry is a write, its
+/// statements are neither decoded nor copied.
+pub(crate) fn decode_load(body: &[u8]) -> io::Result<Option<LoadEntry>> {
     match body.split_first() {
-        Some((&KIND_COMMAND, command)) => Ok(LoadAlone::decode(command)?.load),
+        Some((&KIND_COMMAND, command)) => Ok(LoadView::decode(command)?.load),
         Some(_) | None => Ok(None),
     }
 }
 
-/// A command of which only the time of its proposal is decoded.
+/// A partial view of a command that decodes only its timestamp.
 #[derive(Clone, PartialEq, Message)]
-struct TimeAlone {
+struct TimestampView {
     #[prost(message, optional, tag = "2")]
-    write: Option<TimeOfWrite>,
+    write: Option<WriteTimestamp>,
     #[prost(message, optional, tag = "6")]
-    load: Option<Load>,
+    load: Option<LoadEntry>,
     #[prost(message, optional, tag = "9")]
-    transaction: Option<TimeOfTransaction>,
+    transaction: Option<TransactionTimestamp>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct TimeOfTransaction {
+struct TransactionTimestamp {
     #[prost(sint64, tag = "9")]
     clock_us: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct TimeOfWrite {
+struct WriteTimestamp {
     #[prost(sint64, tag = "4")]
     clock_us: i64,
 }
 
-/// Returns the time at which the entry with this body was proposed, in microseconds since 1970 UTC; `None` for an entry that
-/// changes nothing. Copies nothing of a write.
-///
-/// # Errors
-///
-/// `InvalidData` when the body does not decode.
-pub(crate) fn time_in(body: &[u8]) -> io::Result<Option<i64>> {
+/// Returns when an entry was proposed, in microseconds since the Unix epoch, or `None` for an entry that changes no
+/// data. If the entry is a write, its statements are neither decoded nor copied.
+pub(crate) fn decode_timestamp(body: &[u8]) -> io::Result<Option<i64>> {
     let Some((&KIND_COMMAND, command)) = body.split_first() else {
         return Ok(None);
     };
-    let alone = TimeAlone::decode(command)?;
-    let load = alone.load.filter(|load| load.form() != Form::Nothing);
-    let write_us = alone.write.map(|write| write.clock_us);
-    let transaction_us = alone.transaction.map(|transaction| transaction.clock_us);
+    let view = TimestampView::decode(command)?;
+    let load = view.load.filter(|load| load.form() != LoadFormat::Cancel);
+    let write_us = view.write.map(|write| write.clock_us);
+    let transaction_us = view.transaction.map(|transaction| transaction.clock_us);
     Ok(write_us.or(transaction_us).or(load.map(|load| load.clock_us)))
 }
 
-/// Encodes a vote.
-pub(crate) fn vote_bytes(vote: &Vote) -> Bytes {
+pub(crate) fn encode_vote(vote: &Vote) -> Bytes {
     VoteMessage::from(vote).encode_to_vec().into()
 }
 
-/// Decodes a vote.
-///
-/// # Errors
-///
-/// `InvalidData` when the bytes are no vote.
-pub(crate) fn vote(bytes: &[u8]) -> io::Result<Vote> {
+pub(crate) fn decode_vote(bytes: &[u8]) -> io::Result<Vote> {
     VoteMessage::decode(bytes)
         .map(Vote::from)
-        .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, format!("decode vote: {e}")))
+        .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, format!("could not decode vote: {e}")))
 }
 
-/// Returns the message of a membership. `at` is the position of its entry, for a message that is stored outside of it.
-pub(crate) fn membership_message(membership: &Membership, at: Option<&LogId>) -> MembershipMessage {
+/// Converts a membership to its message. `at` is the position of its log entry, which is needed when the message is
+/// stored outside that entry.
+pub(crate) fn to_membership_message(membership: &Membership, at: Option<&LogId>) -> MembershipMessage {
     let voter_sets = membership
         .get_joint_config()
         .iter()
@@ -251,38 +237,34 @@ pub(crate) fn membership_message(membership: &Membership, at: Option<&LogId>) ->
     }
 }
 
-/// Encodes a membership and the position of its entry, as the state machine stores them.
-pub(crate) fn stored_membership_bytes(membership: &Membership, at: &LogId) -> Bytes {
-    membership_message(membership, Some(at)).encode_to_vec().into()
+/// Encodes a membership and the position of its log entry, in the form that the state machine stores.
+pub(crate) fn encode_stored_membership(membership: &Membership, at: &LogId) -> Bytes {
+    to_membership_message(membership, Some(at)).encode_to_vec().into()
 }
 
-/// Decodes the bytes that [`stored_membership_bytes`] returns.
-///
-/// # Errors
-///
-/// `InvalidData` when the bytes are no membership.
-pub(crate) fn stored_membership(bytes: &[u8]) -> io::Result<StoredMembership> {
+/// The inverse of [`encode_stored_membership`].
+pub(crate) fn decode_stored_membership(bytes: &[u8]) -> io::Result<StoredMembership> {
     let message = MembershipMessage::decode(bytes)
-        .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, format!("decode membership: {e}")))?;
+        .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, format!("could not decode membership: {e}")))?;
     Ok(StoredMembership::new(
         message.position.map(log_id),
-        membership(&message)?,
+        to_membership(&message)?,
     ))
 }
 
-fn membership(message: &MembershipMessage) -> io::Result<Membership> {
+fn to_membership(message: &MembershipMessage) -> io::Result<Membership> {
     let sets: Vec<BTreeSet<u64>> = message
         .voter_sets
         .iter()
         .map(|set| set.ids.iter().copied().collect())
         .collect();
-    let nodes: BTreeMap<u64, Record> = message
+    let nodes: BTreeMap<u64, MemberRecord> = message
         .nodes
         .iter()
         .map(|n| {
             (
                 n.id,
-                Record {
+                MemberRecord {
                     name: n.name.clone(),
                     address: n.address.clone(),
                     voter: n.voter,
@@ -298,11 +280,11 @@ fn membership(message: &MembershipMessage) -> io::Result<Membership> {
         .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, format!("invalid membership: {e}")))
 }
 
-fn body(kind: u8, message: &impl Message) -> Bytes {
+fn encode_body(kind: u8, message: &impl Message) -> Bytes {
     let mut bytes = Vec::with_capacity(1 + message.encoded_len());
     bytes.push(kind);
     message
         .encode(&mut bytes)
-        .unwrap_or_else(|_| unreachable!("a Vec has room for any message"));
+        .unwrap_or_else(|_| unreachable!("encoding into a Vec cannot fail"));
     bytes.into()
 }

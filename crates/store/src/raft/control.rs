@@ -1,11 +1,11 @@
-//! Sends short requests to other nodes on control streams, and serves the streams that other nodes open.
+//! Sends short requests to peers on control streams, and serves the streams that peers open.
 //!
 //! ```text
-//!  Control::call ───► ControlAsk ────► serve ──► RaftNode, openraft
-//!                ◄─── ControlAnswer ◄──┘
+//!  ControlClient::call ───► ControlRequest ────► serve ──► RaftNode, openraft
+//!                      ◄─── ControlResponse ◄────┘
 //! ```
 //!
-//! [`serve`] also takes the appends that `network` sends, and hands bulk streams to [`snapshot`].
+//! [`serve`] also handles the append streams that `network` opens, and passes bulk streams to [`snapshot`].
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -24,142 +24,157 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::debug;
 
-use crate::apply::state_hash::{Kind, StateHash};
+use crate::apply::state_hash::{HashKind, StateHash};
 use crate::health::HealthReport;
 use crate::member::{NodeId, Peer};
 use crate::raft::messages::{
-    self, AppendAnswer, AppendAsk, ControlAnswer, ControlAnswerKind, ControlAsk, ControlAskKind, Open, StateHashKind,
-    StateHashMessage, StateHashesAnswer, StateHashesAsk, TransferAnswer, VoteAnswer,
+    self, AppendMessage, AppendResponse, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind,
+    StateHashKind, StateHashMessage, StateHashesRequest, StateHashesResponse, StreamHeader, TransferResponse,
+    VoteResponseMessage,
 };
-use crate::raft::network::{PeerDialer, Task, broken};
+use crate::raft::network::{AbortOnDrop, PeerDialer, stream_closed};
 use crate::raft::proposal::TypeConfig;
 use crate::raft::{RaftNode, snapshot};
 
-/// Number of calls in a row that may go unanswered before the stream is replaced.
-const LATE_MAX: u32 = 8;
+/// Number of consecutive timeouts that cause a reconnect.
+const CONSECUTIVE_TIMEOUTS_MAX: u32 = 8;
 
-/// Time limit for a peer to return the hashes of its database.
-const ASK_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout for fetching a peer's health report, which includes its state hashes.
+const HEALTH_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Pause before a peer that has not applied enough is asked again.
-const ASK_PAUSE: Duration = Duration::from_millis(20);
+/// Interval for polling a peer until it has applied an entry.
+const APPLY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Time within which a process must answer to count as running.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
+/// Timeout for probing whether a process is running at an address.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Calls to one peer. Connects as needed.
+/// A request-response client for one peer. It connects on demand.
 ///
-/// After a timeout the stream stays open, since a new connection would slow down a slow peer even more. The late answer is
-/// recognized by its sequence number, and skipped. After [`LATE_MAX`] calls in a row without an answer, the stream is
-/// replaced. A timeout does not cancel dialling: the next call finds the stream, however short its own time limit.
-pub(crate) struct Control {
-    dialler: PeerDialer,
+/// The stream stays open after a timeout, because reconnecting would slow down a slow peer even more. The late response
+/// is identified by its sequence number and discarded. The client reconnects only after [`CONSECUTIVE_TIMEOUTS_MAX`]
+/// consecutive timeouts.
+///
+/// A timeout does not cancel a connection attempt either, so calls eventually succeed even if their timeout is shorter
+/// than the time needed to connect.
+pub(crate) struct ControlClient {
+    dialer: PeerDialer,
     peer: Peer,
-    link: Link,
+    connection: ConnectionState,
     sequence: u64,
-    late: u32,
+    consecutive_timeouts: u32,
 }
 
-/// The connection to the peer.
-enum Link {
+/// The state of the connection to the peer.
+enum ConnectionState {
     Down,
-    Dialling(Task<io::Result<Duplex>>),
+    Dialing(AbortOnDrop<io::Result<Duplex>>),
     Up(Duplex),
 }
 
-impl Control {
-    pub(crate) fn new(dialler: PeerDialer, peer: Peer) -> Self {
+impl ControlClient {
+    pub(crate) fn new(dialer: PeerDialer, peer: Peer) -> Self {
         Self {
-            dialler,
+            dialer,
             peer,
-            link: Link::Down,
+            connection: ConnectionState::Down,
             sequence: 0,
-            late: 0,
+            consecutive_timeouts: 0,
         }
     }
 
-    /// Sends a request, and waits at most `timeout` for the answer.
+    /// Sends a request and waits up to `timeout` for the response.
     ///
     /// # Errors
     ///
-    /// `TimedOut`; an error of the connection; `Other` with the peer's own text if it could not do it.
-    pub(crate) async fn call(&mut self, ask: ControlAskKind, timeout: Duration) -> io::Result<ControlAnswerKind> {
-        if matches!(self.link, Link::Up(_)) {
-            self.late += 1;
-            if self.late > LATE_MAX {
-                self.link = Link::Down;
-                self.late = 0;
+    /// Returns `TimedOut`, a connection error, or `Other` with the peer's message if the request failed there.
+    pub(crate) async fn call(
+        &mut self,
+        request: ControlRequestKind,
+        timeout: Duration,
+    ) -> io::Result<ControlResponseKind> {
+        // Count the call as a timeout in advance, and reset the count on success. This also covers calls whose future
+        // is dropped by the caller.
+        if matches!(self.connection, ConnectionState::Up(_)) {
+            self.consecutive_timeouts += 1;
+            if self.consecutive_timeouts > CONSECUTIVE_TIMEOUTS_MAX {
+                self.connection = ConnectionState::Down;
+                self.consecutive_timeouts = 0;
             }
         }
-        let answer = tokio::time::timeout(timeout, self.ask(ask))
+        let response = tokio::time::timeout(timeout, self.send_with_reconnect(request))
             .await
-            .map_err(|_| io::Error::new(io::ErrorKind::TimedOut, format!("no answer in {timeout:?}")))??;
-        self.late = 0;
-        match answer {
-            ControlAnswerKind::Failed(reason) => Err(io::Error::other(reason)),
-            answer => Ok(answer),
+            .map_err(|_| io::Error::new(io::ErrorKind::TimedOut, format!("no response within {timeout:?}")))??;
+        self.consecutive_timeouts = 0;
+        match response {
+            ControlResponseKind::Failed(reason) => Err(io::Error::other(reason)),
+            response => Ok(response),
         }
     }
 
-    /// Sends a request on the open stream, or on a new one if that turns out to be broken.
-    async fn ask(&mut self, kind: ControlAskKind) -> io::Result<ControlAnswerKind> {
-        let reused = matches!(self.link, Link::Up(_));
-        match self.exchange(kind.clone()).await {
-            Err(_) if reused => self.exchange(kind).await,
+    /// Sends a request, and retries once on a new stream if the existing stream turns out to be broken.
+    async fn send_with_reconnect(&mut self, kind: ControlRequestKind) -> io::Result<ControlResponseKind> {
+        let reused = matches!(self.connection, ConnectionState::Up(_));
+        match self.send_once(kind.clone()).await {
+            Err(_) if reused => self.send_once(kind).await,
             result => result,
         }
     }
 
-    async fn exchange(&mut self, kind: ControlAskKind) -> io::Result<ControlAnswerKind> {
+    async fn send_once(&mut self, kind: ControlRequestKind) -> io::Result<ControlResponseKind> {
         self.sequence += 1;
-        let ask = ControlAsk {
+        let request = ControlRequest {
             sequence: self.sequence,
             kind: Some(kind),
         };
-        let result = roundtrip(self.connected().await?, ask).await;
+        let result = send_and_await_response(self.ensure_connected().await?, request).await;
         if result.is_err() {
-            self.link = Link::Down;
+            self.connection = ConnectionState::Down;
         }
         result
     }
 
-    /// Returns the stream, and dials if there is none. If this future is dropped, dialling goes on for the next call.
-    async fn connected(&mut self) -> io::Result<&mut Duplex> {
-        if matches!(self.link, Link::Down) {
-            let (dialler, peer) = (self.dialler.clone(), self.peer.clone());
-            let dialling = tokio::spawn(async move { dialler.dial(&peer, Channel::Control).await });
-            self.link = Link::Dialling(Task(dialling));
+    /// Returns the stream, connecting if necessary. If this future is dropped, the connection attempt continues for the
+    /// next call.
+    async fn ensure_connected(&mut self) -> io::Result<&mut Duplex> {
+        if matches!(self.connection, ConnectionState::Down) {
+            let (dialer, peer) = (self.dialer.clone(), self.peer.clone());
+            let dialing = tokio::spawn(async move { dialer.dial(&peer, Channel::Control).await });
+            self.connection = ConnectionState::Dialing(AbortOnDrop(dialing));
         }
-        if let Link::Dialling(task) = &mut self.link {
-            let dialled = (&mut task.0).await.map_err(io::Error::other).flatten();
-            self.link = Link::Down;
-            self.link = Link::Up(dialled?);
+        if let ConnectionState::Dialing(task) = &mut self.connection {
+            let dialed = (&mut task.0).await.map_err(io::Error::other).flatten();
+            self.connection = ConnectionState::Down;
+            self.connection = ConnectionState::Up(dialed?);
         }
-        match &mut self.link {
-            Link::Up(duplex) => Ok(duplex),
-            Link::Down | Link::Dialling(_) => Err(broken()),
+        match &mut self.connection {
+            ConnectionState::Up(duplex) => Ok(duplex),
+            ConnectionState::Down | ConnectionState::Dialing(_) => Err(stream_closed()),
         }
     }
 }
 
-async fn roundtrip(duplex: &mut Duplex, ask: ControlAsk) -> io::Result<ControlAnswerKind> {
-    let sequence = ask.sequence;
-    duplex.tx.send(messages::frame(&ask)).await.map_err(|_| broken())?;
+async fn send_and_await_response(duplex: &mut Duplex, request: ControlRequest) -> io::Result<ControlResponseKind> {
+    let sequence = request.sequence;
+    duplex
+        .tx
+        .send(messages::encode_frame(&request))
+        .await
+        .map_err(|_| stream_closed())?;
     loop {
-        let answer: ControlAnswer = messages::read(duplex.rx.recv().await.ok_or_else(broken)?)?;
-        if answer.sequence == sequence {
-            return answer
-                .kind
-                .ok_or_else(|| messages::invalid("an answer of unknown kind: is the peer newer?"));
+        let response: ControlResponse = messages::decode_frame(duplex.rx.recv().await.ok_or_else(stream_closed)?)?;
+        if response.sequence == sequence {
+            return response.kind.ok_or_else(|| {
+                messages::invalid_data("unknown response type; the peer may be running a newer version")
+            });
         }
     }
 }
 
-/// Serves one stream of another node until it breaks.
+/// Serves one incoming stream until it is closed.
 ///
 /// Invariants:
-/// * A stream that is addressed to another identity is closed before any request on it is read.
-/// * A frame that does not decode ends its stream; nothing of it is applied (D7).
+/// * A stream that is addressed to a different identity is closed before any of its requests are read.
+/// * A malformed frame closes the stream and has no other effect (D7).
 pub(crate) async fn serve(raft_node: Arc<RaftNode>, channel: Channel, duplex: Duplex) {
     if let Err(error) = serve_channel(raft_node, channel, duplex).await {
         debug!(%error, ?channel, "peer stream ended");
@@ -167,244 +182,264 @@ pub(crate) async fn serve(raft_node: Arc<RaftNode>, channel: Channel, duplex: Du
 }
 
 async fn serve_channel(raft_node: Arc<RaftNode>, channel: Channel, mut duplex: Duplex) -> io::Result<()> {
-    let open: Open = messages::read(duplex.rx.recv().await.ok_or_else(broken)?)?;
-    if open.to != raft_node.id().0 {
-        return Err(messages::invalid(format_args!(
-            "addressed to node {:016x}, this is {}",
-            open.to,
+    let header: StreamHeader = messages::decode_frame(duplex.rx.recv().await.ok_or_else(stream_closed)?)?;
+    if header.to != raft_node.id().0 {
+        return Err(messages::invalid_data(format_args!(
+            "stream is addressed to node {:016x}, but this is node {}",
+            header.to,
             raft_node.id()
         )));
     }
-    if open.version != messages::VERSION {
-        return Err(messages::invalid(format_args!(
-            "peer speaks version {}, this node {}",
-            open.version,
-            messages::VERSION
+    if header.version != messages::PROTOCOL_VERSION {
+        return Err(messages::invalid_data(format_args!(
+            "peer uses protocol version {}, but this node uses version {}",
+            header.version,
+            messages::PROTOCOL_VERSION
         )));
     }
-    if raft_node.is_own(&open) {
-        return Err(messages::invalid("this process has reached itself"));
+    if raft_node.is_own_stream(&header) {
+        return Err(messages::invalid_data("this process connected to itself"));
     }
     match channel {
         Channel::Control => {
-            raft_node.notice(open.from).await;
+            raft_node.on_peer_connected(header.from).await;
             serve_control(&raft_node, duplex).await
         }
         Channel::Append => serve_appends(&raft_node, duplex).await,
         Channel::Bulk => snapshot::serve(&raft_node, duplex).await,
-        Channel::Service | Channel::Admission => Err(messages::invalid("the cluster service is not served here")),
+        Channel::Service | Channel::Admission => Err(messages::invalid_data(
+            "peer opened a Raft stream on a channel that is not used for Raft",
+        )),
     }
 }
 
 async fn serve_control(raft_node: &RaftNode, mut duplex: Duplex) -> io::Result<()> {
     while let Some(frame) = duplex.rx.recv().await {
-        let ask: ControlAsk = messages::read(frame)?;
-        let kind = match ask.kind {
-            Some(kind) => answer(raft_node, kind)
+        let request: ControlRequest = messages::decode_frame(frame)?;
+        let kind = match request.kind {
+            Some(kind) => handle_request(raft_node, kind)
                 .await
-                .unwrap_or_else(|error| ControlAnswerKind::Failed(error.to_string())),
-            None => ControlAnswerKind::Failed("a request of unknown kind: is this node older?".to_owned()),
+                .unwrap_or_else(|error| ControlResponseKind::Failed(error.to_string())),
+            None => ControlResponseKind::Failed(
+                "unknown request type; this node may be running an older version".to_owned(),
+            ),
         };
-        let answer = ControlAnswer {
-            sequence: ask.sequence,
+        let response = ControlResponse {
+            sequence: request.sequence,
             kind: Some(kind),
         };
-        duplex.tx.send(messages::frame(&answer)).await.map_err(|_| broken())?;
+        duplex
+            .tx
+            .send(messages::encode_frame(&response))
+            .await
+            .map_err(|_| stream_closed())?;
     }
     Ok(())
 }
 
-async fn answer(raft_node: &RaftNode, ask: ControlAskKind) -> io::Result<ControlAnswerKind> {
+async fn handle_request(raft_node: &RaftNode, message: ControlRequestKind) -> io::Result<ControlResponseKind> {
     let raft = raft_node.raft();
-    Ok(match ask {
-        ControlAskKind::Vote(ask) => {
-            raft_node.check_term(ask.vote.as_ref())?;
-            let response = raft.vote(VoteRequest::try_from(ask)?).await.map_err(io::Error::other)?;
-            ControlAnswerKind::Vote(VoteAnswer::from(&response))
-        }
-        ControlAskKind::PreVote(ask) => {
-            raft_node.check_term(ask.vote.as_ref())?;
+    Ok(match message {
+        ControlRequestKind::Vote(message) => {
+            raft_node.check_term(message.vote.as_ref())?;
             let response = raft
-                .pre_vote(VoteRequest::try_from(ask)?)
+                .vote(VoteRequest::try_from(message)?)
                 .await
                 .map_err(io::Error::other)?;
-            ControlAnswerKind::Vote(VoteAnswer::from(&response))
+            ControlResponseKind::Vote(VoteResponseMessage::from(&response))
         }
-        ControlAskKind::Heartbeat(ask) => {
-            raft_node.check_term(ask.vote.as_ref())?;
-            let acknowledged = ask.acknowledged;
-            let request = AppendEntriesRequest::<TypeConfig>::try_from(ask)?;
-            raft_node.check_kept(&request, acknowledged).await?;
-            let (at, committed) = (Instant::now(), committed(&request));
+        ControlRequestKind::PreVote(message) => {
+            raft_node.check_term(message.vote.as_ref())?;
+            let response = raft
+                .pre_vote(VoteRequest::try_from(message)?)
+                .await
+                .map_err(io::Error::other)?;
+            ControlResponseKind::Vote(VoteResponseMessage::from(&response))
+        }
+        ControlRequestKind::Heartbeat(message) => {
+            raft_node.check_term(message.vote.as_ref())?;
+            let acknowledged = message.acknowledged;
+            let request = AppendEntriesRequest::<TypeConfig>::try_from(message)?;
+            raft_node.check_log_consistency(&request, acknowledged).await?;
+            let (at, committed) = (Instant::now(), leader_commit(&request));
             let response = raft.append_entries(request).await.map_err(io::Error::other)?;
             if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
-                raft_node.record_contact(at, committed);
+                raft_node.record_leader_contact(at, committed);
             }
-            ControlAnswerKind::Append(AppendAnswer::from(&response))
+            ControlResponseKind::Append(AppendResponse::from(&response))
         }
-        ControlAskKind::Transfer(ask) => {
-            raft_node.check_term(ask.from.as_ref())?;
-            if raft_node.progress.health.quarantine.is_on() {
-                let refused = "this node is in quarantine, and does not lead".to_owned();
-                return Ok(ControlAnswerKind::Transfer(TransferAnswer { refused }));
+        ControlRequestKind::Transfer(message) => {
+            raft_node.check_term(message.from.as_ref())?;
+            if raft_node.progress.health.quarantine.is_active() {
+                let rejection = "this node is in quarantine and cannot become the leader".to_owned();
+                return Ok(ControlResponseKind::Transfer(TransferResponse { rejection }));
             }
-            let request = TransferLeaderRequest::try_from(ask)?;
+            let request = TransferLeaderRequest::try_from(message)?;
             let response = raft.handle_transfer_leader(request).await.map_err(io::Error::other)?;
-            let refused = response.err().map(|error| error.to_string()).unwrap_or_default();
-            ControlAnswerKind::Transfer(TransferAnswer { refused })
+            let rejection = response.err().map(|error| error.to_string()).unwrap_or_default();
+            ControlResponseKind::Transfer(TransferResponse { rejection })
         }
-        ControlAskKind::ReadIndex(_) => {
-            ControlAnswerKind::ReadIndex(raft_node.read_index().await.map_err(io::Error::other)?)
+        ControlRequestKind::ReadIndex(_) => {
+            ControlResponseKind::ReadIndex(raft_node.confirm_read_index().await.map_err(io::Error::other)?)
         }
-        ControlAskKind::StateHashes(_) => {
+        ControlRequestKind::StateHashes(_) => {
             let progress = &raft_node.progress;
-            let (applied, clock_us) = (*progress.applied.borrow(), progress.shown.clocks.now_us());
+            let (applied, clock_us) = (*progress.applied.borrow(), progress.apply_status.clocks.now_us());
             let report = HealthReport {
-                extensions: Some(raft_node.databases.extensions().offered()),
+                extensions: Some(raft_node.databases.extensions().available()),
                 applied,
-                held: progress.apply_wait.held(),
-                delivered: progress.shown.delivered.load(Ordering::Relaxed),
-                wants_changes: progress.shown.wants_changes.load(Ordering::Relaxed),
-                led_term: match Arc::strong_count(&progress.proposers) {
-                    1 => progress.led_term.load(Ordering::Relaxed),
+                blocked_index: progress.apply_wait.blocked_index(),
+                delivered: progress.apply_status.cdc_delivered_index.load(Ordering::Relaxed),
+                wants_changes: progress.apply_status.wants_changes.load(Ordering::Relaxed),
+                last_leader_term: match Arc::strong_count(&progress.proposers) {
+                    1 => progress.last_leader_term.load(Ordering::Relaxed),
                     _ => u64::MAX,
                 },
                 ..progress.health.report()
             };
-            ControlAnswerKind::StateHashes(state_hashes_answer(report, clock_us))
+            ControlResponseKind::StateHashes(to_state_hashes_response(report, clock_us))
         }
     })
 }
 
-/// Returns the index that the sender of a request knows to be committed.
-fn committed(request: &AppendEntriesRequest<TypeConfig>) -> u64 {
+/// Returns the leader's commit index from an append request.
+fn leader_commit(request: &AppendEntriesRequest<TypeConfig>) -> u64 {
     request.leader_commit.as_ref().map_or(0, |id| id.index)
 }
 
-/// Feeds the requests of a pipelined stream to consensus, and answers them in order.
+/// Passes pipelined append requests to openraft, and sends the responses in order.
 async fn serve_appends(raft_node: &Arc<RaftNode>, duplex: Duplex) -> io::Result<()> {
     let Duplex { tx, rx } = duplex;
-    // Time and committed index of each request without an answer. Bounded by openraft, which takes 64 requests at once.
+    // The arrival time and the leader's commit index for each request that has no response yet. The queue is bounded,
+    // because openraft reads at most 64 requests ahead.
     let contacts = Arc::new(Mutex::new(VecDeque::new()));
-    let (unanswered, serving) = (contacts.clone(), raft_node.clone());
+    let (pending, serving) = (contacts.clone(), raft_node.clone());
     let requests = stream::unfold(rx, move |mut rx| {
-        let (contacts, raft_node) = (unanswered.clone(), serving.clone());
+        let (contacts, raft_node) = (pending.clone(), serving.clone());
         async move {
-            let ask: AppendAsk = messages::read(rx.recv().await?).ok()?;
-            let acknowledged = ask.acknowledged;
+            let message: AppendMessage = messages::decode_frame(rx.recv().await?).ok()?;
+            let acknowledged = message.acknowledged;
             let request = raft_node
-                .check_term(ask.vote.as_ref())
-                .and_then(|()| AppendEntriesRequest::<TypeConfig>::try_from(ask))
-                .inspect_err(|error| debug!(%error, "append refused"))
+                .check_term(message.vote.as_ref())
+                .and_then(|()| AppendEntriesRequest::<TypeConfig>::try_from(message))
+                .inspect_err(|error| debug!(%error, "rejected append request"))
                 .ok()?;
-            raft_node.check_kept(&request, acknowledged).await.ok()?;
-            contacts.lock().push_back((Instant::now(), committed(&request)));
+            raft_node.check_log_consistency(&request, acknowledged).await.ok()?;
+            contacts.lock().push_back((Instant::now(), leader_commit(&request)));
             Some((request, rx))
         }
     });
-    let mut answers = Box::pin(raft_node.raft().stream_append(requests));
-    while let Some(result) = answers.next().await {
+    let mut responses = Box::pin(raft_node.raft().stream_append(requests));
+    while let Some(result) = responses.next().await {
         let result = result.map_err(io::Error::other)?;
         let contact = contacts.lock().pop_front();
         if let Some((at, committed)) = contact
             && !matches!(result, Err(StreamAppendError::HigherVote(_)))
         {
-            raft_node.record_contact(at, committed);
+            raft_node.record_leader_contact(at, committed);
         }
-        tx.send(messages::frame(&messages::stream_answer(&result)))
+        tx.send(messages::encode_frame(&messages::to_stream_response(&result)))
             .await
-            .map_err(|_| broken())?;
+            .map_err(|_| stream_closed())?;
     }
     Ok(())
 }
 
-/// The connections on which this node asks its peers for the hashes of their databases.
+/// Persistent connections for polling the peers' health reports.
 #[derive(Default)]
-pub(crate) struct Callers(BTreeMap<NodeId, Control>);
+pub(crate) struct HealthPoller(BTreeMap<NodeId, ControlClient>);
 
-impl Callers {
-    /// Asks each of `peers` about its database, and returns their reports. Peers that do not answer are left out.
-    pub(crate) async fn ask(&mut self, raft_node: &RaftNode, peers: Vec<Peer>) -> BTreeMap<NodeId, HealthReport> {
+impl HealthPoller {
+    /// Fetches the health reports of `peers` concurrently. Peers that do not respond are omitted.
+    pub(crate) async fn poll(&mut self, raft_node: &RaftNode, peers: Vec<Peer>) -> BTreeMap<NodeId, HealthReport> {
         self.0.retain(|id, _| peers.iter().any(|peer| peer.id == *id));
         for peer in peers {
             self.0
                 .entry(peer.id)
-                .or_insert_with(|| Control::new(raft_node.dialler.clone(), peer));
+                .or_insert_with(|| ControlClient::new(raft_node.dialer.clone(), peer));
         }
-        let clocks = &raft_node.progress.shown.clocks;
-        let asked = self.0.iter_mut().map(|(id, control)| async move {
-            let asked_us = clocks.now_us();
-            let answer = fetch_state_hashes(control).await;
-            // The peer is down, cut off, or of a release that does not know the request.
-            let answer = answer
-                .inspect_err(|error| debug!(peer = %id, %error, "state hashes not sent"))
+        let clocks = &raft_node.progress.apply_status.clocks;
+        let requests = self.0.iter_mut().map(|(id, control)| async move {
+            let sent_us = clocks.now_us();
+            let response = fetch_state_hashes(control).await;
+            // An error means that the peer is down, partitioned, or running a version that does not support this
+            // request.
+            let response = response
+                .inspect_err(|error| debug!(peer = %id, %error, "could not fetch state hashes"))
                 .ok()?;
-            let ahead_us = clocks.ahead_us(asked_us, answer.clock_us);
+            let clock_offset_us = clocks.estimate_peer_offset_us(sent_us, response.clock_us);
             let report = HealthReport {
-                ahead_us,
-                ..HealthReport::from(answer)
+                clock_offset_us,
+                ..HealthReport::from(response)
             };
             Some((*id, report))
         });
-        join_all(asked).await.into_iter().flatten().collect()
+        join_all(requests).await.into_iter().flatten().collect()
     }
 }
 
-async fn fetch_state_hashes(control: &mut Control) -> io::Result<StateHashesAnswer> {
+async fn fetch_state_hashes(control: &mut ControlClient) -> io::Result<StateHashesResponse> {
     match control
-        .call(ControlAskKind::StateHashes(StateHashesAsk {}), ASK_TIMEOUT)
+        .call(
+            ControlRequestKind::StateHashes(StateHashesRequest {}),
+            HEALTH_REPORT_TIMEOUT,
+        )
         .await?
     {
-        ControlAnswerKind::StateHashes(answer) => Ok(answer),
-        _ => Err(messages::invalid("marks were not answered with marks")),
+        ControlResponseKind::StateHashes(response) => Ok(response),
+        _ => Err(messages::invalid_data("unexpected response to state hashes request")),
     }
 }
 
-/// Checks whether a process answers at the address of `peer` under its identity, and is not this one.
-pub(crate) async fn is_another(dialler: &PeerDialer, peer: Peer) -> bool {
-    let ask = ControlAskKind::StateHashes(StateHashesAsk {});
-    Control::new(dialler.clone(), peer)
-        .call(ask, ANSWER_TIME_MAX)
+/// Returns whether a process other than this one responds at the address of `peer` with the identity of `peer`.
+pub(crate) async fn is_running_elsewhere(dialer: &PeerDialer, peer: Peer) -> bool {
+    let request = ControlRequestKind::StateHashes(StateHashesRequest {});
+    ControlClient::new(dialer.clone(), peer)
+        .call(request, PROBE_TIMEOUT)
         .await
         .is_ok()
 }
 
-/// Checks whether the database of `peer` holds everything through `index` and is in no quarantine. Waits up to [`ASK_TIMEOUT`]
-/// for that.
-pub(crate) async fn has_applied(raft_node: &RaftNode, peer: Peer, index: u64) -> bool {
-    let mut control = Control::new(raft_node.dialler.clone(), peer);
-    let began = Instant::now();
-    while began.elapsed() < ASK_TIMEOUT {
+/// Waits up to [`HEALTH_REPORT_TIMEOUT`] for `peer` to apply the entry at `index`. Returns false if the peer does not
+/// catch up in time, is in quarantine, or does not respond.
+pub(crate) async fn wait_for_peer_to_apply(raft_node: &RaftNode, peer: Peer, index: u64) -> bool {
+    let mut control = ControlClient::new(raft_node.dialer.clone(), peer);
+    let started = Instant::now();
+    while started.elapsed() < HEALTH_REPORT_TIMEOUT {
         match fetch_state_hashes(&mut control).await {
-            Ok(answer) if !answer.quarantine.is_empty() => return false,
-            Ok(answer) if answer.applied >= index => return true,
+            Ok(response) if !response.quarantine.is_empty() => return false,
+            Ok(response) if response.applied >= index => return true,
             Ok(_) => {}
             Err(_) => return false,
         }
-        tokio::time::sleep(ASK_PAUSE).await;
+        tokio::time::sleep(APPLY_POLL_INTERVAL).await;
     }
     false
 }
 
-/// Asks all of `peers` for their reports at the same time. Returns each name with the report; `None` if there is no answer.
-pub(crate) async fn ask_all(raft_node: &RaftNode, peers: Vec<Peer>) -> Vec<(String, Option<HealthReport>)> {
-    let asked = peers.into_iter().map(|peer| async move {
+/// Fetches the health reports of `peers` concurrently, over new connections. Returns each peer's name with its report,
+/// or with `None` if it did not respond.
+pub(crate) async fn fetch_health_reports(
+    raft_node: &RaftNode,
+    peers: Vec<Peer>,
+) -> Vec<(String, Option<HealthReport>)> {
+    let requests = peers.into_iter().map(|peer| async move {
         let name = peer.name.clone();
-        let answer = fetch_state_hashes(&mut Control::new(raft_node.dialler.clone(), peer)).await;
-        (name, answer.ok().map(HealthReport::from))
+        let response = fetch_state_hashes(&mut ControlClient::new(raft_node.dialer.clone(), peer)).await;
+        (name, response.ok().map(HealthReport::from))
     });
-    join_all(asked).await
+    join_all(requests).await
 }
 
-impl From<StateHashesAnswer> for HealthReport {
-    fn from(answer: StateHashesAnswer) -> Self {
+impl From<StateHashesResponse> for HealthReport {
+    fn from(response: StateHashesResponse) -> Self {
         let state_hash = |message: &StateHashMessage| {
             let kind = match message.kind() {
                 StateHashKind::Unknown => return None,
-                StateHashKind::Effect => Kind::Effect,
-                StateHashKind::Content => Kind::Content,
-                StateHashKind::Memory => Kind::Memory,
-                StateHashKind::Check => Kind::Check,
+                StateHashKind::Effect => HashKind::Effect,
+                StateHashKind::Content => HashKind::Content,
+                StateHashKind::InternalState => HashKind::InternalState,
+                StateHashKind::Check => HashKind::IntegrityCheck,
             };
             Some(StateHash {
                 kind,
@@ -413,30 +448,30 @@ impl From<StateHashesAnswer> for HealthReport {
             })
         };
         Self {
-            state_hashes: answer.state_hashes.iter().filter_map(state_hash).collect(),
-            quarantine: Some(answer.quarantine).filter(|reason| !reason.is_empty()),
-            quarantines: (answer.quarantines, answer.last_quarantine),
-            is_suspect: answer.is_suspect,
-            source: Some(NodeId(answer.source)).filter(|source| source.0 != 0),
-            ahead_us: None,
-            extensions: answer.extensions.map(|set| set.extensions),
-            applied: answer.applied,
-            held: Some(answer.held).filter(|held| *held != 0),
-            delivered: answer.delivered,
-            wants_changes: answer.wants_changes,
-            led_term: answer.led_term,
+            state_hashes: response.state_hashes.iter().filter_map(state_hash).collect(),
+            quarantine: Some(response.quarantine).filter(|reason| !reason.is_empty()),
+            quarantines: (response.quarantines, response.last_quarantine),
+            is_suspect: response.is_suspect,
+            source: Some(NodeId(response.source)).filter(|source| source.0 != 0),
+            clock_offset_us: None,
+            extensions: response.extensions.map(|set| set.extensions),
+            applied: response.applied,
+            blocked_index: Some(response.blocked_index).filter(|index| *index != 0),
+            delivered: response.delivered,
+            wants_changes: response.wants_changes,
+            last_leader_term: response.last_leader_term,
         }
     }
 }
 
-/// Returns the answer of a node that is asked about its database: its report, and the time of its clock.
-pub(crate) fn state_hashes_answer(report: HealthReport, clock_us: i64) -> StateHashesAnswer {
+/// Converts this node's health report and current time to their wire form.
+pub(crate) fn to_state_hashes_response(report: HealthReport, clock_us: i64) -> StateHashesResponse {
     let message = |state_hash: &StateHash| {
         let kind = match state_hash.kind {
-            Kind::Effect => StateHashKind::Effect,
-            Kind::Content => StateHashKind::Content,
-            Kind::Memory => StateHashKind::Memory,
-            Kind::Check => StateHashKind::Check,
+            HashKind::Effect => StateHashKind::Effect,
+            HashKind::Content => StateHashKind::Content,
+            HashKind::InternalState => StateHashKind::InternalState,
+            HashKind::IntegrityCheck => StateHashKind::Check,
         };
         StateHashMessage {
             kind: kind.into(),
@@ -444,7 +479,7 @@ pub(crate) fn state_hashes_answer(report: HealthReport, clock_us: i64) -> StateH
             hash: state_hash.hash,
         }
     };
-    StateHashesAnswer {
+    StateHashesResponse {
         state_hashes: report.state_hashes.iter().map(message).collect(),
         quarantine: report.quarantine.unwrap_or_default(),
         is_suspect: report.is_suspect,
@@ -454,9 +489,9 @@ pub(crate) fn state_hashes_answer(report: HealthReport, clock_us: i64) -> StateH
         applied: report.applied,
         clock_us,
         extensions: report.extensions.map(|extensions| ExtensionSet { extensions }),
-        held: report.held.unwrap_or(0),
+        blocked_index: report.blocked_index.unwrap_or(0),
         delivered: report.delivered,
         wants_changes: report.wants_changes,
-        led_term: report.led_term,
+        last_leader_term: report.last_leader_term,
     }
 }

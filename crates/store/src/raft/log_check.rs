@@ -1,89 +1,92 @@
-//! Stops a node that has lost entries, or that holds committed entries for which its leader has others. Compares each request
-//! of a leader with this node's log, before consensus receives it.
+//! Detects lost log entries, by comparing each request from the leader with the local log before openraft sees it.
+//!
+//! Raft is only safe if nodes never lose fsynced data. For example, suppose that a follower acknowledges entry 100 and
+//! is then restored from a copy of its data directory that ends at entry 90. It could now help elect a leader that is
+//! missing committed entries. The follower cannot detect this locally, so the leader sends it the index that it has
+//! acknowledged:
 //!
 //! ```text
-//!  leader:    answers to appends ──► Acknowledged ──► sent with heartbeats and with the first append of a stream
-//!  follower:  first request of a leader to this process ──► AckedPositions: did the log hold that much at the start?
-//!             each request ──► LogConsistencyCheck: are its entries those that were committed here?
+//!  leader:    append responses ──► AckedIndexes ──► sent with heartbeats and with the first append on a stream
+//!  follower:  first request after startup ──► StartupLogExtent: did the log contain that index at startup?
+//!             every request ──► LogConsistencyCheck: do its entries match the locally committed entries?
 //! ```
 //!
-//! Invariant: of two processes that could disagree on a committed entry, one stops and keeps its data.
+//! Invariant: if two processes could disagree about a committed entry, one of them stops and preserves its data.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use command::Position;
-use log::{Log, State};
+use log::{Log, LogStatus};
 use parking_lot::Mutex;
 
 use crate::raft::proposal::{AppendRequest, position};
 use crate::raft::{codec, log_storage};
 
-/// Compares the requests of leaders with this node's log.
+/// Compares the leader's requests with the local log.
 ///
-/// Consensus assumes that the leader has the same entry at each index that is committed here. That holds as long as no
-/// committed entry is ever lost. If one is, the node would go on with rows that no other node has, and report nothing.
+/// Raft assumes that the leader's log contains every entry that is committed on this node. That is true only if no
+/// committed entry is ever lost. Without this check, a node could silently keep serving rows that no other node has.
 pub(crate) struct LogConsistencyCheck<L = Log> {
     log: L,
-    acked_positions: AckedPositions,
+    startup_extent: StartupLogExtent,
 }
 
-impl<L: Positions> LogConsistencyCheck<L> {
-    /// Records the extent of `log`. Must be called before consensus changes the log.
-    ///
-    /// # Errors
-    ///
-    /// `InvalidData` when the vote does not decode.
+impl<L: LogView> LogConsistencyCheck<L> {
+    /// Records the extent of `log`. Must be called before openraft modifies the log.
     pub(crate) fn new(log: L) -> io::Result<Self> {
-        let state = log.state();
+        let state = log.status();
         let last = state.last.map_or(0, |at| at.index);
-        let acked_positions = AckedPositions::new(log_storage::voted_term(&state)?, last);
-        Ok(Self { log, acked_positions })
+        let startup_extent = StartupLogExtent::new(log_storage::voted_term(&state)?, last);
+        Ok(Self { log, startup_extent })
     }
 
-    /// Returns the index of the last entry that is flushed here.
+    /// Returns the index of the last entry that is durable on this node.
     pub(crate) fn flushed_index(&self) -> u64 {
-        self.log.state().flushed.map_or(0, |end| end.index)
+        self.log.status().flushed.map_or(0, |end| end.index)
     }
 
-    /// Returns the last index if the entry there cannot belong to a log that holds `other`, a later entry: its term is higher.
-    pub(crate) fn contradiction_with(&self, other: Position) -> Option<u64> {
-        let state = self.log.state();
+    /// Returns the index of the last local entry if that entry conflicts with the position `other`, i.e. if the entry
+    /// has a lower index but a higher term.
+    pub(crate) fn conflicting_index(&self, other: Position) -> Option<u64> {
+        let state = self.log.status();
         let end = state.last.filter(|end| state.purged < Some(*end))?;
         (end.index < other.index && end.term > other.term).then_some(end.index)
     }
 
-    /// Compares a leader's `request` with the log. This node has acknowledged everything through `acknowledged` to that leader,
-    /// and applied everything through `applied`.
+    /// Compares a leader's `request` with the local log. `acknowledged` is the index that this node has acknowledged to
+    /// that leader, and `applied` is its applied index.
     ///
     /// # Errors
     ///
-    /// A description of the entries that are missing or differ, and the way out.
+    /// Returns a message that describes the missing or conflicting entries, and how to recover.
     pub(crate) fn check(&self, request: &AppendRequest, acknowledged: u64, applied: u64) -> Result<(), String> {
         let term = request.vote.leader_id.term;
-        self.acked_positions.check(term, acknowledged)?;
-        // Read before the entries: one that is replaced meanwhile was not committed in this state, and its successor may be
-        // committed by now.
-        let state = self.log.state();
+        self.startup_extent.check(term, acknowledged)?;
+        // Read the log's status before its entries. An uncommitted entry can be replaced, and its replacement
+        // committed, while this check runs. With a status that was read afterward, the old entry would look committed.
+        let state = self.log.status();
         let sent = request
             .prev_log_id
             .iter()
             .chain(request.entries.iter().map(|entry| &entry.log_id));
         for sent in sent.map(position) {
-            let Some(held) = self.log.position_at(sent.index) else {
+            let Some(local) = self.log.position_at(sent.index) else {
                 if sent.index > applied {
-                    // This entry and all that follow are new here. Nearly always it is the first one.
+                    // This entry and all later ones are new, so there is nothing left to compare. Usually this already
+                    // happens at the request's first entry.
                     break;
                 }
                 continue;
             };
-            if held.term != sent.term && is_lost(&state, term, held, applied) {
+            if local.term != sent.term && has_leader_lost_entry(&state, term, local, applied) {
                 return Err(format!(
-                    "entry {} was committed here in term {}, and the leader of term {term} has another one of term {} in its \
-                     place: acknowledged writes are lost there, and this node still holds them. Move its data \
-                     directory away, keep it, and compare the databases; let the node join again with an empty one",
-                    held.index, held.term, sent.term
+                    "entry {} was committed on this node in term {}, but the leader of term {term} has a different \
+                     entry from term {} at that index: the leader has lost acknowledged writes that this node still \
+                     has; move this node's data directory to a safe place, compare the databases, and rejoin the \
+                     node with an empty data directory",
+                    local.index, local.term, sent.term
                 ));
             }
         }
@@ -91,18 +94,18 @@ impl<L: Positions> LogConsistencyCheck<L> {
     }
 }
 
-/// Positions in a log that consensus appends to and truncates at the same time: two calls may see two states.
-pub(crate) trait Positions {
-    /// Returns the state of the log, committed position and vote included.
-    fn state(&self) -> State;
+/// Read access to a log that openraft modifies concurrently, so consecutive calls can observe different states.
+pub(crate) trait LogView {
+    /// Returns the state of the log, including the committed position and the vote.
+    fn status(&self) -> LogStatus;
 
     /// Returns the position of the entry at `index`.
     fn position_at(&self, index: u64) -> Option<Position>;
 }
 
-impl Positions for Log {
-    fn state(&self) -> State {
-        Log::state(self)
+impl LogView for Log {
+    fn status(&self) -> LogStatus {
+        Log::status(self)
     }
 
     fn position_at(&self, index: u64) -> Option<Position> {
@@ -110,36 +113,37 @@ impl Positions for Log {
     }
 }
 
-/// Checks whether the entry at `held` was committed by the time of `state`, so that a leader of `term` with another one there
-/// has lost it. A deposed leader has lost nothing.
-fn is_lost(state: &State, term: u64, held: Position, applied: u64) -> bool {
-    let voted = state.vote.as_ref().and_then(|bytes| codec::vote(bytes).ok());
+/// Returns whether the leader of `term` has lost a committed entry, given that its log has a different entry at the
+/// index of `local`. That is the case if `local` is committed according to `state` or `applied`, and this node has not
+/// voted in a later term. A leader of an earlier term may legitimately have a different entry.
+fn has_leader_lost_entry(state: &LogStatus, term: u64, local: Position, applied: u64) -> bool {
+    let voted = state.vote.as_ref().and_then(|bytes| codec::decode_vote(bytes).ok());
     let is_deposed = voted.is_some_and(|vote| vote.leader_id.term > term);
     let committed = state.committed.max(state.purged).map_or(0, |at| at.index);
-    !is_deposed && held.index <= committed.max(applied)
+    !is_deposed && local.index <= committed.max(applied)
 }
 
-/// The index that each peer has acknowledged to this node, in the latest term in which this node led that peer.
+/// The index that each peer has acknowledged to this node, in the latest term in which this node was its leader.
 #[derive(Debug, Default)]
-pub(crate) struct Acknowledged(Mutex<BTreeMap<u64, Acknowledgement>>);
+pub(crate) struct AckedIndexes(Mutex<BTreeMap<u64, Acknowledgment>>);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Acknowledgement {
-    /// Term of the leader that received it.
+struct Acknowledgment {
+    /// The term of the leader that received the acknowledgment.
     term: u64,
     index: u64,
 }
 
-impl Acknowledged {
-    /// Records that `peer` has flushed everything through `index`, as it reported to the leader of `term`.
-    pub(crate) fn note(&self, peer: u64, term: u64, index: u64) {
-        let mut acknowledgements = self.0.lock();
-        let latest = acknowledgements.entry(peer).or_default();
-        *latest = (*latest).max(Acknowledgement { term, index });
+impl AckedIndexes {
+    /// Records that `peer` acknowledged all entries through `index` in `term`.
+    pub(crate) fn record(&self, peer: u64, term: u64, index: u64) {
+        let mut acknowledgments = self.0.lock();
+        let latest = acknowledgments.entry(peer).or_default();
+        *latest = (*latest).max(Acknowledgment { term, index });
     }
 
-    /// Returns the index through which `peer` has flushed everything, as it reported to the leader of `term`; 0 for none.
-    pub(crate) fn by(&self, peer: u64, term: u64) -> u64 {
+    /// Returns the highest index that `peer` has acknowledged in `term`, or 0.
+    pub(crate) fn acked_index(&self, peer: u64, term: u64) -> u64 {
         let latest = self.0.lock().get(&peer).copied();
         latest
             .filter(|latest| latest.term == term)
@@ -147,55 +151,57 @@ impl Acknowledged {
     }
 }
 
-/// The extent of this node's log when the process started. Stops a follower that has acknowledged more than that.
+/// Where the local log ended when the process started. A follower stops if it had acknowledged entries beyond that
+/// point.
 ///
-/// An acknowledgement is sent after its flush, and none of its entries is truncated in its leader's term. A follower that comes
-/// back in that term with less has lost flushed bytes: its data directory is an old copy, or its disk lied. It must not
-/// vote or acknowledge anything any more, since the entries that it lost counted towards a majority. openraft's leader asserts
-/// that it never meets such a follower.
+/// A follower acknowledges entries only after fsyncing them, and a leader never truncates them within its term. A
+/// follower that restarts with a shorter log in the same term has therefore lost durable data, because its data
+/// directory was restored from an old copy or its disk ignored an fsync. The follower must not vote or acknowledge
+/// entries again, because the lost entries counted toward a quorum. An openraft leader also asserts that this never
+/// happens.
 ///
-/// Source: Raft thesis §3.8, "persisted state".
+/// See the Raft dissertation, §3.8, "Persisted state and server restarts".
 #[derive(Debug)]
-pub(crate) struct AckedPositions {
-    /// Term of the vote.
+pub(crate) struct StartupLogExtent {
+    /// The term of the stored vote.
     term: u64,
     /// Index of the last entry.
     last: u64,
-    /// Set after the first request of a leader. Later requests may contain acknowledgements of this process.
-    heard: AtomicBool,
+    /// Set after the first request from a leader has been checked. Later requests are not checked, because they can
+    /// report acknowledgments that this process sent after startup.
+    is_checked: AtomicBool,
 }
 
-impl AckedPositions {
-    /// Creates the extent of a log that has a vote of `term` and ends at `last`.
+impl StartupLogExtent {
+    /// Creates the extent of a log that has a vote in `term` and ends at index `last`.
     pub(crate) fn new(term: u64, last: u64) -> Self {
         Self {
             term,
             last,
-            heard: AtomicBool::new(false),
+            is_checked: AtomicBool::new(false),
         }
     }
 
-    /// Compares the log with the first request of a leader of `term`, to which this node has acknowledged everything through
+    /// Checks the first request from a leader of `term`, to which this node has acknowledged all entries through
     /// `acknowledged`.
     ///
     /// # Errors
     ///
-    /// A description of the entries that are missing, and the way out.
+    /// Returns a message that describes the missing entries, and how to recover.
     pub(crate) fn check(&self, term: u64, acknowledged: u64) -> Result<(), String> {
-        // Entries that were acknowledged to a leader of an earlier term may have been truncated since.
-        if term < self.term || self.heard.load(Ordering::Acquire) {
+        // Entries that were acknowledged to a leader of an earlier term may have been legitimately truncated since.
+        if term < self.term || self.is_checked.load(Ordering::Acquire) {
             return Ok(());
         }
         if acknowledged > 0 && (term > self.term || acknowledged > self.last) {
             return Err(format!(
-                "this node acknowledged entry {acknowledged} in term {term}, and started with a log that ends at entry \
-                 {} of term {} at most: its data directory was put back from an older copy, or its disk has lost what it \
-                 had reported as flushed. Remove this node from the cluster and let it join again with an empty data \
-                 directory",
+                "this node acknowledged entry {acknowledged} in term {term}, but started with a log that ends at \
+                 entry {} in term {} or earlier: its data directory was restored from an older copy, or its disk \
+                 lost fsynced data; remove this node from the cluster and rejoin it with an empty data directory",
                 self.last, self.term
             ));
         }
-        self.heard.store(true, Ordering::Release);
+        self.is_checked.store(true, Ordering::Release);
         Ok(())
     }
 }

@@ -1,11 +1,10 @@
-//! Implements openraft's log storage: entries, votes and the committed index over `log::Log`, with a cache of the latest
-//! entries in decoded form ([`EntryCache`]).
+//! Implements openraft's `RaftLogStorage` on top of `log::Log`. It stores entries, the vote and the commit index, and
+//! caches recent entries in decoded form ([`EntryCache`]).
 //!
 //! Invariants:
-//! * A callback is called, and a future returns, after the flush that covers its data (D1).
-//! * `purge` first makes SQLite durable through the purged index (D6). openraft purges by itself at start.
-//!
-//! Source: openraft's `RaftLogStorage` contract.
+//! * A callback runs, or a future completes, only after the fsync that covers its data (D1).
+//! * `purge` first makes SQLite durable through the purged index (D6). This has to happen inside `purge`, because
+//!   openraft also purges automatically at startup.
 
 use std::collections::VecDeque;
 use std::fmt::Debug;
@@ -15,10 +14,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use command::entry::Action;
+use command::entry::CommandAction;
 use command::{Position, fault};
 use futures_util::{Stream, StreamExt, stream};
-use log::{Log, Record};
+use log::{Log, LogRecord};
 use net::BoxFuture;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
@@ -26,57 +25,60 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::apply::Applied;
+use crate::apply::LastApplied;
 use crate::apply::skip::Skips;
 use crate::apply::thread::Executor;
 use crate::member::NodeId;
-use crate::metrics::Metrics;
+use crate::metrics::StoreMetrics;
 use crate::raft::codec::{self, VoteMessage};
-use crate::raft::proposal::{Entry, EntryPayload, LogId, Membership, TypeConfig, Vote, log_id, position};
+use crate::raft::proposal::{EntryPayload, LogId, Membership, RaftEntry, TypeConfig, Vote, log_id, position};
 
-/// Bytes of bodies that one read for a peer collects: a frame that is worth a system call, and short enough not to delay the
-/// next one.
+/// Maximum size of the entries in one append request. It is large enough to amortize a system call, and small enough
+/// not to delay the next frame.
 const APPEND_BYTES_MAX: usize = 512 * 1024;
 
-/// Number of entries that one step of the apply stream decodes.
-const STREAM_ENTRIES: u64 = 128;
+/// Number of entries that `entries_stream` reads and decodes at a time, when openraft reads committed entries in order
+/// to apply them.
+const STREAM_BATCH_ENTRIES: u64 = 128;
 
-/// Bytes of bodies that the cache holds: a second of full load, and little beside a database's page cache.
+/// Maximum size of the entry cache. It holds about one second of writes at full load, and is small compared with
+/// SQLite's page cache.
 const CACHE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Number of entries that the cache holds: enough for a follower that lags by a flush or two.
+/// Maximum number of cached entries, enough for a follower that lags by one or two fsyncs.
 const CACHE_ENTRIES_MAX: usize = 8_192;
 
-/// The log, its latest entries in decoded form, and the database that must be durable before a purge.
+/// The Raft log, its entry cache, and a handle for syncing the database before a purge.
 #[derive(Clone)]
 pub(crate) struct LogStorage {
     log: Log,
     entry_cache: Arc<EntryCache>,
-    database: Arc<dyn Durable>,
+    database: Arc<dyn DatabaseSync>,
     skips: Arc<Skips>,
-    /// Set while there is no room to apply what is committed.
-    is_short: Arc<AtomicBool>,
-    /// Index through which the entries were searched for skips.
-    searched: Arc<AtomicU64>,
-    metrics: Arc<Metrics>,
-    /// A vote that is flushed only with the next entry.
+    /// Set if apply could not replay all committed entries at startup. See [`Self::withhold_commit_index`].
+    is_commit_withheld: Arc<AtomicBool>,
+    /// The index through which the log has been scanned for skip entries.
+    skips_scanned_through: Arc<AtomicU64>,
+    metrics: Arc<StoreMetrics>,
+    /// Fault injection: a vote that is not persisted until the next append.
     #[cfg(debug_assertions)]
     late_vote: Arc<Mutex<Option<bytes::Bytes>>>,
 }
 
 impl LogStorage {
-    /// Creates the storage. The database holds everything through `applied`, so none of these entries can be skipped.
+    /// Creates the storage. `applied` is the database's applied index. Entries through that index are not scanned for
+    /// skip commands, because they have already been applied.
     pub(crate) fn new(
         log: Log,
-        database: Arc<dyn Durable>,
+        database: Arc<dyn DatabaseSync>,
         skips: Arc<Skips>,
         applied: u64,
-        metrics: Arc<Metrics>,
+        metrics: Arc<StoreMetrics>,
     ) -> Self {
         Self {
             skips,
-            is_short: Arc::default(),
-            searched: Arc::new(AtomicU64::new(applied)),
+            is_commit_withheld: Arc::default(),
+            skips_scanned_through: Arc::new(AtomicU64::new(applied)),
             log,
             entry_cache: Arc::new(EntryCache::default()),
             database,
@@ -86,66 +88,60 @@ impl LogStorage {
         }
     }
 
-    /// Tells apply which entries to skip, now that everything through `through` is committed. Runs before apply reaches these
-    /// entries, or while it works on one of them.
-    ///
-    /// # Errors
-    ///
-    /// When the log could not be read.
-    pub(crate) fn announce_skips(&self, through: u64) -> io::Result<()> {
-        let after = self.searched.fetch_max(through, Ordering::AcqRel);
+    /// Scans the newly committed entries up to `through` for skip commands, and tells apply which entries those
+    /// commands target. The scan runs ahead of apply, because apply may be stuck on the very entry that has to be
+    /// skipped.
+    pub(crate) fn announce_skip_targets(&self, through: u64) -> io::Result<()> {
+        let after = self.skips_scanned_through.fetch_max(through, Ordering::AcqRel);
         if after >= through {
             return Ok(());
         }
-        if let Some(skips) = self.entry_cache.skips(after, through) {
+        if let Some(skips) = self.entry_cache.skip_targets(after, through) {
             skips.into_iter().for_each(|index| self.skips.announce(index));
             return Ok(());
         }
-        let purged = self.log.state().purged.map_or(0, |at| at.index);
+        let purged = self.log.status().purged.map_or(0, |at| at.index);
         let mut next = after.max(purged) + 1;
         while next <= through {
-            let part = self.entries(next, through + 1, APPEND_BYTES_MAX)?;
+            let part = self.read_entries(next, through + 1, APPEND_BYTES_MAX)?;
             let Some(last) = part.last() else { break };
             next = last.log_id.index + 1;
             part.iter()
-                .filter_map(skipped_by)
+                .filter_map(skip_target)
                 .for_each(|index| self.skips.announce(index));
         }
         Ok(())
     }
 
-    /// Hides the committed index from openraft, since there is no room to apply what is committed. Consensus starts without it,
-    /// and learns it from the leader.
-    pub(crate) fn withhold_committed(&self) {
-        self.is_short.store(true, Ordering::Release);
+    /// Hides the commit index from openraft at startup, because the committed entries cannot be applied yet. openraft
+    /// then starts without replaying them, and learns the commit index from the leader.
+    pub(crate) fn withhold_commit_index(&self) {
+        self.is_commit_withheld.store(true, Ordering::Release);
     }
 
-    /// Returns the last committed index that openraft has saved.
+    /// Returns the last commit index that openraft has saved.
     pub(crate) fn committed(&self) -> Option<u64> {
-        self.log.state().committed.map(|at| at.index)
+        self.log.status().committed.map(|at| at.index)
     }
 
-    /// Returns the last membership, where `applied` is what the database holds.
-    ///
-    /// # Errors
-    ///
-    /// As [`last_membership`].
-    pub(crate) fn last_membership(&self, applied: &Applied) -> io::Result<Option<Membership>> {
+    /// Returns the latest membership, given the database's `applied` state. See [`last_membership`].
+    pub(crate) fn last_membership(&self, applied: &LastApplied) -> io::Result<Option<Membership>> {
         last_membership(&self.log, applied)
     }
 
-    /// Returns the entries to skip.
+    /// Returns the state that tracks which entries must be skipped.
     pub(crate) fn skips(&self) -> &Skips {
         &self.skips
     }
 
-    /// Returns the term of the last entry that is flushed; 0 before the first.
+    /// Returns the term of the last durable entry, or 0 if there is none.
     pub(crate) fn flushed_term(&self) -> u64 {
-        self.log.state().flushed.map_or(0, |at| at.term)
+        self.log.status().flushed.map_or(0, |at| at.term)
     }
 
-    /// Returns entries of `start..end`, of about `bytes_max` together, but at least one if the log has it.
-    pub(crate) fn entries(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
+    /// Reads entries from `start..end` with a total size of up to about `bytes_max`. Returns at least one entry,
+    /// regardless of its size, if the log has any in that range.
+    pub(crate) fn read_entries(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<RaftEntry>> {
         if start >= end {
             return Ok(Vec::new());
         }
@@ -155,48 +151,48 @@ impl LogStorage {
         let records = self.log.read(start..end, bytes_max).map_err(io::Error::other)?;
         records
             .into_iter()
-            .map(|record| codec::entry(record.position, record.bytes))
+            .map(|record| codec::decode_entry(record.position, record.bytes))
             .collect()
     }
 
-    /// Checks that the log returned entries from `next` on if it holds any: openraft takes a stream that ends early for a
-    /// complete one.
-    fn whole(&self, entries: Vec<Entry>, next: u64) -> io::Result<Vec<Entry>> {
-        let last = self.log.state().last.map(|at| at.index);
+    /// Fails if a read returned nothing even though the log contains entry `next`. openraft would mistake a stream that
+    /// ends early for a complete one.
+    fn reject_empty_read(&self, entries: Vec<RaftEntry>, next: u64) -> io::Result<Vec<RaftEntry>> {
+        let last = self.log.status().last.map(|at| at.index);
         if entries.is_empty() && last.is_some_and(|last| last >= next) {
             return Err(io::Error::other(format!(
-                "the log does not give entry {next}, which it holds"
+                "could not read entry {next}, although the log contains it"
             )));
         }
         Ok(entries)
     }
 
     /// Converts `range` into a half-open range of indexes.
-    fn bounds(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
+    fn resolve_range(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
         let start = match range.start_bound() {
             Bound::Included(start) => *start,
             Bound::Excluded(start) => start + 1,
-            Bound::Unbounded => self.log.state().purged.map_or(0, |at| at.index + 1),
+            Bound::Unbounded => self.log.status().purged.map_or(0, |at| at.index + 1),
         };
         let end = match range.end_bound() {
             Bound::Included(end) => end + 1,
             Bound::Excluded(end) => *end,
-            Bound::Unbounded => self.log.state().last.map_or(start, |at| at.index + 1),
+            Bound::Unbounded => self.log.status().last.map_or(start, |at| at.index + 1),
         };
         (start, end)
     }
 }
 
 impl RaftLogReader<TypeConfig> for LogStorage {
-    async fn try_get_log_entries<RB>(&mut self, range: RB) -> io::Result<Vec<Entry>>
+    async fn try_get_log_entries<RB>(&mut self, range: RB) -> io::Result<Vec<RaftEntry>>
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let (start, end) = self.bounds(&range);
+        let (start, end) = self.resolve_range(&range);
         let mut entries = Vec::new();
         let mut next = start;
         while next < end {
-            let part = self.entries(next, end, usize::MAX)?;
+            let part = self.read_entries(next, end, usize::MAX)?;
             let Some(last) = part.last() else { break };
             next = last.log_id.index + 1;
             entries.extend(part);
@@ -205,24 +201,28 @@ impl RaftLogReader<TypeConfig> for LogStorage {
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
-        self.log.state().vote.map(|bytes| codec::vote(&bytes)).transpose()
+        self.log
+            .status()
+            .vote
+            .map(|bytes| codec::decode_vote(&bytes))
+            .transpose()
     }
 
-    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        self.entries(start, end, APPEND_BYTES_MAX)
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<RaftEntry>> {
+        self.read_entries(start, end, APPEND_BYTES_MAX)
     }
 
-    async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = io::Result<Entry>> + OptionalSend
+    async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = io::Result<RaftEntry>> + OptionalSend
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let (start, end) = self.bounds(&range);
+        let (start, end) = self.resolve_range(&range);
         let parts = stream::unfold((self.clone(), start), move |(storage, next)| async move {
             if next >= end {
                 return None;
             }
-            let part = storage.entries(next, end.min(next + STREAM_ENTRIES), APPEND_BYTES_MAX);
-            let part = part.and_then(|entries| storage.whole(entries, next));
+            let part = storage.read_entries(next, end.min(next + STREAM_BATCH_ENTRIES), APPEND_BYTES_MAX);
+            let part = part.and_then(|entries| storage.reject_empty_read(entries, next));
             let after = match &part {
                 Ok(entries) => entries.last().map_or(end, |last| last.log_id.index + 1),
                 Err(_) => end,
@@ -240,7 +240,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
-        let state = self.log.state();
+        let state = self.log.status();
         let last_purged_log_id = state.purged.map(log_id);
         let last_log_id = state.last.map(log_id).or(last_purged_log_id);
         Ok(LogState {
@@ -255,47 +255,48 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         fault!(LoseVote, return self.save_vote_late(vote));
-        let (done, flushed) = completion();
+        let (done, flushed) = make_flush_callback();
         self.log
-            .save_vote(codec::vote_bytes(vote), done)
+            .save_vote(codec::encode_vote(vote), done)
             .map_err(io::Error::other)?;
-        wait(flushed).await
+        wait_for_flush(flushed).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         self.log.save_committed(committed.as_ref().map(position));
-        committed.map_or(Ok(()), |id| self.announce_skips(id.index))
+        committed.map_or(Ok(()), |id| self.announce_skip_targets(id.index))
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
-        // openraft applies everything through this index before it starts.
-        let is_short = self.is_short.load(Ordering::Acquire);
-        Ok(self.log.state().committed.filter(|_| !is_short).map(log_id))
+        // openraft applies all entries through the returned index during its own startup. Return `None` if those
+        // entries cannot be applied yet.
+        let is_commit_withheld = self.is_commit_withheld.load(Ordering::Acquire);
+        Ok(self.log.status().committed.filter(|_| !is_commit_withheld).map(log_id))
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>
     where
-        I: IntoIterator<Item = Entry> + OptionalSend,
+        I: IntoIterator<Item = RaftEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let entries: Vec<Entry> = entries.into_iter().collect();
+        let entries: Vec<RaftEntry> = entries.into_iter().collect();
         fault!(LoseVote, self.flush_late_vote()?);
         let records = entries
             .iter()
-            .map(|entry| Record {
+            .map(|entry| LogRecord {
                 position: position(&entry.log_id),
-                bytes: codec::entry_body(entry),
+                bytes: codec::encode_entry(entry),
             })
             .collect();
         let appended = Instant::now();
-        for age in entries.iter().filter_map(age) {
+        for age in entries.iter().filter_map(proposal_age) {
             self.metrics.queue.observe(age);
         }
-        let index = |entry: Option<&Entry>| entry.map_or(0, |entry| entry.log_id.index);
+        let index = |entry: Option<&RaftEntry>| entry.map_or(0, |entry| entry.log_id.index);
         let (first, last) = (index(entries.first()), index(entries.last()));
         let metrics = self.metrics.clone();
         let done = Box::new(move |result: Result<(), log::Error>| {
-            metrics.flushed(first, last, appended);
+            metrics.record_flush(first, last, appended);
             callback.io_completed(result.map_err(io::Error::other));
         });
         self.log.append(records, done).map_err(io::Error::other)?;
@@ -305,13 +306,13 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
         self.entry_cache.truncate_after(last.as_ref().map(|id| id.index));
-        let (done, flushed) = completion();
+        let (done, flushed) = make_flush_callback();
         self.log.truncate_after(last.as_ref().map(position), done);
-        wait(flushed).await
+        wait_for_flush(flushed).await
     }
 
     async fn purge(&mut self, through: LogId) -> io::Result<()> {
-        self.database.through(position(&through)).await?;
+        self.database.make_durable(position(&through)).await?;
         self.entry_cache.purge(&through);
         purge(&self.log, position(&through)).await
     }
@@ -319,9 +320,9 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
 
 #[cfg(debug_assertions)]
 impl LogStorage {
-    /// Reports that a vote is saved, but leaves it to [`Self::flush_late_vote`].
+    /// Fault injection: reports the vote as saved, but defers the write to [`Self::flush_late_vote`].
     fn save_vote_late(&self, vote: &Vote) -> io::Result<()> {
-        *self.late_vote.lock() = Some(codec::vote_bytes(vote));
+        *self.late_vote.lock() = Some(codec::encode_vote(vote));
         Ok(())
     }
 
@@ -333,72 +334,58 @@ impl LogStorage {
 }
 
 /// Makes the database durable before the log is purged (D6).
-pub(crate) trait Durable: Send + Sync + 'static {
-    /// Returns once the database is durable through `at`. After an error the log is not purged.
-    fn through(&self, at: Position) -> BoxFuture<'_, io::Result<()>>;
+pub(crate) trait DatabaseSync: Send + Sync + 'static {
+    /// Waits until the database is durable through `at`. If this fails, the log is not purged.
+    fn make_durable(&self, at: Position) -> BoxFuture<'_, io::Result<()>>;
 }
 
-impl Durable for Executor {
-    fn through(&self, at: Position) -> BoxFuture<'_, io::Result<()>> {
+impl DatabaseSync for Executor {
+    fn make_durable(&self, at: Position) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(self.make_durable_through(at))
     }
 }
 
-/// Purges the log through `through`; durable on return. The database must be durable through there (D6).
-///
-/// # Errors
-///
-/// When the log could not be flushed.
+/// Durably purges the log up to and including `through`. The database must already be durable through that position
+/// (D6).
 pub(crate) async fn purge(log: &Log, through: Position) -> io::Result<()> {
-    let (done, flushed) = completion();
+    let (done, flushed) = make_flush_callback();
     log.purge(through, done);
-    wait(flushed).await
+    wait_for_flush(flushed).await
 }
 
-/// Appends one record to the log, before consensus starts; durable on return.
-///
-/// # Errors
-///
-/// When the record does not continue the log, or the log could not be flushed.
-pub(crate) async fn append(log: &Log, record: Record) -> io::Result<()> {
-    let (done, flushed) = completion();
+/// Durably appends one record, which must directly follow the end of the log. Only for use before Raft starts.
+pub(crate) async fn append(log: &Log, record: LogRecord) -> io::Result<()> {
+    let (done, flushed) = make_flush_callback();
     log.append(vec![record], done).map_err(io::Error::other)?;
-    wait(flushed).await
+    wait_for_flush(flushed).await
 }
 
-/// Returns the term of the vote in the state of a log; 0 before the first.
-///
-/// # Errors
-///
-/// `InvalidData` when the vote does not decode.
-pub(crate) fn voted_term(state: &log::State) -> io::Result<u64> {
-    let vote = state.vote.as_ref().map(|bytes| codec::vote(bytes)).transpose()?;
+/// Returns the term of the stored vote, or 0 if there is none.
+pub(crate) fn voted_term(state: &log::LogStatus) -> io::Result<u64> {
+    let vote = state.vote.as_ref().map(|bytes| codec::decode_vote(bytes)).transpose()?;
     Ok(vote.map_or(0, |vote| vote.leader_id.term))
 }
 
-/// Returns the last term in which the node `id` may have led, by the vote in the state of its log. A leader votes for itself.
-///
-/// # Errors
-///
-/// `InvalidData` when the vote does not decode.
-pub(crate) fn led_term(state: &log::State, id: NodeId) -> io::Result<u64> {
-    let vote = state.vote.as_ref().map(|bytes| codec::vote(bytes)).transpose()?;
+/// Returns the last term in which node `id` may have been the leader. A leader votes for itself, so if the stored vote
+/// is for another node, node `id` cannot have been the leader in that vote's term.
+pub(crate) fn last_leader_term(state: &log::LogStatus, id: NodeId) -> io::Result<u64> {
+    let vote = state.vote.as_ref().map(|bytes| codec::decode_vote(bytes)).transpose()?;
     Ok(vote.map_or(0, |vote| match vote.leader_id.voted_for == id.0 {
         true => vote.leader_id.term,
         false => vote.leader_id.term.saturating_sub(1),
     }))
 }
 
-/// Returns the last membership in a directory, committed or not: the last one in the log, or else the last one applied.
-///
-/// # Errors
-///
-/// When the log cannot be read, or a membership does not decode.
-pub(crate) fn last_membership(log: &Log, applied: &Applied) -> io::Result<Option<Membership>> {
-    let stored = applied.membership.as_ref().map(|bytes| codec::stored_membership(bytes));
+/// Returns a node's latest membership, committed or not. This is the last membership among the unapplied log entries
+/// or, if there is none, the last applied membership.
+pub(crate) fn last_membership(log: &Log, applied: &LastApplied) -> io::Result<Option<Membership>> {
+    let stored = applied
+        .membership
+        .as_ref()
+        .map(|bytes| codec::decode_stored_membership(bytes));
     let mut found = stored.transpose()?.map(|stored| stored.membership().clone());
-    let state = log.state();
-    // The first entry has index 0, and is a membership.
+    let state = log.status();
+    // A node that has applied nothing must scan from index 0, because the log's first entry is the initial membership.
     let after = |at: Option<Position>| at.map_or(0, |at| at.index + 1);
     let mut next = after(applied.position).max(after(state.purged));
     let end = state.last.map_or(0, |at| at.index) + 1;
@@ -407,62 +394,61 @@ pub(crate) fn last_membership(log: &Log, applied: &Applied) -> io::Result<Option
         let Some(last) = records.last() else { break };
         next = last.position.index + 1;
         for record in &records {
-            found = codec::membership_in(record.position, &record.bytes)?.or(found);
+            found = codec::decode_if_membership(record.position, &record.bytes)?.or(found);
         }
     }
     Ok(found)
 }
 
-/// Saves a vote of `term` for the node itself, without an election: it will vote for no other node in that term. Durable on
-/// return.
-///
-/// # Errors
-///
-/// When the log could not be flushed.
-pub(crate) async fn spend_vote(log: &Log, id: NodeId, term: u64) -> io::Result<()> {
+/// Durably stores a vote for node `id` in `term` without starting an election. This prevents the node from voting for
+/// any other node in that term.
+pub(crate) async fn vote_for_self(log: &Log, id: NodeId, term: u64) -> io::Result<()> {
     let vote = VoteMessage {
         term,
         node: id.0,
         committed: false,
     };
-    let (done, flushed) = completion();
-    log.save_vote(codec::vote_bytes(&vote.into()), done)
+    let (done, flushed) = make_flush_callback();
+    log.save_vote(codec::encode_vote(&vote.into()), done)
         .map_err(io::Error::other)?;
-    wait(flushed).await
+    wait_for_flush(flushed).await
 }
 
-/// Returns how long an entry waited for the log, if it was proposed on this node.
-fn age(entry: &Entry) -> Option<Duration> {
+/// Returns how long ago an entry was proposed, or `None` if it was not proposed on this node.
+fn proposal_age(entry: &RaftEntry) -> Option<Duration> {
     match &entry.payload {
         EntryPayload::Normal(proposal) => proposal.age(),
         EntryPayload::Blank | EntryPayload::Membership(_) => None,
     }
 }
 
-type Flushed = oneshot::Receiver<Result<(), log::Error>>;
+type FlushReceiver = oneshot::Receiver<Result<(), log::Error>>;
 
-fn completion() -> (log::Done, Flushed) {
+fn make_flush_callback() -> (log::CompletionCallback, FlushReceiver) {
     let (tx, rx) = oneshot::channel();
     let done = Box::new(move |result| {
-        // The receiver is gone if the task that waited was cancelled. The flush happened all the same.
+        // The receiver is dropped if the waiting task was canceled. The fsync has still happened.
         let _ = tx.send(result);
     });
     (done, rx)
 }
 
-async fn wait(flushed: Flushed) -> io::Result<()> {
+async fn wait_for_flush(flushed: FlushReceiver) -> io::Result<()> {
     match flushed.await {
         Ok(result) => result.map_err(io::Error::other),
-        Err(_) => Err(io::Error::other("the log's flush loop has ended")),
+        Err(_) => Err(io::Error::other(
+            "the thread that writes the Raft log to disk has stopped",
+        )),
     }
 }
 
-/// The latest entries of the log in decoded form, for apply and for the streams to followers.
+/// Caches the most recent log entries in decoded form, for apply and replication.
 ///
-/// openraft reads entries back for apply and for replication, on the leader, too. With the cache each is decoded at most once.
-/// The cache is bounded by bytes and by number. Older entries, which a slow follower needs, are read from the log again.
+/// openraft reads entries back from storage to apply and replicate them, even on the leader. With the cache, each entry
+/// is decoded at most once. The cache is limited by size and by count, so a slow follower's older entries are read from
+/// the log.
 ///
-/// Invariant: the entries are contiguous, and the last is the log's last, unless the cache is empty.
+/// Invariant: the cached entries are contiguous and, unless the cache is empty, end with the last entry in the log.
 #[derive(Default)]
 pub(crate) struct EntryCache {
     state: Mutex<CacheState>,
@@ -470,34 +456,34 @@ pub(crate) struct EntryCache {
 
 #[derive(Default)]
 struct CacheState {
-    entries: VecDeque<Entry>,
+    entries: VecDeque<RaftEntry>,
     bytes: usize,
 }
 
 impl EntryCache {
-    /// Adds entries that were just appended to the log. A gap before them empties the cache first.
-    pub(crate) fn push(&self, entries: impl IntoIterator<Item = Entry>) {
+    /// Adds entries that were just appended to the log. Clears the cache first if they are not contiguous with it.
+    pub(crate) fn push(&self, entries: impl IntoIterator<Item = RaftEntry>) {
         let mut state = self.state.lock();
         for entry in entries {
-            let follows = state
+            let is_contiguous = state
                 .entries
                 .back()
                 .is_none_or(|last| last.log_id.index + 1 == entry.log_id.index);
-            if !follows {
+            if !is_contiguous {
                 state.entries.clear();
                 state.bytes = 0;
             }
-            state.bytes += cost(&entry);
+            state.bytes += estimate_memory_bytes(&entry);
             state.entries.push_back(entry);
         }
         while state.entries.len() > CACHE_ENTRIES_MAX || (state.bytes > CACHE_BYTES_MAX && state.entries.len() > 1) {
             if let Some(entry) = state.entries.pop_front() {
-                state.bytes -= cost(&entry);
+                state.bytes -= estimate_memory_bytes(&entry);
             }
         }
     }
 
-    /// Drops the entries after `index`; all of them for `None`.
+    /// Removes the entries after `index`, or all entries for `None`.
     pub(crate) fn truncate_after(&self, index: Option<u64>) {
         let mut state = self.state.lock();
         while state
@@ -506,37 +492,38 @@ impl EntryCache {
             .is_some_and(|entry| Some(entry.log_id.index) > index)
         {
             if let Some(entry) = state.entries.pop_back() {
-                state.bytes -= cost(&entry);
+                state.bytes -= estimate_memory_bytes(&entry);
             }
         }
     }
 
-    /// Drops the entries through `through`, or all if the cache holds another entry at that index.
+    /// Removes the entries up to and including `through`. Clears the whole cache if the cached entry at that index has
+    /// a different term.
     pub(crate) fn purge(&self, through: &LogId) {
         let mut state = self.state.lock();
-        let mut contradicted = false;
+        let mut has_conflict = false;
         while state
             .entries
             .front()
-            .is_some_and(|entry| contradicted || entry.log_id.index <= through.index)
+            .is_some_and(|entry| has_conflict || entry.log_id.index <= through.index)
         {
             if let Some(entry) = state.entries.pop_front() {
-                state.bytes -= cost(&entry);
-                contradicted |= entry.log_id.index == through.index && entry.log_id != *through;
+                state.bytes -= estimate_memory_bytes(&entry);
+                has_conflict |= entry.log_id.index == through.index && entry.log_id != *through;
             }
         }
     }
 
-    /// Returns the entries of `start..end`, of about `bytes_max` together, but at least one. Returns `None` if the cache does
-    /// not reach back to `start`.
-    pub(crate) fn read(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<Entry>> {
+    /// Returns entries from `start..end` with a total size of up to about `bytes_max`, but at least one entry. Returns
+    /// `None` if the entry at `start` is not cached.
+    pub(crate) fn read(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<RaftEntry>> {
         let state = self.state.lock();
         let first = state.entries.front()?.log_id.index;
         let offset = usize::try_from(start.checked_sub(first)?).ok()?;
         if offset >= state.entries.len() {
             return None;
         }
-        let mut taken = Vec::new();
+        let mut entries = Vec::new();
         let mut bytes = 0;
         for entry in state
             .entries
@@ -544,18 +531,17 @@ impl EntryCache {
             .skip(offset)
             .take_while(|entry| entry.log_id.index < end)
         {
-            if !taken.is_empty() && bytes + cost(entry) > bytes_max {
+            if !entries.is_empty() && bytes + estimate_memory_bytes(entry) > bytes_max {
                 break;
             }
-            bytes += cost(entry);
-            taken.push(entry.clone());
+            bytes += estimate_memory_bytes(entry);
+            entries.push(entry.clone());
         }
-        Some(taken)
+        Some(entries)
     }
 
-    /// Returns the indexes that the entries after `after` and through `through` skip; `None` if the cache does not hold all of
-    /// these entries.
-    fn skips(&self, after: u64, through: u64) -> Option<Vec<u64>> {
+    /// Returns the targets of the skip commands in `after + 1..=through`, or `None` if that range is not fully cached.
+    fn skip_targets(&self, after: u64, through: u64) -> Option<Vec<u64>> {
         let state = self.state.lock();
         let first = state.entries.front()?.log_id.index;
         let last = state.entries.back()?.log_id.index;
@@ -563,24 +549,24 @@ impl EntryCache {
         (last >= through).then(|| {
             let committed = state.entries.iter().skip(offset);
             let committed = committed.take_while(|entry| entry.log_id.index <= through);
-            committed.filter_map(skipped_by).collect()
+            committed.filter_map(skip_target).collect()
         })
     }
 }
 
-/// Returns the index that an entry skips, if it is a skip.
-fn skipped_by(entry: &Entry) -> Option<u64> {
+/// Returns the target index if `entry` is a skip command.
+fn skip_target(entry: &RaftEntry) -> Option<u64> {
     let EntryPayload::Normal(proposal) = &entry.payload else {
         return None;
     };
-    let Some(Action::Skip(skip)) = &proposal.command().action else {
+    let Some(CommandAction::Skip(skip)) = &proposal.command().action else {
         return None;
     };
     Some(skip.index)
 }
 
-/// Estimates the memory of an entry: its body, and as much again for its decoded form.
-fn cost(entry: &Entry) -> usize {
+/// Estimates an entry's memory use as twice its size, to cover both the encoded and the decoded form.
+fn estimate_memory_bytes(entry: &RaftEntry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(proposal) => 128 + 2 * proposal.size(),
         EntryPayload::Blank | EntryPayload::Membership(_) => 256,

@@ -1,9 +1,11 @@
-//! Changes the membership: adds learners, promotes them, removes members, and transfers leadership. Also removes members that
-//! have not answered for too long.
+//! Membership changes: adding, promoting and removing members, automatically removing (reaping) unreachable members,
+//! and transferring leadership.
 //!
-//! A new voter does not count for the majority until it has caught up: it is added as a learner, and `node::maintenance`
-//! promotes it on the leader. An identity is never used again: a wiped node comes back as another one, and the old one is
-//! removed first.
+//! A new voter does not count toward the quorum until it has caught up. It joins as a learner, and `node::maintenance`
+//! on the leader promotes it later. Otherwise, adding an empty node to a single-node cluster would block writes until
+//! the node had received the whole database.
+//!
+//! Node identities are never reused. A wiped node rejoins with a new identity, and its old identity is removed first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,96 +21,104 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use crate::config::SilenceLimits;
+use crate::config::ReapTimeouts;
 use crate::error::Error;
-use crate::member::{Joined, Majority, Member, NodeId, Peer};
-use crate::raft::proposal::{Membership, Record, TypeConfig};
-use crate::raft::{Metrics, Raft, RaftNode, control, write_error};
+use crate::member::{AddMemberOutcome, ClusterMember, NodeId, Peer, RemovalPolicy};
+use crate::raft::proposal::{MemberRecord, Membership, TypeConfig};
+use crate::raft::{Raft, RaftMetrics, RaftNode, control, convert_write_error};
 
 #[cfg(test)]
 mod tests;
 
-/// Number of entries that a learner may lack and still be promoted: as many as one frame carries.
+/// Maximum number of entries that a learner may lag behind when it is promoted. One append request can carry this many.
 const PROMOTION_LAG_MAX: u64 = 512;
 
-/// Time limit for a membership change. After this the caller gets an error: the change is not confirmed.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for a membership change. After a timeout, the outcome of the change is unknown.
+const MEMBERSHIP_CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Maximum time since the last answer of a node that counts as up.
-const SILENCE_MAX: Duration = Duration::from_secs(1);
+/// A node counts as reachable if it has responded within this time.
+const LIVENESS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Interval at which a change checks whether another one, by an earlier leader, has been committed.
-const CHANGE_PAUSE: Duration = Duration::from_millis(10);
+/// Polling interval while a membership change waits for an earlier change to commit, or for voters to respond.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Minimum number of voters that are left when a silent one is removed.
-const VOTERS_MIN: usize = 2;
+/// Minimum number of voters that must remain after an unreachable voter is automatically removed (reaped).
+const VOTERS_AFTER_REAP_MIN: usize = 2;
 
 impl RaftNode {
-    /// Adds a member; see [`crate::node::Node::add`].
-    pub(crate) async fn add(&self, peer: Peer, voter: bool) -> Result<Joined, Error> {
-        // One at a time: of two nodes that join under the same name, the second must find the first.
+    /// Adds a member. See [`crate::node::Node::add_member`].
+    pub(crate) async fn add_member(&self, peer: Peer, voter: bool) -> Result<AddMemberOutcome, Error> {
+        // Serialize joins, so that if two nodes join with the same name, the second join sees the first node.
         let _permit = self
-            .admission
+            .join_lock
             .acquire()
             .await
             .map_err(|e| Error::Stopped(e.to_string()))?;
-        let metrics = self.leading_metrics()?;
+        let metrics = self.leader_metrics()?;
         let membership = metrics.membership_config.membership().clone();
         if let Some(record) = membership.get_node(&peer.id.0) {
             if record.address == peer.address && record.name == peer.name {
-                return Ok(Joined::Unchanged);
+                return Ok(AddMemberOutcome::Unchanged);
             }
             fault!(
                 KeepIdentity,
-                return self.set_record(peer, record.voter).await.map(|()| Joined::Replaced)
+                return self
+                    .update_member_record(peer, record.voter)
+                    .await
+                    .map(|()| AddMemberOutcome::Replaced)
             );
             return Err(Error::Membership(format!(
-                "node {} with this identity is a member at {}: {} runs on a copy of its directory",
+                "node {} at {} already has this identity: the node at {} is running on a copy of that member's data \
+                 directory",
                 record.name, record.address, peer.address
             )));
         }
-        let cluster = cluster(&membership);
-        let replaced = self.make_room(&membership, &peer).await?;
+        let cluster = cluster_id(&membership);
+        let replaced = self.remove_conflicting_members(&membership, &peer).await?;
         info!(node = %peer, voter, "adding node");
-        let record = Record {
+        let record = MemberRecord {
             name: peer.name,
             address: peer.address,
             voter,
             cluster,
         };
-        self.change(ChangeMembers::AddNodes(BTreeMap::from([(peer.id.0, record)])), true)
+        self.change_membership(ChangeMembers::AddNodes(BTreeMap::from([(peer.id.0, record)])), true)
             .await?;
-        Ok(if replaced { Joined::Replaced } else { Joined::Added })
+        Ok(if replaced {
+            AddMemberOutcome::Replaced
+        } else {
+            AddMemberOutcome::Added
+        })
     }
 
-    /// Writes the name and address of `peer` into the membership.
-    async fn set_record(&self, peer: Peer, voter: bool) -> Result<(), Error> {
-        let record = Record {
+    /// Updates the name and address of `peer` in the membership.
+    async fn update_member_record(&self, peer: Peer, voter: bool) -> Result<(), Error> {
+        let record = MemberRecord {
             name: peer.name,
             address: peer.address,
             voter,
-            cluster: self.with_metrics(|metrics| cluster(metrics.membership_config.membership())),
+            cluster: self.with_metrics(|metrics| cluster_id(metrics.membership_config.membership())),
         };
         let nodes = BTreeMap::from([(peer.id.0, record)]);
-        self.change(ChangeMembers::SetNodes(nodes), true).await
+        self.change_membership(ChangeMembers::SetNodes(nodes), true).await
     }
 
-    /// Removes the members that have the name or the address of a node that is to be added.
-    async fn make_room(&self, membership: &Membership, peer: &Peer) -> Result<bool, Error> {
-        let taken: Vec<u64> = membership
+    /// Removes any members that have the same name or address as `peer`. Returns whether there were any.
+    async fn remove_conflicting_members(&self, membership: &Membership, peer: &Peer) -> Result<bool, Error> {
+        let conflicting: Vec<u64> = membership
             .nodes()
             .filter(|(_, record)| record.name == peer.name || record.address == peer.address)
             .map(|(id, _)| *id)
             .collect();
-        for id in &taken {
-            self.remove_id(*id).await?;
+        for id in &conflicting {
+            self.remove_member_by_id(*id).await?;
         }
-        Ok(!taken.is_empty())
+        Ok(!conflicting.is_empty())
     }
 
-    /// Removes a member; see [`crate::node::Node::remove`].
-    pub(crate) async fn remove(&self, name: &str, majority: Majority) -> Result<(), Error> {
-        let metrics = self.leading_metrics()?;
+    /// Removes a member. See [`crate::node::Node::remove_member`].
+    pub(crate) async fn remove_member(&self, name: &str, policy: RemovalPolicy) -> Result<(), Error> {
+        let metrics = self.leader_metrics()?;
         let membership = metrics.membership_config.membership();
         let ids: Vec<u64> = membership
             .nodes()
@@ -116,164 +126,181 @@ impl RaftNode {
             .map(|(id, _)| *id)
             .collect();
         for id in ids {
-            if majority == Majority::Keep {
-                self.check_majority_without(id, name).await?;
+            if policy == RemovalPolicy::PreserveQuorum {
+                self.check_quorum_without(id, name).await?;
             }
-            self.remove_id(id).await?;
+            self.remove_member_by_id(id).await?;
         }
         Ok(())
     }
 
-    /// Checks that a majority of the voters without `id` is up. Otherwise nothing could be committed afterwards, not even the
-    /// change itself.
-    async fn check_majority_without(&self, id: u64, name: &str) -> Result<(), Error> {
-        let votes = |metrics: &Metrics| {
+    /// Checks that a quorum of the voters other than `id` is reachable. Otherwise nothing could be committed after the
+    /// removal, including the removal itself.
+    async fn check_quorum_without(&self, id: u64, name: &str) -> Result<(), Error> {
+        let is_voter = |metrics: &RaftMetrics| {
             metrics
                 .membership_config
                 .membership()
                 .voter_ids()
                 .any(|voter| voter == id)
         };
-        if !self.with_metrics(votes) {
+        if !self.with_metrics(is_voter) {
             return Ok(());
         }
         let heartbeat = Duration::from_millis(self.raft().config().heartbeat_interval);
-        let wait_max = SILENCE_MAX.max(heartbeat * 3);
-        // Only answers from now on count: a node that answered a moment ago may have stopped since.
-        let began = Instant::now();
+        let wait_max = LIVENESS_TIMEOUT.max(heartbeat * 3);
+        // Count only responses that arrive from now on, because a node that responded a moment ago may have stopped
+        // since.
+        let started = Instant::now();
         loop {
-            let (left, silent) = self.with_metrics(|metrics| left_without(metrics, id, began.elapsed()));
-            if left == 0 || silent.len() < left.div_ceil(2) {
+            let (remaining, unreachable) =
+                self.with_metrics(|metrics| remaining_voters(metrics, id, started.elapsed()));
+            if remaining == 0 || unreachable.len() < remaining.div_ceil(2) {
                 return Ok(());
             }
-            if began.elapsed() >= wait_max {
+            if started.elapsed() >= wait_max {
                 return Err(Error::Membership(format!(
-                    "without {name} there would be no majority, and no write: of the {left} voters that are left, {} \
-                     would be missing, not having answered within {wait_max:?}; start or remove those first, or force it",
-                    silent.join(", ")
+                    "cannot remove {name} without losing quorum: of the {remaining} remaining voters, {} did not \
+                     respond within {wait_max:?}; start or remove the unreachable nodes first, or force the removal",
+                    unreachable.join(", ")
                 )));
             }
-            tokio::time::sleep(CHANGE_PAUSE).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    async fn remove_id(&self, id: u64) -> Result<(), Error> {
-        let metrics = self.leading_metrics()?;
+    async fn remove_member_by_id(&self, id: u64) -> Result<(), Error> {
+        let metrics = self.leader_metrics()?;
         let membership = metrics.membership_config.membership();
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         let Some(record) = membership.get_node(&id) else {
             return Ok(());
         };
-        info!(node = shown(&metrics, id), "removing node");
+        info!(node = describe_member(&metrics, id), "removing node");
         if !voters.contains(&id) {
             return self
-                .change(ChangeMembers::RemoveNodes(BTreeSet::from([id])), false)
+                .change_membership(ChangeMembers::RemoveNodes(BTreeSet::from([id])), false)
                 .await;
         }
         if voters.len() == 1 {
             let text = format!("need at least one voter in configuration: {} is the last", record.name);
             return Err(Error::Membership(text));
         }
-        self.change(ChangeMembers::RemoveVoters(BTreeSet::from([id])), false)
+        self.change_membership(ChangeMembers::RemoveVoters(BTreeSet::from([id])), false)
             .await
     }
 
-    /// Checks whether this node, `me`, leads and [`Self::finish`] has something to do.
-    pub(crate) fn has_unfinished(&self, me: &Peer) -> bool {
-        let is_unfinished =
-            |metrics: &Metrics| is_half_way(metrics) || has_moved(metrics, me) || promotable(metrics).is_some();
+    /// Returns whether this node (`me`) is the leader, no membership change is running, and
+    /// [`Self::run_pending_change`] has work to do.
+    pub(crate) fn has_pending_change(&self, me: &Peer) -> bool {
+        let is_pending = |metrics: &RaftMetrics| {
+            is_stuck_in_joint_config(metrics)
+                || has_address_or_name_changed(metrics, me)
+                || find_promotable_learner(metrics).is_some()
+        };
         self.membership_lock.available_permits() > 0
-            && self.with_metrics(|metrics| is_elected(metrics) && is_unfinished(metrics))
+            && self.with_metrics(|metrics| is_elected(metrics) && is_pending(metrics))
     }
 
-    /// Does one of these, if it is due: completes a change that another leader began, writes the new address of this node,
-    /// `me`, into the membership, or promotes a learner that is to vote and has caught up.
-    pub(crate) async fn finish(&self, me: &Peer) {
-        let Ok(metrics) = self.leading_metrics() else { return };
-        if is_half_way(&metrics) {
-            info!("finishing a change of membership that another leader began");
-            // An empty change keeps the voters that the incomplete change was to lead to.
-            self.try_change(
+    /// Performs at most one pending membership change. In order of priority, it completes a joint configuration that
+    /// another leader started, updates the address of this node (`me`), or promotes a learner that has caught up.
+    pub(crate) async fn run_pending_change(&self, me: &Peer) {
+        let Ok(metrics) = self.leader_metrics() else { return };
+        if is_stuck_in_joint_config(&metrics) {
+            info!("completing membership change started by a previous leader");
+            // An empty change makes openraft exit the joint configuration and switch to its target set of voters.
+            self.try_change_membership(
                 ChangeMembers::AddVoterIds(BTreeSet::new()),
                 false,
-                "membership not finished",
+                "could not complete membership change",
             )
             .await;
             return;
         }
-        if has_moved(&metrics, me) {
-            info!(address = %me.address, "noting this node's new address in the membership");
-            if let Err(error) = self.set_record(me.clone(), true).await {
-                warn!(%error, "address not noted, will be tried again");
+        if has_address_or_name_changed(&metrics, me) {
+            info!(address = %me.address, "updating this node's address in the membership");
+            if let Err(error) = self.update_member_record(me.clone(), true).await {
+                warn!(%error, "could not update this node's address in the membership, will retry");
             }
             return;
         }
-        // One at a time: no promotion may lose the quorum that it starts from.
-        if let Some(id) = promotable(&metrics) {
-            // Its log may hold a `/boot` whose file it never received. Until it is re-seeded, only the others have the data.
+        // Promote one learner at a time, so that a promotion cannot cause the cluster to lose its quorum.
+        if let Some(id) = find_promotable_learner(&metrics) {
+            // A matching log is not enough, so also wait until the learner has applied the log. The log may contain a
+            // `/boot` entry whose database file the learner never received. The learner then does not have the data
+            // until it has resynced.
             let (last, membership) = (metrics.last_log_index, metrics.membership_config.membership());
             let Some(candidate) = membership.get_node(&id).map(|record| peer(id, record)) else {
                 return;
             };
-            if !control::has_applied(self, candidate, last.unwrap_or(0)).await {
+            if !control::wait_for_peer_to_apply(self, candidate, last.unwrap_or(0)).await {
                 return;
             }
-            info!(node = shown(&metrics, id), "promoting node to voter");
-            self.try_change(
+            info!(node = describe_member(&metrics, id), "promoting node to voter");
+            self.try_change_membership(
                 ChangeMembers::AddVoterIds(BTreeSet::from([id])),
                 true,
-                "promotion failed",
+                "could not promote node",
             )
             .await;
         }
     }
 
-    async fn try_change(&self, change: ChangeMembers<u64, Record>, retain: bool, failed: &str) {
-        if let Err(error) = self.change(change, retain).await {
-            warn!(%error, "{failed}, will be tried again");
+    async fn try_change_membership(
+        &self,
+        change: ChangeMembers<u64, MemberRecord>,
+        retain: bool,
+        failure_message: &str,
+    ) {
+        if let Err(error) = self.change_membership(change, retain).await {
+            warn!(%error, "{failure_message}, will retry");
         }
     }
 
-    /// Changes the membership after any change that is in progress, and waits up to [`CHANGE_TIMEOUT`] for a majority.
+    /// Changes the membership after any change in progress has finished, and waits up to [`MEMBERSHIP_CHANGE_TIMEOUT`]
+    /// for the commit. If `retain` is true, a removed voter stays in the cluster as a learner.
     ///
-    /// A change of voters is two entries. The second is proposed even if the caller gives up.
-    async fn change(&self, change: ChangeMembers<u64, Record>, retain: bool) -> Result<(), Error> {
-        let changing = tokio::spawn(change_in_turn(
+    /// Changing the voters takes two entries (joint consensus). The change runs in its own task, so the second entry is
+    /// proposed even if the caller is canceled.
+    async fn change_membership(&self, change: ChangeMembers<u64, MemberRecord>, retain: bool) -> Result<(), Error> {
+        let changing = tokio::spawn(change_membership_under_lock(
             self.raft().clone(),
             self.membership_lock.clone(),
             change,
             retain,
         ));
-        match tokio::time::timeout(CHANGE_TIMEOUT, changing).await {
-            Ok(Ok(changed)) => changed.map_err(|error| self.overtaken(error)),
+        match tokio::time::timeout(MEMBERSHIP_CHANGE_TIMEOUT, changing).await {
+            Ok(Ok(changed)) => changed.map_err(|error| self.attribute_to_quarantine(error)),
             Ok(Err(error)) => Err(Error::Stopped(error.to_string())),
             Err(_) => Err(Error::Membership(format!(
-                "no majority confirmed the change in {CHANGE_TIMEOUT:?}: it may or may not take effect; look at the \
-                 members before you ask for it again"
+                "membership change was not confirmed by a quorum within {MEMBERSHIP_CHANGE_TIMEOUT:?} and may or may not take \
+                 effect; check the membership before you retry"
             ))),
         }
     }
 
-    /// Transfers leadership; see [`crate::node::Node::transfer`].
-    pub(crate) async fn transfer(&self, target: Option<&str>, timeout: Duration) -> Result<(), Error> {
-        match tokio::time::timeout(timeout, self.hand_over(target)).await {
+    /// Transfers leadership. See [`crate::node::Node::transfer_leadership`].
+    pub(crate) async fn transfer_leadership(&self, target: Option<&str>, timeout: Duration) -> Result<(), Error> {
+        match tokio::time::timeout(timeout, self.transfer_until_successor_is_elected(target)).await {
             Ok(done) => done,
             Err(_) => Err(Error::Membership(format!(
-                "nobody has taken over in {timeout:?}; the hand-over may still happen"
+                "no node took over leadership within {timeout:?}; the transfer may still complete"
             ))),
         }
     }
 
-    /// Asks the successor to take over, and asks again whenever this node is elected instead. openraft sends a single request,
-    /// and the successor does not stand for election if it has not flushed all of the log by then.
-    async fn hand_over(&self, target: Option<&str>) -> Result<(), Error> {
+    /// Sends a transfer request to the successor, and repeats the request whenever this node is reelected instead. The
+    /// repetition is needed because openraft sends only one request, which the successor ignores if it has not yet
+    /// fsynced the whole log.
+    async fn transfer_until_successor_is_elected(&self, target: Option<&str>) -> Result<(), Error> {
         loop {
-            let metrics = self.leading_metrics()?;
-            let successor = self.successor(&metrics, target)?;
-            info!(to = shown(&metrics, successor), "handing over leadership");
-            let asked = self.raft().trigger().transfer_leader(successor).await;
-            asked.map_err(|e| Error::Stopped(e.to_string()))?;
-            let decided = self.until(|now| now.current_leader.filter(|_| now.current_term > metrics.current_term));
+            let metrics = self.leader_metrics()?;
+            let successor = self.choose_successor(&metrics, target)?;
+            info!(to = describe_member(&metrics, successor), "transferring leadership");
+            let requested = self.raft().trigger().transfer_leader(successor).await;
+            requested.map_err(|e| Error::Stopped(e.to_string()))?;
+            let decided =
+                self.wait_for_metrics(|now| now.current_leader.filter(|_| now.current_term > metrics.current_term));
             let leader = decided
                 .await
                 .ok_or_else(|| Error::Stopped("consensus has stopped".to_owned()))?;
@@ -282,14 +309,15 @@ impl RaftNode {
             }
             if leader != self.id().0 {
                 return Err(Error::Membership(
-                    "the chosen node did not take over, and a third was elected: ask that one".to_owned(),
+                    "a different node was elected instead of the requested target; send the request to the new leader"
+                        .to_owned(),
                 ));
             }
         }
     }
 
-    /// Returns the voter to hand over to: the one named `target`, or else the most up to date.
-    fn successor(&self, metrics: &Metrics, target: Option<&str>) -> Result<u64, Error> {
+    /// Chooses the next leader: the voter named `target`, or by default the most up-to-date healthy voter.
+    fn choose_successor(&self, metrics: &RaftMetrics, target: Option<&str>) -> Result<u64, Error> {
         let me = self.id().0;
         let membership = metrics.membership_config.membership();
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
@@ -303,23 +331,27 @@ impl RaftNode {
             }
             if !voters.contains(id) {
                 return Err(Error::Membership(format!(
-                    "node {name} does not vote, so it cannot lead"
+                    "node {name} is not a voter, so it cannot become the leader"
                 )));
             }
             if self.progress.health.is_in_quarantine(NodeId(*id)) {
                 return Err(Error::Membership(format!(
-                    "node {name} is in quarantine: choose another, or none"
+                    "node {name} is in quarantine; choose another node or omit the target"
                 )));
             }
-            if self.progress.health.holds_entry(NodeId(*id)) && self.progress.apply_wait.held().is_none() {
+            if self.progress.health.has_blocked_entry(NodeId(*id)) && self.progress.apply_wait.blocked_index().is_none()
+            {
                 return Err(Error::Membership(format!(
-                    "node {name} holds an entry that it cannot apply: choose another, or none"
+                    "node {name} is blocked by a log entry that it cannot apply; choose another node or omit the \
+                     target"
                 )));
             }
-            if !is_up(metrics, *id) {
-                // The leader would step down for a node that is down, and no node would accept writes meanwhile.
+            if !is_reachable(metrics, *id) {
+                // Stepping down for an unreachable node would leave the cluster unable to accept writes until the next
+                // election.
                 return Err(Error::Membership(format!(
-                    "node {name} did not answer within the last {SILENCE_MAX:?}: choose another, or none"
+                    "node {name} has not responded within the last {LIVENESS_TIMEOUT:?}; choose another node or \
+                     omit the target"
                 )));
             }
             return Ok(*id);
@@ -328,13 +360,13 @@ impl RaftNode {
             .into_iter()
             .filter(|id| *id != me && !self.progress.health.is_in_quarantine(NodeId(*id)))
             .max_by_key(|id| {
-                let applies = !self.progress.health.holds_entry(NodeId(*id));
-                (is_up(metrics, *id), applies, matched(metrics, *id))
+                let is_applying = !self.progress.health.has_blocked_entry(NodeId(*id));
+                (is_reachable(metrics, *id), is_applying, match_index(metrics, *id))
             })
             .ok_or(Error::NoPeer)
     }
 
-    /// Returns the voters besides this node.
+    /// Returns all voters except this node.
     pub(crate) fn other_voters(&self) -> Vec<Peer> {
         self.with_metrics(|metrics| {
             let members = members(metrics.membership_config.membership()).into_iter();
@@ -343,12 +375,9 @@ impl RaftNode {
         })
     }
 
-    /// Checks that this node was elected and knows of no later leader. A majority may be out of its reach: see
-    /// [`Self::ensure_leads`]. Cheap enough for every request.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotLeader`].
+    /// Returns [`Error::NotLeader`] unless this node was elected and knows of no newer leader. Unlike
+    /// [`Self::ensure_leader`], this does not require recent contact with a quorum. The check is cheap enough to run
+    /// for every request.
     pub(crate) fn ensure_elected(&self) -> Result<(), Error> {
         if self.with_metrics(is_elected) {
             return Ok(());
@@ -356,69 +385,65 @@ impl RaftNode {
         Err(Error::NotLeader { leader: self.leader() })
     }
 
-    /// Checks that this node leads and that a majority has answered it recently, as a weak read requires.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotLeader`].
-    pub(crate) fn ensure_leads(&self) -> Result<(), Error> {
-        if self.is_leader()? {
+    /// Returns [`Error::NotLeader`] unless this node is the leader and has had recent contact with a quorum, as weak
+    /// reads require.
+    pub(crate) fn ensure_leader(&self) -> Result<(), Error> {
+        if self.check_leadership()? {
             return Ok(());
         }
         Err(Error::NotLeader { leader: self.leader() })
     }
 
-    /// Returns the metrics if this node leads and a majority has answered it recently.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotLeader`].
-    fn leading_metrics(&self) -> Result<Metrics, Error> {
+    /// Returns the metrics if this node is the leader and has had recent contact with a quorum, or [`Error::NotLeader`]
+    /// otherwise.
+    fn leader_metrics(&self) -> Result<RaftMetrics, Error> {
         let metrics = self.metrics();
-        if is_elected(&metrics) && self.is_answered(&metrics) {
+        if is_elected(&metrics) && self.has_quorum_contact(&metrics) {
             return Ok(metrics);
         }
         Err(Error::NotLeader { leader: self.leader() })
     }
 
-    /// Removes the member called `name`, which is [`overdue`].
-    pub(crate) async fn reap(&self, name: &str) {
+    /// Removes the unreachable member `name`, which was chosen by [`find_member_to_reap`].
+    pub(crate) async fn reap_member(&self, name: &str) {
         let metrics = &self.progress.metrics;
-        match self.remove(name, Majority::Keep).await {
+        match self.remove_member(name, RemovalPolicy::PreserveQuorum).await {
             Ok(()) => {
                 metrics.nodes_reaped.fetch_add(1, Ordering::Relaxed);
-                info!(node = %name, "reaped a member that did not answer");
+                info!(node = %name, "removed unreachable member");
             }
             Err(error) => {
                 metrics.reaps_failed.fetch_add(1, Ordering::Relaxed);
-                warn!(node = %name, %error, "silent member not removed, will be tried again");
+                warn!(node = %name, %error, "could not remove unreachable member, will retry");
             }
         }
     }
 }
 
-/// Makes one change while it holds `membership_lock`: between the two entries of another change it would end that one early.
-async fn change_in_turn(
+/// Performs one membership change under `membership_lock`. A voter change takes two log entries. Without the lock, this
+/// change could run between the two entries of another change, and end that change's joint configuration early.
+async fn change_membership_under_lock(
     raft: Raft,
     membership_lock: Arc<Semaphore>,
-    change: ChangeMembers<u64, Record>,
+    change: ChangeMembers<u64, MemberRecord>,
     retain: bool,
 ) -> Result<(), Error> {
     let _permit = membership_lock
         .acquire()
         .await
         .map_err(|e| Error::Stopped(e.to_string()))?;
-    let deadline = Instant::now() + CHANGE_TIMEOUT;
+    let deadline = Instant::now() + MEMBERSHIP_CHANGE_TIMEOUT;
     loop {
-        // A node that was removed may still be elected, to commit its own removal. openraft panics in debug builds if it is
-        // asked for a change then. Nothing was appended, for certain.
-        if !may_change(&raft.metrics().borrow_watched()) {
+        // A removed node can still be elected, in order to commit its own removal. Requesting a change from such a
+        // leader makes openraft panic in debug builds. Nothing has been appended at this point.
+        if !may_change_membership(&raft.metrics().borrow_watched()) {
             return Err(Error::NotLeader { leader: None });
         }
         let Err(error) = raft.change_membership(change.clone(), retain).await else {
             return Ok(());
         };
-        // Nothing was appended, for certain, since an entry of an earlier leader is not committed yet.
+        // `InProgress` means that an earlier leader's change is not committed yet. Nothing was appended, so it is safe
+        // to retry.
         let in_progress = matches!(
             error,
             RaftError::APIError(ClientWriteError::ChangeMembershipError(
@@ -426,33 +451,33 @@ async fn change_in_turn(
             ))
         );
         if !in_progress || Instant::now() >= deadline {
-            return Err(write_error(error));
+            return Err(convert_write_error(error));
         }
-        tokio::time::sleep(CHANGE_PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Returns why consensus refuses a change of the membership, in words for an operator.
-pub(crate) fn refusal(error: &ChangeMembershipErrorOf<TypeConfig>) -> String {
+/// Explains to an operator why openraft rejected a membership change.
+pub(crate) fn describe_rejection(error: &ChangeMembershipErrorOf<TypeConfig>) -> String {
     let text = match error {
         ChangeMembershipError::InProgress(_) | ChangeMembershipError::UncommittedLeaderLog(_) => {
-            "another change of the membership is not committed yet; try again"
+            "another membership change is still in progress; try again"
         }
         ChangeMembershipError::EmptyMembership(_) => "a cluster needs at least one voter",
-        ChangeMembershipError::LearnerNotFound(_) => "the node is not a member any more",
+        ChangeMembershipError::LearnerNotFound(_) => "the node is no longer a member",
         ChangeMembershipError::UnsupportedMembershipTransition(_) | ChangeMembershipError::NodeMetadataChanged(_) => {
-            "the membership has changed meanwhile; look at it, and try again"
+            "the membership was changed concurrently; check it and try again"
         }
     };
     text.to_owned()
 }
 
-/// Returns the members, in order of name.
-pub(crate) fn members(membership: &Membership) -> Vec<Member> {
+/// Returns the members, sorted by name.
+pub(crate) fn members(membership: &Membership) -> Vec<ClusterMember> {
     let voters: BTreeSet<u64> = membership.voter_ids().collect();
-    let mut members: Vec<Member> = membership
+    let mut members: Vec<ClusterMember> = membership
         .nodes()
-        .map(|(id, record)| Member {
+        .map(|(id, record)| ClusterMember {
             peer: peer(*id, record),
             voter: record.voter,
             catching_up: record.voter && !voters.contains(id),
@@ -462,11 +487,13 @@ pub(crate) fn members(membership: &Membership) -> Vec<Member> {
     members
 }
 
-/// Returns the records of the founding voters. `cluster` is the random number that identifies the cluster. One that is founded
-/// anew with the data of an earlier one gets another number, and refuses nodes of the earlier one.
-pub(crate) fn founders(voters: Vec<Peer>, cluster: u64) -> BTreeMap<u64, Record> {
+/// Returns the records for the initial voters of a new cluster.
+///
+/// `cluster` is the random cluster ID. A cluster that is bootstrapped from the data of an earlier cluster gets a new
+/// ID, and therefore rejects the earlier cluster's nodes.
+pub(crate) fn initial_members(voters: Vec<Peer>, cluster: u64) -> BTreeMap<u64, MemberRecord> {
     let record = |peer: Peer| {
-        let record = Record {
+        let record = MemberRecord {
             name: peer.name,
             address: peer.address,
             voter: true,
@@ -477,14 +504,13 @@ pub(crate) fn founders(voters: Vec<Peer>, cluster: u64) -> BTreeMap<u64, Record>
     voters.into_iter().map(record).collect()
 }
 
-/// Returns the number of the cluster; 0 if there is none.
-pub(crate) fn cluster(membership: &Membership) -> u64 {
+/// Returns the cluster ID, or 0 if the membership is empty.
+pub(crate) fn cluster_id(membership: &Membership) -> u64 {
     membership.nodes().next().map_or(0, |(_, record)| record.cluster)
 }
 
-/// Returns the name of each follower, and the index through which its log is known to match that of `me`. Empty unless
-/// `me` leads.
-pub(crate) fn followers(metrics: &Metrics, me: NodeId) -> Vec<(String, u64)> {
+/// Returns each follower's name and match index. The result is empty unless `me` is the leader.
+pub(crate) fn follower_match_indexes(metrics: &RaftMetrics, me: NodeId) -> Vec<(String, u64)> {
     let name = |id: u64| {
         let mut nodes = metrics.membership_config.membership().nodes();
         nodes
@@ -501,7 +527,7 @@ pub(crate) fn followers(metrics: &Metrics, me: NodeId) -> Vec<(String, u64)> {
 }
 
 /// Converts a member's record into a peer.
-pub(crate) fn peer(id: u64, record: &Record) -> Peer {
+pub(crate) fn peer(id: u64, record: &MemberRecord) -> Peer {
     Peer {
         id: NodeId(id),
         name: record.name.clone(),
@@ -509,36 +535,35 @@ pub(crate) fn peer(id: u64, record: &Record) -> Peer {
     }
 }
 
-/// Describes a member for log messages: `n2 at db2:4002`.
-pub(crate) fn shown(metrics: &Metrics, id: u64) -> String {
+/// Describes a member for log messages, e.g. `n2 at db2:4002`.
+pub(crate) fn describe_member(metrics: &RaftMetrics, id: u64) -> String {
     let record = metrics.membership_config.membership().get_node(&id);
-    record.map_or_else(
-        || "a node that is no member".to_owned(),
-        |record| peer(id, record).to_string(),
-    )
+    record.map_or_else(|| "a non-member node".to_owned(), |record| peer(id, record).to_string())
 }
 
-/// Checks whether this node was elected, and knows of no later leader.
+/// Returns whether this node was elected and knows of no newer leader.
 ///
-/// openraft names a node as its own leader even after it was removed or shut down, so this checks its state as well.
-pub(crate) fn is_elected(metrics: &Metrics) -> bool {
+/// openraft still reports a node as its own leader after it was removed or shut down, so this also checks the server
+/// state.
+pub(crate) fn is_elected(metrics: &RaftMetrics) -> bool {
     metrics.current_leader == Some(metrics.id) && metrics.state == ServerState::Leader
 }
 
-/// Checks whether no other node votes.
-pub(crate) fn is_alone(metrics: &Metrics) -> bool {
-    // Does not call `voter_ids`, which builds a set: this runs with every request.
+/// Returns whether there are no voters other than this node.
+pub(crate) fn is_only_voter(metrics: &RaftMetrics) -> bool {
+    // This runs for every request, so avoid `voter_ids`, which allocates a set.
     let configs = metrics.membership_config.membership().get_joint_config();
     configs.iter().flatten().all(|id| *id == metrics.id)
 }
 
-/// Returns whether a node other than `me` votes.
-pub(crate) fn others_vote(membership: &Membership, me: NodeId) -> bool {
+/// Returns whether there is a voter other than `me`.
+pub(crate) fn has_other_voters(membership: &Membership, me: NodeId) -> bool {
     membership.voter_ids().any(|voter| voter != me.0)
 }
 
-/// Returns the leader that the metrics name, unless it is this node and [`leads`] is false.
-pub(crate) fn leader(metrics: &Metrics) -> Option<Peer> {
+/// Returns the leader according to the metrics. Returns `None` if the metrics name this node but [`is_elected`] is
+/// false.
+pub(crate) fn leader(metrics: &RaftMetrics) -> Option<Peer> {
     let id = metrics.current_leader?;
     if id == metrics.id && !is_elected(metrics) {
         return None;
@@ -548,22 +573,22 @@ pub(crate) fn leader(metrics: &Metrics) -> Option<Peer> {
 }
 
 /// Returns the index through which a node's log is known to match the leader's.
-fn matched(metrics: &Metrics, id: u64) -> Option<u64> {
+fn match_index(metrics: &RaftMetrics, id: u64) -> Option<u64> {
     let replication = metrics.replication.as_ref()?;
     replication.get(&id)?.as_ref().map(|at| at.index)
 }
 
-/// Checks whether this node votes by the latest membership in its log, committed or not. Only then may openraft be asked to
-/// change the membership.
-pub(crate) fn may_change(metrics: &Metrics) -> bool {
+/// Returns whether this node is a voter in the latest membership in its log, committed or not. Only such a node may
+/// request a membership change from openraft.
+pub(crate) fn may_change_membership(metrics: &RaftMetrics) -> bool {
     let membership = metrics.membership_config.membership();
     membership.voter_ids().any(|id| id == metrics.id)
 }
 
-/// Checks whether this node is a member by a membership that is committed, and votes if it is meant to.
-pub(crate) fn has_joined(metrics: &Metrics) -> bool {
+/// Returns whether this node is in the committed membership and, if it is configured as a voter, has been promoted.
+pub(crate) fn has_joined(metrics: &RaftMetrics) -> bool {
     let membership = metrics.committed_membership_config.membership();
-    let votes = || {
+    let is_voter = || {
         membership
             .get_joint_config()
             .iter()
@@ -571,122 +596,142 @@ pub(crate) fn has_joined(metrics: &Metrics) -> bool {
     };
     membership
         .get_node(&metrics.id)
-        .is_some_and(|record| !record.voter || votes())
+        .is_some_and(|record| !record.voter || is_voter())
 }
 
-/// Checks whether a committed membership has removed this node.
-pub(crate) fn is_removed(metrics: &Metrics) -> bool {
+/// Returns whether a committed membership change has removed this node.
+pub(crate) fn is_removed(metrics: &RaftMetrics) -> bool {
     let membership = metrics.committed_membership_config.membership();
     membership.nodes().next().is_some() && membership.get_node(&metrics.id).is_none()
 }
 
-/// Returns the number of voters that would be left without `id`, and the names of those among them that have not answered
-/// for longer than `silence`.
-fn left_without(metrics: &Metrics, id: u64, silence: Duration) -> (usize, Vec<String>) {
+/// Returns the number of voters other than `id`, and the names of any of them that have not responded within `window`.
+fn remaining_voters(metrics: &RaftMetrics, id: u64, window: Duration) -> (usize, Vec<String>) {
     let membership = metrics.membership_config.membership();
-    let left: BTreeSet<u64> = membership.voter_ids().filter(|voter| *voter != id).collect();
-    let answered = |voter: &u64| {
+    let remaining: BTreeSet<u64> = membership.voter_ids().filter(|voter| *voter != id).collect();
+    let has_responded = |voter: &u64| {
         let at = metrics
             .heartbeat
             .as_ref()
             .and_then(|nodes| nodes.get(voter).copied().flatten());
-        *voter == metrics.id || at.is_some_and(|at| at.elapsed() <= silence)
+        *voter == metrics.id || at.is_some_and(|at| at.elapsed() <= window)
     };
-    let silent = left.iter().filter(|voter| !answered(voter));
+    let unreachable = remaining.iter().filter(|voter| !has_responded(voter));
     let name = |voter: &u64| membership.get_node(voter).map(|record| record.name.clone());
-    (left.len(), silent.filter_map(name).collect())
+    (remaining.len(), unreachable.filter_map(name).collect())
 }
 
-/// Checks whether a node has answered this leader recently.
-fn is_up(metrics: &Metrics, id: u64) -> bool {
-    let answered = metrics.heartbeat.as_ref().and_then(|nodes| nodes.get(&id).copied());
-    answered.flatten().is_some_and(|at| at.elapsed() <= SILENCE_MAX)
+/// Returns whether a node has recently responded to this leader.
+fn is_reachable(metrics: &RaftMetrics, id: u64) -> bool {
+    let last_response = metrics.heartbeat.as_ref().and_then(|nodes| nodes.get(&id).copied());
+    last_response
+        .flatten()
+        .is_some_and(|at| at.elapsed() <= LIVENESS_TIMEOUT)
 }
 
-/// Checks whether a change of voters is incomplete: the first of its two entries is committed, and the second is missing.
-fn is_half_way(metrics: &Metrics) -> bool {
+/// Returns whether a voter change is stuck in its joint configuration. Such a change takes two log entries. It is stuck
+/// if the first entry is committed but the second entry is not in the log.
+fn is_stuck_in_joint_config(metrics: &RaftMetrics) -> bool {
     let membership = &metrics.membership_config;
     membership.membership().get_joint_config().len() > 1
         && membership.log_id() == metrics.committed_membership_config.log_id()
 }
 
-/// Checks whether this node leads, and a change of voters is incomplete or a learner still has to become a voter.
-pub(crate) fn is_changing(metrics: &Metrics) -> bool {
+/// Returns whether this node is the leader and either a voter change is incomplete or a learner is awaiting promotion.
+pub(crate) fn is_membership_changing(metrics: &RaftMetrics) -> bool {
     let membership = metrics.membership_config.membership();
     let voters: BTreeSet<u64> = membership.voter_ids().collect();
     let mut nodes = membership.nodes();
-    is_elected(metrics) && (is_half_way(metrics) || nodes.any(|(id, record)| record.voter && !voters.contains(id)))
+    is_elected(metrics)
+        && (is_stuck_in_joint_config(metrics) || nodes.any(|(id, record)| record.voter && !voters.contains(id)))
 }
 
-/// Checks whether this node, `me`, leads under another address or name than the membership has. That happens when the only
-/// voter has moved.
-fn has_moved(metrics: &Metrics, me: &Peer) -> bool {
+/// Returns whether this node (`me`) is the leader and its address or name differs from its membership record. This
+/// happens when a cluster's only voter is restarted with a new address or node ID.
+fn has_address_or_name_changed(metrics: &RaftMetrics, me: &Peer) -> bool {
     let record = metrics.membership_config.membership().get_node(&me.id.0);
     is_elected(metrics) && record.is_some_and(|record| record.address != me.address || record.name != me.name)
 }
 
-/// Returns a learner that is to vote, has caught up, and is up. A voter that is down could cost the cluster its majority.
-pub(crate) fn promotable(metrics: &Metrics) -> Option<u64> {
+/// Returns a learner that is awaiting promotion, has caught up and is reachable. Promoting an unreachable node could
+/// cause quorum loss.
+pub(crate) fn find_promotable_learner(metrics: &RaftMetrics) -> Option<u64> {
     let membership = metrics.membership_config.membership();
     let voters: BTreeSet<u64> = membership.voter_ids().collect();
     let last = metrics.last_log_index.unwrap_or(0);
     membership
         .nodes()
         .filter(|(id, record)| record.voter && !voters.contains(id))
-        .filter(|(id, _)| matched(metrics, **id).is_some_and(|at| at + PROMOTION_LAG_MAX >= last))
-        .find(|(id, _)| is_up(metrics, **id))
+        .filter(|(id, _)| match_index(metrics, **id).is_some_and(|at| at + PROMOTION_LAG_MAX >= last))
+        .find(|(id, _)| is_reachable(metrics, **id))
         .map(|(id, _)| *id)
 }
 
-/// Returns the name of a member that has not answered this leader for too long (`-raft-reap-node-timeout` and similar flags),
-/// and may be removed. This node has led for `led_for`.
+/// Returns the name of a member that has been unreachable for too long (`-raft-reap-node-timeout` and related flags)
+/// and is safe to remove. `leader_for` is how long this node has been the leader.
 ///
-/// Invariant: a voter is removed only if [`VOTERS_MIN`] others are left, and a majority of those answers. A leader that is cut
-/// off, or has only just been elected, removes no member.
-pub(crate) fn overdue(metrics: &Metrics, limits: SilenceLimits, led_for: Duration) -> Option<String> {
-    if limits == SilenceLimits::default() || !is_elected(metrics) {
+/// A voter is removed only if at least [`VOTERS_AFTER_REAP_MIN`] voters remain and a quorum of them is reachable. A
+/// leader that is partitioned or was only just elected therefore removes no members.
+pub(crate) fn find_member_to_reap(
+    metrics: &RaftMetrics,
+    timeouts: ReapTimeouts,
+    leader_for: Duration,
+) -> Option<String> {
+    if timeouts == ReapTimeouts::default() || !is_elected(metrics) {
         return None;
     }
     let config = metrics.membership_config.membership();
     let voters: BTreeSet<u64> = config.voter_ids().collect();
-    let silence = |id: u64| {
-        let answered = metrics.heartbeat.as_ref().and_then(|nodes| nodes.get(&id).copied());
-        answered.flatten().map_or(led_for, |at| at.elapsed().min(led_for))
+    let since_contact = |id: u64| {
+        let last_response = metrics.heartbeat.as_ref().and_then(|nodes| nodes.get(&id).copied());
+        last_response
+            .flatten()
+            .map_or(leader_for, |at| at.elapsed().min(leader_for))
     };
-    let seen = config.nodes().map(|(id, record)| Seen {
+    let liveness = config.nodes().map(|(id, record)| MemberLiveness {
         name: record.name.clone(),
-        votes: voters.contains(id),
+        counts_for_quorum: voters.contains(id),
         is_voter: record.voter,
-        silence: if *id == metrics.id {
+        since_contact: if *id == metrics.id {
             Duration::ZERO
         } else {
-            silence(*id)
+            since_contact(*id)
         },
     });
-    choose(&seen.collect::<Vec<_>>(), limits)
+    choose_member_to_reap(&liveness.collect::<Vec<_>>(), timeouts)
 }
 
-/// A member as the leader sees it.
+/// A member's role and liveness, as seen by the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Seen {
+struct MemberLiveness {
     name: String,
-    /// True if the member counts for the quorum.
-    votes: bool,
-    /// True if the member votes, or is to vote.
+    /// True if the member counts toward the quorum.
+    counts_for_quorum: bool,
+    /// True if the member is a voter or is awaiting promotion.
     is_voter: bool,
-    silence: Duration,
+    since_contact: Duration,
 }
 
-fn choose(members: &[Seen], limits: SilenceLimits) -> Option<String> {
-    let is_overdue = |member: &&Seen| {
-        let limit = if member.is_voter { limits.voter } else { limits.replica };
-        !limit.is_zero() && member.silence > limit
+fn choose_member_to_reap(members: &[MemberLiveness], timeouts: ReapTimeouts) -> Option<String> {
+    let is_overdue = |member: &&MemberLiveness| {
+        let limit = if member.is_voter {
+            timeouts.voter
+        } else {
+            timeouts.replica
+        };
+        !limit.is_zero() && member.since_contact > limit
     };
-    let may_go = |member: &&Seen| {
-        let left = || members.iter().filter(|other| other.votes && other.name != member.name);
-        let present = left().filter(|other| other.silence <= SILENCE_MAX).count();
-        !member.votes || left().count() >= VOTERS_MIN && present > left().count() / 2
+    let is_removable = |member: &&MemberLiveness| {
+        let remaining = || {
+            members
+                .iter()
+                .filter(|other| other.counts_for_quorum && other.name != member.name)
+        };
+        let reachable = remaining()
+            .filter(|other| other.since_contact <= LIVENESS_TIMEOUT)
+            .count();
+        !member.counts_for_quorum || remaining().count() >= VOTERS_AFTER_REAP_MIN && reachable > remaining().count() / 2
     };
-    let found = members.iter().filter(is_overdue).find(may_go);
+    let found = members.iter().filter(is_overdue).find(is_removable);
     found.map(|member| member.name.clone())
 }

@@ -1,7 +1,8 @@
-//! Defines the messages between members on control, append and bulk streams. Drawn in docs/internals/formats.md, "Peers".
+//! The messages that members exchange on control, append and bulk streams. See
+//! docs/internals/formats.md#raft-messages.
 //!
-//! Each stream begins with an [`Open`] that names both ends. A node closes a stream that is addressed to another identity, so
-//! that a leader never appends to a wiped node at a known address by mistake.
+//! Every stream starts with a [`StreamHeader`] that identifies both ends. A node closes a stream that is addressed to a
+//! different identity, so a leader cannot mistake a wiped node for the member that used to have its address.
 
 use std::io;
 
@@ -13,31 +14,31 @@ use openraft::raft::{
 };
 use prost::Message;
 
-use crate::apply::changes::transfer::ChangesPiece;
+use crate::apply::changes::transfer::ChangesChunk;
 use crate::health::HealthReport;
 use crate::raft::codec::{self, VoteMessage};
 use crate::raft::control;
 use crate::raft::proposal::{LogId, TypeConfig, Vote, log_id, position};
 
-/// The version of the protocol between nodes that this release uses.
-pub(crate) const VERSION: u32 = 1;
+/// The version of the inter-node protocol that this build implements.
+pub(crate) const PROTOCOL_VERSION: u32 = 1;
 
 /// The first frame of every stream.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct Open {
+pub(crate) struct StreamHeader {
     #[prost(uint32, tag = "1")]
     pub version: u32,
     #[prost(fixed64, tag = "2")]
     pub from: u64,
     #[prost(fixed64, tag = "3")]
     pub to: u64,
-    /// A random number of the sender's process.
+    /// A random ID for the sending process.
     #[prost(fixed64, tag = "4")]
-    pub process: u64,
+    pub process_id: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct VoteAsk {
+pub(crate) struct VoteRequestMessage {
     #[prost(message, optional, tag = "1")]
     pub vote: Option<VoteMessage>,
     #[prost(message, optional, tag = "2")]
@@ -47,7 +48,7 @@ pub(crate) struct VoteAsk {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct VoteAnswer {
+pub(crate) struct VoteResponseMessage {
     #[prost(message, optional, tag = "1")]
     pub vote: Option<VoteMessage>,
     #[prost(bool, tag = "2")]
@@ -67,7 +68,7 @@ pub(crate) struct EntryMessage {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct AppendAsk {
+pub(crate) struct AppendMessage {
     #[prost(message, optional, tag = "1")]
     pub vote: Option<VoteMessage>,
     #[prost(message, optional, tag = "2")]
@@ -76,17 +77,17 @@ pub(crate) struct AppendAsk {
     pub committed: Option<Position>,
     #[prost(message, repeated, tag = "4")]
     pub entries: Vec<EntryMessage>,
-    /// The index through which the receiver has acknowledged everything to this leader in this term; 0 when unknown.
+    /// The highest index that the receiver has acknowledged to this leader in this term, or 0 if unknown.
     #[prost(uint64, tag = "5")]
     pub acknowledged: u64,
 }
 
-/// The answer to an append. `kind` says which of the other fields are set.
+/// The response to an append. `kind` determines which other fields are set.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct AppendAnswer {
+pub(crate) struct AppendResponse {
     #[prost(enumeration = "AppendKind", tag = "1")]
     pub kind: i32,
-    /// Matched position, or the conflicting one.
+    /// The matched or conflicting position.
     #[prost(message, optional, tag = "2")]
     pub position: Option<Position>,
     #[prost(message, optional, tag = "3")]
@@ -97,18 +98,18 @@ pub(crate) struct AppendAnswer {
 #[repr(i32)]
 pub(crate) enum AppendKind {
     Unset = 0,
-    /// The receiver has flushed everything that was sent.
+    /// The receiver has fsynced all entries in the request.
     Success = 1,
-    /// Flushed up to `position`.
+    /// The receiver has fsynced the entries through `position`.
     Partial = 2,
-    /// `position` (the request's previous one) does not match.
+    /// The receiver's log does not match at `position`, which is the request's previous position.
     Conflict = 3,
-    /// `vote` is higher than the sender's.
+    /// The receiver's `vote` is higher than the sender's vote.
     HigherVote = 4,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct TransferAsk {
+pub(crate) struct TransferRequest {
     #[prost(message, optional, tag = "1")]
     pub from: Option<VoteMessage>,
     #[prost(fixed64, tag = "2")]
@@ -119,107 +120,110 @@ pub(crate) struct TransferAsk {
 
 /// A request on a control stream.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct ControlAsk {
-    /// Number of the request on its stream, from 1. The answer repeats it, so that the sender recognizes a late answer.
+pub(crate) struct ControlRequest {
+    /// The request's sequence number on its stream, starting at 1. The response echoes it, so that the sender can
+    /// discard late responses.
     #[prost(uint64, tag = "15")]
     pub sequence: u64,
-    #[prost(oneof = "ControlAskKind", tags = "1, 2, 3, 4, 5, 6")]
-    pub kind: Option<ControlAskKind>,
+    #[prost(oneof = "ControlRequestKind", tags = "1, 2, 3, 4, 5, 6")]
+    pub kind: Option<ControlRequestKind>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
-pub(crate) enum ControlAskKind {
+pub(crate) enum ControlRequestKind {
     #[prost(message, tag = "1")]
-    Vote(VoteAsk),
+    Vote(VoteRequestMessage),
     #[prost(message, tag = "2")]
-    PreVote(VoteAsk),
-    /// A heartbeat: an append without entries.
+    PreVote(VoteRequestMessage),
+    /// An append without entries.
     #[prost(message, tag = "3")]
-    Heartbeat(AppendAsk),
+    Heartbeat(AppendMessage),
     #[prost(message, tag = "4")]
-    Transfer(TransferAsk),
-    /// The index that a linearizable read on the asking node must wait for.
+    Transfer(TransferRequest),
+    /// Requests the index that a linearizable read on the sender must wait for.
     #[prost(message, tag = "5")]
-    ReadIndex(ReadIndexAsk),
-    /// A request for hashes of the receiver's database at some indexes, to compare them.
+    ReadIndex(ReadIndexRequest),
+    /// Requests the receiver's health report, including its state hashes.
     #[prost(message, tag = "6")]
-    StateHashes(StateHashesAsk),
+    StateHashes(StateHashesRequest),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct ReadIndexAsk {}
+pub(crate) struct ReadIndexRequest {}
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct StateHashesAsk {}
+pub(crate) struct StateHashesRequest {}
 
-/// A reply on a control stream.
+/// A response on a control stream.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct ControlAnswer {
+pub(crate) struct ControlResponse {
     /// The sequence number of the request.
     #[prost(uint64, tag = "15")]
     pub sequence: u64,
-    #[prost(oneof = "ControlAnswerKind", tags = "1, 2, 3, 4, 5, 6")]
-    pub kind: Option<ControlAnswerKind>,
+    #[prost(oneof = "ControlResponseKind", tags = "1, 2, 3, 4, 5, 6")]
+    pub kind: Option<ControlResponseKind>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
-pub(crate) enum ControlAnswerKind {
-    /// The node could not do it; the text says why.
+pub(crate) enum ControlResponseKind {
+    /// The request failed with the given error message.
     #[prost(string, tag = "1")]
     Failed(String),
     #[prost(message, tag = "2")]
-    Vote(VoteAnswer),
+    Vote(VoteResponseMessage),
     #[prost(message, tag = "3")]
-    Append(AppendAnswer),
+    Append(AppendResponse),
     #[prost(message, tag = "4")]
-    Transfer(TransferAnswer),
+    Transfer(TransferResponse),
     #[prost(uint64, tag = "5")]
     ReadIndex(u64),
     #[prost(message, tag = "6")]
-    StateHashes(StateHashesAnswer),
+    StateHashes(StateHashesResponse),
 }
 
-/// A node's report about its database.
+/// The wire form of a node's [`HealthReport`].
 #[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct StateHashesAnswer {
+pub(crate) struct StateHashesResponse {
     #[prost(message, repeated, tag = "1")]
     pub state_hashes: Vec<StateHashMessage>,
-    /// The reason why the node is in quarantine; empty if it is not. During a quarantine its hashes mean nothing.
+    /// Why the node is in quarantine, or empty if it is not. A quarantined node's hashes are meaningless.
     #[prost(string, tag = "2")]
     pub quarantine: String,
-    /// True if the node requests a verification of all databases, for example because it has read damaged pages.
+    /// True if the node requests a cluster-wide verification, e.g. because it has read corrupt pages.
     #[prost(bool, tag = "3")]
     pub is_suspect: bool,
-    /// Number of times that the node's process has been in quarantine so far.
+    /// Number of times that the node's process has been in quarantine.
     #[prost(uint64, tag = "4")]
     pub quarantines: u64,
-    /// The reason for the last quarantine; empty if there was none.
+    /// The reason for the most recent quarantine, or empty if there was none.
     #[prost(string, tag = "5")]
     pub last_quarantine: String,
-    /// The node that sent its database, if no verification has confirmed that since; 0 otherwise.
+    /// The peer from which the node received its database, or 0 if the database was built locally or a verification has
+    /// confirmed it.
     #[prost(fixed64, tag = "6")]
     pub source: u64,
-    /// The last entry that its database has.
+    /// Index of the last entry that the node has applied.
     #[prost(uint64, tag = "7")]
     pub applied: u64,
-    /// Microseconds since 1970 UTC by its clock.
+    /// The node's current time, in microseconds since the Unix epoch.
     #[prost(sint64, tag = "8")]
     pub clock_us: i64,
-    /// The SQLite extensions that it was started with.
+    /// The SQLite extensions that are available on the node.
     #[prost(message, optional, tag = "9")]
     pub extensions: Option<ExtensionSet>,
-    /// The entry that it holds since it cannot apply it; 0 for none.
+    /// Index of the entry that is blocked on the node, or 0.
     #[prost(uint64, tag = "10")]
-    pub held: u64,
-    /// The last entry whose row changes were delivered, as far as it knows; 0 for none.
+    pub blocked_index: u64,
+    /// Index of the last entry whose row changes have been delivered by change data capture (CDC), as far as the node
+    /// knows, or 0.
     #[prost(uint64, tag = "11")]
     pub delivered: u64,
-    /// True if row changes are to be captured.
+    /// True if the node needs row changes to be captured. See [`HealthReport::wants_changes`].
     #[prost(bool, tag = "12")]
     pub wants_changes: bool,
-    /// See [`HealthReport::led_term`].
+    /// See [`HealthReport::last_leader_term`].
     #[prost(uint64, tag = "13")]
-    pub led_term: u64,
+    pub last_leader_term: u64,
 }
 
 /// A hash of the database's state at one index, to be compared between nodes.
@@ -234,78 +238,79 @@ pub(crate) struct StateHashMessage {
     pub hash: u64,
 }
 
+/// The wire form of [`crate::apply::state_hash::HashKind`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
 pub(crate) enum StateHashKind {
-    /// A kind that a later release has added; not compared.
+    /// A kind that was added in a newer version. It is ignored.
     Unknown = 0,
     Effect = 1,
     Content = 2,
-    Memory = 3,
+    InternalState = 3,
     Check = 4,
 }
 
-/// The answer to a transfer of leadership.
+/// The response to a leadership transfer.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct TransferAnswer {
-    /// The reason for a refusal; empty if the receiver accepts.
+pub(crate) struct TransferResponse {
+    /// Why the receiver rejected the transfer, or empty if it accepted.
     #[prost(string, tag = "1")]
-    pub refused: String,
+    pub rejection: String,
 }
 
 /// A frame on a bulk stream.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct BulkAsk {
-    #[prost(oneof = "BulkAskKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
-    pub kind: Option<BulkAskKind>,
+pub(crate) struct BulkFrame {
+    #[prost(oneof = "BulkFrameKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    pub kind: Option<BulkFrameKind>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
-pub(crate) enum BulkAskKind {
-    /// The first frame of a database.
+pub(crate) enum BulkFrameKind {
+    /// The first frame of a database transfer.
     #[prost(message, tag = "1")]
-    Head(SnapshotHead),
+    Header(SnapshotHeader),
     /// The next bytes of the database file.
     #[prost(bytes = "bytes", tag = "2")]
     Chunk(Bytes),
-    /// The last frame of a database: the XXH3 of all its bytes.
+    /// The last frame of a database transfer, containing the XXH3 hash of the whole file.
     #[prost(fixed64, tag = "3")]
     End(u64),
-    /// A piece of the data that is gathered for a load, outside of the database.
+    /// A chunk of the data of an unfinished `/db/load` import. That data is staged in a file outside the database.
     #[prost(message, tag = "4")]
-    Gathered(GatheredPiece),
-    /// A request for the receiver's database. The receiver sends the same frames as to a follower, or refuses.
+    LoadData(LoadDataChunk),
+    /// Requests the other node's database. That node responds with a normal snapshot transfer or with `Rejected`.
     #[prost(message, tag = "5")]
-    Seed(SeedAsk),
-    /// The reason why the database, or the rest of it, is not sent.
+    Resync(ResyncRequest),
+    /// The node will not send its database, or the rest of it. Contains the reason.
     #[prost(string, tag = "6")]
-    Refused(String),
-    /// A chunk, compressed (DEFLATE).
+    Rejected(String),
+    /// A DEFLATE-compressed chunk of the database file.
     #[prost(bytes = "bytes", tag = "7")]
     Compressed(Bytes),
-    /// The receiver's reply to a head: it wants the row changes after this entry, too.
+    /// The receiver's response to the header, requesting the captured row changes after this index.
     #[prost(uint64, tag = "8")]
     ChangesFrom(u64),
-    /// A piece of the kept row changes.
+    /// A chunk of the captured row changes.
     #[prost(message, tag = "9")]
-    Changes(ChangesPiece),
+    Changes(ChangesChunk),
 }
 
-/// The request of a node in quarantine, or of one that holds an entry, for a database.
+/// A request for the leader's database, sent by a node that is in quarantine or has a blocked entry.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct SeedAsk {
-    /// The index that the database must have reached: the last one that the asking node has applied, or that of the entry
-    /// that it holds.
+pub(crate) struct ResyncRequest {
+    /// The minimum index that the database must have applied. This is the requester's applied index, or the index of
+    /// its blocked entry.
     #[prost(uint64, tag = "1")]
-    pub from: u64,
+    pub index_min: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct GatheredPiece {
-    /// The number of the load.
+pub(crate) struct LoadDataChunk {
+    /// The load's ID.
     #[prost(fixed64, tag = "1")]
     pub load: u64,
-    /// Offset of the piece within the whole load.
+    /// Offset of this chunk within the load.
     #[prost(uint64, tag = "2")]
     pub offset: u64,
     #[prost(bytes = "bytes", tag = "3")]
@@ -313,127 +318,120 @@ pub(crate) struct GatheredPiece {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct SnapshotHead {
+pub(crate) struct SnapshotHeader {
     #[prost(message, optional, tag = "1")]
     pub vote: Option<VoteMessage>,
     /// The last applied entry in the database.
     #[prost(message, optional, tag = "2")]
     pub last: Option<Position>,
-    /// The membership there, as [`crate::raft::codec::stored_membership_bytes`] writes it.
+    /// The membership at that entry, encoded by [`crate::raft::codec::encode_stored_membership`].
     #[prost(bytes = "bytes", tag = "3")]
     pub membership: Bytes,
-    /// The file's size.
+    /// Size of the database file.
     #[prost(uint64, tag = "4")]
     pub bytes: u64,
 }
 
-/// The answer to a complete snapshot.
+/// The response to a complete snapshot transfer.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct SnapshotAnswer {
-    /// The error of the receiver; empty on success.
+pub(crate) struct InstallResponse {
+    /// The receiver's error message, or empty on success.
     #[prost(string, tag = "1")]
-    pub failed: String,
+    pub error: String,
     /// The receiver's vote.
     #[prost(message, optional, tag = "2")]
     pub vote: Option<VoteMessage>,
 }
 
-/// Returns the error for a frame that is invalid or not expected.
-pub(crate) fn invalid(what: impl std::fmt::Display) -> io::Error {
+/// Returns an `InvalidData` error for a malformed or unexpected frame.
+pub(crate) fn invalid_data(what: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.to_string())
 }
 
 /// Encodes a message as a frame.
-pub(crate) fn frame(message: &impl Message) -> Bytes {
+pub(crate) fn encode_frame(message: &impl Message) -> Bytes {
     message.encode_to_vec().into()
 }
 
-/// Decodes a frame, sharing its bytes.
-///
-/// # Errors
-///
-/// `InvalidData` when it is no message of this kind.
-pub(crate) fn read<M: Message + Default>(frame: Bytes) -> io::Result<M> {
-    M::decode(frame).map_err(|e| invalid(format_args!("decode frame: {e}")))
+/// Decodes a frame without copying its byte fields. Returns `InvalidData` if the frame is malformed.
+pub(crate) fn decode_frame<M: Message + Default>(frame: Bytes) -> io::Result<M> {
+    M::decode(frame).map_err(|e| invalid_data(format_args!("could not decode frame: {e}")))
 }
 
-/// Returns the vote that a message must contain.
-///
-/// # Errors
-///
-/// `InvalidData` when it is absent.
+/// Returns a message's mandatory vote, or `InvalidData` if it is missing.
 pub(crate) fn required_vote(vote: Option<VoteMessage>) -> io::Result<Vote> {
-    vote.map(Vote::from).ok_or_else(|| invalid("a message carries no vote"))
+    vote.map(Vote::from)
+        .ok_or_else(|| invalid_data("Raft message is missing the vote field"))
 }
 
-impl From<&VoteRequest<TypeConfig>> for VoteAsk {
-    fn from(ask: &VoteRequest<TypeConfig>) -> Self {
+impl From<&VoteRequest<TypeConfig>> for VoteRequestMessage {
+    fn from(request: &VoteRequest<TypeConfig>) -> Self {
         Self {
-            vote: Some(VoteMessage::from(&ask.vote)),
-            last_log: ask.last_log_id.as_ref().map(position),
-            transfer: ask.leadership_transfer,
+            vote: Some(VoteMessage::from(&request.vote)),
+            last_log: request.last_log_id.as_ref().map(position),
+            transfer: request.leadership_transfer,
         }
     }
 }
 
-impl TryFrom<VoteAsk> for VoteRequest<TypeConfig> {
+impl TryFrom<VoteRequestMessage> for VoteRequest<TypeConfig> {
     type Error = io::Error;
 
-    fn try_from(ask: VoteAsk) -> io::Result<Self> {
-        let mut request = Self::new(required_vote(ask.vote)?, ask.last_log.map(log_id));
-        request.leadership_transfer = ask.transfer;
+    fn try_from(message: VoteRequestMessage) -> io::Result<Self> {
+        let mut request = Self::new(required_vote(message.vote)?, message.last_log.map(log_id));
+        request.leadership_transfer = message.transfer;
         Ok(request)
     }
 }
 
-impl From<&VoteResponse<TypeConfig>> for VoteAnswer {
-    fn from(answer: &VoteResponse<TypeConfig>) -> Self {
+impl From<&VoteResponse<TypeConfig>> for VoteResponseMessage {
+    fn from(response: &VoteResponse<TypeConfig>) -> Self {
         Self {
-            vote: Some(VoteMessage::from(&answer.vote)),
-            granted: answer.vote_granted,
-            last_log: answer.last_log_id.as_ref().map(position),
+            vote: Some(VoteMessage::from(&response.vote)),
+            granted: response.vote_granted,
+            last_log: response.last_log_id.as_ref().map(position),
         }
     }
 }
 
-impl TryFrom<VoteAnswer> for VoteResponse<TypeConfig> {
+impl TryFrom<VoteResponseMessage> for VoteResponse<TypeConfig> {
     type Error = io::Error;
 
-    fn try_from(answer: VoteAnswer) -> io::Result<Self> {
+    fn try_from(message: VoteResponseMessage) -> io::Result<Self> {
         Ok(Self::new(
-            required_vote(answer.vote)?,
-            answer.last_log.map(log_id),
-            answer.granted,
+            required_vote(message.vote)?,
+            message.last_log.map(log_id),
+            message.granted,
         ))
     }
 }
 
-impl From<&AppendEntriesRequest<TypeConfig>> for AppendAsk {
-    fn from(ask: &AppendEntriesRequest<TypeConfig>) -> Self {
-        let entries = ask.entries.iter().map(|entry| EntryMessage {
+impl From<&AppendEntriesRequest<TypeConfig>> for AppendMessage {
+    fn from(request: &AppendEntriesRequest<TypeConfig>) -> Self {
+        let entries = request.entries.iter().map(|entry| EntryMessage {
             term: entry.log_id.leader_id.term,
             index: entry.log_id.index,
-            body: codec::entry_body(entry),
+            body: codec::encode_entry(entry),
         });
         Self {
-            vote: Some(VoteMessage::from(&ask.vote)),
-            prev: ask.prev_log_id.as_ref().map(position),
-            committed: ask.leader_commit.as_ref().map(position),
+            vote: Some(VoteMessage::from(&request.vote)),
+            prev: request.prev_log_id.as_ref().map(position),
+            committed: request.leader_commit.as_ref().map(position),
             entries: entries.collect(),
             acknowledged: 0,
         }
     }
 }
 
-impl TryFrom<AppendAsk> for AppendEntriesRequest<TypeConfig> {
+impl TryFrom<AppendMessage> for AppendEntriesRequest<TypeConfig> {
     type Error = io::Error;
 
-    fn try_from(ask: AppendAsk) -> io::Result<Self> {
-        let entries = ask
+    fn try_from(message: AppendMessage) -> io::Result<Self> {
+        let entries = message
             .entries
             .into_iter()
             .map(|e| {
-                codec::entry(
+                codec::decode_entry(
                     Position {
                         term: e.term,
                         index: e.index,
@@ -443,17 +441,17 @@ impl TryFrom<AppendAsk> for AppendEntriesRequest<TypeConfig> {
             })
             .collect::<io::Result<_>>()?;
         Ok(Self {
-            vote: required_vote(ask.vote)?,
-            prev_log_id: ask.prev.map(log_id),
+            vote: required_vote(message.vote)?,
+            prev_log_id: message.prev.map(log_id),
             entries,
-            leader_commit: ask.committed.map(log_id),
+            leader_commit: message.committed.map(log_id),
         })
     }
 }
 
-impl From<&AppendEntriesResponse<TypeConfig>> for AppendAnswer {
-    fn from(answer: &AppendEntriesResponse<TypeConfig>) -> Self {
-        let (kind, at, vote) = match answer {
+impl From<&AppendEntriesResponse<TypeConfig>> for AppendResponse {
+    fn from(response: &AppendEntriesResponse<TypeConfig>) -> Self {
+        let (kind, at, vote) = match response {
             AppendEntriesResponse::Success => (AppendKind::Success, None, None),
             AppendEntriesResponse::PartialSuccess(at) => (AppendKind::Partial, at.as_ref().map(position), None),
             AppendEntriesResponse::Conflict => (AppendKind::Conflict, None, None),
@@ -467,211 +465,219 @@ impl From<&AppendEntriesResponse<TypeConfig>> for AppendAnswer {
     }
 }
 
-impl TryFrom<AppendAnswer> for AppendEntriesResponse<TypeConfig> {
+impl TryFrom<AppendResponse> for AppendEntriesResponse<TypeConfig> {
     type Error = io::Error;
 
-    fn try_from(answer: AppendAnswer) -> io::Result<Self> {
-        Ok(match answer.kind() {
-            AppendKind::Unset => return Err(invalid("an append answer of unknown kind")),
+    fn try_from(message: AppendResponse) -> io::Result<Self> {
+        Ok(match message.kind() {
+            AppendKind::Unset => return Err(invalid_data("append response has an unknown kind")),
             AppendKind::Success => Self::Success,
-            AppendKind::Partial => Self::PartialSuccess(answer.position.map(log_id)),
+            AppendKind::Partial => Self::PartialSuccess(message.position.map(log_id)),
             AppendKind::Conflict => Self::Conflict,
-            AppendKind::HigherVote => Self::HigherVote(required_vote(answer.vote)?),
+            AppendKind::HigherVote => Self::HigherVote(required_vote(message.vote)?),
         })
     }
 }
 
-/// Converts openraft's result for one request of a pipelined stream into the answer.
-pub(crate) fn stream_answer(result: &Result<Option<LogId>, StreamAppendError<TypeConfig>>) -> AppendAnswer {
+/// Converts openraft's result for one pipelined append to a response.
+pub(crate) fn to_stream_response(result: &Result<Option<LogId>, StreamAppendError<TypeConfig>>) -> AppendResponse {
     let (kind, at, vote) = match result {
         Ok(at) => (AppendKind::Success, at.as_ref().map(position), None),
         Err(StreamAppendError::Conflict(at)) => (AppendKind::Conflict, Some(position(at)), None),
         Err(StreamAppendError::HigherVote(vote)) => (AppendKind::HigherVote, None, Some(VoteMessage::from(vote))),
     };
-    AppendAnswer {
+    AppendResponse {
         kind: kind.into(),
         position: at,
         vote,
     }
 }
 
-/// Converts an answer of [`stream_answer`] back into openraft's result.
-///
-/// # Errors
-///
-/// `InvalidData` for an answer that a stream never gives.
-pub(crate) fn stream_result(answer: AppendAnswer) -> io::Result<Result<Option<LogId>, StreamAppendError<TypeConfig>>> {
-    Ok(match answer.kind() {
-        AppendKind::Success | AppendKind::Partial => Ok(answer.position.map(log_id)),
+/// The inverse of [`to_stream_response`]. Returns `InvalidData` for a response that is not valid on an append stream.
+pub(crate) fn from_stream_response(
+    message: AppendResponse,
+) -> io::Result<Result<Option<LogId>, StreamAppendError<TypeConfig>>> {
+    Ok(match message.kind() {
+        AppendKind::Success | AppendKind::Partial => Ok(message.position.map(log_id)),
         AppendKind::Conflict => {
-            let at = answer
-                .position
-                .map(log_id)
-                .ok_or_else(|| invalid("a conflict names no position"))?;
+            let at = message.position.map(log_id).ok_or_else(|| {
+                invalid_data("append response reports a log conflict but does not include the log position")
+            })?;
             Err(StreamAppendError::Conflict(at))
         }
-        AppendKind::HigherVote => Err(StreamAppendError::HigherVote(required_vote(answer.vote)?)),
-        AppendKind::Unset => return Err(invalid("an append answer of unknown kind")),
+        AppendKind::HigherVote => Err(StreamAppendError::HigherVote(required_vote(message.vote)?)),
+        AppendKind::Unset => return Err(invalid_data("append response has an unknown kind")),
     })
 }
 
-impl From<&TransferLeaderRequest<TypeConfig>> for TransferAsk {
-    fn from(ask: &TransferLeaderRequest<TypeConfig>) -> Self {
+impl From<&TransferLeaderRequest<TypeConfig>> for TransferRequest {
+    fn from(request: &TransferLeaderRequest<TypeConfig>) -> Self {
         Self {
-            from: Some(VoteMessage::from(ask.from_leader())),
-            to: *ask.to_node_id(),
-            last_log: ask.last_log_id().map(position),
+            from: Some(VoteMessage::from(request.from_leader())),
+            to: *request.to_node_id(),
+            last_log: request.last_log_id().map(position),
         }
     }
 }
 
-impl TryFrom<TransferAsk> for TransferLeaderRequest<TypeConfig> {
+impl TryFrom<TransferRequest> for TransferLeaderRequest<TypeConfig> {
     type Error = io::Error;
 
-    fn try_from(ask: TransferAsk) -> io::Result<Self> {
-        Ok(Self::new(required_vote(ask.from)?, ask.to, ask.last_log.map(log_id)))
+    fn try_from(message: TransferRequest) -> io::Result<Self> {
+        Ok(Self::new(
+            required_vote(message.from)?,
+            message.to,
+            message.last_log.map(log_id),
+        ))
     }
 }
 
-/// The kind of message or record as which [`reread`] decodes its bytes.
+/// The message or record type that [`reencode`] decodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageKind {
     /// The first frame of a stream.
-    Open,
+    StreamHeader,
     /// A request on a control stream.
-    ControlAsk,
-    /// An answer on a control stream.
-    ControlAnswer,
+    ControlRequest,
+    /// A response on a control stream.
+    ControlResponse,
     /// A request on an append stream.
-    AppendAsk,
-    /// An answer on an append stream.
-    StreamAnswer,
+    AppendMessage,
+    /// A response on an append stream.
+    StreamResponse,
     /// A frame on a bulk stream.
-    BulkAsk,
-    /// An answer on a bulk stream.
-    SnapshotAnswer,
-    /// The body of an entry, in the log and in appends.
+    BulkFrame,
+    /// A response on a bulk stream.
+    InstallResponse,
+    /// The body of an entry, as stored in the log and sent in appends.
     Entry,
-    /// A vote, in the log.
+    /// A vote, as stored in the log.
     Vote,
-    /// A membership with its position, in the database and in snapshots.
+    /// A membership and its position, as stored in the database and sent in snapshots.
     Membership,
 }
 
-/// Decodes `bytes` as a peer or a restart would, and encodes the result again. Only the fuzzer calls this.
+/// Decodes `bytes` the way a peer or a restarting node would, and encodes the result again. Only used for fuzzing.
 ///
 /// # Errors
 ///
-/// An error that would close the stream, or keep the node from starting.
+/// Returns the error that would close the stream or prevent the node from starting.
 ///
 /// # Panics
 ///
-/// When a request loses a field on its way to consensus.
-pub fn reread(kind: MessageKind, bytes: Bytes) -> io::Result<Bytes> {
+/// Panics if a field is lost in the conversion to and from openraft's types.
+pub fn reencode(kind: MessageKind, bytes: Bytes) -> io::Result<Bytes> {
     Ok(match kind {
-        MessageKind::Open => frame(&read::<Open>(bytes)?),
-        MessageKind::ControlAsk => frame(&reread_control_ask(read(bytes)?)?),
-        MessageKind::ControlAnswer => frame(&reread_control_answer(read(bytes)?)?),
-        MessageKind::AppendAsk => frame(&reread_append_ask(read(bytes)?)?),
-        MessageKind::StreamAnswer => frame(&stream_answer(&stream_result(read(bytes)?)?)),
-        MessageKind::BulkAsk => frame(&reread_bulk_ask(read(bytes)?)?),
-        MessageKind::SnapshotAnswer => frame(&read::<SnapshotAnswer>(bytes)?),
-        MessageKind::Entry => codec::entry_body(&codec::entry(Position { term: 1, index: 1 }, bytes)?),
-        MessageKind::Vote => codec::vote_bytes(&codec::vote(&bytes)?),
-        MessageKind::Membership => reread_membership(&bytes)?,
+        MessageKind::StreamHeader => encode_frame(&decode_frame::<StreamHeader>(bytes)?),
+        MessageKind::ControlRequest => encode_frame(&reencode_control_request(decode_frame(bytes)?)?),
+        MessageKind::ControlResponse => encode_frame(&reencode_control_response(decode_frame(bytes)?)?),
+        MessageKind::AppendMessage => encode_frame(&reencode_append(decode_frame(bytes)?)?),
+        MessageKind::StreamResponse => encode_frame(&to_stream_response(&from_stream_response(decode_frame(bytes)?)?)),
+        MessageKind::BulkFrame => encode_frame(&reencode_bulk_frame(decode_frame(bytes)?)?),
+        MessageKind::InstallResponse => encode_frame(&decode_frame::<InstallResponse>(bytes)?),
+        MessageKind::Entry => codec::encode_entry(&codec::decode_entry(Position { term: 1, index: 1 }, bytes)?),
+        MessageKind::Vote => codec::encode_vote(&codec::decode_vote(&bytes)?),
+        MessageKind::Membership => reencode_membership(&bytes)?,
     })
 }
 
-fn reread_control_ask(ask: ControlAsk) -> io::Result<ControlAsk> {
-    let kind = match ask.kind {
-        Some(ControlAskKind::Vote(ask)) => Some(ControlAskKind::Vote(reread_vote_ask(ask)?)),
-        Some(ControlAskKind::PreVote(ask)) => Some(ControlAskKind::PreVote(reread_vote_ask(ask)?)),
-        Some(ControlAskKind::Heartbeat(ask)) => Some(ControlAskKind::Heartbeat(reread_append_ask(ask)?)),
-        Some(ControlAskKind::Transfer(ask)) => {
-            let again = TransferAsk::from(&TransferLeaderRequest::<TypeConfig>::try_from(ask.clone())?);
-            assert_eq!(again, ask, "a transfer loses something");
-            Some(ControlAskKind::Transfer(again))
+fn reencode_control_request(message: ControlRequest) -> io::Result<ControlRequest> {
+    let kind = match message.kind {
+        Some(ControlRequestKind::Vote(message)) => Some(ControlRequestKind::Vote(reencode_vote_request(message)?)),
+        Some(ControlRequestKind::PreVote(message)) => {
+            Some(ControlRequestKind::PreVote(reencode_vote_request(message)?))
         }
-        Some(ControlAskKind::ReadIndex(ask)) => Some(ControlAskKind::ReadIndex(ask)),
-        Some(ControlAskKind::StateHashes(ask)) => Some(ControlAskKind::StateHashes(ask)),
+        Some(ControlRequestKind::Heartbeat(message)) => Some(ControlRequestKind::Heartbeat(reencode_append(message)?)),
+        Some(ControlRequestKind::Transfer(message)) => {
+            let reencoded = TransferRequest::from(&TransferLeaderRequest::<TypeConfig>::try_from(message.clone())?);
+            assert_eq!(reencoded, message, "transfer request changed in round trip");
+            Some(ControlRequestKind::Transfer(reencoded))
+        }
+        Some(ControlRequestKind::ReadIndex(message)) => Some(ControlRequestKind::ReadIndex(message)),
+        Some(ControlRequestKind::StateHashes(message)) => Some(ControlRequestKind::StateHashes(message)),
         None => None,
     };
-    Ok(ControlAsk {
-        sequence: ask.sequence,
+    Ok(ControlRequest {
+        sequence: message.sequence,
         kind,
     })
 }
 
-fn reread_control_answer(answer: ControlAnswer) -> io::Result<ControlAnswer> {
-    let kind = match answer.kind {
-        Some(ControlAnswerKind::Vote(answer)) => {
-            let again = VoteAnswer::from(&VoteResponse::<TypeConfig>::try_from(answer.clone())?);
-            assert_eq!(again, answer, "an answer to a vote loses something");
-            Some(ControlAnswerKind::Vote(again))
+fn reencode_control_response(message: ControlResponse) -> io::Result<ControlResponse> {
+    let kind = match message.kind {
+        Some(ControlResponseKind::Vote(message)) => {
+            let reencoded = VoteResponseMessage::from(&VoteResponse::<TypeConfig>::try_from(message.clone())?);
+            assert_eq!(reencoded, message, "vote response changed in round trip");
+            Some(ControlResponseKind::Vote(reencoded))
         }
-        Some(ControlAnswerKind::Append(answer)) => {
-            let response = AppendEntriesResponse::<TypeConfig>::try_from(answer)?;
-            Some(ControlAnswerKind::Append(AppendAnswer::from(&response)))
+        Some(ControlResponseKind::Append(message)) => {
+            let response = AppendEntriesResponse::<TypeConfig>::try_from(message)?;
+            Some(ControlResponseKind::Append(AppendResponse::from(&response)))
         }
-        Some(ControlAnswerKind::Failed(text)) => Some(ControlAnswerKind::Failed(text)),
-        Some(ControlAnswerKind::Transfer(answer)) => Some(ControlAnswerKind::Transfer(answer)),
-        Some(ControlAnswerKind::ReadIndex(index)) => Some(ControlAnswerKind::ReadIndex(index)),
-        Some(ControlAnswerKind::StateHashes(answer)) => {
-            let clock_us = answer.clock_us;
-            let report = HealthReport::from(answer);
-            Some(ControlAnswerKind::StateHashes(control::state_hashes_answer(
+        Some(ControlResponseKind::Failed(text)) => Some(ControlResponseKind::Failed(text)),
+        Some(ControlResponseKind::Transfer(message)) => Some(ControlResponseKind::Transfer(message)),
+        Some(ControlResponseKind::ReadIndex(index)) => Some(ControlResponseKind::ReadIndex(index)),
+        Some(ControlResponseKind::StateHashes(message)) => {
+            let clock_us = message.clock_us;
+            let report = HealthReport::from(message);
+            Some(ControlResponseKind::StateHashes(control::to_state_hashes_response(
                 report, clock_us,
             )))
         }
         None => None,
     };
-    Ok(ControlAnswer {
-        sequence: answer.sequence,
+    Ok(ControlResponse {
+        sequence: message.sequence,
         kind,
     })
 }
 
-fn reread_vote_ask(ask: VoteAsk) -> io::Result<VoteAsk> {
-    let again = VoteAsk::from(&VoteRequest::<TypeConfig>::try_from(ask.clone())?);
-    assert_eq!(again, ask, "a vote loses something");
-    Ok(again)
+fn reencode_vote_request(message: VoteRequestMessage) -> io::Result<VoteRequestMessage> {
+    let reencoded = VoteRequestMessage::from(&VoteRequest::<TypeConfig>::try_from(message.clone())?);
+    assert_eq!(reencoded, message, "vote request changed in round trip");
+    Ok(reencoded)
 }
 
-fn reread_append_ask(ask: AppendAsk) -> io::Result<AppendAsk> {
-    let again = AppendAsk {
-        acknowledged: ask.acknowledged,
-        ..AppendAsk::from(&AppendEntriesRequest::<TypeConfig>::try_from(ask.clone())?)
+fn reencode_append(message: AppendMessage) -> io::Result<AppendMessage> {
+    let reencoded = AppendMessage {
+        acknowledged: message.acknowledged,
+        ..AppendMessage::from(&AppendEntriesRequest::<TypeConfig>::try_from(message.clone())?)
     };
-    let places = |ask: &AppendAsk| -> Vec<(u64, u64)> { ask.entries.iter().map(|at| (at.term, at.index)).collect() };
-    assert_eq!(places(&again), places(&ask), "an append loses an entry");
-    // Bodies may differ, for example in the order of the members.
-    let without_entries = |ask: &AppendAsk| AppendAsk {
+    let positions =
+        |message: &AppendMessage| -> Vec<(u64, u64)> { message.entries.iter().map(|at| (at.term, at.index)).collect() };
+    assert_eq!(
+        positions(&reencoded),
+        positions(&message),
+        "append request lost an entry in round trip"
+    );
+    // The entry bodies can legitimately differ, e.g. in the order of members.
+    let without_entries = |message: &AppendMessage| AppendMessage {
         entries: Vec::new(),
-        ..ask.clone()
+        ..message.clone()
     };
     assert_eq!(
-        without_entries(&again),
-        without_entries(&ask),
-        "an append loses something"
+        without_entries(&reencoded),
+        without_entries(&message),
+        "append request changed in round trip"
     );
-    Ok(again)
+    Ok(reencoded)
 }
 
-fn reread_bulk_ask(ask: BulkAsk) -> io::Result<BulkAsk> {
-    let Some(BulkAskKind::Head(mut head)) = ask.kind else {
-        return Ok(ask);
+fn reencode_bulk_frame(message: BulkFrame) -> io::Result<BulkFrame> {
+    let Some(BulkFrameKind::Header(mut header)) = message.kind else {
+        return Ok(message);
     };
-    required_vote(head.vote)?;
-    head.membership = reread_membership(&head.membership)?;
-    Ok(BulkAsk {
-        kind: Some(BulkAskKind::Head(head)),
+    required_vote(header.vote)?;
+    header.membership = reencode_membership(&header.membership)?;
+    Ok(BulkFrame {
+        kind: Some(BulkFrameKind::Header(header)),
     })
 }
 
-fn reread_membership(bytes: &[u8]) -> io::Result<Bytes> {
-    let stored = codec::stored_membership(bytes)?;
+fn reencode_membership(bytes: &[u8]) -> io::Result<Bytes> {
+    let stored = codec::decode_stored_membership(bytes)?;
     Ok(match stored.log_id() {
-        Some(at) => codec::stored_membership_bytes(stored.membership(), at),
-        None => frame(&codec::membership_message(stored.membership(), None)),
+        Some(at) => codec::encode_stored_membership(stored.membership(), at),
+        None => encode_frame(&codec::to_membership_message(stored.membership(), None)),
     })
 }

@@ -1,4 +1,7 @@
-//! Runs Raft. This is the only module that uses openraft; the rest of the node uses [`RaftNode`] and our own types.
+//! Raft consensus, implemented with openraft.
+//!
+//! This is the only module that depends on openraft. The rest of the node uses [`RaftNode`] and Quorlite's own types.
+//! The submodules implement openraft's storage, network and state machine traits:
 //!
 //! ```text
 //!  node ──► RaftNode ──► openraft ──► log_storage ──► log
@@ -6,7 +9,7 @@
 //!                           └───────► state_machine ──► apply
 //! ```
 //!
-//! ARCHITECTURE.md lists the traps of openraft, and the file that avoids each.
+//! See "openraft pitfalls" in ARCHITECTURE.md for the openraft behaviors that this module works around.
 
 pub(crate) mod codec;
 pub(crate) mod control;
@@ -39,52 +42,54 @@ use tracing::warn;
 
 use crate::database::Databases;
 use crate::environment::Runner;
-use crate::error::{Error, chain};
+use crate::error::{Error, error_chain};
 use crate::member::Role;
 use crate::member::{NodeId, Peer};
 use crate::raft::codec::VoteMessage;
 use crate::raft::log_check::LogConsistencyCheck;
-use crate::raft::messages::Open;
-use crate::raft::network::{Addresses, PeerDialer};
+use crate::raft::messages::StreamHeader;
+use crate::raft::network::{AddressBook, PeerDialer};
 use crate::raft::progress::{ApplyRetryMode, NodeProgress};
-use crate::raft::proposal::{Answer, AnswerSender, AppendRequest, Proposal, ProposalPermit, TypeConfig};
-use crate::raft::read_index::{Asking, ConfirmationRounds, Leading};
+use crate::raft::proposal::{AppendRequest, Proposal, ProposalPermit, ProposalReply, ReplySender, TypeConfig};
+use crate::raft::read_index::{ConfirmationRounds, FollowerReadIndex, LeaderReadIndex};
 use crate::raft::state_machine::StateMachine;
 
 #[cfg(test)]
 mod tests;
 
 pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
-pub(crate) type Metrics = openraft::RaftMetrics<TypeConfig>;
+pub(crate) type RaftMetrics = openraft::RaftMetrics<TypeConfig>;
 
-/// Number of election timeouts after which a silent leader counts as gone: its lease ends with the first, the wait for an
-/// election with the second, and a new leader would have sent a request by the third. After as long without answers, a
-/// leader has no majority behind it.
-const ELECTION_TIMEOUTS_MAX: u32 = 3;
+/// Number of election timeouts without contact after which a follower presumes that the leader has failed. The leader's
+/// lease expires after the first timeout, an election starts during the second, and a new leader would have sent a
+/// request by the end of the third.
+///
+/// Likewise, a leader that receives no responses from a quorum for this long presumes that it has lost its quorum.
+const MISSED_ELECTION_TIMEOUTS_MAX: u32 = 3;
 
-/// Pause before the leader is asked for the read index again: it may be another one then.
-const READ_INDEX_PAUSE: Duration = Duration::from_millis(10);
+/// Delay before retrying a read index request, which gives the cluster time to elect a new leader.
+const READ_INDEX_RETRY_DELAY: Duration = Duration::from_millis(10);
 
-/// Number of terms that a peer may be ahead of this node: more than there can be elections.
+/// How far a peer's term may be ahead of this node's term. Real elections never advance the term this far.
 const TERMS_AHEAD_MAX: u64 = 1 << 32;
 
-/// Consensus on one node: openraft's instance, and the state around it.
+/// The openraft instance of one node, and the state that Quorlite keeps alongside it.
 pub(crate) struct RaftNode {
     id: NodeId,
     raft: Raft,
-    metrics: WatchReceiverOf<TypeConfig, Metrics>,
-    /// Confirms read indexes while this node leads.
-    leader_rounds: Arc<ConfirmationRounds<Leading>>,
-    /// Confirms read indexes while another node leads.
-    follower_rounds: Arc<ConfirmationRounds<Asking>>,
-    leader_contact: Mutex<LeaderContact>,
+    metrics: WatchReceiverOf<TypeConfig, RaftMetrics>,
+    /// Confirms read indexes while this node is the leader.
+    leader_rounds: Arc<ConfirmationRounds<LeaderReadIndex>>,
+    /// Fetches read indexes from the leader while this node is a follower.
+    follower_rounds: Arc<ConfirmationRounds<FollowerReadIndex>>,
+    leader_contact: Mutex<LeaderContactState>,
     log_check: LogConsistencyCheck,
-    dialler: PeerDialer,
+    dialer: PeerDialer,
     /// Serializes the addition of members.
-    admission: Semaphore,
+    join_lock: Semaphore,
     /// Serializes membership changes.
     membership_lock: Arc<Semaphore>,
-    pub(crate) addresses: Arc<Addresses>,
+    pub(crate) addresses: Arc<AddressBook>,
     pub(crate) progress: Arc<NodeProgress>,
     pub(crate) databases: Arc<Databases>,
     pub(crate) runner: Runner,
@@ -95,27 +100,27 @@ impl RaftNode {
         raft: Raft,
         progress: Arc<NodeProgress>,
         databases: Arc<Databases>,
-        dialler: PeerDialer,
+        dialer: PeerDialer,
         runner: Runner,
         log_check: LogConsistencyCheck,
     ) -> Self {
-        let leader_rounds = ConfirmationRounds::new(Leading(raft.clone()));
-        let follower_rounds = ConfirmationRounds::new(Asking {
+        let leader_rounds = ConfirmationRounds::new(LeaderReadIndex(raft.clone()));
+        let follower_rounds = ConfirmationRounds::new(FollowerReadIndex {
             raft: raft.clone(),
-            dialler: dialler.clone(),
+            dialer: dialer.clone(),
             control: tokio::sync::Mutex::new(None),
         });
         Self {
-            id: dialler.me,
+            id: dialer.me,
             metrics: raft.metrics(),
             raft,
             leader_rounds,
             follower_rounds,
             leader_contact: Mutex::default(),
             log_check,
-            addresses: dialler.addresses.clone(),
-            dialler,
-            admission: Semaphore::new(1),
+            addresses: dialer.addresses.clone(),
+            dialer,
+            join_lock: Semaphore::new(1),
             membership_lock: Arc::new(Semaphore::new(1)),
             progress,
             databases,
@@ -131,36 +136,39 @@ impl RaftNode {
         &self.raft
     }
 
-    /// Returns a copy of the current metrics. Too slow for code that runs with every request: see [`Self::with_metrics`].
-    pub(crate) fn metrics(&self) -> Metrics {
+    /// Returns a copy of the current metrics. This is too slow for per-request code, which should use
+    /// [`Self::with_metrics`].
+    pub(crate) fn metrics(&self) -> RaftMetrics {
         self.metrics.borrow_watched().clone()
     }
 
-    /// Reads the current metrics without copying them. `read` must not call this method: the lock is not reentrant.
-    pub(crate) fn with_metrics<T>(&self, read: impl FnOnce(&Metrics) -> T) -> T {
+    /// Passes the current metrics to `read` without copying them. `read` must not access the metrics again, because
+    /// their lock is not reentrant.
+    pub(crate) fn with_metrics<T>(&self, read: impl FnOnce(&RaftMetrics) -> T) -> T {
         read(&self.metrics.borrow_watched())
     }
 
-    /// Returns the leader, if there was a sign of it recently.
+    /// Returns the current leader, or `None` if there is none or it is presumed to have failed.
     ///
-    /// openraft names the leader of its term until there is another, which never comes if no majority is left.
+    /// openraft alone is not sufficient for this. It keeps reporting the leader of the current term until another
+    /// leader is elected, which never happens after quorum loss.
     pub(crate) fn leader(&self) -> Option<Peer> {
         self.with_metrics(|metrics| {
             let leader = membership::leader(metrics)?;
-            let shows = if leader.id == self.id {
-                self.is_answered(metrics)
+            let is_active = if leader.id == self.id {
+                self.has_quorum_contact(metrics)
             } else {
-                self.hears_leader()
+                self.has_leader_contact()
             };
-            shows.then_some(leader)
+            is_active.then_some(leader)
         })
     }
 
-    /// Checks whether [`Self::leader`] is this node.
-    pub(crate) fn leads(&self) -> bool {
+    /// Returns whether [`Self::leader`] is this node.
+    pub(crate) fn is_leader(&self) -> bool {
         self.with_metrics(|metrics| {
             let is_member = metrics.membership_config.membership().get_node(&self.id.0).is_some();
-            is_member && membership::is_elected(metrics) && self.is_answered(metrics)
+            is_member && membership::is_elected(metrics) && self.has_quorum_contact(metrics)
         })
     }
 
@@ -168,70 +176,72 @@ impl RaftNode {
     ///
     /// # Errors
     ///
-    /// [`Error::NotLeader`] when no leader is known.
-    pub(crate) fn is_leader(&self) -> Result<bool, Error> {
-        if self.leads() {
+    /// Returns [`Error::NotLeader`] if no leader is known.
+    pub(crate) fn check_leadership(&self) -> Result<bool, Error> {
+        if self.is_leader() {
             return Ok(true);
         }
         let leader = self.leader().ok_or(Error::NotLeader { leader: None })?;
         Ok(leader.id == self.id)
     }
 
-    /// Checks whether there was a sign of a leader recently, this node or another. If none is known now, the next one is
-    /// being elected.
+    /// Returns whether any node, including this one, was recently an active leader. If that is the case but no leader
+    /// is known now, an election is probably in progress and a new leader can be expected soon.
     pub(crate) fn expects_leader(&self) -> bool {
-        let leader_contact = self.last_heard();
-        let sign = leader_contact.at.max(leader_contact.led);
-        sign.is_some_and(|at| at.elapsed() < self.silence_max())
+        let leader_contact = self.last_leader_contact();
+        let last_active = leader_contact.at.max(leader_contact.last_led_at);
+        last_active.is_some_and(|at| at.elapsed() < self.contact_timeout())
     }
 
-    /// Records the time if this node leads with a majority behind it. Called regularly.
-    pub(crate) fn note_lead(&self) {
-        if self.with_metrics(|metrics| membership::is_elected(metrics) && self.is_answered(metrics)) {
-            self.leader_contact.lock().led = Some(Instant::now());
+    /// Updates `last_led_at` if this node is the leader and in contact with a quorum. Called periodically.
+    pub(crate) fn record_leadership(&self) {
+        if self.with_metrics(|metrics| membership::is_elected(metrics) && self.has_quorum_contact(metrics)) {
+            self.leader_contact.lock().last_led_at = Some(Instant::now());
         }
     }
 
-    /// Checks whether a leader has sent a request recently.
-    pub(crate) fn hears_leader(&self) -> bool {
-        self.last_heard().at.is_some_and(|at| at.elapsed() < self.silence_max())
+    /// Returns whether this node has recently received a request from a leader.
+    pub(crate) fn has_leader_contact(&self) -> bool {
+        self.last_leader_contact()
+            .at
+            .is_some_and(|at| at.elapsed() < self.contact_timeout())
     }
 
-    /// Checks whether a majority has answered this leader recently. openraft lets it lead on without one.
-    fn is_answered(&self, metrics: &Metrics) -> bool {
-        let answered = metrics.last_quorum_acked.as_ref();
-        membership::is_alone(metrics)
-            || answered.is_some_and(|at| openraft::Instant::elapsed(&**at) < self.silence_max())
+    /// Returns whether a quorum has recently responded to this leader. In openraft, a leader does not step down when it
+    /// loses its quorum.
+    fn has_quorum_contact(&self, metrics: &RaftMetrics) -> bool {
+        let last_ack = metrics.last_quorum_acked.as_ref();
+        membership::is_only_voter(metrics)
+            || last_ack.is_some_and(|at| openraft::Instant::elapsed(&**at) < self.contact_timeout())
     }
 
-    fn silence_max(&self) -> Duration {
-        ELECTION_TIMEOUTS_MAX * Duration::from_millis(self.raft.config().election_timeout_max)
+    fn contact_timeout(&self) -> Duration {
+        MISSED_ELECTION_TIMEOUTS_MAX * Duration::from_millis(self.raft.config().election_timeout_max)
     }
 
-    /// Waits until `reached` returns a value. Calls it again whenever the metrics change. Returns `None` if consensus has
-    /// stopped.
-    pub(crate) async fn until<T>(&self, mut reached: impl FnMut(&Metrics) -> Option<T>) -> Option<T> {
+    /// Calls `condition` on every metrics change until it returns a value. Returns `None` if Raft has stopped.
+    pub(crate) async fn wait_for_metrics<T>(&self, mut condition: impl FnMut(&RaftMetrics) -> Option<T>) -> Option<T> {
         let mut metrics = self.raft.metrics();
         loop {
-            // Cloned, so that `reached` may read the metrics, too: the lock is not reentrant.
+            // Clone the metrics to release their lock. The lock is not reentrant, and `condition` may take it again.
             let now = metrics.borrow_watched().clone();
-            if let Some(found) = reached(&now) {
+            if let Some(found) = condition(&now) {
                 return Some(found);
             }
             metrics.changed().await.ok()?;
         }
     }
 
-    /// Waits until consensus has stopped on this node. Returns the reason, unless it was asked to stop.
-    pub(crate) async fn ended(&self) -> Option<String> {
-        // These metrics change less often than the others, and their channel closes when consensus stops.
+    /// Waits until Raft has stopped on this node. Returns the reason, or `None` after a requested shutdown.
+    pub(crate) async fn wait_stopped(&self) -> Option<String> {
+        // The server metrics change less often than the full metrics, and their channel closes when Raft stops.
         let mut server_metrics = self.raft.server_metrics();
         while server_metrics.changed().await.is_ok() {}
         self.with_metrics(|metrics| match &metrics.running_state {
             Err(Fatal::Stopped) => None,
-            Err(error) => Some(format!("consensus: {}", chain(error))),
-            // openraft's task sets an error when it ends, unless it panics.
-            Ok(()) => Some("consensus: its task has ended".to_owned()),
+            Err(error) => Some(format!("consensus: {}", error_chain(error))),
+            // openraft's task sets an error when it exits, unless it panics.
+            Ok(()) => Some("consensus: the Raft task exited unexpectedly".to_owned()),
         })
     }
 
@@ -245,72 +255,83 @@ impl RaftNode {
         }
     }
 
-    /// Founds a cluster; see [`crate::node::Node::initialize`].
+    /// Bootstraps a new cluster. See [`crate::node::Node::initialize`].
     pub(crate) async fn initialize(&self, voters: Vec<Peer>, cluster: u64) -> Result<(), Error> {
-        let members = membership::founders(voters, cluster);
-        self.raft.initialize(members).await.map_err(initialize_error)?;
-        // The metrics follow a little later, and until then they show no cluster.
-        let is_known = |metrics: &Metrics| metrics.membership_config.membership().nodes().next().map(|_| ());
+        let members = membership::initial_members(voters, cluster);
+        self.raft.initialize(members).await.map_err(convert_initialize_error)?;
+        // The metrics are updated asynchronously, and show an empty membership until then.
+        let is_known = |metrics: &RaftMetrics| metrics.membership_config.membership().nodes().next().map(|_| ());
         let stopped = || Error::Stopped("consensus has stopped".to_owned());
-        self.until(is_known).await.ok_or_else(stopped)
+        self.wait_for_metrics(is_known).await.ok_or_else(stopped)
     }
 
-    /// Requests a snapshot of everything that is applied. Returns before it is made.
+    /// Requests a snapshot at the applied index, without waiting for it to complete.
     pub(crate) async fn trigger_snapshot(&self) -> Result<(), Error> {
-        self.raft.trigger().snapshot().await.map_err(|error| fatal(&error))
+        self.raft
+            .trigger()
+            .snapshot()
+            .await
+            .map_err(|error| convert_fatal_error(&error))
     }
 
-    /// Requests that the log be purged through `index`, which a snapshot covers.
+    /// Requests a log purge through `index`, which must be covered by a snapshot.
     pub(crate) async fn trigger_purge(&self, index: u64) -> Result<(), Error> {
         self.raft
             .trigger()
             .purge_log(index)
             .await
-            .map_err(|error| fatal(&error))
+            .map_err(|error| convert_fatal_error(&error))
     }
 
-    /// Sends heartbeats at once, and ends the back-off for the peer with this identity, which has just connected. It may have
-    /// been away, and would otherwise wait for the next heartbeat, and longer for entries.
-    pub(crate) async fn notice(&self, peer: u64) {
+    /// Resets the replication backoff for a peer that has just connected, and sends heartbeats immediately. A peer that
+    /// was offline would otherwise wait for the next heartbeat, and even longer for entries.
+    pub(crate) async fn on_peer_connected(&self, peer: u64) {
         if !self.with_metrics(membership::is_elected) {
             return;
         }
         let trigger = self.raft.trigger();
         if trigger.reset_backoff([peer]).await.is_ok() {
-            // An error means that consensus has stopped, which `ended` reports.
+            // An error means that Raft has stopped, which `wait_stopped` reports.
             trigger.heartbeat().await.ok();
         }
     }
 
-    /// Makes this node stand for election at once. Has no effect during a leader's lease.
+    /// Starts an election immediately. Has no effect while a leader's lease is valid.
     pub(crate) async fn trigger_election(&self) -> Result<(), Error> {
-        self.raft.trigger().elect(false).await.map_err(|error| fatal(&error))
+        self.raft
+            .trigger()
+            .elect(false)
+            .await
+            .map_err(|error| convert_fatal_error(&error))
     }
 
-    /// Sets whether this node stands for election when it hears no leader.
-    pub(crate) fn set_standing(&self, stands: bool) {
-        self.raft.runtime_config().elect(stands);
+    /// Sets whether this node starts an election when it loses contact with the leader.
+    pub(crate) fn set_elections_enabled(&self, enabled: bool) {
+        self.raft.runtime_config().elect(enabled);
     }
 
-    /// Stops consensus on this node. Goes on if this future is dropped, since openraft would panic at its next call.
+    /// Stops Raft on this node. The shutdown runs in its own task so that it cannot be canceled, because openraft would
+    /// panic on the next call after a canceled shutdown.
     pub(crate) async fn shutdown(&self) {
-        // openraft waits for the batch that is being applied.
+        // openraft waits for the current batch to be applied, so a paused apply must stop retrying.
         self.progress.apply_wait.set_retry_mode(ApplyRetryMode::Closing);
         let raft = self.raft.clone();
         let stopping = tokio::spawn(async move { raft.shutdown().await });
         if let Err(error) = stopping.await.flatten() {
-            warn!(%error, "consensus did not stop cleanly");
+            warn!(%error, "Raft did not stop cleanly");
         }
     }
 
-    /// Stops the node if it has acknowledged more to the leader than it started with, or if the leader has other entries in
-    /// the place of some that were committed here. Stops consensus before it reports the reason: a node that lost entries
-    /// must not help to elect a leader without them meanwhile.
+    /// Stops the node if it started with fewer entries than it had acknowledged to the leader, or if the leader's log
+    /// conflicts with entries that were committed on this node.
+    ///
+    /// Raft is shut down before the reason is reported, so that a node that lost entries cannot help elect a leader
+    /// that is missing them.
     ///
     /// # Errors
     ///
-    /// The reason. The request must not reach consensus then.
-    pub(crate) async fn check_kept(&self, request: &AppendRequest, acknowledged: u64) -> io::Result<()> {
+    /// Returns the reason for stopping. The request must then not be passed to openraft.
+    pub(crate) async fn check_log_consistency(&self, request: &AppendRequest, acknowledged: u64) -> io::Result<()> {
         let applied = *self.progress.applied.borrow();
         let checked = self.log_check.check(request, acknowledged, applied);
         let Err(reason) = checked else { return Ok(()) };
@@ -319,33 +340,35 @@ impl RaftNode {
         Err(io::Error::other(reason))
     }
 
-    /// Checks that elections can have led to the term of a peer's vote: after the highest possible term there could be no
-    /// other. A new node accepts any term, since a recovery raises terms in large steps.
+    /// Rejects a vote whose term is implausibly high. If a faulty peer raised the term to `u64::MAX`, no further
+    /// election would be possible. A new node accepts any term, because it may be joining a cluster whose term jumped
+    /// during quorum-loss recovery.
     ///
     /// # Errors
     ///
-    /// `InvalidData`. The request must not reach consensus then.
+    /// Returns `InvalidData`. The request must then not be passed to openraft.
     pub(crate) fn check_term(&self, vote: Option<&VoteMessage>) -> io::Result<()> {
-        let (theirs, ours) = (
+        let (peer_term, local_term) = (
             vote.map_or(0, |vote| vote.term),
             self.with_metrics(|metrics| metrics.current_term),
         );
-        if ours == 0 || theirs <= ours.saturating_add(TERMS_AHEAD_MAX) {
+        if local_term == 0 || peer_term <= local_term.saturating_add(TERMS_AHEAD_MAX) {
             return Ok(());
         }
-        Err(messages::invalid(format_args!(
-            "term {theirs} is too far ahead of term {ours}: no elections have led there"
+        Err(messages::invalid_data(format_args!(
+            "rejected request from peer: its Raft term {peer_term} is too far ahead of this node's term \
+             {local_term} to be the result of elections"
         )))
     }
 
-    /// Checks whether a stream comes from this very process.
-    pub(crate) fn is_own(&self, open: &Open) -> bool {
-        open.from == self.id.0 && open.process == self.dialler.process
+    /// Returns whether this process opened the stream itself, i.e. has connected to its own address.
+    pub(crate) fn is_own_stream(&self, header: &StreamHeader) -> bool {
+        header.from == self.id.0 && header.process_id == self.dialer.process_id
     }
 
-    /// Stops the node if another process answers at its address under its identity: one of them runs on a copy of the data
-    /// directory, and this one must not vote.
-    pub(crate) async fn yield_to_another(self: Arc<Self>) {
+    /// Stops this node if another process responds at this node's address with this node's identity. One of the two
+    /// processes is then running on a copy of the data directory, and this process must not vote.
+    pub(crate) async fn stop_if_duplicate(self: Arc<Self>) {
         fault!(KeepIdentity, return);
         let me = self.with_metrics(|metrics| {
             let record = metrics.membership_config.membership().get_node(&self.id.0)?;
@@ -353,18 +376,20 @@ impl RaftNode {
         });
         let Some(me) = me else { return };
         let address = me.address.clone();
-        if !control::is_another(&self.dialler, me).await {
+        if !control::is_running_elsewhere(&self.dialer, me).await {
             return;
         }
         self.shutdown().await;
         self.progress.stop(format!(
-            "another process answers at {address} as this node: one of them runs on a copy of the data directory. Stop that \
-             one before this, or start this one with a new data directory and an address of its own"
+            "another process is running at {address} with this node's identity, so one of the two processes uses a \
+             copy of the data directory; stop the other process first, or start this one with a new data directory \
+             and its own address"
         ));
     }
 
-    /// Records a request that a leader sent at `at`, and that was not refused for its term.
-    pub(crate) fn record_contact(&self, at: Instant, committed: u64) {
+    /// Records that a request from the current leader arrived at time `at` and reported the commit index `committed`.
+    /// Must not be called for a request with a stale term.
+    pub(crate) fn record_leader_contact(&self, at: Instant, committed: u64) {
         let mut leader_contact = self.leader_contact.lock();
         leader_contact.at = leader_contact.at.max(Some(at));
         if leader_contact.first_committed == 0 {
@@ -372,94 +397,94 @@ impl RaftNode {
         }
         if committed > leader_contact.committed {
             leader_contact.committed = committed;
-            leader_contact.moved = Some(at);
+            leader_contact.committed_advanced_at = Some(at);
         }
     }
 
     /// Returns the last contact with a leader.
-    pub(crate) fn last_heard(&self) -> LeaderContact {
+    pub(crate) fn last_leader_contact(&self) -> LeaderContactState {
         *self.leader_contact.lock()
     }
 
-    /// Returns the index that a linearizable read must see applied. Works on the leader only.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotLeader`], [`Error::Unverified`], [`Error::Stopped`].
-    pub(crate) async fn read_index(&self) -> Result<u64, Error> {
+    /// Confirms this node's leadership, and returns the index that must be applied before a linearizable read may run.
+    /// Fails unless this node is the leader.
+    pub(crate) async fn confirm_read_index(&self) -> Result<u64, Error> {
         match self.single_voter_read_index() {
             Some(index) => Ok(index),
-            None => self.leader_rounds.index().await,
+            None => self.leader_rounds.wait_for_read_index().await,
         }
     }
 
-    /// Returns the read index of a leader that is the only voter, and needs no confirmation by others.
+    /// Returns the read index without a confirmation round, or `None` unless this node is the leader, is the only
+    /// voter, and has applied an entry from the current term.
     ///
-    /// No other node can commit before this one has stepped down or added a voter. Both need entries or votes of its own, and
-    /// openraft publishes its new state before it takes the next message. An entry of this term is applied, so everything
-    /// that was acknowledged earlier is applied, too. [`NodeProgress::applied`] covers everything that this process has
-    /// acknowledged. The metrics do not: consensus learns of a batch only after the replies have left.
+    /// This is safe for the following reasons:
+    /// * No other node can commit an entry until this node steps down or adds a voter. Both require an entry or a vote
+    ///   from this node, and openraft publishes its new state before it handles the next message.
+    /// * An entry from the current term has been applied, so all entries that were acknowledged in earlier terms have
+    ///   been applied too.
+    /// * [`NodeProgress::applied`] covers every write that this process has acknowledged. openraft's metrics do not,
+    ///   because openraft learns that a batch is applied only after the replies are sent.
     ///
-    /// A read replica may apply a committed entry before this node does, and show it to a client. So if there are replicas,
-    /// a read waits for everything that is flushed here: what is flushed on the only voter is committed.
+    /// A read replica can apply a committed entry and return its data to a client before this node applies the entry.
+    /// If there are replicas, the read must therefore wait for every entry that is durable on this node, since an entry
+    /// is committed as soon as the only voter has fsynced it.
     fn single_voter_read_index(&self) -> Option<u64> {
         let has_replicas = self.with_metrics(|metrics| {
             let applied = metrics.last_applied.as_ref()?;
-            let is_of_this_term = applied.committed_leader_id().term == metrics.current_term;
-            let is_lone = membership::is_elected(metrics) && membership::is_alone(metrics) && is_of_this_term;
-            is_lone.then(|| metrics.membership_config.membership().nodes().count() > 1)
+            let is_current_term = applied.committed_leader_id().term == metrics.current_term;
+            let is_single_voter =
+                membership::is_elected(metrics) && membership::is_only_voter(metrics) && is_current_term;
+            is_single_voter.then(|| metrics.membership_config.membership().nodes().count() > 1)
         })?;
-        let shown = if has_replicas {
+        let visible_index = if has_replicas {
             self.log_check.flushed_index()
         } else {
             0
         };
-        Some(shown.max(*self.progress.applied.borrow()))
+        Some(visible_index.max(*self.progress.applied.borrow()))
     }
 
     /// Returns the highest index that this node knows to be committed.
-    pub(crate) fn committed(&self) -> u64 {
-        let led = self.with_metrics(|metrics| metrics.cluster_committed.as_ref().map_or(0, |id| id.index));
+    pub(crate) fn commit_index(&self) -> u64 {
+        let leader_committed = self.with_metrics(|metrics| metrics.cluster_committed.as_ref().map_or(0, |id| id.index));
         let applied = *self.progress.applied.borrow();
-        applied.max(led).max(self.last_heard().committed)
+        applied.max(leader_committed).max(self.last_leader_contact().committed)
     }
 
-    /// Returns the same as [`Self::read_index`], on any node: a follower asks the leader. A leader that does not answer may have
-    /// died, so the next one is asked, as long as one is expected.
+    /// Like [`Self::confirm_read_index`], but works on any node. A follower requests the index from the leader. A
+    /// leader that does not respond may have crashed, so the request is retried for as long as [`Self::expects_leader`]
+    /// is true.
     ///
     /// # Errors
     ///
-    /// As [`Self::read_index`]; [`Error::NotLeader`] only while no leader is known.
-    pub(crate) async fn read_index_anywhere(&self) -> Result<u64, Error> {
-        match self.read_index_once().await {
-            // Boxed to keep the future of every other read small.
-            Err(Error::Unverified(_)) if self.expects_leader() => Box::pin(self.retry_read_index()).await,
+    /// Returns [`Error::NotLeader`] only if no leader is known.
+    pub(crate) async fn fetch_read_index_on_any_node(&self) -> Result<u64, Error> {
+        match self.try_fetch_read_index().await {
+            // Box the retry loop to keep the future small in the common case.
+            Err(Error::LeaderUnverified(_)) if self.expects_leader() => Box::pin(self.retry_read_index()).await,
             result => result,
         }
     }
 
-    async fn read_index_once(&self) -> Result<u64, Error> {
-        if self.is_leader()? {
-            return self.read_index().await;
+    async fn try_fetch_read_index(&self) -> Result<u64, Error> {
+        if self.check_leadership()? {
+            return self.confirm_read_index().await;
         }
-        self.follower_rounds.index().await
+        self.follower_rounds.wait_for_read_index().await
     }
 
     async fn retry_read_index(&self) -> Result<u64, Error> {
         loop {
-            tokio::time::sleep(READ_INDEX_PAUSE).await;
-            match self.read_index_once().await {
-                Err(Error::Unverified(_)) if self.expects_leader() => {}
+            tokio::time::sleep(READ_INDEX_RETRY_DELAY).await;
+            match self.try_fetch_read_index().await {
+                Err(Error::LeaderUnverified(_)) if self.expects_leader() => {}
                 result => return result,
             }
         }
     }
 
-    /// Waits until `index` is applied here.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::ReadTimeout`], [`Error::Stopped`].
+    /// Waits until this node has applied `index`, or returns [`Error::ReadTimeout`].
     pub(crate) async fn wait_applied(&self, index: u64, timeout: Duration) -> Result<(), Error> {
         if *self.progress.applied.borrow() >= index {
             return Ok(());
@@ -468,109 +493,114 @@ impl RaftNode {
         let reached = applied.wait_for(|applied| *applied >= index);
         match tokio::time::timeout(timeout, reached).await {
             Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) => Err(Error::Stopped("apply has stopped".to_owned())),
+            Ok(Err(_)) => Err(Error::Stopped("this node has stopped applying log entries".to_owned())),
             Err(_) => Err(Error::ReadTimeout { index }),
         }
     }
 
-    /// Queues a proposal within `enqueue`, and waits for the answer of apply.
+    /// Proposes a command and waits until it is applied. `enqueue_timeout` limits only the wait to enter openraft's
+    /// queue.
     ///
     /// # Errors
     ///
-    /// As [`crate::node::Node::write`].
+    /// See [`crate::node::Node::write`].
     pub(crate) async fn propose(
         &self,
         proposal: Proposal,
         permit: ProposalPermit,
-        enqueue: Duration,
-    ) -> Result<Answer, Error> {
-        let (sender, answer) = AnswerSender::new(permit);
+        enqueue_timeout: Duration,
+    ) -> Result<ProposalReply, Error> {
+        let (sender, reply) = ReplySender::new(permit);
         let queued = pin!(self.raft.client_write_ff(proposal, Some(sender)));
-        // After the timeout the proposal is dropped together with this future.
-        let queued = tokio::time::timeout(enqueue, queued)
+        // On timeout, the proposal is dropped along with this future, so it is never appended.
+        let queued = tokio::time::timeout(enqueue_timeout, queued)
             .await
-            .map_err(|_| Error::Enqueue)?;
-        queued.map_err(|error| fatal(&error))?;
+            .map_err(|_| Error::EnqueueTimeout)?;
+        queued.map_err(|error| convert_fatal_error(&error))?;
         fault!(
             AckBeforeMajority,
-            if is_late(&answer).await {
-                return Ok(Answer::default());
+            if is_reply_late(&reply).await {
+                return Ok(ProposalReply::default());
             }
         );
-        let answer = answer.await.map(|(answer, at)| {
+        let reply = reply.await.map(|(reply, at)| {
             self.progress.metrics.reply.observe(at.elapsed());
-            answer
+            reply
         });
-        match answer {
+        match reply {
             Ok(Ok(response)) => {
-                let mut answer = response.data;
-                answer.0.index = response.log_id.index;
-                Ok(answer)
+                let mut reply = response.data;
+                reply.0.index = response.log_id.index;
+                Ok(reply)
             }
-            Ok(Err(error)) => Err(write_error(RaftError::APIError(error))),
-            // Dropped without an answer: consensus has stopped before the proposal was applied, or this node is in quarantine
-            // by now, and does not apply it.
-            Err(_) => Err(self.overtaken(Error::Stopped(
-                "this node stopped before it could answer; the write may or may not take effect".to_owned(),
+            Ok(Err(error)) => Err(convert_write_error(RaftError::APIError(error))),
+            // The sender was dropped. Either Raft stopped before the proposal was applied, or this node has entered
+            // quarantine and no longer applies entries.
+            Err(_) => Err(self.attribute_to_quarantine(Error::Stopped(
+                "this node stopped before it could respond; the write may or may not take effect".to_owned(),
             ))),
         }
     }
 
-    /// Returns the error for an entry that was appended and not answered: [`Error::Overtaken`] instead of
-    /// [`Error::Stopped`] if this node is in quarantine and has not stopped.
-    pub(crate) fn overtaken(&self, error: Error) -> Error {
+    /// Converts [`Error::Stopped`] to [`Error::QuarantinedDuringWrite`] if an appended entry got no reply because this
+    /// node entered quarantine, rather than because it stopped.
+    pub(crate) fn attribute_to_quarantine(&self, error: Error) -> Error {
         let reason = self.progress.health.quarantine.reason();
         match (error, reason) {
-            (Error::Stopped(_), Some(reason)) if self.progress.stopped.borrow().is_none() => Error::Overtaken(reason),
+            (Error::Stopped(_), Some(reason)) if self.progress.stopped.borrow().is_none() => {
+                Error::QuarantinedDuringWrite(reason)
+            }
             (error, _) => error,
         }
     }
 }
 
-/// The last contact with a leader, and the entries that it reported as committed.
+/// The last contact with a leader, and the commit index that leaders have reported.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct LeaderContact {
+pub(crate) struct LeaderContactState {
     /// Time of the last request from a leader.
     pub at: Option<Instant>,
-    /// The highest index that a leader has reported as committed.
+    /// The highest commit index that a leader has reported.
     pub committed: u64,
-    /// The first committed index that a leader reported to this process.
+    /// The first commit index that a leader reported to this process.
     pub first_committed: u64,
-    /// Time at which `committed` last grew.
-    pub moved: Option<Instant>,
-    /// The last time that this node was seen to lead with a majority behind it.
-    pub led: Option<Instant>,
+    /// When `committed` last advanced.
+    pub committed_advanced_at: Option<Instant>,
+    /// When this node was last observed to be the leader and in contact with a quorum.
+    pub last_led_at: Option<Instant>,
 }
 
-impl LeaderContact {
-    /// Returns for how long this node has known of committed entries beyond `applied`.
-    pub(crate) fn behind_for(&self, applied: u64) -> Duration {
+impl LeaderContactState {
+    /// Returns zero if `applied` has reached the reported commit index. Otherwise returns the time since that commit
+    /// index last advanced.
+    pub(crate) fn time_behind(&self, applied: u64) -> Duration {
         if self.committed <= applied {
             Duration::ZERO
         } else {
-            self.moved.map_or(Duration::ZERO, |at| at.elapsed())
+            self.committed_advanced_at.map_or(Duration::ZERO, |at| at.elapsed())
         }
     }
 }
 
 /// Returns openraft's configuration.
 ///
-/// A follower stands for election after a silence of `election_timeout`, which is the leader's lease, and a random wait
-/// between half of that and the whole.
-pub(crate) fn config(heartbeat: Duration, election_timeout: Duration) -> Config {
+/// A follower starts an election after the leader's lease of `election_timeout` expires, plus a random delay of 0.5 to
+/// 1 times `election_timeout`.
+pub(crate) fn make_openraft_config(heartbeat: Duration, election_timeout: Duration) -> Config {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX).max(1);
     Config {
         cluster_name: "quorlite".to_owned(),
         heartbeat_interval: millis(heartbeat),
         election_timeout_min: millis(election_timeout / 2).max(millis(heartbeat) + 1),
         election_timeout_max: millis(election_timeout).max(millis(heartbeat) + 2),
-        // Off by default, and without it a node that was cut off disturbs the cluster when it returns.
+        // Off by default. Without pre-vote, a partitioned node disrupts the cluster when it reconnects.
         enable_pre_vote: Some(true),
-        // On by default: a restarted leader would lead again on the strength of a stored vote.
+        // On by default, which lets a restarted leader resume leadership based only on its stored vote.
         enable_leader_restore: Some(false),
         snapshot_policy: SnapshotPolicy::Never,
-        // `node::maintenance` requests purges. openraft's own policy ignores a requested purge that still waits, and
-        // asserts that it was not meant to go further (seed 49 of the simulator, at the commit that brought this).
+        // Disables openraft's automatic purges, because `node::maintenance` requests all purges. The automatic policy
+        // ignores a pending purge request, and then fails an assertion if that request extends further than the
+        // automatic purge (simulator seed 49, at the commit that added this line).
         max_in_snapshot_log_to_keep: u64::MAX,
         max_payload_entries: 512,
         replication_lag_threshold: u64::MAX,
@@ -578,36 +608,37 @@ pub(crate) fn config(heartbeat: Duration, election_timeout: Duration) -> Config 
     }
 }
 
-/// Converts openraft's error for a write that was not carried through.
-pub(crate) fn write_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Error {
+/// Converts openraft's error for a failed write.
+pub(crate) fn convert_write_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Error {
     match error {
-        // Certain: nothing was appended.
+        // The write was definitely not appended.
         RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => match forward.reason {
-            ForwardReason::LeadershipTransfer => Error::Transferring,
-            // The lease is lost though the node still leads: it names no leader, and must not name itself.
+            ForwardReason::LeadershipTransfer => Error::TransferInProgress,
+            // After `LeaseExpired`, this node is still nominally the leader. The returned error must not redirect the
+            // client back to this node, and it does not, because openraft names no leader in that case.
             ForwardReason::LeaseExpired | ForwardReason::NotLeader => Error::NotLeader {
-                leader: forwarded(&forward),
+                leader: forwarded_leader(&forward),
             },
         },
-        // Unknown: appended here, then overtaken by another leader.
+        // The entry was appended here and then replaced by another leader, so the outcome is unknown.
         RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => Error::LeadershipLost,
         RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => {
-            Error::Membership(membership::refusal(&error))
+            Error::Membership(membership::describe_rejection(&error))
         }
         RaftError::APIError(ClientWriteError::PreconditionFailed(_)) => {
-            Error::Membership("the log has changed meanwhile; try again".to_owned())
+            Error::Membership("the Raft log changed while the request was being processed; try again".to_owned())
         }
-        RaftError::Fatal(error) => fatal(&error),
+        RaftError::Fatal(error) => convert_fatal_error(&error),
     }
 }
 
-/// Converts the error of an instance that has stopped.
-pub(crate) fn fatal(error: &Fatal<TypeConfig>) -> Error {
+/// Converts the error that stopped openraft.
+pub(crate) fn convert_fatal_error(error: &Fatal<TypeConfig>) -> Error {
     Error::Stopped(error.to_string())
 }
 
-/// Converts the error of an initialization that was refused.
-fn initialize_error(error: RaftError<TypeConfig, InitializeError<TypeConfig>>) -> Error {
+/// Converts openraft's error for a rejected bootstrap.
+fn convert_initialize_error(error: RaftError<TypeConfig, InitializeError<TypeConfig>>) -> Error {
     match error {
         RaftError::APIError(InitializeError::NotAllowed(_)) => {
             Error::Membership("this node already belongs to a cluster".to_owned())
@@ -615,12 +646,12 @@ fn initialize_error(error: RaftError<TypeConfig, InitializeError<TypeConfig>>) -
         RaftError::APIError(InitializeError::NotInMembers(_)) => {
             Error::Membership("this node is not among the voters of the new cluster".to_owned())
         }
-        RaftError::Fatal(error) => fatal(&error),
+        RaftError::Fatal(error) => convert_fatal_error(&error),
     }
 }
 
-/// Returns the leader that a refusal names.
-pub(crate) fn forwarded(forward: &ForwardToLeader<TypeConfig>) -> Option<Peer> {
+/// Returns the leader named in a `ForwardToLeader` error.
+pub(crate) fn forwarded_leader(forward: &ForwardToLeader<TypeConfig>) -> Option<Peer> {
     let (id, record) = (forward.leader_id?, forward.leader_node.as_ref()?);
     Some(Peer {
         id: NodeId(id),
@@ -629,14 +660,14 @@ pub(crate) fn forwarded(forward: &ForwardToLeader<TypeConfig>) -> Option<Peer> {
     })
 }
 
-/// Waits for an answer for some milliseconds. Returns true if none came.
+/// Waits up to 20 ms for a reply, and returns true if none arrives. Used for fault injection.
 #[cfg(debug_assertions)]
-async fn is_late<T>(answer: &tokio::sync::oneshot::Receiver<T>) -> bool {
+async fn is_reply_late<T>(reply: &tokio::sync::oneshot::Receiver<T>) -> bool {
     for _ in 0..20 {
-        if !answer.is_empty() {
+        if !reply.is_empty() {
             return false;
         }
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    answer.is_empty()
+    reply.is_empty()
 }

@@ -1,12 +1,12 @@
-//! Implements openraft's network: the requests and streams of a leader or candidate to one peer.
+//! Implements openraft's network traits, which send a leader's or candidate's requests to its peers.
 //!
-//! Each peer has three clients with connections of their own, so that no large frame delays a heartbeat:
+//! Each peer gets three clients with separate connections, so that a large frame cannot delay a heartbeat:
 //!
-//! | channel | carries |
-//! | --- | --- |
-//! | control | votes, heartbeats, transfers of leadership, through [`Control`] |
-//! | append | entries, through a [`Pipeline`] |
-//! | bulk | whole databases, through [`snapshot`] |
+//! | Channel | Traffic | Implementation |
+//! | --- | --- | --- |
+//! | control | votes, heartbeats, leadership transfers | [`ControlClient`] |
+//! | append | log entries | [`AppendPipeline`] |
+//! | bulk | whole databases | [`snapshot`] |
 //!
 //! [`PeerDialer`] opens all of these connections.
 
@@ -31,47 +31,49 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use crate::environment::{Runner, Transport};
-use crate::error::chain;
+use crate::error::error_chain;
 use crate::member::{NodeId, Peer};
-use crate::raft::control::Control;
-use crate::raft::log_check::Acknowledged;
-use crate::raft::messages::{self, AppendAnswer, AppendAsk, ControlAnswerKind, ControlAskKind, Open};
+use crate::raft::control::ControlClient;
+use crate::raft::log_check::AckedIndexes;
+use crate::raft::messages::{
+    self, AppendMessage, AppendResponse, ControlRequestKind, ControlResponseKind, StreamHeader,
+};
 use crate::raft::progress::NodeProgress;
-use crate::raft::proposal::{LogId, Membership, Record, TypeConfig, Vote};
-use crate::raft::snapshot::{self, Pace, Snapshot, SnapshotData};
+use crate::raft::proposal::{LogId, MemberRecord, Membership, TypeConfig, Vote};
+use crate::raft::snapshot::{self, SendOptions, Snapshot, SnapshotData};
 
-/// Minimum time limit for a vote, pre-vote or transfer. Votes are flushed before they are answered.
+/// Minimum timeout for a vote, pre-vote or leadership transfer. The peer must fsync its vote before it responds.
 const VOTE_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 
 type RpcError = RPCError<TypeConfig>;
 
-/// Creates the clients of one node.
+/// Creates this node's clients for its peers.
 pub(crate) struct NetworkFactory {
-    pub dialler: PeerDialer,
+    pub dialer: PeerDialer,
     pub runner: Runner,
     pub progress: Arc<NodeProgress>,
 }
 
-/// A client to one peer on one channel.
-pub(crate) struct Network {
-    dialler: PeerDialer,
+/// A client for one peer on one channel.
+pub(crate) struct RaftPeerClient {
+    dialer: PeerDialer,
     peer: Peer,
     runner: Runner,
     channel: Channel,
-    control: Control,
+    control: ControlClient,
     progress: Arc<NodeProgress>,
 }
 
 impl NetworkFactory {
-    fn client(&self, target: u64, record: &Record, channel: Channel) -> Network {
+    fn create_client(&self, target: u64, record: &MemberRecord, channel: Channel) -> RaftPeerClient {
         let peer = Peer {
             id: NodeId(target),
             name: record.name.clone(),
             address: record.address.clone(),
         };
-        Network {
-            control: Control::new(self.dialler.clone(), peer.clone()),
-            dialler: self.dialler.clone(),
+        RaftPeerClient {
+            control: ControlClient::new(self.dialer.clone(), peer.clone()),
+            dialer: self.dialer.clone(),
             peer,
             runner: self.runner,
             channel,
@@ -81,82 +83,91 @@ impl NetworkFactory {
 }
 
 impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
-    type Network = Network;
+    type Network = RaftPeerClient;
 
-    async fn new_client(&mut self, target: u64, node: &Record) -> Network {
-        self.client(target, node, Channel::Append)
+    async fn new_client(&mut self, target: u64, node: &MemberRecord) -> RaftPeerClient {
+        self.create_client(target, node, Channel::Append)
     }
 
-    async fn new_heartbeat_client(&mut self, target: u64, node: &Record) -> Network {
-        self.client(target, node, Channel::Control)
+    async fn new_heartbeat_client(&mut self, target: u64, node: &MemberRecord) -> RaftPeerClient {
+        self.create_client(target, node, Channel::Control)
     }
 
-    async fn new_snapshot_client(&mut self, target: u64, node: &Record) -> Network {
-        self.client(target, node, Channel::Bulk)
+    async fn new_snapshot_client(&mut self, target: u64, node: &MemberRecord) -> RaftPeerClient {
+        self.create_client(target, node, Channel::Bulk)
     }
 }
 
-impl Network {
-    async fn call(&mut self, ask: ControlAskKind, timeout: Duration) -> Result<ControlAnswerKind, RpcError> {
-        self.control.call(ask, timeout).await.map_err(|error| rpc_error(&error))
+impl RaftPeerClient {
+    async fn call(&mut self, request: ControlRequestKind, timeout: Duration) -> Result<ControlResponseKind, RpcError> {
+        self.control
+            .call(request, timeout)
+            .await
+            .map_err(|error| to_rpc_error(&error))
     }
 
-    async fn vote_call(
+    async fn request_vote(
         &mut self,
-        ask: ControlAskKind,
+        request: ControlRequestKind,
         option: &RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        match self.call(ask, option.soft_ttl().max(VOTE_TIMEOUT_MIN)).await? {
-            ControlAnswerKind::Vote(answer) => answer.try_into().map_err(|e| rpc_error(&e)),
-            _ => Err(rpc_error(&messages::invalid("a vote was not answered with a vote"))),
+        match self.call(request, option.soft_ttl().max(VOTE_TIMEOUT_MIN)).await? {
+            ControlResponseKind::Vote(response) => response.try_into().map_err(|e| to_rpc_error(&e)),
+            _ => Err(to_rpc_error(&messages::invalid_data(
+                "unexpected response to vote request",
+            ))),
         }
     }
 
-    /// Converts a request, and adds how much the peer has acknowledged: it may have restarted with less.
-    fn stamped(&self, rpc: &AppendEntriesRequest<TypeConfig>) -> AppendAsk {
-        AppendAsk {
-            acknowledged: self.dialler.acknowledged.by(self.peer.id.0, rpc.vote.leader_id.term),
-            ..AppendAsk::from(rpc)
+    /// Converts an append request to its wire form. Attaches the index that the peer has already acknowledged, so that
+    /// the peer can detect lost entries after a restart.
+    fn to_message(&self, rpc: &AppendEntriesRequest<TypeConfig>) -> AppendMessage {
+        AppendMessage {
+            acknowledged: self
+                .dialer
+                .acknowledged
+                .acked_index(self.peer.id.0, rpc.vote.leader_id.term),
+            ..AppendMessage::from(rpc)
         }
     }
 
-    /// Logs that a database could not be sent; openraft tries again. If this node's disk may be at fault, requests a
-    /// verification of all databases.
-    fn note_unsent(&self, error: &io::Error) {
+    /// Logs a failed snapshot transfer, which openraft will retry. Requests a cluster-wide verification if this node's
+    /// database may be corrupt.
+    fn report_send_failure(&self, error: &io::Error) {
         let source = error
             .get_ref()
             .and_then(|source| source.downcast_ref::<sqlite::Error>());
-        if source.is_some_and(sqlite::Error::is_damage) || error.kind() == io::ErrorKind::InvalidData {
-            self.progress.health.suspect();
+        if source.is_some_and(sqlite::Error::is_corruption) || error.kind() == io::ErrorKind::InvalidData {
+            self.progress.health.request_verification();
         }
-        warn!(peer = %self.peer.name, error = chain(error), "database not sent, trying again");
+        warn!(peer = %self.peer.name, error = error_chain(error), "could not send database, will retry");
     }
 
-    /// Opens a pipelined stream and sends `input` on it. Returns `None` if there is nothing to send.
+    /// Opens a pipelined stream and sends the requests from `input` on it. Returns `None` if there is nothing to send.
     ///
-    /// Takes the first request before it connects. openraft waits out its back-off while a request is taken from `input`, so
-    /// connecting first would spin on a peer that refuses connections.
-    async fn pipeline<S>(&self, mut input: S) -> Result<Option<Pipeline>, RpcError>
+    /// The first request is taken from `input` before connecting. openraft implements its retry backoff by delaying
+    /// that request, so connecting first would busy-loop on a peer that is down.
+    async fn open_pipeline<S>(&self, mut input: S) -> Result<Option<AppendPipeline>, RpcError>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         let Some(first) = input.next().await else {
             return Ok(None);
         };
-        let dialled = self.dialler.dial(&self.peer, Channel::Append).await;
-        let duplex = dialled.map_err(|error| rpc_error(&error))?;
-        let follower = Follower {
+        let dialed = self.dialer.dial(&self.peer, Channel::Append).await;
+        let duplex = dialed.map_err(|error| to_rpc_error(&error))?;
+        let follower = FollowerProgress {
             id: self.peer.id.0,
             term: first.vote.leader_id.term,
-            acknowledged: self.dialler.acknowledged.clone(),
+            acknowledged: self.dialer.acknowledged.clone(),
             progress: self.progress.clone(),
         };
-        let first = messages::frame(&self.stamped(&first));
-        Ok(Some(Pipeline::start(follower, first, input, duplex)))
+        let first = messages::encode_frame(&self.to_message(&first));
+        Ok(Some(AppendPipeline::start(follower, first, input, duplex)))
     }
 }
 
-impl RaftNetworkV2<TypeConfig> for Network {
+impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     type SnapshotData = SnapshotData;
 
     async fn append_entries(
@@ -165,12 +176,12 @@ impl RaftNetworkV2<TypeConfig> for Network {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
         match self
-            .call(ControlAskKind::Heartbeat(self.stamped(&rpc)), option.soft_ttl())
+            .call(ControlRequestKind::Heartbeat(self.to_message(&rpc)), option.soft_ttl())
             .await?
         {
-            ControlAnswerKind::Append(answer) => answer.try_into().map_err(|e| rpc_error(&e)),
-            _ => Err(rpc_error(&messages::invalid(
-                "an append was not answered with an append",
+            ControlResponseKind::Append(response) => response.try_into().map_err(|e| to_rpc_error(&e)),
+            _ => Err(to_rpc_error(&messages::invalid_data(
+                "unexpected response to append request",
             ))),
         }
     }
@@ -187,13 +198,13 @@ impl RaftNetworkV2<TypeConfig> for Network {
             return stream_append_sequential(self, input, option);
         }
         Box::pin(async move {
-            let pipeline = self.pipeline(input).await?;
-            let answers = stream::unfold(pipeline, |pipeline| async move {
+            let pipeline = self.open_pipeline(input).await?;
+            let responses = stream::unfold(pipeline, |pipeline| async move {
                 let mut pipeline = pipeline?;
-                let answer = pipeline.next().await?;
-                Some((answer, Some(pipeline)))
+                let response = pipeline.next().await?;
+                Some((response, Some(pipeline)))
             });
-            Ok(answers.boxed())
+            Ok(responses.boxed())
         })
     }
 
@@ -202,7 +213,8 @@ impl RaftNetworkV2<TypeConfig> for Network {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.vote_call(ControlAskKind::Vote((&rpc).into()), &option).await
+        self.request_vote(ControlRequestKind::Vote((&rpc).into()), &option)
+            .await
     }
 
     async fn pre_vote(
@@ -210,7 +222,8 @@ impl RaftNetworkV2<TypeConfig> for Network {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.vote_call(ControlAskKind::PreVote((&rpc).into()), &option).await
+        self.request_vote(ControlRequestKind::PreVote((&rpc).into()), &option)
+            .await
     }
 
     async fn full_snapshot(
@@ -221,19 +234,20 @@ impl RaftNetworkV2<TypeConfig> for Network {
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let sending = async {
-            if self.progress.health.quarantine.is_on() {
-                return Err(io::Error::other("this node is in quarantine: its database is not sent"));
+            if self.progress.health.quarantine.is_active() {
+                return Err(io::Error::other("could not send database: this node is in quarantine"));
             }
-            let duplex = self.dialler.dial(&self.peer, Channel::Bulk).await?;
-            // Only after connecting: a follower that is down must not keep the log from being purged.
-            let _streaming = self.progress.streaming();
-            let sent = snapshot::send(duplex, vote, snapshot, Pace::from(self.runner)).await;
-            sent.inspect_err(|error| self.note_unsent(error))
+            let duplex = self.dialer.dial(&self.peer, Channel::Bulk).await?;
+            // Start retaining log entries for the transfer only after connecting, so that a follower that is down
+            // cannot block log purges.
+            let _transfer = self.progress.begin_transfer();
+            let sent = snapshot::send(duplex, vote, snapshot, SendOptions::from(self.runner)).await;
+            sent.inspect_err(|error| self.report_send_failure(error))
         };
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
             sent = sending => {
-                sent.map(SnapshotResponse::new).map_err(|error| StreamingError::from(rpc_error(&error)))
+                sent.map(SnapshotResponse::new).map_err(|error| StreamingError::from(to_rpc_error(&error)))
             }
         }
     }
@@ -243,19 +257,19 @@ impl RaftNetworkV2<TypeConfig> for Network {
         rpc: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
-        let ask = ControlAskKind::Transfer((&rpc).into());
-        match self.call(ask, option.soft_ttl().max(VOTE_TIMEOUT_MIN)).await? {
-            ControlAnswerKind::Transfer(answer) if answer.refused.is_empty() => Ok(Ok(())),
-            ControlAnswerKind::Transfer(answer) => Err(rpc_error(&io::Error::other(answer.refused))),
-            _ => Err(rpc_error(&messages::invalid(
-                "a transfer was not answered with a transfer",
+        let request = ControlRequestKind::Transfer((&rpc).into());
+        match self.call(request, option.soft_ttl().max(VOTE_TIMEOUT_MIN)).await? {
+            ControlResponseKind::Transfer(response) if response.rejection.is_empty() => Ok(Ok(())),
+            ControlResponseKind::Transfer(response) => Err(to_rpc_error(&io::Error::other(response.rejection))),
+            _ => Err(to_rpc_error(&messages::invalid_data(
+                "unexpected response to leadership transfer request",
             ))),
         }
     }
 }
 
-/// Converts an error of a call: openraft waits after `Unreachable`, and tries again at once after `Network`.
-fn rpc_error(error: &io::Error) -> RpcError {
+/// Converts an I/O error for openraft, which backs off after `Unreachable` but retries immediately after `Network`.
+fn to_rpc_error(error: &io::Error) -> RpcError {
     match error.kind() {
         io::ErrorKind::TimedOut | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => {
             RPCError::Network(NetworkError::new(error))
@@ -264,98 +278,100 @@ fn rpc_error(error: &io::Error) -> RpcError {
     }
 }
 
-/// Time limit for requests without an answer. A flush takes milliseconds. If a follower needs longer than this, a new stream is
-/// more likely to help.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for the response to an append. An fsync normally takes milliseconds, so reconnecting is more likely to help
+/// than waiting longer.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Bytes of requests that one peer may leave unanswered: eight full frames, more than a network between two machines
-/// holds. A larger request is sent when no other is unanswered.
+/// Maximum total size of the unacknowledged requests to one peer. This fits eight full append requests, which exceeds
+/// the bandwidth-delay product of a typical link. A request that is larger than the window is sent once nothing else is
+/// in flight.
 const WINDOW_BYTES: usize = 4 * 1024 * 1024;
 
-/// Maximum delay before a follower is sent the committed index, if that saves a separate message.
-const NOTICE_WAIT: Duration = Duration::from_millis(2);
+/// How long a request that only updates the commit index may be delayed, so that it can be sent together with the next
+/// entries.
+const COMMIT_UPDATE_DELAY: Duration = Duration::from_millis(2);
 
-/// A stream of appends to a follower, which sends further requests while the answers to earlier ones are awaited.
+/// A pipelined append stream to one follower, which sends requests without waiting for earlier responses.
 ///
 /// ```text
-///  requests ──► pump ──► window ──► frames ──► follower
-///                          ▲                      │
-///  openraft ◄──────────────┴── answers, in order ─┘
+///  requests ──► send_requests ──► window ──► frames ──► follower
+///                                   ▲                      │
+///  openraft ◄───────────────────────┴─ responses, in order ┘
 /// ```
 ///
-/// Invariant: the requests that a follower has not answered are bounded in bytes (D12). A slow follower delays its own stream,
-/// and takes no memory.
-pub(crate) struct Pipeline {
-    follower: Follower,
+/// The window limits the size of the requests in flight (D12). A slow follower therefore stalls only its own stream,
+/// and does not increase the leader's memory use.
+pub(crate) struct AppendPipeline {
+    follower: FollowerProgress,
     rx: mpsc::Receiver<Bytes>,
-    /// Held until all requests are answered: dropping the last sender breaks the stream.
+    /// Keeps the stream open until all responses have arrived. Dropping the last sender would close the stream.
     _tx: mpsc::Sender<Bytes>,
-    window: Arc<Window>,
-    pump: Task<()>,
-    pumped: bool,
+    window: Arc<SendWindow>,
+    send_task: AbortOnDrop<()>,
+    is_input_done: bool,
     failed: bool,
 }
 
-impl Pipeline {
+impl AppendPipeline {
     /// Starts a task that sends the frame `first` and then the requests of `input`.
-    pub(crate) fn start<S>(follower: Follower, first: Bytes, input: S, duplex: Duplex) -> Self
+    pub(crate) fn start<S>(follower: FollowerProgress, first: Bytes, input: S, duplex: Duplex) -> Self
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         let Duplex { tx, rx } = duplex;
-        let window = Arc::new(Window {
+        let window = Arc::new(SendWindow {
             free: Semaphore::new(WINDOW_BYTES),
-            held: Mutex::default(),
+            in_flight: Mutex::default(),
         });
-        let pump = Task(tokio::spawn(pump(first, input, tx.clone(), window.clone())));
+        let send_task = AbortOnDrop(tokio::spawn(send_requests(first, input, tx.clone(), window.clone())));
         Self {
             follower,
             rx,
             _tx: tx,
             window,
-            pump,
-            pumped: false,
+            send_task,
+            is_input_done: false,
             failed: false,
         }
     }
 
-    /// Returns the next answer, or `None` when every request has been answered and no more will come.
+    /// Returns the next response, or `None` once the input is exhausted and all responses have arrived.
     pub(crate) async fn next(&mut self) -> Option<Result<StreamAppendResult<TypeConfig>, RpcError>> {
         if self.failed {
             return None;
         }
-        let result = match self.answer().await {
+        let result = match self.recv_response().await {
             Ok(None) => return None,
-            Ok(Some(answer)) => messages::stream_result(answer).and_then(|result| {
+            Ok(Some(response)) => messages::from_stream_response(response).and_then(|result| {
                 if let Ok(matched) = &result {
-                    self.follower.note(matched.as_ref())?;
+                    self.follower.record_match(matched.as_ref())?;
                 }
                 Ok(result)
             }),
             Err(error) => Err(error),
         };
         self.failed = result.is_err();
-        Some(result.map_err(|error| rpc_error(&error)))
+        Some(result.map_err(|error| to_rpc_error(&error)))
     }
 
-    async fn answer(&mut self) -> io::Result<Option<AppendAnswer>> {
+    async fn recv_response(&mut self) -> io::Result<Option<AppendResponse>> {
         loop {
             let outstanding = !self.window.is_empty();
-            if self.pumped && !outstanding {
+            if self.is_input_done && !outstanding {
                 return Ok(None);
             }
             tokio::select! {
                 biased;
                 frame = self.rx.recv() => {
-                    let answer = messages::read(frame.ok_or_else(broken)?)?;
-                    if !self.window.leave() {
-                        return Err(messages::invalid("an answer to no request"));
+                    let response = messages::decode_frame(frame.ok_or_else(stream_closed)?)?;
+                    if !self.window.release_oldest() {
+                        return Err(messages::invalid_data("unsolicited append response"));
                     }
-                    return Ok(Some(answer));
+                    return Ok(Some(response));
                 }
-                _ = &mut self.pump.0, if !self.pumped => self.pumped = true,
-                () = tokio::time::sleep(ANSWER_TIMEOUT) => if outstanding {
-                    let text = format!("appends went unanswered for {ANSWER_TIMEOUT:?}");
+                _ = &mut self.send_task.0, if !self.is_input_done => self.is_input_done = true,
+                () = tokio::time::sleep(RESPONSE_TIMEOUT) => if outstanding {
+                    let text = format!("no response to append request within {RESPONSE_TIMEOUT:?}");
                     return Err(io::Error::new(io::ErrorKind::TimedOut, text));
                 },
             }
@@ -363,82 +379,84 @@ impl Pipeline {
     }
 }
 
-/// The peer at the other end of a pipeline, and the places where its progress is recorded.
-pub(crate) struct Follower {
+/// The follower at the other end of a pipeline, and the state in which its progress is recorded.
+pub(crate) struct FollowerProgress {
     pub id: u64,
-    /// The term in which this node leads the peer.
+    /// The term in which this node is the follower's leader.
     pub term: u64,
-    pub acknowledged: Arc<Acknowledged>,
+    pub acknowledged: Arc<AckedIndexes>,
     pub progress: Arc<NodeProgress>,
 }
 
-impl Follower {
-    /// Records that the follower has flushed everything through `matched`.
+impl FollowerProgress {
+    /// Records that the follower has fsynced all entries through `matched`.
     ///
     /// # Errors
     ///
-    /// When the follower lacks entries that the log is no longer kept for. It gets the database instead.
-    fn note(&self, matched: Option<&LogId>) -> io::Result<()> {
+    /// Fails if the follower is so far behind that the leader no longer retains the log for it. The follower then
+    /// receives a snapshot instead.
+    fn record_match(&self, matched: Option<&LogId>) -> io::Result<()> {
         let index = matched.map_or(0, |at| at.index);
-        self.acknowledged.note(self.id, self.term, index);
-        if index < self.progress.keep_from() {
+        self.acknowledged.record(self.id, self.term, index);
+        if index < self.progress.retain_from() {
             return Err(io::Error::other(format!(
-                "the follower has entry {index}, and the log is not kept for it any longer"
+                "follower is at entry {index}, too far behind to catch up from the log"
             )));
         }
         Ok(())
     }
 }
 
-/// Requests that have been sent and not answered.
-struct Window {
+/// Flow control for the requests in flight on one pipeline.
+struct SendWindow {
     free: Semaphore,
-    /// The shares of the window that the unanswered requests hold, oldest first.
-    held: Mutex<VecDeque<usize>>,
+    /// The number of window bytes that each request in flight occupies, oldest request first.
+    in_flight: Mutex<VecDeque<usize>>,
 }
 
-impl Window {
-    /// Waits until a frame of `bytes` may be sent, and counts it as sent.
-    async fn enter(&self, bytes: usize) {
-        let share = bytes.min(WINDOW_BYTES);
+impl SendWindow {
+    /// Waits until a frame of size `bytes` fits in the window, and counts it as in flight.
+    async fn acquire(&self, bytes: usize) {
+        let cost = bytes.min(WINDOW_BYTES);
         // The semaphore is never closed.
-        if let Ok(permit) = self.free.acquire_many(u32::try_from(share).unwrap_or(u32::MAX)).await {
+        if let Ok(permit) = self.free.acquire_many(u32::try_from(cost).unwrap_or(u32::MAX)).await {
             permit.forget();
-            self.held.lock().push_back(share);
+            self.in_flight.lock().push_back(cost);
         }
     }
 
-    /// Removes the oldest request, which was answered. Returns false if there was none.
-    fn leave(&self) -> bool {
-        let share = self.held.lock().pop_front();
-        self.free.add_permits(share.unwrap_or(0));
-        share.is_some()
+    /// Releases the oldest request after its response has arrived. Returns false if no request was in flight.
+    fn release_oldest(&self) -> bool {
+        let cost = self.in_flight.lock().pop_front();
+        self.free.add_permits(cost.unwrap_or(0));
+        cost.is_some()
     }
 
     fn is_empty(&self) -> bool {
-        self.held.lock().is_empty()
+        self.in_flight.lock().is_empty()
     }
 }
 
-/// Sends each request as a frame, until there are no more or the stream breaks.
+/// Sends each request as a frame, until the input ends or the stream breaks.
 ///
-/// While writes come steadily, a new committed index waits for the next entries. A request and an answer for it alone would cost
-/// both sides as much as another write.
-async fn pump<S>(first: Bytes, mut input: S, tx: mpsc::Sender<Bytes>, window: Arc<Window>)
+/// Under a steady write load, a request that only updates the commit index is delayed until the next entries are ready.
+/// Sending that request separately would cost the leader and the follower as much as another write.
+async fn send_requests<S>(first: Bytes, mut input: S, tx: mpsc::Sender<Bytes>, window: Arc<SendWindow>)
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
 {
     let send = async |frame: Bytes| {
-        window.enter(frame.len()).await;
+        window.acquire(frame.len()).await;
         tx.send(frame).await.is_ok()
     };
     let mut pacing = AppendPacing::default();
     let mut is_open = send(first).await;
     while is_open && let Some(mut request) = input.next().await {
         if request.entries.is_empty() && pacing.is_steady() {
-            let later = tokio::time::timeout(NOTICE_WAIT, input.next()).await;
-            // openraft expects an answer to each request, so this one is sent all the same, in one write with the next.
-            is_open = send(messages::frame(&AppendAsk::from(&request))).await;
+            let later = tokio::time::timeout(COMMIT_UPDATE_DELAY, input.next()).await;
+            // openraft expects a response to every request, so the empty request is still sent, but in the same network
+            // write as the next request.
+            is_open = send(messages::encode_frame(&AppendMessage::from(&request))).await;
             match later {
                 Ok(Some(next)) => request = next,
                 Ok(None) => return,
@@ -446,101 +464,107 @@ where
             }
         }
         if !request.entries.is_empty() {
-            pacing.beat();
+            pacing.record_send();
         }
-        is_open = is_open && send(messages::frame(&AppendAsk::from(&request))).await;
+        is_open = is_open && send(messages::encode_frame(&AppendMessage::from(&request))).await;
     }
 }
 
-/// The pace at which entries are sent.
+/// Tracks whether entries are being sent in quick succession.
 #[derive(Default)]
 struct AppendPacing {
     last: Option<Instant>,
-    is_quick: bool,
+    is_frequent: bool,
 }
 
 impl AppendPacing {
-    /// Records that entries are sent now.
-    fn beat(&mut self) {
+    /// Records that entries are being sent now.
+    fn record_send(&mut self) {
         let last = self.last.replace(Instant::now());
-        self.is_quick = last.is_some_and(|last| last.elapsed() < NOTICE_WAIT);
+        self.is_frequent = last.is_some_and(|last| last.elapsed() < COMMIT_UPDATE_DELAY);
     }
 
-    /// Checks whether more entries are likely to follow soon.
+    /// Returns whether more entries are likely to follow soon.
     fn is_steady(&self) -> bool {
-        self.is_quick && self.last.is_some_and(|last| last.elapsed() < NOTICE_WAIT)
+        self.is_frequent && self.last.is_some_and(|last| last.elapsed() < COMMIT_UPDATE_DELAY)
     }
 }
 
-/// Time limit for connecting, whatever limit the transport has.
+/// Connection timeout, enforced in addition to any timeout in the transport.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Connects this node to its peers.
 #[derive(Clone)]
 pub(crate) struct PeerDialer {
     pub me: NodeId,
-    /// A random number of this process. Another process may run under the same identity, on a copy of the directory.
-    pub process: u64,
+    /// A random ID for this process. If a data directory was copied, this ID distinguishes the two processes that share
+    /// the node identity.
+    pub process_id: u64,
     pub transport: Arc<dyn Transport>,
-    pub addresses: Arc<Addresses>,
+    pub addresses: Arc<AddressBook>,
     /// The index that each peer has acknowledged to this node.
-    pub acknowledged: Arc<Acknowledged>,
+    pub acknowledged: Arc<AckedIndexes>,
 }
 
 impl PeerDialer {
-    /// Connects to `peer`, and sends the [`Open`] that names both ends.
+    /// Connects to `peer` and sends the [`StreamHeader`] message that identifies both ends.
     ///
     /// # Errors
     ///
-    /// The error of the transport; `HostUnreachable` after [`CONNECT_TIMEOUT`].
+    /// Returns the transport's error, or `HostUnreachable` after [`CONNECT_TIMEOUT`].
     pub(crate) async fn dial(&self, peer: &Peer, channel: Channel) -> io::Result<Duplex> {
-        let peer = self.addresses.locate(peer);
+        let peer = self.addresses.resolve(peer);
         let connecting = self.transport.connect(&peer, channel);
         let duplex = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await.map_err(|_| {
-            // The same kind as for a peer that refuses connections, so that openraft waits before it tries again.
-            let text = format!("{} did not accept a connection in {CONNECT_TIMEOUT:?}", peer.address);
+            // Do not use `TimedOut`, so that openraft backs off as it does when the peer is down.
+            let text = format!("could not connect to {} within {CONNECT_TIMEOUT:?}", peer.address);
             io::Error::new(io::ErrorKind::HostUnreachable, text)
         })??;
-        let open = Open {
-            version: messages::VERSION,
+        let header = StreamHeader {
+            version: messages::PROTOCOL_VERSION,
             from: self.me.0,
             to: peer.id.0,
-            process: self.process,
+            process_id: self.process_id,
         };
-        duplex.tx.send(messages::frame(&open)).await.map_err(|_| broken())?;
+        duplex
+            .tx
+            .send(messages::encode_frame(&header))
+            .await
+            .map_err(|_| stream_closed())?;
         Ok(duplex)
     }
 }
 
-/// Returns the error for a stream that broke.
-pub(crate) fn broken() -> io::Error {
-    io::Error::new(io::ErrorKind::ConnectionReset, "the stream broke")
+/// Returns the error for a stream that was closed unexpectedly.
+pub(crate) fn stream_closed() -> io::Error {
+    io::Error::new(io::ErrorKind::ConnectionReset, "connection to peer closed")
 }
 
 /// A task that is aborted when this handle is dropped.
-pub(crate) struct Task<T>(pub tokio::task::JoinHandle<T>);
+pub(crate) struct AbortOnDrop<T>(pub tokio::task::JoinHandle<T>);
 
-impl<T> Drop for Task<T> {
+impl<T> Drop for AbortOnDrop<T> {
     fn drop(&mut self) {
         self.0.abort();
     }
 }
 
-/// The current address of each member, by its identity. Bounded by the number of members.
+/// The current address of each member, by node identity.
 ///
-/// openraft keeps its clients when only a node's record changes. So the address of a peer is looked up when it is dialled.
+/// openraft does not recreate its clients when only a member's record changes, so the address is looked up for each
+/// connection attempt.
 #[derive(Debug, Default)]
-pub(crate) struct Addresses(RwLock<BTreeMap<u64, String>>);
+pub(crate) struct AddressBook(RwLock<BTreeMap<u64, String>>);
 
-impl Addresses {
-    /// Replaces the addresses by those in `membership`.
-    pub(crate) fn follow(&self, membership: &Membership) {
-        let now = membership.nodes().map(|(id, record)| (*id, record.address.clone()));
-        *self.0.write() = now.collect();
+impl AddressBook {
+    /// Replaces all addresses with the addresses in `membership`.
+    pub(crate) fn update(&self, membership: &Membership) {
+        let addresses = membership.nodes().map(|(id, record)| (*id, record.address.clone()));
+        *self.0.write() = addresses.collect();
     }
 
-    /// Returns `peer` with its current address, or unchanged if it is no member.
-    fn locate(&self, peer: &Peer) -> Peer {
+    /// Returns `peer` with its current address, or unchanged if it is not a member.
+    fn resolve(&self, peer: &Peer) -> Peer {
         let addresses = self.0.read();
         let mut peer = peer.clone();
         if let Some(address) = addresses.get(&peer.id.0) {

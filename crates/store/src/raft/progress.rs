@@ -1,4 +1,4 @@
-//! Holds what the state machine publishes to the rest of the node, and the reason why apply waits.
+//! State that the state machine shares with the rest of the node, and the mechanism that pauses apply.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,53 +10,54 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tracing::{error, info, warn};
 
-use crate::apply::Shown;
+use crate::apply::PublishedState;
 use crate::apply::skip::Skips;
-use crate::environment::{Clock, Clocks};
+use crate::environment::{Clock, ClockMonitor};
 use crate::health::ReplicaHealth;
-use crate::metrics::Metrics;
+use crate::metrics::StoreMetrics;
 
-/// Time for which the log that follows a database is still kept after the database was sent.
-const STREAM_AFTERMATH: Duration = Duration::from_secs(5);
+/// How long to keep retaining log entries after a snapshot transfer ends, so that the follower can catch up from the
+/// log.
+const TRANSFER_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
-/// First pause before a batch is tried again. Each further pause is twice as long.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
+/// Initial backoff before retrying a batch. It doubles with each retry.
+const BACKOFF_MIN: Duration = Duration::from_millis(100);
 
-/// Longest pause before a batch is tried again. An operator who has made room waits no longer than this.
-const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// Maximum backoff before retrying a batch. This bounds how long an operator waits after freeing disk space.
+const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 /// State that the state machine publishes to the rest of the node.
 pub(crate) struct NodeProgress {
-    /// The last applied index, published after its commit.
+    /// The last applied index, published after the SQLite commit.
     pub applied: watch::Sender<u64>,
-    /// The reason why the node stopped applying; set once.
+    /// Why the node stopped applying entries. Set at most once.
     pub stopped: watch::Sender<Option<String>>,
-    /// Number of snapshots made.
-    pub snapshots: AtomicU64,
+    /// Number of snapshots taken.
+    pub snapshots_taken: AtomicU64,
     /// Number of snapshots installed.
-    pub restores: AtomicU64,
-    /// Term and index of the last snapshot made or installed, as (term, index).
+    pub snapshots_installed: AtomicU64,
+    /// The `(term, index)` of the last snapshot taken or installed.
     pub last_snapshot: watch::Sender<(u64, u64)>,
-    /// Index through which a purge of the log was last requested.
+    /// The index of the most recently requested log purge.
     pub purge_through: AtomicU64,
-    /// See [`NodeProgress::keep_from`].
-    keep_from: AtomicU64,
-    /// Number of databases that are being sent, and the time at which the last one was complete: its follower still needs the
-    /// log from there on.
-    streams: Mutex<(usize, Option<Instant>)>,
-    /// Index of the last entry that consensus has handed to apply. May be ahead of `applied` in quarantine.
-    pub fed: AtomicU64,
-    /// The last term in which this node may have led before its process started.
-    pub led_term: AtomicU64,
-    /// Cloned by each proposal whose sender waits for the reply.
+    /// See [`NodeProgress::retain_from`].
+    retain_from: AtomicU64,
+    /// Number of snapshot transfers in progress, and when the last one ended.
+    transfers: Mutex<(usize, Option<Instant>)>,
+    /// Index of the last entry that Raft has delivered to the state machine. This index keeps advancing during a
+    /// quarantine, while `applied` does not.
+    pub received_index: AtomicU64,
+    /// The last term in which this node may have been the leader before this process started.
+    pub last_leader_term: AtomicU64,
+    /// Counts the clients that are waiting for the reply to a proposal. Each such client holds a clone of this `Arc`,
+    /// so a reference count above 1 means that at least one client is waiting.
     pub proposers: Arc<()>,
-    /// The metrics of this node.
-    pub metrics: Arc<Metrics>,
-    /// Known differences between this node's database and those of others.
+    pub metrics: Arc<StoreMetrics>,
+    /// Divergence detection and quarantine state.
     pub health: Arc<ReplicaHealth>,
-    /// State that apply publishes.
-    pub shown: Shown,
-    /// The reason why apply waits, if it does.
+    /// State that the apply thread publishes to the rest of the node, e.g. which cluster settings are in effect.
+    pub apply_status: PublishedState,
+    /// Whether apply is paused, and why.
     pub apply_wait: ApplyWait,
 }
 
@@ -66,24 +67,24 @@ impl NodeProgress {
         Self {
             applied: watch::Sender::new(applied),
             stopped: watch::Sender::new(None),
-            snapshots: AtomicU64::new(0),
-            restores: AtomicU64::new(0),
+            snapshots_taken: AtomicU64::new(0),
+            snapshots_installed: AtomicU64::new(0),
             last_snapshot: watch::Sender::new((0, 0)),
             purge_through: AtomicU64::new(0),
-            keep_from: AtomicU64::new(0),
-            streams: Mutex::new((0, None)),
-            fed: AtomicU64::new(applied),
-            led_term: AtomicU64::new(0),
+            retain_from: AtomicU64::new(0),
+            transfers: Mutex::new((0, None)),
+            received_index: AtomicU64::new(applied),
+            last_leader_term: AtomicU64::new(0),
             proposers: Arc::default(),
             metrics: Arc::default(),
             health: Arc::new(health),
-            shown: Shown {
+            apply_status: PublishedState {
                 known_keys: Arc::default(),
                 enforces_foreign_keys: Arc::default(),
-                clocks: Arc::new(Clocks::new(clock)),
-                extensions_waiting: Arc::default(),
-                last_upkeep: Arc::default(),
-                delivered: Arc::default(),
+                clocks: Arc::new(ClockMonitor::new(clock)),
+                extensions_pending_reason: Arc::default(),
+                last_maintenance: Arc::default(),
+                cdc_delivered_index: Arc::default(),
                 captures_changes: Arc::default(),
                 wants_changes: Arc::default(),
             },
@@ -91,34 +92,34 @@ impl NodeProgress {
         }
     }
 
-    /// Records that a database is being sent, until the guard is dropped.
-    pub(crate) fn streaming(self: &Arc<Self>) -> Streaming {
-        self.streams.lock().0 += 1;
-        Streaming(self.clone())
+    /// Records a snapshot transfer as in progress until the returned guard is dropped.
+    pub(crate) fn begin_transfer(self: &Arc<Self>) -> TransferGuard {
+        self.transfers.lock().0 += 1;
+        TransferGuard(self.clone())
     }
 
-    /// Checks whether a database is being sent, or was sent in the last seconds.
-    pub(crate) fn is_streaming(&self) -> bool {
-        let (running, ended) = *self.streams.lock();
-        running > 0 || ended.is_some_and(|at| at.elapsed() < STREAM_AFTERMATH)
+    /// Returns whether a snapshot transfer is in progress or ended in the last few seconds.
+    pub(crate) fn is_transferring(&self) -> bool {
+        let (running, ended) = *self.transfers.lock();
+        running > 0 || ended.is_some_and(|at| at.elapsed() < TRANSFER_GRACE_PERIOD)
     }
 
-    /// Returns the index below which the log is not kept for any follower: one that has less gets the database. 0 means that the
-    /// log is kept for all.
-    pub(crate) fn keep_from(&self) -> u64 {
-        self.keep_from.load(Ordering::Relaxed)
+    /// Returns the lowest index from which a follower may still catch up from the log. A follower that is further
+    /// behind receives a snapshot. Zero means that the log is retained for all followers.
+    pub(crate) fn retain_from(&self) -> u64 {
+        self.retain_from.load(Ordering::Relaxed)
     }
 
-    /// Stops keeping the log for followers that have less than `index`.
-    pub(crate) fn stop_keeping(&self, index: u64) {
-        self.keep_from.store(index, Ordering::Relaxed);
+    /// Stops retaining the log for followers that have not reached `index`.
+    pub(crate) fn set_retain_from(&self, index: u64) {
+        self.retain_from.store(index, Ordering::Relaxed);
     }
 
-    /// Records a snapshot, made or installed, that makes the database durable through `at`.
-    pub(super) fn note_snapshot(&self, at: Option<Position>) {
+    /// Records that a snapshot was taken or installed, which makes the database durable through `at`.
+    pub(super) fn record_snapshot(&self, at: Option<Position>) {
         let Some(at) = at else { return };
         self.last_snapshot.send_if_modified(|last| {
-            // A snapshot that was made may be reported after a later one was installed.
+            // A local snapshot can be reported after a newer snapshot was installed.
             let newer = last.1 < at.index;
             if newer {
                 *last = (at.term, at.index);
@@ -127,100 +128,101 @@ impl NodeProgress {
         });
     }
 
-    /// Records the reason why the node stops. The first reason stays.
+    /// Records why the node must stop, and notifies the tasks that watch `stopped`. Only the first reason is kept.
     pub(crate) fn stop(&self, reason: String) {
         self.stopped.send_if_modified(|stopped| {
             if stopped.is_some() {
                 return false;
             }
-            error!(%reason, "node stops to protect data");
+            error!(%reason, "stopping node to protect data");
             *stopped = Some(reason);
             true
         });
     }
 }
 
-/// The guard that [`NodeProgress::streaming`] returns.
-pub(crate) struct Streaming(Arc<NodeProgress>);
+/// Marks a snapshot transfer as in progress. See [`NodeProgress::begin_transfer`].
+pub(crate) struct TransferGuard(Arc<NodeProgress>);
 
-impl Drop for Streaming {
+impl Drop for TransferGuard {
     fn drop(&mut self) {
-        let mut streams = self.0.streams.lock();
-        *streams = (streams.0 - 1, Some(Instant::now()));
+        let mut transfers = self.0.transfers.lock();
+        *transfers = (transfers.0 - 1, Some(Instant::now()));
     }
 }
 
-/// The reason why apply waits, if it does, and the signals that end the wait.
+/// Pauses apply, records why, and provides the signals that resume it.
 ///
-/// Apply waits when it has too little room, or must not apply an entry. Consensus goes on meanwhile: the node votes, and appends
-/// to its log. Only committed entries wait to be applied here.
+/// Apply pauses when the node is out of disk space or memory, or when it must not apply the next entry. Raft keeps
+/// running, so the node still votes and appends to its log.
 pub(crate) struct ApplyWait {
-    waiting: Mutex<Option<Waiting>>,
-    /// Signal that ends a pause early.
+    paused: Mutex<Option<PausedEntry>>,
+    /// Ends the current backoff early.
     retry: Notify,
     retry_mode: watch::Sender<ApplyRetryMode>,
 }
 
-/// An entry that waits to be applied.
-struct Waiting {
+/// The entry at which apply is paused.
+struct PausedEntry {
     reason: String,
-    /// Index of the entry, if only another node's database may help: it has ended the process, or takes more memory than there is.
-    held: Option<u64>,
+    /// The entry's index if the entry is blocked, which means that it crashed the process or needs more memory than
+    /// this node has. A resync may be the only way for the node to get past such an entry.
+    blocked_index: Option<u64>,
 }
 
-/// Mode that says whether apply may wait and try again.
+/// Whether apply may pause and retry a failed batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ApplyRetryMode {
-    /// Apply must not wait, since consensus has not started.
+    /// Apply must not pause, because Raft has not started yet.
     Starting,
-    /// Apply may wait.
+    /// Apply may pause and retry.
     Running,
-    /// Apply must not wait, since the node closes.
+    /// Apply must not pause, because the node is shutting down.
     Closing,
 }
 
-/// The pauses between the attempts to apply one batch.
-pub(super) struct Pauses {
+/// Exponential backoff between attempts to apply one batch.
+pub(super) struct RetryBackoff {
     next: Duration,
-    began: Instant,
+    attempt_started: Instant,
 }
 
 impl Default for ApplyWait {
     fn default() -> Self {
         Self {
-            waiting: Mutex::new(None),
+            paused: Mutex::new(None),
             retry: Notify::new(),
             retry_mode: watch::Sender::new(ApplyRetryMode::Starting),
         }
     }
 }
 
-impl Pauses {
+impl RetryBackoff {
     pub(super) fn new() -> Self {
         Self {
-            next: PAUSE_MIN,
-            began: Instant::now(),
+            next: BACKOFF_MIN,
+            attempt_started: Instant::now(),
         }
     }
 }
 
 impl ApplyWait {
-    /// Returns the reason why apply waits; `None` while it does not.
+    /// Returns why apply is paused, or `None` if it is running.
     pub(crate) fn reason(&self) -> Option<String> {
-        self.waiting.lock().as_ref().map(|waiting| waiting.reason.clone())
+        self.paused.lock().as_ref().map(|paused| paused.reason.clone())
     }
 
-    /// Returns the index of the entry that this node cannot apply: it has ended the process, or takes more memory than there is.
-    pub(crate) fn held(&self) -> Option<u64> {
-        self.waiting.lock().as_ref()?.held
+    /// Returns the index of the blocked entry, if an entry has crashed the process or needs more memory than this node
+    /// has.
+    pub(crate) fn blocked_index(&self) -> Option<u64> {
+        self.paused.lock().as_ref()?.blocked_index
     }
 
-    /// Ends the pause before the next attempt.
+    /// Ends the current backoff, so that the batch is retried immediately.
     pub(crate) fn retry(&self) {
         self.retry.notify_one();
     }
 
-    /// Sets whether apply may wait from now on.
     pub(crate) fn set_retry_mode(&self, retry_mode: ApplyRetryMode) {
         self.retry_mode.send_replace(retry_mode);
     }
@@ -229,78 +231,96 @@ impl ApplyWait {
         *self.retry_mode.borrow()
     }
 
-    /// Checks whether the node has begun to close while apply waits. The next process applies the rest then.
-    pub(super) fn is_given_up(&self) -> bool {
-        self.retry_mode() == ApplyRetryMode::Closing && self.waiting.lock().is_some()
+    /// Returns whether the node started shutting down while apply was paused. The remaining entries are then applied
+    /// after the next startup.
+    pub(super) fn is_paused_during_shutdown(&self) -> bool {
+        self.retry_mode() == ApplyRetryMode::Closing && self.paused.lock().is_some()
     }
 
-    /// Records the reason why the entry at `index` has to wait.
-    pub(super) fn note(&self, error: &sqlite::Error, index: u64) {
-        let waiting = Waiting {
-            reason: waiting_reason(error, index),
-            held: matches!(error, sqlite::Error::Held { .. } | sqlite::Error::NoMemory(_)).then_some(index),
+    /// Records that apply is paused at `index` because of `error`.
+    pub(super) fn record_pause(&self, error: &sqlite::Error, index: u64) {
+        let paused = PausedEntry {
+            reason: describe_pause(error, index),
+            blocked_index: matches!(
+                error,
+                sqlite::Error::EntryBlocked { .. } | sqlite::Error::OutOfMemory(_)
+            )
+            .then_some(index),
         };
-        if self.waiting.lock().replace(waiting).is_none() {
-            warn!(index, %error, "apply waits; the node votes on, and tries again");
+        if self.paused.lock().replace(paused).is_none() {
+            warn!(index, %error, "could not apply log entry; this node will keep retrying the entry and can still vote");
         }
     }
 
-    /// Waits before the next attempt to apply the entry at `index`, which has failed with `error`. Returns false if apply must not
-    /// try again. An operator's decision about the entry ends the wait.
-    pub(super) async fn pause(&self, pauses: &mut Pauses, error: &sqlite::Error, index: u64, skips: &Skips) -> bool {
-        self.note(error, index);
-        // A long attempt writes much, so the pause is at least as long, to leave the disk to others.
-        let pause = pauses.next.max(pauses.began.elapsed().min(PAUSE_MAX));
-        pauses.next = (pauses.next * 2).min(PAUSE_MAX);
+    /// Waits before retrying the entry at `index`, which failed with `error`. Returns false if apply must not retry. An
+    /// operator can end the wait by skipping or retrying the entry.
+    pub(super) async fn wait_before_retry(
+        &self,
+        backoff: &mut RetryBackoff,
+        error: &sqlite::Error,
+        index: u64,
+        skips: &Skips,
+    ) -> bool {
+        self.record_pause(error, index);
+        // An attempt that ran for a long time has written a lot of data. Wait at least as long as the attempt took, up
+        // to `BACKOFF_MAX`, to leave disk bandwidth for other work.
+        let delay = backoff.next.max(backoff.attempt_started.elapsed().min(BACKOFF_MAX));
+        backoff.next = (backoff.next * 2).min(BACKOFF_MAX);
         let mut retry_mode = self.retry_mode.subscribe();
-        let may_go_on = tokio::select! {
+        let should_retry = tokio::select! {
             biased;
             _ = retry_mode.wait_for(|retry_mode| *retry_mode != ApplyRetryMode::Running) => false,
-            () = sleep_or_decision(pause, index, skips) => true,
+            () = sleep_or_await_skip(delay, index, skips) => true,
             () = self.retry.notified() => true,
         };
-        pauses.began = Instant::now();
-        may_go_on
+        backoff.attempt_started = Instant::now();
+        should_retry
     }
 
-    /// Records that apply goes on.
-    pub(super) fn end(&self) {
-        if self.waiting.lock().take().is_some() {
-            info!("apply goes on");
+    /// Records that apply has resumed.
+    pub(super) fn record_resume(&self) {
+        if self.paused.lock().take().is_some() {
+            info!("apply resumed");
         }
     }
 }
 
-/// Sleeps for `pause`, or until the skips change. Then waits until it is decided whether the entry at `index` is skipped.
-async fn sleep_or_decision(pause: Duration, index: u64, skips: &Skips) {
+/// Sleeps for `delay` or until the set of skipped entries changes, then waits for any pending decision to skip the
+/// entry at `index`.
+async fn sleep_or_await_skip(delay: Duration, index: u64, skips: &Skips) {
     tokio::select! {
-        () = tokio::time::sleep(pause) => {}
-        () = skips.changed() => {}
+        () = tokio::time::sleep(delay) => {}
+        () = skips.wait_for_change() => {}
     }
-    skips.decided(index).await;
+    skips.wait_for_decision(index).await;
 }
 
-/// Describes for an operator why the entry at `index` waits, and what can be done about it.
-fn waiting_reason(error: &sqlite::Error, index: u64) -> String {
+/// Explains to an operator why apply is paused at `index`, and how to resume it.
+fn describe_pause(error: &sqlite::Error, index: u64) -> String {
     let cause = std::error::Error::source(error).map_or_else(String::new, |cause| format!(": {cause}"));
-    if let sqlite::Error::NoExtension { .. } = error {
-        return format!("entry {index} waits, and all writes after it: {error}. Restart this node with them");
-    }
-    if let sqlite::Error::NoMemory(_) = error {
+    if let sqlite::Error::MissingExtensions { .. } = error {
         return format!(
-            "entry {index} waits, and all writes after it: {error}. Once another voter has applied it, this node fetches that one's \
-             database by itself. If none can, the leader skips it after a while"
+            "entry {index} and all later writes are waiting: {error}; restart this node with the required extensions"
         );
     }
-    if let sqlite::Error::Held { .. } = error {
+    if let sqlite::Error::OutOfMemory(_) = error {
         return format!(
-            "entry {index} is held, and all writes after it wait: {error}. Once another voter has applied it, this node \
-             fetches that one's database by itself. Otherwise upgrade this node or give it more memory, try once more with \
-             /quorlite/retry?index={index} here, or skip the entry: /quorlite/skip?index={index}"
+            "entry {index} and all later writes are waiting: {error}; this node will resync automatically once \
+             another voter has applied the entry; if no voter can apply it, the leader will eventually skip the \
+             entry"
+        );
+    }
+    if let sqlite::Error::EntryBlocked { .. } = error {
+        return format!(
+            "entry {index} is blocked and all later writes are waiting: {error}; this node will resync \
+             automatically once another voter has applied the entry; otherwise upgrade this node, give it more \
+             memory, retry with /quorlite/retry?index={index} on this node, or skip the entry with \
+             /quorlite/skip?index={index}"
         );
     }
     format!(
-        "entry {index} waits, and all writes after it: {error}{cause}. Free some space on the disk of the data directory, or give this node more memory if it lacks that; or, if \
-         the entry itself is too large for it, skip it: /quorlite/skip?index={index}"
+        "entry {index} and all later writes are waiting: {error}{cause}; free some disk space for the data \
+         directory or give this node more memory, or, if the entry itself is too large, skip it with \
+         /quorlite/skip?index={index}"
     )
 }

@@ -1,5 +1,5 @@
-//! Defines the [`Proposal`] that passes through consensus, the limit on the memory of all proposals ([`Budget`]), and the types
-//! that openraft is run with ([`TypeConfig`]).
+//! The [`Proposal`] that passes through Raft, the memory limit for pending proposals ([`ProposalBudget`]), and
+//! openraft's type configuration ([`TypeConfig`]).
 
 use std::fmt;
 use std::sync::Arc;
@@ -18,94 +18,96 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::raft::codec;
-use crate::raft::runtime::Runtime;
+use crate::raft::runtime::BatchingRuntime;
 
 pub(crate) use openraft::EntryPayload;
 
 #[cfg(test)]
 mod tests;
 
-/// Time in microseconds after which a waiting proposal gets a new time: half of the step back in time that is tolerated.
-const WAIT_MAX_US: i64 = sqlite::clock::BEHIND_MAX_US / 2;
+/// Maximum age of a proposal's timestamp, in microseconds. A proposal that has waited longer gets a new timestamp
+/// before it is appended. The value is half of the amount by which write timestamps may go backward
+/// (`sqlite::clock::SKEW_MAX_US`).
+const TIMESTAMP_AGE_MAX_US: i64 = sqlite::clock::SKEW_MAX_US / 2;
 
-/// The largest [`Proposal::size`]. One entry is read, sent and applied as a whole.
+/// Maximum [`Proposal::size`]. A limit is needed because an entry is always read, sent and applied as a whole.
 pub(crate) const COMMAND_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// The size of all proposals that are not applied yet. Beyond this a write is refused at once instead of queued. A bulk
-/// request of the largest size leaves as much again for others.
+/// Maximum total size of all pending proposals. Further writes are rejected immediately instead of being queued. One
+/// request of the maximum size leaves about half of this budget for other writes.
 const PROPOSALS_BYTES_MAX: usize = 2 * COMMAND_BYTES_MAX;
 
-/// Bytes that a proposal costs in addition to its own. They limit the number of small proposals to a fifth of a second of work
-/// at full speed.
-const OVERHEAD_BYTES: usize = 8 * 1024;
+/// Fixed cost that is charged for each proposal in addition to its size. This limits the number of small pending
+/// proposals to what the node can apply in about 200 ms at full throughput.
+const PROPOSAL_OVERHEAD_BYTES: usize = 8 * 1024;
 
-/// Number of small proposals with reserved room: for requests of an operator while the writes that wait behind an entry take
-/// all other room.
-const RESERVED_MAX: usize = 64;
+/// Number of slots that are reserved for small proposals such as skip requests. An operator can therefore still skip a
+/// stuck entry when the writes queued behind it have used up the budget.
+const RESERVED_SLOTS: usize = 64;
 
-/// A command with its bytes: encoded once, decoded at most once, shared by log, peers and apply.
+/// A command and its encoding. It is encoded once, decoded at most once, and shared by the log, replication and apply.
 #[derive(Clone)]
 pub(crate) struct Proposal {
-    /// The body of the log record, kind byte included.
+    /// The body of the log record, including the kind byte.
     bytes: Bytes,
-    /// The decoded command.
     command: Arc<Command>,
-    /// Time of the proposal, if it was made on this node.
-    born: Option<Instant>,
+    /// When the command was proposed, or `None` if it was not proposed on this node.
+    proposed_at: Option<Instant>,
 }
 
 impl Proposal {
     /// Encodes a command.
     pub(crate) fn new(command: Command) -> Self {
-        let bytes = codec::command_body(&command);
+        let bytes = codec::encode_command(&command);
         Self {
             bytes,
             command: Arc::new(command),
-            born: Some(Instant::now()),
+            proposed_at: Some(Instant::now()),
         }
     }
 
-    /// Creates a proposal from a command that was decoded, and the body from which it was decoded.
-    pub(crate) fn decoded(bytes: Bytes, command: Command) -> Self {
+    /// Creates a proposal from a decoded command and the bytes that it was decoded from.
+    pub(crate) fn from_decoded(bytes: Bytes, command: Command) -> Self {
         Self {
             bytes,
             command: Arc::new(command),
-            born: None,
+            proposed_at: None,
         }
     }
 
-    /// Sets the time of the command to `clock_us` if it has waited for long since it got one: other writes have overtaken it.
-    pub(crate) fn at(self, clock_us: i64) -> Self {
-        let waited = |given: i64| clock_us.saturating_sub(given) > WAIT_MAX_US;
-        if !self.command.clock_us().is_some_and(waited) {
+    /// Replaces the command's timestamp with `clock_us` if the timestamp is too old. Writes with later timestamps may
+    /// have been appended while this command waited, and time should not go backward in the log.
+    pub(crate) fn refresh_timestamp_if_stale(self, clock_us: i64) -> Self {
+        let is_stale = |stamp_us: i64| clock_us.saturating_sub(stamp_us) > TIMESTAMP_AGE_MAX_US;
+        if !self.command.clock_us().is_some_and(is_stale) {
             return self;
         }
         let mut command = Arc::unwrap_or_clone(self.command);
-        command.set_clock(clock_us);
+        command.set_clock_us(clock_us);
         Self {
-            born: self.born,
+            proposed_at: self.proposed_at,
             ..Self::new(command)
         }
     }
 
-    /// Adds a field that this release does not know, as a next release may write it (D11).
+    /// Appends an unknown field to the encoding, as a newer version might (D11).
     #[cfg(debug_assertions)]
-    pub(crate) fn of_next_release(self) -> Self {
+    pub(crate) fn with_unknown_field(self) -> Self {
         let bytes = [&self.bytes[..], &mutation::UNKNOWN_FIELD].concat().into();
         Self { bytes, ..self }
     }
 
-    /// Returns the time since the command was proposed, if that was on this node.
+    /// Returns the time since the command was proposed, or `None` if it was not proposed on this node.
     pub(crate) fn age(&self) -> Option<Duration> {
-        self.born.map(|born| born.elapsed())
+        self.proposed_at.map(|proposed_at| proposed_at.elapsed())
     }
 
     pub(crate) fn bytes(&self) -> &Bytes {
         &self.bytes
     }
 
-    /// Returns the bytes that the proposal counts with in all limits on memory. It takes about twice as much: it is kept encoded and
-    /// decoded.
+    /// Returns the size that counts toward all memory limits. Actual memory use is about twice this, because the
+    /// proposal is stored both encoded and decoded.
     pub(crate) fn size(&self) -> usize {
         self.bytes.len() + self.command.overhead_bytes()
     }
@@ -119,7 +121,7 @@ impl Proposal {
     }
 }
 
-/// Compares the commands, and ignores the time of the proposal.
+/// Compares the commands, ignoring when they were proposed.
 impl PartialEq for Proposal {
     fn eq(&self, other: &Self) -> bool {
         self.bytes == other.bytes && self.command == other.command
@@ -138,141 +140,146 @@ impl fmt::Display for Proposal {
     }
 }
 
-/// Limits the bytes and the number of proposals between clients and apply (D12).
+/// Limits the total size and number of proposals that have not been applied yet (D12).
 ///
 /// ```text
-///  write ──► permit ──► consensus queue ──► log queue ──► peers ──► apply ──► answer
-///             └──────────── held until the entry is applied, or never will be ─┘
+///  write ──► permit ──► Raft queue ──► log queue ──► peers ──► apply ──► reply
+///             └──────── held until the entry is applied or discarded ──┘
 /// ```
 ///
-/// Consensus releases the permit, not the waiting client: a client that gives up leaves its proposal behind.
+/// The permit is owned by openraft rather than by the waiting client, because a proposal stays in the queue when its
+/// client disconnects.
 #[derive(Debug)]
-pub(crate) struct Budget {
+pub(crate) struct ProposalBudget {
     free: Arc<Semaphore>,
     reserved: Arc<Semaphore>,
-    taken: AtomicU64,
+    acquired_count: AtomicU64,
 }
 
-/// A share of the budget, released when it is dropped.
+/// A share of the [`ProposalBudget`], released on drop.
 #[derive(Debug)]
 pub(crate) struct ProposalPermit {
-    _held: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
-impl Budget {
+impl ProposalBudget {
     pub(crate) fn new() -> Self {
         Self {
             free: Arc::new(Semaphore::new(PROPOSALS_BYTES_MAX)),
-            reserved: Arc::new(Semaphore::new(RESERVED_MAX)),
-            taken: AtomicU64::new(0),
+            reserved: Arc::new(Semaphore::new(RESERVED_SLOTS)),
+            acquired_count: AtomicU64::new(0),
         }
     }
 
-    /// Takes room for a proposal of `bytes`.
+    /// Acquires a permit for a proposal of size `bytes`, without waiting.
     ///
     /// # Errors
     ///
-    /// [`Error::TooLarge`]; [`Error::Overloaded`] when the proposals in progress leave too little room.
-    pub(crate) fn take(&self, bytes: usize) -> Result<ProposalPermit, Error> {
+    /// Returns [`Error::TooLarge`] if the proposal can never fit, or [`Error::Overloaded`] if it does not fit now.
+    pub(crate) fn try_acquire(&self, bytes: usize) -> Result<ProposalPermit, Error> {
         if bytes > COMMAND_BYTES_MAX {
             return Err(Error::TooLarge {
                 bytes,
                 limit: COMMAND_BYTES_MAX,
             });
         }
-        let cost = u32::try_from(bytes + OVERHEAD_BYTES).unwrap_or(u32::MAX);
-        let held = self.free.clone().try_acquire_many_owned(cost);
-        let permit = held
-            .map(|held| ProposalPermit { _held: held })
+        let cost = u32::try_from(bytes + PROPOSAL_OVERHEAD_BYTES).unwrap_or(u32::MAX);
+        let acquired = self.free.clone().try_acquire_many_owned(cost);
+        let permit = acquired
+            .map(|acquired| ProposalPermit { _permit: acquired })
             .map_err(|_| Error::Overloaded("too many writes in progress; try again later"))?;
-        self.taken.fetch_add(1, Ordering::Relaxed);
+        self.acquired_count.fetch_add(1, Ordering::Relaxed);
         Ok(permit)
     }
 
-    /// Takes reserved room for a small proposal, whatever else is in progress.
+    /// Acquires one of the reserved slots for a small proposal, regardless of other pending proposals.
     ///
     /// # Errors
     ///
-    /// [`Error::Overloaded`] when all reserved room is taken.
-    pub(crate) fn take_reserved(&self) -> Result<ProposalPermit, Error> {
-        let held = self.reserved.clone().try_acquire_owned();
-        held.map(|held| ProposalPermit { _held: held })
-            .map_err(|_| Error::Overloaded("too many skips in progress; try again later"))
+    /// Returns [`Error::Overloaded`] if all reserved slots are in use.
+    pub(crate) fn try_acquire_reserved(&self) -> Result<ProposalPermit, Error> {
+        let acquired = self.reserved.clone().try_acquire_owned();
+        acquired
+            .map(|acquired| ProposalPermit { _permit: acquired })
+            .map_err(|_| Error::Overloaded("too many skip requests in progress; try again later"))
     }
 
-    /// Returns the number of times that room was taken with [`Self::take`], which shows whether other clients write, too.
-    pub(crate) fn taken(&self) -> u64 {
-        self.taken.load(Ordering::Relaxed)
+    /// Returns the total number of permits granted by [`Self::try_acquire`]. A caller can compare two readings to find
+    /// out whether other clients are also writing.
+    pub(crate) fn acquired_count(&self) -> u64 {
+        self.acquired_count.load(Ordering::Relaxed)
     }
 }
 
-/// The sender for a proposal's answer and its time, with the proposal's permit. openraft holds it until the entry is applied.
-/// The receiver may have been dropped.
-pub(crate) struct AnswerSender<T> {
-    answer: oneshot::Sender<(T, Instant)>,
+/// Sends the reply to a proposal, together with the time at which the reply was sent (for the latency metrics). It also
+/// owns the proposal's permit. openraft keeps this sender until the entry is applied, even if the client has dropped
+/// the receiver.
+pub(crate) struct ReplySender<T> {
+    sender: oneshot::Sender<(T, Instant)>,
     _permit: ProposalPermit,
 }
 
-impl<T> AnswerSender<T> {
+impl<T> ReplySender<T> {
     pub(crate) fn new(permit: ProposalPermit) -> (Self, oneshot::Receiver<(T, Instant)>) {
-        let (answer, receiver) = oneshot::channel();
+        let (tx, receiver) = oneshot::channel();
         let sender = Self {
-            answer,
+            sender: tx,
             _permit: permit,
         };
         (sender, receiver)
     }
 }
 
-impl<T: Send + 'static> openraft::raft::responder::Responder<TypeConfig, T> for AnswerSender<T> {
+impl<T: Send + 'static> openraft::raft::responder::Responder<TypeConfig, T> for ReplySender<T> {
     fn on_complete(self, result: T) {
-        let _ = self.answer.send((result, Instant::now()));
+        let _ = self.sender.send((result, Instant::now()));
     }
 }
 
-/// The reply as it travels from apply to the waiting writer.
+/// Wraps the reply that apply sends through openraft to the waiting client.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Answer(pub WriteReply);
+pub(crate) struct ProposalReply(pub WriteReply);
 
-impl fmt::Display for Answer {
+impl fmt::Display for ProposalReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "reply of index {}", self.0.index)
+        write!(f, "reply for entry {}", self.0.index)
     }
 }
 
-/// A member's record, as stored in each membership entry.
+/// The description of a member that is stored in each membership entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Record {
-    /// The user's node id.
+pub(crate) struct MemberRecord {
+    /// The user-assigned node ID.
     pub name: String,
     /// The advertised inter-node address.
     pub address: String,
-    /// True if the member is to vote. A learner with this set is promoted once it has caught up.
+    /// True if the member is configured as a voter. A learner with this flag is promoted once it has caught up.
     pub voter: bool,
-    /// The number of the cluster, the same in all records of a membership.
+    /// The cluster ID, which is the same in all records of a membership.
     pub cluster: u64,
 }
 
-/// The type configuration with which Quorlite runs openraft.
+/// openraft's type configuration for Quorlite.
 ///
-/// The standard leader id holds only the term, so log ids are `Copy`, and ordered by term and index.
+/// With the standard leader ID, a log ID contains only a term and an index. Log IDs are therefore `Copy`, and ordered
+/// by term and then index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TypeConfig;
 
-// Written out, since openraft's macro cannot set `Responder`.
+// Implemented by hand, because openraft's macro cannot set `Responder`.
 impl openraft::RaftTypeConfig for TypeConfig {
     type D = Proposal;
-    type R = Answer;
+    type R = ProposalReply;
     type NodeId = u64;
-    type Node = Record;
+    type Node = MemberRecord;
     type Term = u64;
     type LeaderId = leader_id_std::LeaderId<u64, u64>;
     type Vote = openraft::impls::Vote<Self::LeaderId>;
-    type Payload = EntryPayload<Proposal, u64, Record>;
+    type Payload = EntryPayload<Proposal, u64, MemberRecord>;
     type Entry = openraft::Entry<<Self::LeaderId as openraft::vote::RaftLeaderId>::Committed, Self::Payload>;
-    type AsyncRuntime = Runtime;
+    type AsyncRuntime = BatchingRuntime;
     type Responder<T>
-        = AnswerSender<T>
+        = ReplySender<T>
     where
         T: OptionalSend + 'static;
     type Batch<T>
@@ -284,14 +291,14 @@ impl openraft::RaftTypeConfig for TypeConfig {
 
 pub(crate) type LogId = openraft::type_config::alias::LogIdOf<TypeConfig>;
 pub(crate) type Vote = openraft::type_config::alias::VoteOf<TypeConfig>;
-pub(crate) type Entry = openraft::type_config::alias::EntryOf<TypeConfig>;
-pub(crate) type Membership = openraft::Membership<u64, Record>;
+pub(crate) type RaftEntry = openraft::type_config::alias::EntryOf<TypeConfig>;
+pub(crate) type Membership = openraft::Membership<u64, MemberRecord>;
 pub(crate) type StoredMembership = openraft::type_config::alias::StoredMembershipOf<TypeConfig>;
 pub(crate) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<TypeConfig>;
 pub(crate) type AppendRequest = openraft::raft::AppendEntriesRequest<TypeConfig>;
 pub(crate) type Responder = ApplyResponder<TypeConfig>;
 
-/// Converts a position into openraft's log id.
+/// Converts a position to an openraft log ID.
 pub(crate) fn log_id(position: Position) -> LogId {
     LogId {
         leader_id: position.term.into(),
@@ -299,7 +306,7 @@ pub(crate) fn log_id(position: Position) -> LogId {
     }
 }
 
-/// Converts openraft's log id into a position.
+/// Converts an openraft log ID to a position.
 pub(crate) fn position(log_id: &LogId) -> Position {
     Position {
         term: log_id.leader_id.term,

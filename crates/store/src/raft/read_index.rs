@@ -1,10 +1,14 @@
-//! Confirms read indexes in rounds: reads that arrive during one round share the next.
+//! Obtains read indexes for linearizable reads, batching concurrent reads into rounds.
 //!
-//! A round confirms leadership with a majority. It uses openraft's ReadIndex and never a lease, since a restarted leader has a
-//! stored vote, but no lease. Each read joins a round that has not begun, so the index of the round covers every write that was
-//! acknowledged before the read (D8).
+//! A leader may have been deposed without knowing it. Before a linearizable read, it therefore confirms its leadership
+//! with a quorum. The read then waits until the resulting *read index* is applied. See the Raft dissertation, §6.4.
 //!
-//! Source: Raft thesis §6.4.
+//! One round runs at a time. If 100 reads arrive during a round, they all share the next round. They must not use the
+//! round that is already in progress, because its index might not cover a write that was acknowledged just before they
+//! arrived (D8).
+//!
+//! Rounds always use openraft's ReadIndex policy. Lease-based reads are unsafe, because a restarted leader has a stored
+//! vote but no lease.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,22 +21,23 @@ use tokio::sync::oneshot;
 
 use crate::error::Error;
 use crate::member::{NodeId, Peer};
-use crate::raft::control::Control;
-use crate::raft::messages::{ControlAnswerKind, ControlAskKind, ReadIndexAsk};
+use crate::raft::control::ControlClient;
+use crate::raft::messages::{ControlRequestKind, ControlResponseKind, ReadIndexRequest};
 use crate::raft::network::PeerDialer;
-use crate::raft::{Raft, fatal, forwarded, membership};
+use crate::raft::{Raft, convert_fatal_error, forwarded_leader, membership};
 use crate::supervisor::restart_on_panic;
 
-/// Time limit for the leader to answer one round. The leader asks a majority first.
-const ASK_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout for a follower's request to the leader, which includes the leader's own quorum round trip.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Time limit for a round, so that it does not delay later reads.
+/// Timeout for a round, so that a stuck round does not delay later reads indefinitely.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Number of reads that may wait for the next round. More are refused: the current round is stuck.
-const WAITING_MAX: usize = 65_536;
+/// Maximum number of reads waiting for the next round. Further reads are rejected, because so many waiting reads mean
+/// that the current round is stuck.
+const WAITING_READS_MAX: usize = 65_536;
 
-/// The rounds that confirm the read indexes of one source.
+/// Batches read index requests to one [`ReadIndexSource`].
 pub(crate) struct ConfirmationRounds<S> {
     source: S,
     state: Mutex<State>,
@@ -44,7 +49,7 @@ struct State {
     waiting: Vec<Waiter>,
 }
 
-impl<S: Source> ConfirmationRounds<S> {
+impl<S: ReadIndexSource> ConfirmationRounds<S> {
     pub(crate) fn new(source: S) -> Arc<Self> {
         Arc::new(Self {
             source,
@@ -52,39 +57,40 @@ impl<S: Source> ConfirmationRounds<S> {
         })
     }
 
-    /// Waits for the next round. Returns the index that a linearizable read must see applied.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotLeader`], [`Error::Unverified`], [`Error::Stopped`].
-    pub(crate) async fn index(self: &Arc<Self>) -> Result<u64, Error> {
+    /// Waits for the next round, and returns the index that must be applied before a linearizable read may run.
+    pub(crate) async fn wait_for_read_index(self: &Arc<Self>) -> Result<u64, Error> {
         let (tx, rx) = oneshot::channel();
-        let start = {
+        let should_start = {
             let mut state = self.state.lock();
-            if state.waiting.len() >= WAITING_MAX {
+            if state.waiting.len() >= WAITING_READS_MAX {
                 state.waiting.retain(|waiter| !waiter.is_closed());
             }
-            if state.waiting.len() >= WAITING_MAX {
+            if state.waiting.len() >= WAITING_READS_MAX {
                 return Err(Error::Overloaded(
-                    "too many reads wait for a confirmation; try again later",
+                    "too many reads are waiting for leader confirmation; try again later",
                 ));
             }
             state.waiting.push(tx);
             !std::mem::replace(&mut state.running, true)
         };
-        if start {
+        if should_start {
             let rounds = self.clone();
-            tokio::spawn(restart_on_panic("read confirmations", move || run(rounds.clone())));
+            tokio::spawn(restart_on_panic("read confirmations", move || {
+                run_rounds(rounds.clone())
+            }));
         }
         match rx.await {
             Ok(Ok(index)) => Ok(index),
-            Ok(Err(refusal)) => Err(refusal.into()),
-            Err(_) => Err(Error::Stopped("reads have stopped".to_owned())),
+            Ok(Err(error)) => Err(error.into()),
+            Err(_) => Err(Error::Stopped(
+                "the task that confirms leadership for linearizable reads has stopped".to_owned(),
+            )),
         }
     }
 
-    /// Takes the reads that are waiting now. If there are none, the rounds end.
-    fn take(&self) -> Vec<Waiter> {
+    /// Takes the reads that are waiting for the next round. If there are none, records that the task that runs the
+    /// rounds is exiting, so that the next read starts a new task.
+    fn take_waiters(&self) -> Vec<Waiter> {
         let mut state = self.state.lock();
         let waiting = std::mem::take(&mut state.waiting);
         state.running = !waiting.is_empty();
@@ -92,103 +98,110 @@ impl<S: Source> ConfirmationRounds<S> {
     }
 }
 
-/// The reason why there is no read index, in a form that can be cloned for many reads.
+/// A cloneable error, so that one failed round can be reported to all of its reads.
 #[derive(Clone, Debug)]
-enum Refusal {
+enum RoundError {
     NotLeader(Option<Peer>),
-    Unverified(String),
+    LeaderUnverified(String),
     Stopped(String),
 }
 
-type Waiter = oneshot::Sender<Result<u64, Refusal>>;
+type Waiter = oneshot::Sender<Result<u64, RoundError>>;
 
-/// The source of the read index for a round.
-pub(crate) trait Source: Send + Sync + 'static {
-    /// Runs one round, and returns a read index that was taken after the call.
-    fn read_index(&self) -> impl Future<Output = Result<u64, Error>> + Send;
+/// Obtains the read index for one round.
+pub(crate) trait ReadIndexSource: Send + Sync + 'static {
+    /// Runs one round, and returns a read index that was determined after this call started.
+    fn obtain_read_index(&self) -> impl Future<Output = Result<u64, Error>> + Send;
 }
 
-async fn run<S: Source>(rounds: Arc<ConfirmationRounds<S>>) {
+async fn run_rounds<S: ReadIndexSource>(rounds: Arc<ConfirmationRounds<S>>) {
     loop {
-        let waiting = rounds.take();
+        let waiting = rounds.take_waiters();
         if waiting.is_empty() {
             return;
         }
-        let result = match tokio::time::timeout(ROUND_TIMEOUT, rounds.source.read_index()).await {
-            Ok(result) => result.map_err(Refusal::from),
-            Err(_) => Err(Refusal::Unverified(format!("no answer in {ROUND_TIMEOUT:?}"))),
+        let result = match tokio::time::timeout(ROUND_TIMEOUT, rounds.source.obtain_read_index()).await {
+            Ok(result) => result.map_err(RoundError::from),
+            Err(_) => Err(RoundError::LeaderUnverified(format!(
+                "no response within {ROUND_TIMEOUT:?}"
+            ))),
         };
         for waiter in waiting {
-            // The read may have been cancelled.
+            // The read may have been canceled.
             let _ = waiter.send(result.clone());
         }
     }
 }
 
-impl From<Error> for Refusal {
+impl From<Error> for RoundError {
     fn from(error: Error) -> Self {
         match error {
             Error::NotLeader { leader } => Self::NotLeader(leader),
-            Error::Unverified(text) => Self::Unverified(text),
+            Error::LeaderUnverified(text) => Self::LeaderUnverified(text),
             error => Self::Stopped(error.to_string()),
         }
     }
 }
 
-impl From<Refusal> for Error {
-    fn from(refusal: Refusal) -> Self {
-        match refusal {
-            Refusal::NotLeader(leader) => Self::NotLeader { leader },
-            Refusal::Unverified(text) => Self::Unverified(text),
-            Refusal::Stopped(text) => Self::Stopped(text),
+impl From<RoundError> for Error {
+    fn from(error: RoundError) -> Self {
+        match error {
+            RoundError::NotLeader(leader) => Self::NotLeader { leader },
+            RoundError::LeaderUnverified(text) => Self::LeaderUnverified(text),
+            RoundError::Stopped(text) => Self::Stopped(text),
         }
     }
 }
 
-/// The source on the leader: a majority confirms that this node leads.
-pub(crate) struct Leading(pub Raft);
+/// Obtains a read index on the leader, by confirming its leadership with a quorum.
+pub(crate) struct LeaderReadIndex(pub Raft);
 
-impl Source for Leading {
-    async fn read_index(&self) -> Result<u64, Error> {
+impl ReadIndexSource for LeaderReadIndex {
+    async fn obtain_read_index(&self) -> Result<u64, Error> {
         match self.0.get_read_linearizer(ReadPolicy::ReadIndex).await {
             Ok(linearizer) => Ok(linearizer.read_log_id().index()),
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => Err(Error::NotLeader {
-                leader: forwarded(&forward),
+                leader: forwarded_leader(&forward),
             }),
             Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => {
-                Err(Error::Unverified("no majority of the voters answered".to_owned()))
+                Err(Error::LeaderUnverified("could not reach a quorum of voters".to_owned()))
             }
-            Err(RaftError::Fatal(error)) => Err(fatal(&error)),
+            Err(RaftError::Fatal(error)) => Err(convert_fatal_error(&error)),
         }
     }
 }
 
-/// The source on a follower: the leader returns its read index.
-pub(crate) struct Asking {
+/// Obtains a read index on a follower, by requesting it from the leader.
+pub(crate) struct FollowerReadIndex {
     pub raft: Raft,
-    pub dialler: PeerDialer,
-    /// The connection to the leader that was asked last.
-    pub control: tokio::sync::Mutex<Option<(NodeId, Control)>>,
+    pub dialer: PeerDialer,
+    /// The connection to the most recently contacted leader.
+    pub control: tokio::sync::Mutex<Option<(NodeId, ControlClient)>>,
 }
 
-impl Source for Asking {
-    async fn read_index(&self) -> Result<u64, Error> {
+impl ReadIndexSource for FollowerReadIndex {
+    async fn obtain_read_index(&self) -> Result<u64, Error> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let leader = membership::leader(&metrics).ok_or(Error::NotLeader { leader: None })?;
         let mut slot = self.control.lock().await;
         if slot.as_ref().is_none_or(|(id, _)| *id != leader.id) {
-            *slot = Some((leader.id, Control::new(self.dialler.clone(), leader.clone())));
+            *slot = Some((leader.id, ControlClient::new(self.dialer.clone(), leader.clone())));
         }
         let Some((_, control)) = slot.as_mut() else {
             return Err(Error::NotLeader { leader: None });
         };
         match control
-            .call(ControlAskKind::ReadIndex(ReadIndexAsk {}), ASK_TIMEOUT)
+            .call(ControlRequestKind::ReadIndex(ReadIndexRequest {}), REQUEST_TIMEOUT)
             .await
         {
-            Ok(ControlAnswerKind::ReadIndex(index)) => Ok(index),
-            Ok(_) => Err(Error::Unverified("a read index was not answered with one".to_owned())),
-            Err(error) => Err(Error::Unverified(format!("ask {}: {error}", leader.address))),
+            Ok(ControlResponseKind::ReadIndex(index)) => Ok(index),
+            Ok(_) => Err(Error::LeaderUnverified(
+                "unexpected response to read index request".to_owned(),
+            )),
+            Err(error) => Err(Error::LeaderUnverified(format!(
+                "could not get read index from {}: {error}",
+                leader.address
+            ))),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Decides when openraft's task runs: [`Runtime`] lets it append several proposals at once, and [`run`] replaces its timer while
-//! no election is due.
+//! Controls when openraft's task runs. [`BatchingRuntime`] lets the task append several proposals in one batch, and
+//! [`run_timer`] replaces openraft's timer while no election is due.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,25 +13,26 @@ use openraft_rt_tokio::TokioRuntime;
 use crate::raft::RaftNode;
 use crate::raft::proposal::TypeConfig;
 
-/// Time limit for collecting proposals, however many come: flushed and applied entries wait for the same task.
-const GATHER_MAX: Duration = Duration::from_micros(200);
+/// Maximum time spent collecting proposals for one append. The task that collects them also handles fsync and apply
+/// notifications, which must not be starved.
+const BATCH_WINDOW_MAX: Duration = Duration::from_micros(200);
 
-/// The tokio runtime for openraft, with one difference: before openraft appends, the requests that are ready to run make their
-/// proposals, too.
+/// openraft's Tokio runtime, modified to yield before an append so that other ready requests can join the batch.
 ///
-/// openraft appends as soon as one proposal waits. Its task is woken by the first proposal, and runs before the other requests.
-/// Each write would cost an append, a callback and a round of openraft's loop.
+/// By default, openraft appends as soon as one proposal is queued. The first proposal wakes openraft's task, which then
+/// runs before the other requests can queue their proposals. Every write would therefore cost an append, a callback and
+/// an iteration of openraft's main loop.
 ///
 /// ```text
-///  without:  request ─► append   request ─► append   request ─► append
-///  with:     request   request   request ─► append
+///  without yielding:  request ─► append   request ─► append   request ─► append
+///  with yielding:     request   request   request ─► append
 /// ```
 ///
-/// This adds no fixed delay: it ends at once when no other task is ready to run.
+/// This adds no fixed delay, because the yield returns immediately if no other task is ready.
 #[derive(Debug)]
-pub(crate) struct Runtime(TokioRuntime);
+pub(crate) struct BatchingRuntime(TokioRuntime);
 
-impl AsyncRuntime for Runtime {
+impl AsyncRuntime for BatchingRuntime {
     type JoinError = <TokioRuntime as AsyncRuntime>::JoinError;
     type JoinHandle<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::JoinHandle<T>;
     type Sleep = <TokioRuntime as AsyncRuntime>::Sleep;
@@ -87,17 +88,17 @@ impl AsyncRuntime for Runtime {
         self.0.block_on(future)
     }
 
-    /// Receives a proposal to append together with the one that was taken at `since`. If none is queued, lets the tasks that
-    /// are ready run first, unless [`GATHER_MAX`] has passed since then. Returns [`TryRecvError::Empty`] if there is still
-    /// none.
+    /// Receives another proposal for the batch that was started at `since`. If none is queued, yields to other tasks
+    /// once, unless [`BATCH_WINDOW_MAX`] has elapsed. Returns [`TryRecvError::Empty`] if the queue is still empty.
     ///
-    /// openraft calls `since` a deadline: the time when the first was taken, plus the time to linger, which is none.
+    /// openraft passes a deadline, which is the start of the batch plus a linger time. The linger time is zero, so the
+    /// deadline equals `since`.
     async fn mpsc_recv_deadline<T: OptionalSend>(
         receiver: &mut <Self::Mpsc as Mpsc>::Receiver<T>,
         since: Self::Instant,
     ) -> Result<T, TryRecvError> {
         match receiver.try_recv() {
-            Err(TryRecvError::Empty) if since.elapsed() < GATHER_MAX => {}
+            Err(TryRecvError::Empty) if since.elapsed() < BATCH_WINDOW_MAX => {}
             taken => return taken,
         }
         tokio::task::yield_now().await;
@@ -105,76 +106,78 @@ impl AsyncRuntime for Runtime {
     }
 }
 
-/// Sends this leader's heartbeats, and runs openraft's own timer only while an election may be due. Returns when consensus stops.
+/// Sends the leader's heartbeats, and enables openraft's timer only while an election may be due. Returns when Raft
+/// stops.
 ///
-/// openraft's timer ticks five times for each heartbeat, on every node, and each tick wakes two tasks. That was most of the cost
-/// of an idle node.
+/// openraft's timer ticks five times per heartbeat on every node, and each tick wakes two tasks. That would account for
+/// most of an idle node's CPU use.
 ///
-/// | this node | wakes up | openraft's timer |
+/// | Node state | Wakes up | openraft's timer |
 /// | --- | --- | --- |
-/// | has no vote, or leads without any other member | when that changes | off |
-/// | leads others | for each heartbeat | off |
-/// | heard its leader within the election timeout | when that time has passed | off |
-/// | is a voter that hears no leader | to check that, and whether another process has its address | on: it decides on elections |
-pub(crate) async fn run(raft_node: Arc<RaftNode>) {
+/// | non-voter, or leader of a single-node cluster | when the state changes | off |
+/// | leader with followers | for each heartbeat | off |
+/// | follower with recent leader contact | when the election timeout expires | off |
+/// | voter without leader contact | to check again, and to detect a duplicate process | on, to start elections |
+pub(crate) async fn run_timer(raft_node: Arc<RaftNode>) {
     let raft = raft_node.raft();
     let heartbeat_interval = Duration::from_millis(raft.config().heartbeat_interval);
-    // A follower stands for election after a longer silence: the leader's lease, which is this long, and at least half as much
-    // again.
-    let silence_min = Duration::from_millis(raft.config().election_timeout_max);
-    let mut members = raft.server_metrics();
+    // The leader's lease lasts for one election timeout. A follower waits at least 1.5 times this long before it starts
+    // an election.
+    let lease = Duration::from_millis(raft.config().election_timeout_max);
+    let mut server_metrics = raft.server_metrics();
     loop {
-        let silence = raft_node.last_heard().at.map(|at| at.elapsed());
-        let left = silence.and_then(|silence| silence_min.checked_sub(silence));
-        // A wait of zero would repeat the loop at once, and for ever while a simulated clock stands still.
-        let left = left.filter(|left| !left.is_zero());
-        let duty = duty(&members.borrow_watched(), left);
-        raft.runtime_config().tick(duty == Duty::Stand);
-        if duty == Duty::Stand {
-            // The answer comes before any election, which takes at least half of another timeout.
-            tokio::spawn(raft_node.clone().yield_to_another());
+        let since_contact = raft_node.last_leader_contact().at.map(|at| at.elapsed());
+        let remaining = since_contact.and_then(|since_contact| lease.checked_sub(since_contact));
+        // A zero wait would busy-loop, and would never end under a simulated clock that does not advance.
+        let remaining = remaining.filter(|remaining| !remaining.is_zero());
+        let mode = choose_timer_mode(&server_metrics.borrow_watched(), remaining);
+        raft.runtime_config().tick(mode == TimerMode::ElectionDue);
+        if mode == TimerMode::ElectionDue {
+            // Check whether another process is using this node's identity. The check finishes before an election can
+            // start, because the election is still at least half an election timeout away.
+            tokio::spawn(raft_node.clone().stop_if_duplicate());
         }
-        let pause = match duty {
-            Duty::Nothing => Duration::MAX,
-            Duty::SendHeartbeats => match raft.trigger().heartbeat().await {
+        let delay = match mode {
+            TimerMode::Idle => Duration::MAX,
+            TimerMode::SendHeartbeats => match raft.trigger().heartbeat().await {
                 Ok(()) => heartbeat_interval,
                 Err(_) => return,
             },
-            Duty::AwaitHeartbeat(left) => left,
-            Duty::Stand => silence_min,
+            TimerMode::AwaitHeartbeat(remaining) => remaining,
+            TimerMode::ElectionDue => lease,
         };
-        // Ends early when leader or members change, and with an error when consensus has stopped.
-        if let Ok(Err(_)) = tokio::time::timeout(pause, members.changed()).await {
+        // Wakes early when the leader or the membership changes. The channel closes when Raft stops.
+        if let Ok(Err(_)) = tokio::time::timeout(delay, server_metrics.changed()).await {
             return;
         }
     }
 }
 
-/// The current task of the timer that [`run`] implements.
+/// What [`run_timer`] has to do next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Duty {
-    /// Nothing, until leader or members change.
-    Nothing,
-    /// This node leads others, and sends them heartbeats.
+enum TimerMode {
+    /// Nothing, until the leader or the membership changes.
+    Idle,
+    /// This node is the leader and has followers.
     SendHeartbeats,
-    /// This node is a follower, and no election is due for this time.
+    /// This node is a follower, and no election is due for the given duration.
     AwaitHeartbeat(Duration),
     /// An election may be due at any moment.
-    Stand,
+    ElectionDue,
 }
 
-/// Returns the current task. `left` is the time for which no election is due, since a leader was heard.
-fn duty(metrics: &RaftServerMetrics<TypeConfig>, left: Option<Duration>) -> Duty {
+/// Chooses the timer mode. `remaining` is the unexpired part of the election timeout since the last leader contact.
+fn choose_timer_mode(metrics: &RaftServerMetrics<TypeConfig>, remaining: Option<Duration>) -> TimerMode {
     let configs = [&metrics.membership_config, &metrics.committed_membership_config];
-    let votes = configs
+    let is_voter = configs
         .iter()
         .any(|config| config.membership().voter_ids().any(|id| id == metrics.id));
     let mut nodes = metrics.membership_config.membership().nodes();
-    match (metrics.state, left) {
-        (ServerState::Leader, _) if nodes.all(|(id, _)| *id == metrics.id) => Duty::Nothing,
-        (ServerState::Leader, _) => Duty::SendHeartbeats,
-        _ if !votes => Duty::Nothing,
-        (ServerState::Follower, Some(left)) => Duty::AwaitHeartbeat(left),
-        _ => Duty::Stand,
+    match (metrics.state, remaining) {
+        (ServerState::Leader, _) if nodes.all(|(id, _)| *id == metrics.id) => TimerMode::Idle,
+        (ServerState::Leader, _) => TimerMode::SendHeartbeats,
+        _ if !is_voter => TimerMode::Idle,
+        (ServerState::Follower, Some(remaining)) => TimerMode::AwaitHeartbeat(remaining),
+        _ => TimerMode::ElectionDue,
     }
 }

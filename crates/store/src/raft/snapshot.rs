@@ -1,18 +1,23 @@
-//! Sends whole databases between nodes: to a follower that is too far behind for the log ([`send`]), and to a node that must
-//! replace its own database ([`fetch`]). A database is read in one read transaction, and sent as a stream of chunks.
+//! Transfers whole databases between nodes.
+//!
+//! The leader pushes its database to a follower that needs purged log entries ([`send`]). A node that must replace its
+//! own database pulls the leader's copy ([`resync`]). In both cases the sender reads the database in a single read
+//! transaction and streams it in chunks, while writes continue:
 //!
 //! ```text
-//!  sender:    pin ─► Head ─► Chunk, Chunk, … ─► Gathered, … ─► Changes, … ─► End(XXH3)      writes go on meanwhile
-//!  receiver:         ChangesFrom ─► new generation ─► checked ─► installed ─► SnapshotAnswer
+//!  sender:    pin ─► Header ─► Chunk, Chunk, … ─► LoadData, … ─► Changes, … ─► End(XXH3)
+//!  receiver:         ChangesFrom ─► new generation ─► verified ─► installed ─► InstallResponse
 //! ```
 //!
 //! Invariants:
-//! * The data that is gathered for loads is sent with the database, whose rows say how much of it counts. So are the kept
-//!   row changes that the receiver lacks.
-//! * Position and membership in the head are read inside the transaction whose pages follow.
-//! * A database is used only if it is complete, has the sender's length and XXH3, and passes SQLite's own check (D7).
-//! * A slow receiver does not pin the database for long under writes: the rest is put aside, and the WAL can start over (D10).
-//! * Memory on both sides is a few chunks, however large the database (D12).
+//! * The transfer includes the data of loads in progress, up to the length that the database records for each. It also
+//!   includes the captured row changes that the receiver is missing.
+//! * The position and membership in the header are read in the same transaction as the pages.
+//! * A database is used only if it is complete, matches the sender's length and XXH3 hash, and passes SQLite's
+//!   integrity check (D7).
+//! * A slow receiver does not pin a busy database for long. The remaining pages are spilled to a temporary file, so
+//!   that the WAL can be reset (D10).
+//! * Both sides buffer only a few chunks, regardless of the database size (D12).
 
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
@@ -26,118 +31,123 @@ use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 use net::{Channel, Duplex};
 use sqlite::transfer::load::LoadFiles;
-use sqlite::{Building, Cancel, DatabaseStream, Digest, Incoming, Journal, Sent, SnapshotLimits};
+use sqlite::{
+    DatabaseReceiver, DatabaseStream, JournalMode, PendingGeneration, QueryCancelToken, SnapshotLimits, StreamDigest,
+    StreamSummary,
+};
 use tokio::time::Instant;
 use tracing::{debug, info, warn};
 
 use crate::apply::changes::transfer::{self, IncomingChanges, OutgoingChanges};
-use crate::database::{Databases, behind, blocking};
+use crate::database::{Databases, run_blocking, run_low_priority};
 use crate::environment::{self, Runner};
-use crate::error::{Error, chain};
+use crate::error::{Error, error_chain};
 use crate::health::DatabaseOrigin;
 use crate::member::{NodeId, Peer};
 use crate::raft::RaftNode;
 use crate::raft::codec::{self, VoteMessage};
-use crate::raft::messages::{self, BulkAsk, BulkAskKind, GatheredPiece, SeedAsk, SnapshotAnswer, SnapshotHead};
-use crate::raft::network::broken;
+use crate::raft::messages::{
+    self, BulkFrame, BulkFrameKind, InstallResponse, LoadDataChunk, ResyncRequest, SnapshotHeader,
+};
+use crate::raft::network::stream_closed;
 use crate::raft::proposal::{AppendRequest, SnapshotMeta, TypeConfig, Vote, log_id};
 
-/// Bytes of one chunk: worth a frame, and a fraction of what a connection may buffer.
+/// Size of the chunks in which a database is sent. It is large enough to amortize the framing overhead, and much
+/// smaller than a connection's buffer.
 const CHUNK_BYTES: usize = 256 * 1024;
 
-/// Maximum time for which a database may be pinned while it is sent, since the WAL grows for as long. Applies only if there
-/// is no room to put the database aside.
+/// Maximum time that a transfer may pin the database, i.e. keep its read transaction open. The WAL grows during that
+/// time. This limit only matters if there is not enough disk space to spill the remaining pages to a temporary file.
 const PIN_AGE_MAX: Duration = Duration::from_secs(600);
 
-/// Time after which the rest of a database is put aside once it is costly to pin: [`DatabaseStream::is_costly`].
-const PINNED_MAX: Duration = Duration::from_secs(5);
+/// Minimum duration of a transfer before the remaining pages may be spilled to a temporary file. The pages are spilled
+/// only if keeping the database pinned has become expensive ([`DatabaseStream::should_spill`]).
+const SPILL_DELAY: Duration = Duration::from_secs(5);
 
-/// Time limit for sending or receiving the next chunk. A peer that stalls for longer is given up: a pinned database waits for it
-/// on the sender, and an incomplete one on the receiver.
+/// Timeout for sending or receiving one chunk. A stalled transfer ties up a pinned database on the sender and a partial
+/// database on the receiver.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Interval of the empty chunks that a receiver gets while the rest of a database is put aside.
-const SIGN_EVERY: Duration = Duration::from_secs(10);
+/// Interval between the empty keepalive chunks that the sender sends while it copies the remaining pages to a temporary
+/// file.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Time limit for a follower to check and install a database that it has received completely.
+/// Timeout for a follower to verify and install a database after receiving all of it.
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The data of a snapshot, as openraft passes it around.
+/// The snapshot data that openraft passes between the state machine and the network.
 pub(crate) enum SnapshotData {
-    /// The current database of a node in this process. It is pinned only when it is sent or installed.
-    Here(Arc<Databases>),
-    /// A database that was received and checked, and is not installed yet.
-    Received(Building),
+    /// The current database of a node in this process. No read transaction is opened on the database until it is sent
+    /// or installed.
+    Local(Arc<Databases>),
+    /// A database that has been received and verified, but not installed yet.
+    Received(PendingGeneration),
 }
 
 pub(crate) type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotData>;
 
-/// Settings for sending a database.
+/// Options for sending a database.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pace {
-    /// The runner for disk reads.
+pub(crate) struct SendOptions {
+    /// Whether the disk reads run on threads or inline.
     pub runner: Runner,
-    /// Time after which the rest may be put aside.
-    pub pinned_max: Duration,
-    /// Enables the compression of chunks.
+    /// Minimum time before the remaining pages may be spilled.
+    pub spill_delay: Duration,
+    /// Whether to compress the chunks.
     pub compresses: bool,
 }
 
-impl From<Runner> for Pace {
+impl From<Runner> for SendOptions {
     fn from(runner: Runner) -> Self {
         Self {
             runner,
-            pinned_max: PINNED_MAX,
+            spill_delay: SPILL_DELAY,
             compresses: false,
         }
     }
 }
 
-/// Starts a read transaction on the current database, to be sent.
+/// Starts the read transaction from which the current database is sent.
 fn pin_database(databases: &Databases) -> Result<DatabaseStream, sqlite::Error> {
     let limits = SnapshotLimits {
         age_max: PIN_AGE_MAX,
-        cancel: Cancel::new(),
+        cancel: QueryCancelToken::new(),
     };
     DatabaseStream::pin(
         &databases.current(),
         databases.options(),
         databases.clock(),
         limits,
-        Journal::Wal,
+        JournalMode::Wal,
     )
 }
 
-/// Runs [`pin_database`] where it may block.
-///
-/// # Errors
-///
-/// Errors of SQLite and of the disk. They are no failure of the node, and the caller can try again.
-async fn pin_snapshot(databases: &Arc<Databases>, runner: Runner) -> io::Result<DatabaseStream> {
+/// Runs [`pin_database`] on the blocking pool. Errors are not fatal to the node, so the caller may retry.
+async fn pin_database_in_background(databases: &Arc<Databases>, runner: Runner) -> io::Result<DatabaseStream> {
     let databases = databases.clone();
-    let pinned = blocking(runner, move || pin_database(&databases)).await;
+    let pinned = run_blocking(runner, move || pin_database(&databases)).await;
     pinned.map_err(io::Error::other)?.map_err(io::Error::other)
 }
 
-/// Returns a database that can be installed, from either form of a snapshot's data.
+/// Converts snapshot data to a generation that can be installed, copying the database if it is local.
 ///
 /// # Errors
 ///
-/// Errors of SQLite and of the disk; [`Error::Stopped`] when the database ends too early.
-pub(crate) fn installable(data: SnapshotData, databases: &Databases) -> Result<Building, Error> {
+/// Returns [`Error::Stopped`] if the source database is shorter than expected.
+pub(crate) fn into_generation(data: SnapshotData, databases: &Databases) -> Result<PendingGeneration, Error> {
     let mut pinned = match data {
-        SnapshotData::Received(building) => return Ok(building),
-        SnapshotData::Here(source) => pin_database(&source)?,
+        SnapshotData::Received(pending) => return Ok(pending),
+        SnapshotData::Local(source) => pin_database(&source)?,
     };
-    let mut incoming = Incoming::new(databases.begin()?)?;
-    while let Some(chunk) = next_chunk(&mut pinned)? {
+    let mut incoming = DatabaseReceiver::new(databases.begin_generation()?)?;
+    while let Some(chunk) = read_next_chunk(&mut pinned)? {
         incoming.write(&chunk)?;
     }
     let digest = pinned
         .digest()
-        .ok_or_else(|| Error::Stopped("a database ended before its length".to_owned()))?;
+        .ok_or_else(|| Error::Stopped("source database is shorter than expected".to_owned()))?;
     Ok(incoming.finish(
-        Sent {
+        StreamSummary {
             digest,
             position: pinned.position(),
         },
@@ -145,120 +155,117 @@ pub(crate) fn installable(data: SnapshotData, databases: &Databases) -> Result<B
     )?)
 }
 
-/// Sends the current database to a follower, and waits until it is installed there. Returns the receiver's vote.
-///
-/// # Errors
-///
-/// Errors of pinning the database and of the stream, or the receiver's own text.
-pub(crate) async fn send(mut duplex: Duplex, vote: Vote, snapshot: Snapshot, pace: Pace) -> io::Result<Vote> {
-    let SnapshotData::Here(databases) = snapshot.snapshot else {
-        return Err(messages::invalid("a database that was received is not sent on"));
+/// Sends the current database to a follower and waits until the follower has installed it. Returns the follower's vote,
+/// or its error message as an `InvalidData` error.
+pub(crate) async fn send(mut duplex: Duplex, vote: Vote, snapshot: Snapshot, options: SendOptions) -> io::Result<Vote> {
+    let SnapshotData::Local(databases) = snapshot.snapshot else {
+        return Err(messages::invalid_data(
+            "cannot send a snapshot that was received from another node and is not installed yet",
+        ));
     };
-    let pinned = pin_snapshot(&databases, pace.runner).await?;
+    let pinned = pin_database_in_background(&databases, options.runner).await?;
     if pinned.position().map(log_id) < snapshot.meta.last_log_id {
-        return Err(io::Error::other("the database went back behind its snapshot"));
+        return Err(io::Error::other(
+            "could not send database: its applied index is behind the snapshot that was requested",
+        ));
     }
     let sender = SnapshotSender {
         pinned,
-        folder: databases.home_folder(),
-        pace: Pace {
-            compresses: pace.compresses || databases.compresses(),
-            ..pace
+        dir: databases.generations_dir(),
+        options: SendOptions {
+            compresses: options.compresses || databases.compresses_transfers(),
+            ..options
         },
     };
     sender.stream(&mut duplex, Some(VoteMessage::from(&vote))).await?;
-    let answered = tokio::time::timeout(INSTALL_TIMEOUT, duplex.rx.recv()).await;
-    let frame = answered.map_err(|_| stalled("install the database", INSTALL_TIMEOUT))?;
-    let answer: SnapshotAnswer = messages::read(frame.ok_or_else(broken)?)?;
-    if !answer.failed.is_empty() {
-        // The receiver's check may have failed, so the database on this node may be damaged.
-        return Err(io::Error::new(io::ErrorKind::InvalidData, answer.failed));
+    let received = tokio::time::timeout(INSTALL_TIMEOUT, duplex.rx.recv()).await;
+    let frame = received.map_err(|_| timeout_error("install the database", INSTALL_TIMEOUT))?;
+    let response: InstallResponse = messages::decode_frame(frame.ok_or_else(stream_closed)?)?;
+    if !response.error.is_empty() {
+        // The receiver's verification may have failed, which would mean that this node's database is corrupt.
+        return Err(io::Error::new(io::ErrorKind::InvalidData, response.error));
     }
-    messages::required_vote(answer.vote)
+    messages::required_vote(response.vote)
 }
 
-/// A pinned database that is sent to another node.
+/// Sends a pinned database to another node.
 struct SnapshotSender {
     pinned: DatabaseStream,
-    /// The folder where the rest of the database may be put aside.
-    folder: PathBuf,
-    pace: Pace,
+    /// The directory that the remaining pages may be spilled to.
+    dir: PathBuf,
+    options: SendOptions,
 }
 
 impl SnapshotSender {
-    /// Sends the head, the pages, the data that is gathered for loads, the row changes, and the end.
-    ///
-    /// # Errors
-    ///
-    /// Errors of reading the database, and of the stream.
+    /// Sends the header, the pages, the data of loads in progress, the row changes and the checksum.
     async fn stream(self, duplex: &mut Duplex, vote: Option<VoteMessage>) -> io::Result<()> {
         let Self {
             mut pinned,
-            folder,
-            pace,
+            dir,
+            options,
         } = self;
-        let head = SnapshotHead {
+        let header = SnapshotHeader {
             vote,
             last: pinned.position(),
             membership: pinned.state().membership.clone(),
             bytes: pinned.bytes(),
         };
         info!(
-            bytes = head.bytes,
-            index = head.last.map_or(0, |at| at.index),
+            bytes = header.bytes,
+            index = header.last.map_or(0, |at| at.index),
             "sending database"
         );
-        push(duplex, BulkAskKind::Head(head)).await?;
-        let began = Instant::now();
-        let changes_folder = transfer::folder_beside(&folder);
-        let mut spills_to = Some(folder);
+        send_message(duplex, BulkFrameKind::Header(header)).await?;
+        let started = Instant::now();
+        let changes_dir = transfer::changes_dir(&dir);
+        let mut spill_dir = Some(dir);
         loop {
-            if began.elapsed() >= pace.pinned_max
-                && pinned.is_costly()
-                && let Some(folder) = spills_to.take()
+            if started.elapsed() >= options.spill_delay
+                && pinned.should_spill()
+                && let Some(dir) = spill_dir.take()
             {
-                let spilled = behind(pace.runner, move || {
-                    spill(&mut pinned, &folder);
+                let spilled = run_low_priority(options.runner, move || {
+                    spill_remaining_pages(&mut pinned, &dir);
                     pinned
                 });
-                pinned = with_signs(duplex, SIGN_EVERY, spilled)
+                pinned = with_keepalives(duplex, KEEPALIVE_INTERVAL, spilled)
                     .await?
                     .map_err(io::Error::other)?;
             }
-            let (back, frame) = environment::blocking(pace.runner, move || {
-                // Encoded on this thread as well, since that copies the chunk.
+            let (returned, frame) = environment::run_transfer_step(options.runner, move || {
+                // Encode the frame on the blocking thread too, because encoding copies the chunk.
                 let encode = |chunk| {
-                    bulk_frame(if pace.compresses {
-                        compressed(&chunk)
+                    encode_bulk_frame(if options.compresses {
+                        compress_chunk(&chunk)
                     } else {
-                        BulkAskKind::Chunk(chunk)
+                        BulkFrameKind::Chunk(chunk)
                     })
                 };
-                let frame = next_chunk(&mut pinned).map(|chunk| chunk.map(encode));
+                let frame = read_next_chunk(&mut pinned).map(|chunk| chunk.map(encode));
                 (pinned, frame)
             })
             .await
             .map_err(io::Error::other)?;
-            pinned = back;
+            pinned = returned;
             match frame.map_err(io::Error::other)? {
-                Some(frame) => push_frame(duplex, frame).await?,
+                Some(frame) => send_frame(duplex, frame).await?,
                 None => break,
             }
         }
-        let pinned = send_gathered(duplex, pinned, pace.runner).await?;
+        let pinned = send_load_data(duplex, pinned, options.runner).await?;
         let digest = pinned
             .digest()
-            .ok_or_else(|| messages::invalid("a database ended before its length"))?;
+            .ok_or_else(|| messages::invalid_data("database is shorter than expected"))?;
         let through = pinned.position().map_or(0, |at| at.index);
-        // Released before the receiver installs the database: the WAL must not wait for that.
+        // Unpin the database now, so that the WAL does not keep growing while the receiver installs it.
         drop(pinned);
-        send_changes(duplex, &changes_folder, through, pace.runner).await?;
-        push(duplex, BulkAskKind::End(digest.hash)).await
+        send_changes(duplex, &changes_dir, through, options.runner).await?;
+        send_message(duplex, BulkFrameKind::End(digest.hash)).await
     }
 }
 
-/// Waits for `work`, and sends an empty chunk each `interval` meanwhile, so that the receiver does not give up.
-pub(crate) async fn with_signs<T>(
+/// Waits for `work`, sending an empty chunk every `interval` so that the receiver does not time out.
+pub(crate) async fn with_keepalives<T>(
     duplex: &mut Duplex,
     interval: Duration,
     work: impl Future<Output = T>,
@@ -267,173 +274,180 @@ pub(crate) async fn with_signs<T>(
     loop {
         match tokio::time::timeout(interval, &mut work).await {
             Ok(done) => return Ok(done),
-            Err(_) => push(duplex, BulkAskKind::Chunk(Bytes::new())).await?,
+            Err(_) => send_message(duplex, BulkFrameKind::Chunk(Bytes::new())).await?,
         }
     }
 }
 
-/// Copies the rest of a database to `folder` at the speed of the disk, so that a slow receiver does not pin it.
-fn spill(pinned: &mut DatabaseStream, folder: &Path) {
-    match pinned.spill(folder) {
+/// Copies the remaining pages to a temporary file in `dir` at disk speed, so that a slow receiver does not keep the
+/// database pinned.
+fn spill_remaining_pages(pinned: &mut DatabaseStream, dir: &Path) {
+    match pinned.spill(dir) {
         Ok(()) => debug!(
             bytes = pinned.bytes(),
-            "the rest of the database is put aside for a slow follower"
+            "copied the rest of the database to a temporary file for a slow follower"
         ),
-        // The database is still pinned, and is sent from there.
-        Err(error) => warn!(error = chain(&error), "the database stays pinned for a slow follower"),
+        // The database is still pinned, so the transfer continues from the read transaction.
+        Err(error) => warn!(
+            error = error_chain(&error),
+            "could not copy database to a temporary file for a slow follower; the WAL will keep growing during the \
+             transfer"
+        ),
     }
 }
 
-/// Sends the data that is gathered for loads, as far as the database says that it counts. Returns the database.
+/// Sends the staged data of unfinished `/db/load` imports, up to the lengths recorded in the database. Returns `pinned`
+/// to the caller.
 ///
-/// The read transaction has ended by now, since all pages have been read.
-async fn send_gathered(duplex: &mut Duplex, mut pinned: DatabaseStream, runner: Runner) -> io::Result<DatabaseStream> {
-    for place in 0..pinned.gathered().len() {
+/// All pages have been read by now, so the read transaction has already ended.
+async fn send_load_data(duplex: &mut Duplex, mut pinned: DatabaseStream, runner: Runner) -> io::Result<DatabaseStream> {
+    for load_index in 0..pinned.pending_loads().len() {
         let mut offset = 0;
         loop {
-            let (back, piece) = environment::blocking(runner, move || {
-                let piece = gathered_piece(&pinned, place, offset);
-                let read = piece.map(|piece| (piece.bytes.len(), bulk_frame(BulkAskKind::Gathered(piece))));
+            let (returned, chunk) = environment::run_transfer_step(runner, move || {
+                let chunk = read_load_chunk(&pinned, load_index, offset);
+                let read = chunk.map(|chunk| (chunk.bytes.len(), encode_bulk_frame(BulkFrameKind::LoadData(chunk))));
                 (pinned, read)
             })
             .await
             .map_err(io::Error::other)?;
-            pinned = back;
-            let (bytes, frame) = piece.map_err(io::Error::other)?;
+            pinned = returned;
+            let (bytes, frame) = chunk.map_err(io::Error::other)?;
             if bytes == 0 {
                 break;
             }
             offset += bytes as u64;
-            push_frame(duplex, frame).await?;
+            send_frame(duplex, frame).await?;
         }
     }
     Ok(pinned)
 }
 
-fn gathered_piece(pinned: &DatabaseStream, place: usize, offset: u64) -> Result<GatheredPiece, sqlite::Error> {
-    let gathered = &pinned.gathered()[place];
+fn read_load_chunk(pinned: &DatabaseStream, load_index: usize, offset: u64) -> Result<LoadDataChunk, sqlite::Error> {
+    let load = &pinned.pending_loads()[load_index];
     let mut bytes = vec![0; CHUNK_BYTES];
-    let filled = gathered.read(offset, &mut bytes)?;
+    let filled = load.read(offset, &mut bytes)?;
     bytes.truncate(filled);
-    Ok(GatheredPiece {
-        load: gathered.load.id,
+    Ok(LoadDataChunk {
+        load: load.load.id,
         offset,
         bytes: bytes.into(),
     })
 }
 
-/// Sends the row changes in `folder` that the receiver lacks, through the last entry of the database.
-async fn send_changes(duplex: &mut Duplex, folder: &Path, through: u64, runner: Runner) -> io::Result<()> {
-    let BulkAskKind::ChangesFrom(from) = pull(duplex).await? else {
-        return Err(messages::invalid("a head is answered with the changes that are wanted"));
+/// Sends the row changes in `dir` that the receiver is missing, up to the index `through`.
+async fn send_changes(duplex: &mut Duplex, dir: &Path, through: u64, runner: Runner) -> io::Result<()> {
+    let BulkFrameKind::ChangesFrom(from) = recv_message(duplex).await? else {
+        return Err(messages::invalid_data("unexpected response to snapshot header"));
     };
-    let mut outgoing = OutgoingChanges::find(folder, from, through);
+    let mut outgoing = OutgoingChanges::find(dir, from, through);
     loop {
-        let read = environment::blocking(runner, move || {
+        let read = environment::run_transfer_step(runner, move || {
             let frame = outgoing
-                .next_piece(CHUNK_BYTES)
-                .map(|piece| bulk_frame(BulkAskKind::Changes(piece)));
+                .next_chunk(CHUNK_BYTES)
+                .map(|part| encode_bulk_frame(BulkFrameKind::Changes(part)));
             (outgoing, frame)
         });
-        let (back, frame) = read.await.map_err(io::Error::other)?;
-        outgoing = back;
+        let (returned, frame) = read.await.map_err(io::Error::other)?;
+        outgoing = returned;
         match frame {
-            Some(frame) => push_frame(duplex, frame).await?,
+            Some(frame) => send_frame(duplex, frame).await?,
             None => return Ok(()),
         }
     }
 }
 
-fn next_chunk(pinned: &mut DatabaseStream) -> Result<Option<Bytes>, sqlite::Error> {
+fn read_next_chunk(pinned: &mut DatabaseStream) -> Result<Option<Bytes>, sqlite::Error> {
     let mut chunk = vec![0; CHUNK_BYTES];
     let filled = pinned.read_chunk(&mut chunk)?;
     chunk.truncate(filled);
     Ok((filled > 0).then(|| chunk.into()))
 }
 
-fn compressed(chunk: &Bytes) -> BulkAskKind {
+fn compress_chunk(chunk: &Bytes) -> BulkFrameKind {
     let mut deflated = Vec::new();
     let mut reader = DeflateEncoder::new(&chunk[..], Compression::fast());
     match reader.read_to_end(&mut deflated) {
-        Ok(_) => BulkAskKind::Compressed(deflated.into()),
-        // Does not happen in memory. The chunk can be sent as it is.
-        Err(_) => BulkAskKind::Chunk(chunk.clone()),
+        Ok(_) => BulkFrameKind::Compressed(deflated.into()),
+        // Compressing in memory cannot fail, but an uncompressed chunk is a valid fallback.
+        Err(_) => BulkFrameKind::Chunk(chunk.clone()),
     }
 }
 
-/// Restores a compressed chunk.
-///
-/// # Errors
-///
-/// `InvalidData` if `bytes` are no compressed data, or more than a chunk can hold.
-pub(crate) fn inflate(bytes: &[u8]) -> io::Result<Bytes> {
+/// Decompresses a chunk. Fails if `bytes` is malformed or expands to more than one chunk.
+pub(crate) fn decompress_chunk(bytes: &[u8]) -> io::Result<Bytes> {
     let mut chunk = Vec::new();
     let limit = CHUNK_BYTES as u64 + 1;
     DeflateDecoder::new(bytes).take(limit).read_to_end(&mut chunk)?;
     if chunk.len() > CHUNK_BYTES {
-        return Err(messages::invalid("a compressed chunk that is too long"));
+        return Err(messages::invalid_data("decompressed chunk exceeds the maximum size"));
     }
     Ok(chunk.into())
 }
 
-fn bulk_frame(kind: BulkAskKind) -> Bytes {
-    messages::frame(&BulkAsk { kind: Some(kind) })
+fn encode_bulk_frame(kind: BulkFrameKind) -> Bytes {
+    messages::encode_frame(&BulkFrame { kind: Some(kind) })
 }
 
-async fn push(duplex: &mut Duplex, kind: BulkAskKind) -> io::Result<()> {
-    push_frame(duplex, bulk_frame(kind)).await
+async fn send_message(duplex: &mut Duplex, kind: BulkFrameKind) -> io::Result<()> {
+    send_frame(duplex, encode_bulk_frame(kind)).await
 }
 
-async fn push_frame(duplex: &mut Duplex, frame: Bytes) -> io::Result<()> {
+async fn send_frame(duplex: &mut Duplex, frame: Bytes) -> io::Result<()> {
     match tokio::time::timeout(STALL_TIMEOUT, duplex.tx.send(frame)).await {
-        Ok(sent) => sent.map_err(|_| broken()),
-        Err(_) => Err(stalled("take the next part of the database", STALL_TIMEOUT)),
+        Ok(sent) => sent.map_err(|_| stream_closed()),
+        Err(_) => Err(timeout_error("accept the next database chunk", STALL_TIMEOUT)),
     }
 }
 
-fn stalled(what: &str, limit: Duration) -> io::Error {
-    io::Error::new(io::ErrorKind::TimedOut, format!("the peer did not {what} in {limit:?}"))
+fn timeout_error(what: &str, limit: Duration) -> io::Error {
+    io::Error::new(io::ErrorKind::TimedOut, format!("peer did not {what} within {limit:?}"))
 }
 
-/// Serves one bulk stream: receives a database, installs it and answers, or sends this node's own.
-///
-/// # Errors
-///
-/// Errors of the stream. An incomplete database is removed.
+/// Serves one bulk stream. Either receives and installs a snapshot, or sends this node's database in response to a
+/// resync request. A partially received database is deleted.
 pub(crate) async fn serve(raft_node: &Arc<RaftNode>, mut duplex: Duplex) -> io::Result<()> {
-    let head = match pull(&mut duplex).await {
-        Ok(BulkAskKind::Seed(ask)) => return serve_seed(raft_node, duplex, ask).await,
-        Ok(BulkAskKind::Head(head)) => Ok(head),
-        Ok(_) => Err(messages::invalid("a database begins with its head")),
+    let header = match recv_message(&mut duplex).await {
+        Ok(BulkFrameKind::Resync(request)) => return serve_resync(raft_node, duplex, request).await,
+        Ok(BulkFrameKind::Header(header)) => Ok(header),
+        Ok(_) => Err(messages::invalid_data("snapshot transfer does not start with a header")),
         Err(error) => Err(error),
     };
-    let installed = match head {
-        Ok(head) => install(raft_node, &mut duplex, head).await,
+    let installed = match header {
+        Ok(header) => receive_and_install(raft_node, &mut duplex, header).await,
         Err(error) => Err(error),
     };
-    let answer = match installed {
-        Ok(vote) => SnapshotAnswer {
-            failed: String::new(),
+    let response = match installed {
+        Ok(vote) => InstallResponse {
+            error: String::new(),
             vote: Some(VoteMessage::from(&vote)),
         },
         Err(error) => {
-            debug!(%error, "database not installed");
-            SnapshotAnswer {
-                failed: chain(&error),
+            debug!(%error, "could not install database");
+            InstallResponse {
+                error: error_chain(&error),
                 vote: None,
             }
         }
     };
-    duplex.tx.send(messages::frame(&answer)).await.map_err(|_| broken())
+    duplex
+        .tx
+        .send(messages::encode_frame(&response))
+        .await
+        .map_err(|_| stream_closed())
 }
 
-async fn install(raft_node: &Arc<RaftNode>, duplex: &mut Duplex, head: SnapshotHead) -> io::Result<Vote> {
-    raft_node.check_term(head.vote.as_ref())?;
-    let vote = messages::required_vote(head.vote)?;
-    let last_membership = codec::stored_membership(&head.membership)?;
+async fn receive_and_install(
+    raft_node: &Arc<RaftNode>,
+    duplex: &mut Duplex,
+    header: SnapshotHeader,
+) -> io::Result<Vote> {
+    raft_node.check_term(header.vote.as_ref())?;
+    let vote = messages::required_vote(header.vote)?;
+    let last_membership = codec::decode_stored_membership(&header.membership)?;
     let source = NodeId(vote.leader_id.voted_for);
-    let (received, last) = receive_database(raft_node, duplex, head, source).await?;
-    drop_contradiction(raft_node, vote, last).await?;
+    let (received, last) = receive_database(raft_node, duplex, header, source).await?;
+    truncate_conflicting_entry(raft_node, vote, last).await?;
     let meta = SnapshotMeta {
         last_log_id: Some(log_id(last)),
         last_membership,
@@ -451,13 +465,14 @@ async fn install(raft_node: &Arc<RaftNode>, duplex: &mut Duplex, head: SnapshotH
     Ok(response.vote)
 }
 
-/// Truncates the end of this log if it contradicts a database that holds everything through `last`, and comes from the leader
-/// with `vote`.
+/// Truncates the local log if its last entry conflicts with a snapshot that ends at `last`. `vote` belongs to the
+/// leader that sent the snapshot.
 ///
-/// Consensus expects that a database which reaches further than the log is of no earlier term. After a recovery it may be: each
-/// survivor has added the new membership to its own log, and the leader's log, which holds more, has another entry there.
-async fn drop_contradiction(raft_node: &Arc<RaftNode>, vote: Vote, last: Position) -> io::Result<()> {
-    let Some(index) = raft_node.log_check.contradiction_with(last) else {
+/// openraft assumes that a snapshot that ends after the local log never has a lower term than the log's last entry.
+/// Quorum-loss recovery can violate this assumption. Each surviving node appends the new membership to its own log with
+/// a high term, and the leader's longer log has a different entry at that index.
+async fn truncate_conflicting_entry(raft_node: &Arc<RaftNode>, vote: Vote, last: Position) -> io::Result<()> {
+    let Some(index) = raft_node.log_check.conflicting_index(last) else {
         return Ok(());
     };
     let term = last.term;
@@ -467,7 +482,7 @@ async fn drop_contradiction(raft_node: &Arc<RaftNode>, vote: Vote, last: Positio
         entries: Vec::new(),
         leader_commit: None,
     };
-    // openraft finds that the two logs differ at `index`, and truncates this one from there on.
+    // openraft detects that the logs differ at `index`, and truncates the local log from there.
     raft_node
         .raft()
         .append_entries(request)
@@ -476,153 +491,148 @@ async fn drop_contradiction(raft_node: &Arc<RaftNode>, vote: Vote, last: Positio
         .map_err(io::Error::other)
 }
 
-/// Receives the rest of the database that `source` sends with [`SnapshotSender::stream`] after `head`, and checks it. Returns it
-/// with its position.
-///
-/// # Errors
-///
-/// Errors of the stream, and of the checks. An incomplete database is removed.
+/// Receives and verifies the frames that `source` sends after `header` (see [`SnapshotSender::stream`]). Returns the
+/// new generation and its position. A partially received database is deleted.
 async fn receive_database(
     raft_node: &Arc<RaftNode>,
     duplex: &mut Duplex,
-    head: SnapshotHead,
+    header: SnapshotHeader,
     source: NodeId,
-) -> io::Result<(Building, Position)> {
-    let position = head
+) -> io::Result<(PendingGeneration, Position)> {
+    let position = header
         .last
-        .ok_or_else(|| messages::invalid("a database without a position"))?;
-    info!(bytes = head.bytes, index = position.index, "receiving database");
-    let changes_from = match raft_node.progress.health.quarantine.is_on() {
-        // Its own changes may be as wrong as its rows.
+        .ok_or_else(|| messages::invalid_data("snapshot header is missing the log position"))?;
+    info!(bytes = header.bytes, index = position.index, "receiving database");
+    let changes_from = match raft_node.progress.health.quarantine.is_active() {
+        // A quarantined node's captured changes may be as wrong as its data, so request all of them.
         true => 0,
-        false => transfer::last_begin(&transfer::folder_beside(&raft_node.databases.home_folder())),
+        false => transfer::last_segment_start(&transfer::changes_dir(&raft_node.databases.generations_dir())),
     };
-    push(duplex, BulkAskKind::ChangesFrom(changes_from)).await?;
-    let building = raft_node.databases.begin().map_err(io::Error::other)?;
-    let mut incoming_changes = IncomingChanges::new(building.folder());
-    let mut incoming = Incoming::new(building).map_err(io::Error::other)?;
+    send_message(duplex, BulkFrameKind::ChangesFrom(changes_from)).await?;
+    let pending = raft_node.databases.begin_generation().map_err(io::Error::other)?;
+    let mut incoming_changes = IncomingChanges::new(pending.dir());
+    let mut incoming = DatabaseReceiver::new(pending).map_err(io::Error::other)?;
     let runner = raft_node.runner;
-    let mut load_files = LoadFiles::visiting(&raft_node.databases.home_folder());
+    let mut load_files = LoadFiles::with_guards(&raft_node.databases.generations_dir());
     let hash = loop {
-        match pull(duplex).await? {
-            BulkAskKind::Chunk(chunk) => {
-                let written = environment::blocking(runner, move || incoming.write(&chunk).map(|()| incoming)).await;
+        match recv_message(duplex).await? {
+            BulkFrameKind::Chunk(chunk) => {
+                let written =
+                    environment::run_transfer_step(runner, move || incoming.write(&chunk).map(|()| incoming)).await;
                 incoming = written.map_err(io::Error::other)?.map_err(io::Error::other)?;
             }
-            BulkAskKind::Compressed(chunk) => {
-                let written = environment::blocking(runner, move || {
-                    let chunk = inflate(&chunk)?;
+            BulkFrameKind::Compressed(chunk) => {
+                let written = environment::run_transfer_step(runner, move || {
+                    let chunk = decompress_chunk(&chunk)?;
                     incoming.write(&chunk).map_err(io::Error::other)?;
                     Ok::<_, io::Error>(incoming)
                 });
                 incoming = written.await.map_err(io::Error::other)??;
             }
-            BulkAskKind::Gathered(piece) => {
-                let written = environment::blocking(runner, move || {
-                    let written = load_files.write(piece.load, piece.offset, &piece.bytes);
+            BulkFrameKind::LoadData(part) => {
+                let written = environment::run_transfer_step(runner, move || {
+                    let written = load_files.write(part.load, part.offset, &part.bytes);
                     written.map(|()| load_files)
                 });
                 load_files = written.await.map_err(io::Error::other)?.map_err(io::Error::other)?;
             }
-            BulkAskKind::Changes(piece) => {
-                let written = environment::blocking(runner, move || {
-                    incoming_changes.write(&piece);
+            BulkFrameKind::Changes(part) => {
+                let written = environment::run_transfer_step(runner, move || {
+                    incoming_changes.write(&part);
                     incoming_changes
                 });
                 incoming_changes = written.await.map_err(io::Error::other)?;
             }
-            BulkAskKind::End(hash) => break hash,
-            BulkAskKind::Refused(reason) => return Err(io::Error::other(reason)),
-            BulkAskKind::Head(_) | BulkAskKind::Seed(_) | BulkAskKind::ChangesFrom(_) => {
-                return Err(messages::invalid("a second head"));
+            BulkFrameKind::End(hash) => break hash,
+            BulkFrameKind::Rejected(reason) => return Err(io::Error::other(reason)),
+            BulkFrameKind::Header(_) | BulkFrameKind::Resync(_) | BulkFrameKind::ChangesFrom(_) => {
+                return Err(messages::invalid_data("unexpected frame during snapshot transfer"));
             }
         }
     };
-    let sent = Sent {
-        digest: Digest {
-            bytes: head.bytes,
+    let sent = StreamSummary {
+        digest: StreamDigest {
+            bytes: header.bytes,
             hash,
         },
         position: Some(position),
     };
     let databases = raft_node.databases.clone();
-    let received = environment::blocking(runner, move || {
-        load_files.flush().map_err(io::Error::other)?;
-        let building = incoming.finish(sent, databases.options()).map_err(io::Error::other)?;
-        DatabaseOrigin::note(building.folder(), source, position.index).map_err(io::Error::other)?;
-        Ok::<_, io::Error>(building)
+    let received = environment::run_transfer_step(runner, move || {
+        load_files.sync().map_err(io::Error::other)?;
+        let pending = incoming.finish(sent, databases.options()).map_err(io::Error::other)?;
+        DatabaseOrigin::record(pending.dir(), source, position.index).map_err(io::Error::other)?;
+        Ok::<_, io::Error>(pending)
     })
     .await;
     let received = received.map_err(io::Error::other)??;
     Ok((received, position))
 }
 
-async fn pull(duplex: &mut Duplex) -> io::Result<BulkAskKind> {
-    let pulled = tokio::time::timeout(STALL_TIMEOUT, duplex.rx.recv()).await;
-    let frame = pulled.map_err(|_| stalled("send the next part of the database", STALL_TIMEOUT))?;
-    let ask: BulkAsk = messages::read(frame.ok_or_else(broken)?)?;
-    ask.kind
-        .ok_or_else(|| messages::invalid("a bulk frame of unknown kind"))
+async fn recv_message(duplex: &mut Duplex) -> io::Result<BulkFrameKind> {
+    let received = tokio::time::timeout(STALL_TIMEOUT, duplex.rx.recv()).await;
+    let frame = received.map_err(|_| timeout_error("send the next database chunk", STALL_TIMEOUT))?;
+    let message: BulkFrame = messages::decode_frame(frame.ok_or_else(stream_closed)?)?;
+    message
+        .kind
+        .ok_or_else(|| messages::invalid_data("unknown frame type during snapshot transfer"))
 }
 
-/// Re-seeds this node, which is in quarantine or holds an entry: fetches the database of `leader`, and replaces its own with it.
-/// Takes as long as a database needs.
+/// Replaces this node's database with a copy from `leader`. Used when the node is in quarantine or has a blocked entry.
+/// The duration depends on the database size, and the caller may retry after an error.
 ///
 /// ```text
-///  this node:  Seed(applied) ─►                          ─► new generation, checked, flushed ─► switch ─► quarantine ends
-///  leader:                     ─► Head, Chunk, …, End                                             │
-///                                                 entries that came meanwhile, from the log ◄─────┘
+///  this node:  Resync(applied) ─►                        ─► new generation, verified, fsynced ─► switch, end quarantine
+///  leader:                       ─► Header, Chunk, …, End                                          │
+///                                              apply the newer entries from the local log ◄────────┘
 /// ```
 ///
-/// Consensus takes no part in this: the entries were acknowledged, and are applied from the log once the database is replaced.
-/// The new database may be ahead of the entries that consensus has handed to apply. That is possible after every restart, too,
-/// and safe since an entry that is applied on any node is committed.
+/// openraft is not involved. The node has already acknowledged its log entries, and applies them once the database is
+/// replaced. The new database may be ahead of the entries that openraft has delivered to the state machine. That can
+/// also happen after any restart, and is safe because an entry that any node has applied is committed.
 ///
-/// A node that holds an entry serves reads until it has the new database. It enters quarantine for the moment of the switch, so
-/// that a crash leaves the same state as during any other re-seeding.
+/// A node with a blocked entry serves reads until it has received the new database. It enters quarantine just for the
+/// switch, so that a crash leaves the same state as in any other resync.
 ///
 /// Invariants:
-/// * The new database is no older than what this node has applied, and of no later term than what this node has flushed: after a
-///   crash the log holds the vote of that term.
-/// * A node in quarantine sends its database to no other node.
-///
-/// # Errors
-///
-/// The reason why the database was not replaced. The caller can try again.
-pub(crate) async fn fetch(raft_node: &Arc<RaftNode>, leader: &Peer) -> io::Result<()> {
+/// * The new database is at least as recent as this node's applied index. Its term is no higher than the term of this
+///   node's last durable entry, so the log contains a vote for that term after a crash.
+/// * A quarantined node never sends its database to another node.
+pub(crate) async fn resync(raft_node: &Arc<RaftNode>, leader: &Peer) -> io::Result<()> {
     let applied = *raft_node.progress.applied.borrow();
-    let from = raft_node
+    let index_min = raft_node
         .progress
         .apply_wait
-        .held()
-        .map_or(applied, |held| held.max(applied));
-    let mut duplex = raft_node.dialler.dial(leader, Channel::Bulk).await?;
-    push(&mut duplex, BulkAskKind::Seed(SeedAsk { from })).await?;
-    let head = match pull(&mut duplex).await? {
-        BulkAskKind::Head(head) => head,
-        BulkAskKind::Refused(reason) => return Err(io::Error::other(reason)),
-        _ => return Err(messages::invalid("a database begins with its head")),
+        .blocked_index()
+        .map_or(applied, |blocked| blocked.max(applied));
+    let mut duplex = raft_node.dialer.dial(leader, Channel::Bulk).await?;
+    send_message(&mut duplex, BulkFrameKind::Resync(ResyncRequest { index_min })).await?;
+    let header = match recv_message(&mut duplex).await? {
+        BulkFrameKind::Header(header) => header,
+        BulkFrameKind::Rejected(reason) => return Err(io::Error::other(reason)),
+        _ => return Err(messages::invalid_data("snapshot transfer does not start with a header")),
     };
-    let (building, position) = receive_database(raft_node, &mut duplex, head, leader.id).await?;
-    if !raft_node.progress.health.quarantine.is_on() {
-        give_up_held(raft_node, leader)?;
+    let (pending, position) = receive_database(raft_node, &mut duplex, header, leader.id).await?;
+    if !raft_node.progress.health.quarantine.is_active() {
+        abandon_blocked_entry(raft_node, leader)?;
     }
-    // Runs in the state machine's own task, which applies no other entries meanwhile.
-    let seeded = raft_node
-        .raft()
-        .with_state_machine(move |state_machine| Box::pin(async move { state_machine.seed(building, position).await }));
-    seeded.await.map_err(io::Error::other)??;
-    info!(index = position.index, "re-seeded");
+    // This runs on the state machine's task, so no other entries are applied concurrently.
+    let installed = raft_node.raft().with_state_machine(move |state_machine| {
+        Box::pin(async move { state_machine.install_resync(pending, position).await })
+    });
+    installed.await.map_err(io::Error::other)??;
+    info!(index = position.index, "resync complete");
     Ok(())
 }
 
-/// Stops apply from waiting with the entry that this node holds, since the database of `leader` has it. Enters quarantine.
-fn give_up_held(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> {
-    let Some(index) = raft_node.progress.apply_wait.held() else {
-        return Err(io::Error::other("the entry that was held has been applied meanwhile"));
+/// Stops waiting for the blocked entry, so that the database from `leader` can be installed instead. Enters quarantine
+/// and wakes the paused apply, which then drops its batch.
+fn abandon_blocked_entry(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> {
+    let Some(index) = raft_node.progress.apply_wait.blocked_index() else {
+        return Err(io::Error::other("the blocked entry was applied during the transfer"));
     };
     let reason = format!(
-        "this node cannot apply entry {index}: the database of {}, which has applied it, takes the place of this one",
+        "this node cannot apply entry {index} and is replacing its database with a copy from {}, which has applied it",
         leader.name
     );
     let quarantine = &raft_node.progress.health.quarantine;
@@ -631,49 +641,45 @@ fn give_up_held(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> {
     Ok(())
 }
 
-/// Sends this node's current database to a node that requests it with [`fetch`], or the reason for a refusal.
-///
-/// # Errors
-///
-/// Errors of the stream.
-async fn serve_seed(raft_node: &Arc<RaftNode>, mut duplex: Duplex, ask: SeedAsk) -> io::Result<()> {
-    match prepare_seed(raft_node, ask).await {
+/// Responds to a [`resync`] request by sending this node's database, or the reason for rejecting the request.
+async fn serve_resync(raft_node: &Arc<RaftNode>, mut duplex: Duplex, request: ResyncRequest) -> io::Result<()> {
+    match prepare_resync(raft_node, request).await {
         Ok(sender) => {
-            // Keeps the log, which the receiver needs from there on.
-            let _streaming = raft_node.progress.streaming();
+            // Retain the log entries that the receiver needs after this database.
+            let _transfer = raft_node.progress.begin_transfer();
             sender.stream(&mut duplex, None).await?;
-            // Waits until the receiver has read everything: dropping this end breaks the stream.
+            // Wait until the receiver has read everything, because dropping this end would close the stream.
             while duplex.rx.recv().await.is_some() {}
             Ok(())
         }
-        Err(error) => push(&mut duplex, BulkAskKind::Refused(chain(&error))).await,
+        Err(error) => send_message(&mut duplex, BulkFrameKind::Rejected(error_chain(&error))).await,
     }
 }
 
-async fn prepare_seed(raft_node: &Arc<RaftNode>, ask: SeedAsk) -> io::Result<SnapshotSender> {
-    if raft_node.progress.health.quarantine.is_on() {
-        return Err(io::Error::other("this node is in quarantine, too"));
+async fn prepare_resync(raft_node: &Arc<RaftNode>, request: ResyncRequest) -> io::Result<SnapshotSender> {
+    if raft_node.progress.health.quarantine.is_active() {
+        return Err(io::Error::other("the source node is also in quarantine"));
     }
-    if !raft_node.leads() {
-        return Err(io::Error::other("this node does not lead"));
+    if !raft_node.is_leader() {
+        return Err(io::Error::other("the source node is not the leader"));
     }
     let applied = *raft_node.progress.applied.borrow();
-    if applied < ask.from {
+    if applied < request.index_min {
         return Err(io::Error::other(format!(
-            "applied through {applied} only, {} is wanted",
-            ask.from
+            "the source node has applied only through entry {applied}, but entry {} is required",
+            request.index_min
         )));
     }
-    let pinned = pin_snapshot(&raft_node.databases, raft_node.runner).await?;
+    let pinned = pin_database_in_background(&raft_node.databases, raft_node.runner).await?;
     if pinned.position().is_none() {
-        return Err(broken());
+        return Err(stream_closed());
     }
     Ok(SnapshotSender {
         pinned,
-        folder: raft_node.databases.home_folder(),
-        pace: Pace {
-            compresses: raft_node.databases.compresses(),
-            ..Pace::from(raft_node.runner)
+        dir: raft_node.databases.generations_dir(),
+        options: SendOptions {
+            compresses: raft_node.databases.compresses_transfers(),
+            ..SendOptions::from(raft_node.runner)
         },
     })
 }

@@ -1,19 +1,19 @@
-//! Implements openraft's state machine: collects committed entries into batches, has [`apply`] run them, and answers the clients
-//! that wait.
+//! Implements openraft's state machine. It groups committed entries into batches, passes them to [`apply`], and sends
+//! the replies to the waiting clients.
 //!
 //! ```text
 //!  openraft ──► StateMachine ──► Batch ──► apply ──► replies to clients
 //!                                  ▲         │
-//!                                  └─ pause ◄┘ too little room, or an entry that must not be applied yet (ApplyWait)
+//!                                  └─ retry ◄┘ out of disk space or memory, or a blocked entry (ApplyWait)
 //! ```
 //!
-//! A snapshot is not a copy. Building one makes an index durable in SQLite. Its data is the database itself, which is pinned when
-//! a follower needs all of it.
+//! Taking a snapshot does not copy any data. It only makes the applied index durable in SQLite. The snapshot's data is
+//! the live database, which is pinned by a read transaction when a follower needs a copy.
 //!
 //! Invariants:
-//! * A reply leaves after the commit of the batch that holds its entry.
-//! * A failure of the node is reported once, stops consensus here, and is never an answer (D4).
-//! * Entries are applied in order, none twice (D2), and under the cluster's flags (D3).
+//! * A reply is sent only after the batch that contains its entry has committed.
+//! * A local failure is reported once, stops Raft on this node, and never becomes a write's result (D4).
+//! * Entries are applied in order, exactly once (D2), and with the cluster's settings (D3).
 
 use std::io;
 use std::sync::Arc;
@@ -21,39 +21,41 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use command::Position;
-use command::entry::Action;
+use command::entry::CommandAction;
 use command::request::WriteReply;
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
-use sqlite::Building;
+use sqlite::PendingGeneration;
 use tokio::time::Instant;
 
 use crate::apply::thread::Executor;
-use crate::apply::{self, Applied, Body};
-use crate::config::Flags;
+use crate::apply::{self, EntryBody, LastApplied};
+use crate::config::FlagSettings;
 use crate::database::Databases;
 use crate::environment::Runner;
-use crate::error::chain;
+use crate::error::error_chain;
 use crate::health;
 use crate::member::NodeId;
 use crate::raft::log_storage::LogStorage;
-use crate::raft::progress::{ApplyRetryMode, NodeProgress, Pauses};
+use crate::raft::progress::{ApplyRetryMode, NodeProgress, RetryBackoff};
 use crate::raft::proposal::{
-    Answer, Entry, LogId, Responder, SnapshotMeta, StoredMembership, TypeConfig, log_id, position,
+    LogId, ProposalReply, RaftEntry, Responder, SnapshotMeta, StoredMembership, TypeConfig, log_id, position,
 };
 use crate::raft::snapshot::{self, Snapshot, SnapshotData};
 use crate::raft::{codec, membership};
 
-/// Advice for a node whose database is damaged while no other voter can send one.
-const DAMAGED_ALONE: &str = "no other node votes that could send its database, so this one may be the last copy: copy the data \
-                             directory, then run `quorlited check --reindex` on it, which makes damaged indexes anew, and start the \
-                             node again; if that does not do, see docs/operations/disaster-recovery.md";
+/// The hint for a node whose database is corrupt when there is no other voter to resync from.
+const ONLY_VOTER_CORRUPT_HINT: &str = "there is no other voter to resync from, so this may be the last copy of the data: back up the data directory, \
+     run `quorlited check --reindex` on it to rebuild corrupt indexes, and restart the node; if that does not help, \
+     see docs/operations/disaster-recovery.md";
 
-/// Number of entries in one SQLite transaction. Measurements showed that more of them get slower, because of their savepoints.
+/// Maximum number of entries per SQLite transaction. Larger batches were slower in benchmarks, because each entry needs
+/// a savepoint.
 pub(crate) const BATCH_ENTRIES_MAX: usize = 128;
 
-/// Bytes of bodies in one SQLite transaction. Limits the time for which a batch holds the writer, and its memory.
+/// Maximum total size of the entries in one SQLite transaction. This limits a batch's memory use and how long it
+/// occupies the writer.
 pub(crate) const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// openraft's state machine on this node.
@@ -61,21 +63,21 @@ pub(crate) struct StateMachine {
     executor: Executor,
     databases: Arc<Databases>,
     progress: Arc<NodeProgress>,
-    flags: Flags,
+    flags: FlagSettings,
     entry_source: EntrySource,
-    /// Index of the last entry that consensus has handed to apply.
-    last: Option<u64>,
-    /// The last entry in a database that came from another node. May be ahead of `last`.
-    seeded: Option<Position>,
+    /// Index of the last entry that Raft has delivered to the state machine.
+    last_delivered: Option<u64>,
+    /// The last entry in the database that a resync installed. This can be ahead of `last_delivered`.
+    resynced: Option<Position>,
 }
 
-/// The source of entries that were not applied when consensus handed them over.
+/// The log and other dependencies that the state machine uses to apply entries after Raft has already delivered them,
+/// e.g. entries that were dropped during a quarantine.
 pub(crate) struct EntrySource {
-    /// This node.
+    /// This node's identity.
     pub id: NodeId,
-    /// The log of this node.
     pub log: LogStorage,
-    /// The runner for operations that take long.
+    /// Whether long-running operations such as verification run on threads or inline.
     pub runner: Runner,
 }
 
@@ -84,7 +86,7 @@ impl StateMachine {
         executor: Executor,
         databases: Arc<Databases>,
         progress: Arc<NodeProgress>,
-        flags: Flags,
+        flags: FlagSettings,
         entry_source: EntrySource,
     ) -> Self {
         Self {
@@ -93,78 +95,85 @@ impl StateMachine {
             progress,
             flags,
             entry_source,
-            last: None,
-            seeded: None,
+            last_delivered: None,
+            resynced: None,
         }
     }
 
     /// Applies a batch, unless it is empty.
-    async fn finish(&self, batch: &mut Batch) -> io::Result<()> {
+    async fn flush_batch(&self, batch: &mut Batch) -> io::Result<()> {
         if batch.entries.is_empty() {
             return Ok(());
         }
         self.apply_batch(std::mem::take(batch)).await
     }
 
-    /// Stops the node before it would apply anything twice, or out of order (D2).
-    fn expect(&mut self, index: u64) -> io::Result<()> {
-        if self.last.is_some_and(|last| last >= index) {
-            let text = format!("entry {index} follows entry {} in apply", self.last.unwrap_or(0));
+    /// Records that Raft has delivered the entry at `index`. Stops the node if the entry was delivered twice or out of
+    /// order (D2).
+    fn record_delivery(&mut self, index: u64) -> io::Result<()> {
+        if self.last_delivered.is_some_and(|last| last >= index) {
+            let text = format!(
+                "log entries are out of order: the state machine received entry {index} after entry {}",
+                self.last_delivered.unwrap_or(0)
+            );
             self.progress.stop(text.clone());
             return Err(io::Error::other(text));
         }
-        self.fed_through(index);
+        self.set_received_index(index);
         Ok(())
     }
 
-    fn fed_through(&mut self, index: u64) {
-        self.last = Some(index);
-        self.progress.fed.store(index, Ordering::Release);
+    fn set_received_index(&mut self, index: u64) {
+        self.last_delivered = Some(index);
+        self.progress.received_index.store(index, Ordering::Release);
     }
 
-    /// Adds an entry to `batch`, and applies the batch when it is full, or when the entry must be the last of its batch.
-    async fn take(&self, batch: &mut Batch, entry: &Entry, responder: Option<Responder>) -> io::Result<()> {
+    /// Adds an entry to `batch`, and applies the batch if it is full or if the entry must be the last in its batch.
+    async fn add_entry(&self, batch: &mut Batch, entry: &RaftEntry, responder: Option<Responder>) -> io::Result<()> {
         let index = entry.log_id.index;
-        let is_given_up = self.progress.apply_wait.is_given_up();
-        let is_seeded = self.seeded.is_some_and(|seeded| index <= seeded.index);
-        if is_seeded || is_given_up || self.progress.health.quarantine.is_on() {
-            // The entry is in the database that came from another node, or will be applied once such a database is here, or by the
-            // next process.
+        let is_left_for_restart = self.progress.apply_wait.is_paused_during_shutdown();
+        let is_resynced = self.resynced.is_some_and(|resynced| index <= resynced.index);
+        if is_resynced || is_left_for_restart || self.progress.health.quarantine.is_active() {
+            // Do not apply the entry. Either the resynced database already includes it, or it will be applied from the
+            // log after a resync or a restart.
             return Ok(());
         }
         batch.push(entry, responder);
-        let (verifies, fixes_settings) = (requests_verification(entry), fixes_settings(entry));
-        if verifies || fixes_settings || batch.is_full() {
-            self.finish(batch).await?;
+        let (verifies, changes_settings) = (requests_verification(entry), is_settings_change(entry));
+        if verifies || changes_settings || batch.is_full() {
+            self.flush_batch(batch).await?;
         }
-        if fixes_settings {
-            self.compare_flags().await?;
+        if changes_settings {
+            self.warn_ignored_flags().await?;
         }
         if verifies && *self.progress.applied.borrow() == index {
-            health::begin(&self.databases, &self.progress.health, self.entry_source.runner, index).await;
+            health::start_verification(&self.databases, &self.progress.health, self.entry_source.runner, index).await;
         }
         Ok(())
     }
 
-    /// Logs which flags of this node have no effect in its cluster.
-    async fn compare_flags(&self) -> io::Result<()> {
-        let fixed = self.executor.run(|applier| applier.applied().settings).await?;
-        fixed.iter().for_each(|fixed| self.flags.compare(fixed));
+    /// Logs a warning if one of this node's flags is ignored because the cluster settings take precedence.
+    async fn warn_ignored_flags(&self) -> io::Result<()> {
+        let settings = self.executor.run(|applier| applier.applied().settings).await?;
+        settings
+            .iter()
+            .for_each(|settings| self.flags.warn_if_ignored(settings));
         Ok(())
     }
 
-    /// Applies one batch, and answers the clients that wait. Waits while this node has too little room for it.
+    /// Applies one batch and replies to the waiting clients. Retries with backoff while this node is out of disk space
+    /// or memory, or the next entry is blocked.
     async fn apply_batch(&self, mut batch: Batch) -> io::Result<()> {
         let committed = Instant::now();
         for entry in &batch.entries {
-            self.progress.metrics.committed(entry.position.index);
+            self.progress.metrics.record_commit(entry.position.index);
         }
         let wait = &self.progress.apply_wait;
-        let mut pauses = Pauses::new();
+        let mut backoff = RetryBackoff::new();
         loop {
-            let failed_batch = match self.try_batch(batch, committed).await? {
+            let failed_batch = match self.try_apply_batch(batch, committed).await? {
                 Ok(rest) => {
-                    wait.end();
+                    wait.record_resume();
                     if rest.entries.is_empty() {
                         return Ok(());
                     }
@@ -173,38 +182,42 @@ impl StateMachine {
                 }
                 Err(failed_batch) => failed_batch,
             };
-            if !failed_batch.error.may_succeed_later() {
-                return self.give_up(*failed_batch);
+            if !failed_batch.error.is_retryable() {
+                return self.fail_batch(*failed_batch);
             }
             batch = failed_batch.rest;
             let next = batch.entries.first().map_or(0, |entry| entry.position.index);
             let skips = self.entry_source.log.skips();
-            // If several entries were applied together, the one that ran has failed.
-            let index = skips.running().map_or(next, |(index, _)| index);
+            // Attribute the failure to the entry that was running, which may not be the first one in the batch.
+            let index = skips.running_entry().map_or(next, |(index, _)| index);
             if wait.retry_mode() == ApplyRetryMode::Starting {
-                wait.note(&failed_batch.error, index);
+                wait.record_pause(&failed_batch.error, index);
                 return Err(io::Error::other(failed_batch.error));
             }
-            // If no voter has the memory, nobody can wait for it.
-            let lacks_memory = matches!(failed_batch.error, sqlite::Error::NoMemory(_));
+            // Waiting does not help if no voter has enough memory for the entry. Such an entry therefore gets a time
+            // limit, after which the leader may skip it.
+            let is_out_of_memory = matches!(failed_batch.error, sqlite::Error::OutOfMemory(_));
             let entry_time_max = self.databases.options().limits.entry_time_max;
-            skips.wait_for(index, lacks_memory.then_some(entry_time_max));
-            let may_go_on = wait.pause(&mut pauses, &failed_batch.error, index, skips).await;
-            if !may_go_on || self.progress.health.quarantine.is_on() {
-                // The next process applies the batch, or another database replaces this one.
+            skips.mark_waiting(index, is_out_of_memory.then_some(entry_time_max));
+            let should_retry = wait
+                .wait_before_retry(&mut backoff, &failed_batch.error, index, skips)
+                .await;
+            if !should_retry || self.progress.health.quarantine.is_active() {
+                // The batch will be applied after a restart, or a resync will replace the database.
                 return Ok(());
             }
         }
     }
 
-    /// Applies the entries of a batch for which there is room. Returns those that are left after long replies.
-    async fn try_batch(&self, batch: Batch, committed: Instant) -> io::Result<Result<Batch, Box<FailedBatch>>> {
+    /// Makes one attempt to apply a batch, inline if possible. On success, returns the entries that are not applied
+    /// yet. There are such entries if the batch was ended early, e.g. because its replies became too large.
+    async fn try_apply_batch(&self, batch: Batch, committed: Instant) -> io::Result<Result<Batch, Box<FailedBatch>>> {
         let progress = self.progress.clone();
-        let at_once = self.executor.run_at_once(|applier| {
-            let applied = applier.apply_at_once(&batch.entries);
+        let inline = self.executor.try_run_inline(|applier| {
+            let applied = applier.try_apply_inline(&batch.entries);
             applied.map_err(|error| (error, applier.applied())).transpose()
         });
-        if let Some(applied) = at_once.flatten() {
+        if let Some(applied) = inline.flatten() {
             let (replies, applied) = match applied {
                 Ok(replies) => (replies, Ok(())),
                 Err(failed) => (Vec::new(), Err(failed)),
@@ -213,120 +226,133 @@ impl StateMachine {
         }
         let applied = self.executor.run(move |applier| {
             let mut replies = Vec::with_capacity(batch.entries.len());
-            let applied = applier.apply_some(&batch.entries, &mut replies);
+            let applied = applier.apply_prefix(&batch.entries, &mut replies);
             let applied = applied.map_err(|error| (error, applier.applied()));
             batch.reply_to_clients(replies, applied, &progress, committed)
         });
         applied.await
     }
 
-    /// Handles a batch that this node cannot apply, and answers the clients that wait for it.
-    fn give_up(&self, failed_batch: FailedBatch) -> io::Result<()> {
-        // Entries before the one that failed may be in.
+    /// Handles a batch that failed permanently, and fails the requests that are waiting for it.
+    fn fail_batch(&self, failed_batch: FailedBatch) -> io::Result<()> {
+        // Entries before the failed one may have been committed.
         let through = failed_batch.state.position.map_or(0, |at| at.index);
         self.progress.applied.send_replace(through);
-        let failed = self.failed(failed_batch.error, &failed_batch.state);
-        // Dropped after the reason is set: a client whose answer is dropped reads it.
+        let result = self.quarantine_or_stop(failed_batch.error, &failed_batch.state);
+        // Drop the responders only after the stop or quarantine reason is set, because a waiting request reads that
+        // reason when its reply channel closes.
         drop(failed_batch.rest);
-        failed
+        result
     }
 
-    /// Handles an error after which this node cannot go on applying. If its database is at fault, and another voter can send one,
-    /// it enters quarantine. Otherwise it stops (D4).
-    fn failed(&self, error: sqlite::Error, applied: &Applied) -> io::Result<()> {
-        let reason = format!("apply: {}", chain(&error));
-        let is_unsound = matches!(error, sqlite::Error::Unsound { .. });
-        // Uses the current membership, and not the one at the entry that failed: that may be an old entry, applied again.
-        let others_vote = |last| membership::others_vote(&last, self.entry_source.id);
-        if is_unsound && self.entry_source.log.last_membership(applied)?.is_some_and(others_vote) {
+    /// Handles an error that prevents this node from applying further entries. The node enters quarantine if its
+    /// database is corrupt and it can resync from another voter. Otherwise it stops (D4).
+    fn quarantine_or_stop(&self, error: sqlite::Error, applied: &LastApplied) -> io::Result<()> {
+        let reason = format!("apply: {}", error_chain(&error));
+        let is_corrupt = matches!(error, sqlite::Error::CorruptDatabase { .. });
+        // Use the latest membership in the log. The failed entry may be an old one that is being replayed, so the
+        // membership at that entry may be out of date.
+        let has_other_voters = |last| membership::has_other_voters(&last, self.entry_source.id);
+        if is_corrupt
+            && self
+                .entry_source
+                .log
+                .last_membership(applied)?
+                .is_some_and(has_other_voters)
+        {
             let generation = self.databases.current().number();
             self.progress.health.quarantine.enter(generation, &reason);
             return Ok(());
         }
-        self.progress.stop(match is_unsound {
-            true => format!("{reason}; {DAMAGED_ALONE}"),
+        self.progress.stop(match is_corrupt {
+            true => format!("{reason}; {ONLY_VOTER_CORRUPT_HINT}"),
             false => reason,
         });
         Err(io::Error::other(error))
     }
 
-    /// Replaces the database by one that the leader has sent, and that holds everything through `at`. Applies the entries that
-    /// came meanwhile.
+    /// Completes a resync. Switches to a database from the leader that includes all entries through `at`, then applies
+    /// the entries that were committed during the transfer.
     ///
     /// # Errors
     ///
-    /// The reason why the new database cannot be used. A failure of this node stops it.
-    pub(crate) async fn seed(&mut self, building: Building, at: Position) -> io::Result<()> {
+    /// Fails if the new database cannot be used. A local failure also stops the node.
+    pub(crate) async fn install_resync(&mut self, pending: PendingGeneration, at: Position) -> io::Result<()> {
         let applied = self.executor.run(|applier| applier.applied()).await?.position;
-        if !self.progress.health.quarantine.is_on() || applied > Some(at) {
-            return Err(io::Error::other("a database came that is not wanted any more"));
+        if !self.progress.health.quarantine.is_active() || applied > Some(at) {
+            return Err(io::Error::other("ignoring stale snapshot"));
         }
-        // After a crash the vote must not be of an earlier term than the database: see `recovery::reconcile`.
+        // After a crash, the stored vote must not be from an earlier term than the database. See `recovery::reconcile`.
         if self.entry_source.log.flushed_term() < at.term {
             return Err(io::Error::other(format!(
-                "nothing of term {} is flushed here yet",
+                "cannot install the leader's database yet: this node's Raft log has no durable entry from term {}",
                 at.term
             )));
         }
-        self.replace(building).await?;
-        self.progress.apply_wait.end();
-        self.seeded = Some(at);
-        self.progress.health.reseeds.fetch_add(1, Ordering::Relaxed);
-        self.progress.restores.fetch_add(1, Ordering::Relaxed);
+        self.replace_database(pending).await?;
+        self.progress.apply_wait.record_resume();
+        self.resynced = Some(at);
+        self.progress.health.resyncs.fetch_add(1, Ordering::Relaxed);
+        self.progress.snapshots_installed.fetch_add(1, Ordering::Relaxed);
         self.progress.applied.send_replace(at.index);
-        let last = self.last.unwrap_or(0);
-        self.catch_up(at.index + 1, last).await.inspect_err(|error| {
-            self.progress.stop(format!("apply after re-seeding: {}", chain(error)));
+        let last = self.last_delivered.unwrap_or(0);
+        self.apply_from_log(at.index + 1, last).await.inspect_err(|error| {
+            self.progress
+                .stop(format!("could not apply entries after resync: {}", error_chain(error)));
         })
     }
 
-    /// Makes `building` the database, durably. This ends a quarantine.
-    async fn replace(&self, building: Building) -> io::Result<()> {
+    /// Durably makes `pending` the current database, which also ends any quarantine.
+    async fn replace_database(&self, pending: PendingGeneration) -> io::Result<()> {
         let databases = self.databases.clone();
         let replaced = self
             .executor
             .run(move |applier| {
-                applier.replace(|| databases.switch(building))?;
-                applier.take_over_changes();
+                applier.replace(|| databases.switch(pending))?;
+                applier.import_changes();
                 Ok::<_, sqlite::Error>(())
             })
             .await?;
         replaced.map_err(|error| {
-            self.progress.stop(format!("install database: {}", chain(&error)));
+            self.progress
+                .stop(format!("could not install database: {}", error_chain(&error)));
             io::Error::other(error)
         })?;
-        let replaced = self.progress.health.replaced(&self.databases.current());
+        let replaced = self.progress.health.reset_after_switch(&self.databases.current());
         replaced.map_err(|error| {
-            self.progress.stop(format!("install database: {}", chain(&error)));
+            self.progress
+                .stop(format!("could not install database: {}", error_chain(&error)));
             io::Error::other(error)
         })?;
-        self.compare_flags().await
+        self.warn_ignored_flags().await
     }
 
-    /// Records that a received database holds everything through `last`. Must be called before the database is acknowledged,
-    /// since the log has none of these entries.
-    async fn note_received(&self, last: Option<Position>) -> io::Result<()> {
+    /// Durably records that a received database includes all entries through `last`. Must be called before the snapshot
+    /// is acknowledged, because this node's log does not contain these entries.
+    async fn record_snapshot_received(&self, last: Option<Position>) -> io::Result<()> {
         let Some(at) = last else { return Ok(()) };
-        let noted = self.executor.run(move |applier| applier.note_received(at)).await?;
-        noted.map_err(|error| {
-            self.progress.stop(format!("install database: {}", chain(&error)));
+        let recorded = self
+            .executor
+            .run(move |applier| applier.record_received_snapshot(at))
+            .await?;
+        recorded.map_err(|error| {
+            self.progress
+                .stop(format!("could not install database: {}", error_chain(&error)));
             io::Error::other(error)
         })
     }
 
-    /// Applies the entries that are known to be committed, as far as there is room for them. Must run before consensus starts,
-    /// which would apply them first, and could not vote while it waits for room.
+    /// Applies the entries that are known to be committed, stopping early if apply would have to pause.
     ///
-    /// # Errors
-    ///
-    /// A failure of this node.
-    pub(crate) async fn replay(&mut self) -> io::Result<()> {
+    /// Must run before openraft starts. openraft would otherwise apply these entries during its own startup, and could
+    /// not vote while apply is paused.
+    pub(crate) async fn replay_committed(&mut self) -> io::Result<()> {
         let applied = self.executor.run(|applier| applier.applied()).await?.position;
         let next = applied.map_or(0, |at| at.index + 1);
         let committed = self.entry_source.log.committed();
-        if let Some(last) = committed.filter(|_| !self.progress.health.quarantine.is_on()) {
-            match self.catch_up(next, last).await {
-                Err(_) if self.progress.apply_wait.reason().is_some() => self.entry_source.log.withhold_committed(),
+        if let Some(last) = committed.filter(|_| !self.progress.health.quarantine.is_active()) {
+            match self.apply_from_log(next, last).await {
+                Err(_) if self.progress.apply_wait.reason().is_some() => self.entry_source.log.withhold_commit_index(),
                 caught_up => caught_up?,
             }
         }
@@ -334,19 +360,19 @@ impl StateMachine {
         Ok(())
     }
 
-    /// Applies the entries of the log from `next` through `last`.
-    async fn catch_up(&self, mut next: u64, last: u64) -> io::Result<()> {
+    /// Applies the log entries from `next` through `last`.
+    async fn apply_from_log(&self, mut next: u64, last: u64) -> io::Result<()> {
         while next <= last {
-            let entries = self.entry_source.log.entries(next, last + 1, BATCH_BYTES_MAX)?;
+            let entries = self.entry_source.log.read_entries(next, last + 1, BATCH_BYTES_MAX)?;
             let Some(end) = entries.last() else {
                 return Err(io::Error::other(format!("entry {next} is not in the log")));
             };
             next = end.log_id.index + 1;
             let mut batch = Batch::default();
             for entry in &entries {
-                self.take(&mut batch, entry, None).await?;
+                self.add_entry(&mut batch, entry, None).await?;
             }
-            self.finish(&mut batch).await?;
+            self.flush_batch(&mut batch).await?;
         }
         Ok(())
     }
@@ -358,12 +384,12 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
         let applied = self.executor.run(|applier| applier.applied()).await?;
-        // openraft asks again after it has replayed the log at the start. A node in quarantine has dropped those entries,
-        // and must apply them after it is re-seeded, so `last` must not go back.
-        if let Some(at) = applied.position.filter(|at| Some(at.index) > self.last) {
-            self.fed_through(at.index);
+        // openraft calls this again after replaying the log at startup. A quarantined node has dropped the replayed
+        // entries and must apply them after its resync, so `last_delivered` must not move backward.
+        if let Some(at) = applied.position.filter(|at| Some(at.index) > self.last_delivered) {
+            self.set_received_index(at.index);
         }
-        Ok((applied.position.map(log_id), stored(applied.membership)?))
+        Ok((applied.position.map(log_id), decode_membership(applied.membership)?))
     }
 
     async fn apply<Strm>(&mut self, mut entries: Strm) -> io::Result<()>
@@ -373,14 +399,15 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut batch = Batch::default();
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
-            self.expect(entry.log_id.index)?;
-            self.take(&mut batch, &entry, responder).await?;
+            self.record_delivery(entry.log_id.index)?;
+            self.add_entry(&mut batch, &entry, responder).await?;
         }
-        self.finish(&mut batch).await?;
-        // Clients have their replies now, and consensus does not know yet that the entries are applied.
-        let busy = self.progress.shown.clocks.apply_time();
-        if !busy.is_zero() {
-            tokio::time::sleep(busy).await;
+        self.flush_batch(&mut batch).await?;
+        // In the simulator, widen the window in which clients have their replies but openraft does not yet know that
+        // the entries are applied.
+        let delay = self.progress.apply_status.clocks.simulated_apply_delay();
+        if !delay.is_zero() {
+            tokio::time::sleep(delay).await;
         }
         Ok(())
     }
@@ -396,31 +423,32 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotData) -> io::Result<()> {
         let last = meta.last_log_id.as_ref().map(position);
         if let Some(at) = last {
-            self.fed_through(at.index);
+            self.set_received_index(at.index);
         }
-        if self.seeded >= last {
-            // The database that came by re-seeding is ahead of this one.
-            return self.note_received(last).await;
+        if self.resynced >= last {
+            // A resync has already installed a database that is at least as recent.
+            return self.record_snapshot_received(last).await;
         }
-        let received = snapshot::installable(snapshot, &self.databases).map_err(io::Error::other)?;
-        self.replace(received).await?;
-        self.note_received(last).await?;
-        self.progress.restores.fetch_add(1, Ordering::Relaxed);
-        self.progress.note_snapshot(last);
+        let received = snapshot::into_generation(snapshot, &self.databases).map_err(io::Error::other)?;
+        self.replace_database(received).await?;
+        self.record_snapshot_received(last).await?;
+        self.progress.snapshots_installed.fetch_add(1, Ordering::Relaxed);
+        self.progress.record_snapshot(last);
         self.progress.applied.send_replace(last.map_or(0, |at| at.index));
         Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        // Pinned only when it is sent: an error here would stop consensus, and one there is tried again.
+        // Do not open a read transaction on the database until the snapshot is sent. An error here would stop Raft,
+        // whereas a failed transfer is retried.
         let applied = self.executor.run(|applier| applier.applied()).await?;
         let Some(last) = applied.position else { return Ok(None) };
         Ok(Some(Snapshot {
             meta: SnapshotMeta {
                 last_log_id: Some(log_id(last)),
-                last_membership: stored(applied.membership)?,
+                last_membership: decode_membership(applied.membership)?,
             },
-            snapshot: SnapshotData::Here(self.databases.clone()),
+            snapshot: SnapshotData::Local(self.databases.clone()),
         }))
     }
 }
@@ -438,63 +466,63 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let (durable, membership) = self.executor.make_durable().await.inspect_err(|error| {
             self.progress
-                .stop(format!("make the database durable: {}", chain(error)));
+                .stop(format!("could not make the database durable: {}", error_chain(error)));
         })?;
-        if durable.is_some_and(|at| at.index > self.progress.fed.load(Ordering::Acquire)) {
-            // The database came from another node, and is ahead of the entries that consensus knows to be applied. For consensus
-            // it is no snapshot yet.
+        if durable.is_some_and(|at| at.index > self.progress.received_index.load(Ordering::Acquire)) {
+            // A resync installed a database that is ahead of openraft's applied index, so openraft cannot use it as a
+            // snapshot yet.
             return Ok(Snapshot {
                 meta: SnapshotMeta::default(),
-                snapshot: SnapshotData::Here(self.databases.clone()),
+                snapshot: SnapshotData::Local(self.databases.clone()),
             });
         }
-        self.progress.snapshots.fetch_add(1, Ordering::Relaxed);
-        self.progress.note_snapshot(durable);
+        self.progress.snapshots_taken.fetch_add(1, Ordering::Relaxed);
+        self.progress.record_snapshot(durable);
         let meta = SnapshotMeta {
             last_log_id: durable.map(log_id),
-            last_membership: stored(membership)?,
+            last_membership: decode_membership(membership)?,
         };
         Ok(Snapshot {
             meta,
-            snapshot: SnapshotData::Here(self.databases.clone()),
+            snapshot: SnapshotData::Local(self.databases.clone()),
         })
     }
 }
 
-/// Decodes the membership that the database stores.
-fn stored(membership: Option<Bytes>) -> io::Result<StoredMembership> {
+/// Decodes the membership that is stored in the database.
+fn decode_membership(membership: Option<Bytes>) -> io::Result<StoredMembership> {
     match membership {
-        Some(bytes) => codec::stored_membership(&bytes),
+        Some(bytes) => codec::decode_stored_membership(&bytes),
         None => Ok(StoredMembership::default()),
     }
 }
 
-/// Checks whether an entry sets the cluster's settings.
-fn fixes_settings(entry: &Entry) -> bool {
-    matches!(action(entry), Some(Action::Settings(_)))
+fn is_settings_change(entry: &RaftEntry) -> bool {
+    matches!(command_action(entry), Some(CommandAction::Settings(_)))
 }
 
-/// Checks whether an entry requests a verification.
-fn requests_verification(entry: &Entry) -> bool {
-    matches!(action(entry), Some(Action::Verify(_)))
+fn requests_verification(entry: &RaftEntry) -> bool {
+    matches!(command_action(entry), Some(CommandAction::Verify(_)))
 }
 
-fn action(entry: &Entry) -> Option<&Action> {
+fn command_action(entry: &RaftEntry) -> Option<&CommandAction> {
     match &entry.payload {
         EntryPayload::Blank | EntryPayload::Membership(_) => None,
         EntryPayload::Normal(proposal) => proposal.command().action.as_ref(),
     }
 }
 
-/// A batch that this node could not apply, or only in part.
+/// A batch that this node could not apply completely.
 struct FailedBatch {
     error: sqlite::Error,
-    state: Applied,
-    /// The entries without an answer, and their responders. Must be dropped only after the reason is set.
+    /// The database's applied state after the failure.
+    state: LastApplied,
+    /// The entries that have no reply yet, and their responders. Must not be dropped until the stop or quarantine
+    /// reason is set, because the waiting requests read that reason when their responders are dropped.
     rest: Batch,
 }
 
-/// Committed entries for one SQLite transaction, and the responder of each.
+/// The committed entries for one SQLite transaction, and their responders.
 #[derive(Default)]
 struct Batch {
     entries: Vec<apply::Entry>,
@@ -503,8 +531,8 @@ struct Batch {
 }
 
 impl Batch {
-    fn push(&mut self, entry: &Entry, responder: Option<Responder>) {
-        self.entries.push(applicable(entry));
+    fn push(&mut self, entry: &RaftEntry, responder: Option<Responder>) {
+        self.entries.push(to_apply_entry(entry));
         self.responders.push(responder);
         if let EntryPayload::Normal(proposal) = &entry.payload {
             self.bytes += proposal.size();
@@ -515,25 +543,25 @@ impl Batch {
         self.entries.len() >= BATCH_ENTRIES_MAX || self.bytes >= BATCH_BYTES_MAX
     }
 
-    /// Sends the replies of all entries that are committed, and returns the other entries.
+    /// Sends the replies for the entries that SQLite has committed, and returns the remaining entries.
     fn reply_to_clients(
         mut self,
         replies: Vec<WriteReply>,
-        applied: Result<(), (sqlite::Error, Applied)>,
+        applied: Result<(), (sqlite::Error, LastApplied)>,
         progress: &NodeProgress,
         committed: Instant,
     ) -> Result<Self, Box<FailedBatch>> {
         let done = match &applied {
-            Err((error, _)) if !error.may_succeed_later() => 0,
+            Err((error, _)) if !error.is_retryable() => 0,
             Ok(()) | Err(_) => replies.len(),
         };
         if let Some(last) = self.entries.drain(..done).next_back() {
-            progress.metrics.applied(done, committed);
+            progress.metrics.record_apply(done, committed);
             progress.applied.send_replace(last.position.index);
         }
         for (responder, reply) in self.responders.drain(..done).zip(replies) {
             if let Some(responder) = responder {
-                responder.send(Answer(reply));
+                responder.send(ProposalReply(reply));
             }
         }
         match applied {
@@ -547,13 +575,13 @@ impl Batch {
     }
 }
 
-/// Converts an entry of the log into the form that apply takes.
-pub(crate) fn applicable(entry: &Entry) -> apply::Entry {
+/// Converts a Raft log entry to the form that apply expects.
+pub(crate) fn to_apply_entry(entry: &RaftEntry) -> apply::Entry {
     let body = match &entry.payload {
-        EntryPayload::Blank => Body::Blank,
-        EntryPayload::Normal(proposal) => Body::Command(proposal.command().clone()),
+        EntryPayload::Blank => EntryBody::Blank,
+        EntryPayload::Normal(proposal) => EntryBody::Command(proposal.command().clone()),
         EntryPayload::Membership(membership) => {
-            Body::Membership(codec::stored_membership_bytes(membership, &entry.log_id))
+            EntryBody::Membership(codec::encode_stored_membership(membership, &entry.log_id))
         }
     };
     apply::Entry {

@@ -1,11 +1,11 @@
-//! Tests consensus from inside: its formats, its entry cache, its settings, and openraft's own storage suite.
+//! Unit tests for the Raft module, including openraft's storage test suite.
 
-mod answer_sender;
-mod bytes;
+mod encoding;
 mod entry_cache;
 mod log_check;
 mod members;
 mod pipeline;
+mod reply_sender;
 mod settings;
 mod snapshot;
 mod suite;

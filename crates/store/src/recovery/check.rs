@@ -1,129 +1,134 @@
-//! Checks the data directory of a stopped node: whether each file is sound, and whether they agree.
+//! Checks the data directory of a stopped node (`quorlited check`). Verifies that each file is intact, and that the
+//! files are consistent with each other.
 //!
 //! ```text
-//!  lock ─► identity ─► log: segments, records, vote ─► pointer ─► quarantine ─► WAL ─► database ─► leftovers ─► agreement
+//!  lock ─► identity ─► log ─► generation pointer ─► quarantine ─► WAL ─► database ─► leftovers ─► consistency
 //! ```
 //!
-//! Only [`rebuild_indexes`] changes anything.
+//! The check reads the files with the same code as a normal startup, but does not modify them. It reports corruption
+//! where startup would fail, and a note where startup would truncate, discard or refetch data. For example, an
+//! incomplete write at the end of the log is only a note.
 //!
-//! The check reads the files with the code of a start, up to the point where a start would change them. It reports damage where
-//! a start would refuse the files, and a remark where a start would cut, discard or fetch data again.
+//! Only [`rebuild_indexes`] modifies any files.
 
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use command::Position;
-use log::recovery::{Checked, CheckedSegment, Shown};
-use log::{FsDisk, Record};
+use log::recovery::{CheckedSegment, LogCheckItem, LogCheckReport};
+use log::{FsDisk, LogRecord};
 use sqlite::check::LoadFile;
-use sqlite::system_tables::{Found, State};
+use sqlite::system_tables::{ReplicaState, SystemTableStatus};
 use sqlite::transfer::load::StoredLoad;
-use sqlite::{Options, Writer, check};
+use sqlite::{DatabaseOptions, DatabaseWriter, check};
 
 use crate::error::Error;
 use crate::health::Quarantine;
 use crate::member::NodeId;
 use crate::raft::codec;
-use crate::recovery::identity::{self, Identity};
-use crate::recovery::{self, Pair, foreign};
+use crate::recovery::identity::{self, NodeIdentity};
+use crate::recovery::{self, LogAndDatabase, invalid_data_dir};
 
-/// The name of the log's folder in a data directory.
-const LOG_FOLDER: &str = "log";
+/// The log's subdirectory in the data directory.
+const LOG_DIR: &str = "log";
 
-/// Number of entries with unreadable bytes that are reported one by one.
-const UNREADABLE_MAX: usize = 10;
+/// Maximum number of undecodable entries to report individually.
+const UNDECODABLE_ENTRIES_MAX: usize = 10;
 
-const REJOIN: &str = "check the disk, then move the data directory away, keep it, and let the node join again with an empty one; \
-                      a node that is alone starts with an empty one, and a backup is loaded into it";
-const REBUILD: &str = "nothing, if other nodes are sound: this one gets their database once a write meets the damage; a node that \
-                       is alone: `quorlited check --reindex` makes damaged indexes anew, see docs/operations/disaster-recovery.md";
-const REPLACE_FILE: &str = "check the disk, then restore this file from a copy of it, or move the data directory away, keep it, \
-                            and let the node join again with an empty one";
-const OWN_LOG: &str = "put back this node's own log, or move the data directory away, keep it, and let the node join again with \
-                       an empty one";
-const RESTORE_IDENTITY: &str =
-    "restore the file from a copy of it, or move the data directory away and let the node join anew";
-const RESTORE_BOTH: &str = "restore log and database from one moment, or move the data directory away, keep it, and let the node \
-                            join again with an empty one";
+const REJOIN_HINT: &str = "check the disk, then move the data directory to a safe place and rejoin the node with an empty one; for a \
+     single-node cluster, start with an empty data directory and load a backup";
+const REBUILD_INDEXES_HINT: &str = "no action is needed if other nodes are intact, because this node resyncs when a write encounters the \
+     corruption; for a single-node cluster, run `quorlited check --reindex` to rebuild corrupt indexes (see \
+     docs/operations/disaster-recovery.md)";
+const REPLACE_FILE_HINT: &str = "check the disk, then restore this file from a copy, or move the data directory to a safe place and rejoin the \
+     node with an empty one";
+const RESTORE_LOG_HINT: &str =
+    "restore this node's own log, or move the data directory to a safe place and rejoin the node with an empty one";
+const RESTORE_IDENTITY_HINT: &str =
+    "restore the file from a copy, or move the data directory elsewhere and rejoin the node";
+const RESTORE_LOG_AND_DATABASE_HINT: &str = "restore the log and the database from the same point in time, or move the data directory to a safe place and \
+     rejoin the node with an empty one";
 
-/// A part of the data directory that is checked.
+/// The component of the data directory that a finding refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Part {
-    /// The lock, which shows whether a process uses the directory.
+pub enum CheckedComponent {
+    /// The lock file, which shows whether a process is using the directory.
     Lock,
-    /// The identity of the node.
+    /// The node's identity file.
     Identity,
-    /// The promise that binds the node while a cluster is formed.
-    Promise,
-    /// The segments of the log, its records and its vote.
+    /// The file that binds the node to one cluster during bootstrap.
+    BootstrapReservation,
+    /// The log's segments, records and vote.
     Log,
-    /// The file that names the current database.
+    /// The file that names the current database generation.
     Pointer,
-    /// The file that marks the current database as wrong.
+    /// The file that marks the current database as corrupt or diverged.
     Quarantine,
-    /// SQLite's WAL: the changes that are not yet copied to the database.
+    /// SQLite's WAL, which contains changes that have not been checkpointed yet.
     Wal,
-    /// The database itself.
+    /// The database file.
     Database,
-    /// The agreement of log and database: they must be of one node and one moment.
-    Agreement,
-    /// Files that the next start removes, or completes from the log.
+    /// The consistency of the log with the database. Both must come from the same node and the same point in time.
+    Consistency,
+    /// Files that were left behind by an interrupted operation. The next startup removes them, or completes them from
+    /// the log.
     Leftovers,
 }
 
-impl Part {
-    /// Returns the name of the part, as it is printed.
+impl CheckedComponent {
+    /// Returns the component's name as it appears in the output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Lock => "lock",
             Self::Identity => "identity",
-            Self::Promise => "promise",
+            Self::BootstrapReservation => "bootstrap",
             Self::Log => "log",
             Self::Pointer => "pointer",
             Self::Quarantine => "quarantine",
             Self::Wal => "wal",
             Self::Database => "database",
-            Self::Agreement => "agreement",
+            Self::Consistency => "consistency",
             Self::Leftovers => "leftovers",
         }
     }
 }
 
-/// The state of a part that was checked.
+/// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
-    /// The part is as it should be.
-    Sound,
-    /// The part is in a state that a crash may leave behind. The next start deals with it.
-    Remark,
-    /// The node must not start on it.
-    Damaged,
+pub enum CheckSeverity {
+    /// The component is intact.
+    Intact,
+    /// The component is in a state that a crash can cause. The next startup repairs it.
+    Note,
+    /// The component is corrupt, and the node must not start with it.
+    Corrupt,
 }
 
 /// The result of one step of the check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
-    /// The part that was checked.
-    pub part: Part,
-    /// The state of the part.
-    pub verdict: Verdict,
+pub struct CheckFinding {
+    /// The component that was checked.
+    pub component: CheckedComponent,
+    /// The severity of the finding.
+    pub severity: CheckSeverity,
     /// A description of what was found.
     pub text: String,
-    /// The path of the file.
+    /// The path of the affected file.
     pub file: Option<String>,
-    /// Offset in the file at which the damage begins.
+    /// The file offset at which the corruption begins.
     pub offset: Option<u64>,
-    /// The way out of damage.
+    /// How to recover from the corruption.
     pub remedy: Option<String>,
 }
 
-impl Finding {
-    /// Creates a finding without a file or a remedy. Public for parts that are checked outside this crate.
-    pub fn new(part: Part, verdict: Verdict, text: impl Into<String>) -> Self {
+impl CheckFinding {
+    /// Creates a finding without a file or a remedy. This is public because some components are checked outside this
+    /// crate.
+    pub fn new(component: CheckedComponent, severity: CheckSeverity, text: impl Into<String>) -> Self {
         Self {
-            part,
-            verdict,
+            component,
+            severity,
             text: text.into(),
             file: None,
             offset: None,
@@ -131,99 +136,101 @@ impl Finding {
         }
     }
 
-    /// Sets the file to the one at `path`.
+    /// Sets the affected file.
     #[must_use]
-    pub fn of(self, path: &Path) -> Self {
+    pub fn with_file(self, path: &Path) -> Self {
         Self {
             file: Some(path.display().to_string()),
             ..self
         }
     }
 
-    /// Sets the file to the one at `path`, and the offset in it.
+    /// Sets the affected file and the offset within it.
     #[must_use]
-    pub fn at(self, path: &Path, offset: u64) -> Self {
+    pub fn with_offset(self, path: &Path, offset: u64) -> Self {
         Self {
             offset: Some(offset),
-            ..self.of(path)
+            ..self.with_file(path)
         }
     }
 }
 
-/// A receiver for the findings and the progress of a check. Called only from the thread that runs the check.
-pub trait Listener: Send + Sync + 'static {
+/// Receives the findings and progress of a check. Only called from the thread that runs the check.
+pub trait CheckListener: Send + Sync + 'static {
     /// Receives the result of one step.
-    fn found(&self, finding: Finding);
-    /// Reports that the check still reads `what`. Called often.
-    fn goes_on(&self, what: &str);
+    fn on_finding(&self, finding: CheckFinding);
+    /// Reports that the check is still working on `what`. Called frequently.
+    fn on_progress(&self, what: &str);
 }
 
-/// Checks the data directory `dir`, whose node is stopped, and keeps a node from starting there meanwhile.
+/// Checks the data directory `dir` of a stopped node. Locks the directory, so that no node can start during the check.
 ///
-/// Blocks for as long as it takes to read everything.
+/// Blocks until all files have been read.
 ///
 /// # Errors
 ///
-/// [`Error::Locked`] while a node runs there; [`Error::Foreign`] for the directory of another system, an empty one, and one of a
-/// newer release; [`Error::Io`], [`Error::Log`] and [`Error::Sqlite`] when the disk cannot be read.
-pub fn check(dir: &Path, listener: Arc<dyn Listener>) -> Result<(), Error> {
+/// Corruption is reported to `listener` rather than returned. Returns [`Error::DataDirLocked`] if a node is running,
+/// and [`Error::InvalidDataDir`] if the directory is empty, belongs to another system or was written by a newer
+/// version. Other errors mean that the disk could not be read.
+pub fn check(dir: &Path, listener: Arc<dyn CheckListener>) -> Result<(), Error> {
     if !dir.is_dir() {
-        return Err(foreign(dir, "is not there, or no directory"));
+        return Err(invalid_data_dir(dir, "does not exist or is not a directory"));
     }
-    identity::refuse_foreign(dir)?;
-    let lock = identity::lock_unchanged(dir)?;
+    identity::reject_rqlite_dir(dir)?;
+    let lock = identity::lock_existing_data_dir(dir)?;
     let identity = match identity::read(dir) {
-        Ok(None) => return Err(foreign(dir, "holds nothing of a node")),
+        Ok(None) => return Err(invalid_data_dir(dir, "does not contain any node data")),
         Ok(identity) => identity,
-        Err(Error::Foreign { path, what }) => {
-            let damage = damaged(Part::Identity, what, RESTORE_IDENTITY);
-            listener.found(damage.at(&path, 0));
+        Err(Error::InvalidDataDir { path, what }) => {
+            let finding = corrupt_finding(CheckedComponent::Identity, what, RESTORE_IDENTITY_HINT);
+            listener.on_finding(finding.with_offset(&path, 0));
             None
         }
         Err(error) => return Err(error),
     };
-    let used = match lock {
-        Some(_) => "no process uses the directory",
-        None => "no node ever started here: there is no lock to hold",
+    let lock_status = match lock {
+        Some(_) => "not in use by any process",
+        None => "no lock file: no node has ever started here",
     };
-    listener.found(sound(Part::Lock, used));
-    let id = identity.as_ref().map(Identity::id);
+    listener.on_finding(intact_finding(CheckedComponent::Lock, lock_status));
+    let id = identity.as_ref().map(NodeIdentity::id);
     if let Some(id) = id {
-        listener.found(sound(Part::Identity, format!("node {id}")));
+        listener.on_finding(intact_finding(CheckedComponent::Identity, format!("node {id}")));
     }
     let salt = identity.map(|identity| identity.salt);
     let log = check_log(dir, salt, listener.as_ref())?;
     let state = check_database(dir, &listener)?;
-    check_agreement(dir, id, &log, state.as_ref(), listener.as_ref())
+    check_consistency(dir, id, &log, state.as_ref(), listener.as_ref())
 }
 
-/// Rebuilds the indexes of the database in `dir` from their tables, if the database is sound afterwards. Its node must be stopped.
+/// Rebuilds all indexes of the database in `dir` from their tables, and keeps the result only if the database is then
+/// intact. The node must be stopped.
 ///
-/// Blocks for as long as it takes to sort and to check all indexes.
+/// Blocks until all indexes have been rebuilt and checked.
 ///
 /// # Errors
 ///
-/// [`Error::Sqlite`] when anything else is damaged, or the database cannot be opened. Nothing was changed then. Otherwise as
-/// [`check`].
+/// Returns [`Error::Sqlite`], without changing anything, if the database cannot be opened or has other corruption. See
+/// [`check`] for the other errors.
 pub fn rebuild_indexes(dir: &Path) -> Result<(), Error> {
-    identity::refuse_foreign(dir)?;
-    let _lock = identity::lock_unchanged(dir)?;
-    let Some((_, path)) = check::folder(dir)?.current else {
-        return Err(foreign(dir, "holds no database"));
+    identity::reject_rqlite_dir(dir)?;
+    let _lock = identity::lock_existing_data_dir(dir)?;
+    let Some((_, path)) = check::inspect_dir(dir)?.current else {
+        return Err(invalid_data_dir(dir, "does not contain a database"));
     };
-    let mut writer = Writer::open(&path, &Options::default())?;
+    let mut writer = DatabaseWriter::open(&path, &DatabaseOptions::default())?;
     Ok(writer.rebuild_indexes()?)
 }
 
-/// The facts about the log with which the database must agree.
+/// The properties of the log that the database must be consistent with.
 struct CheckedLog {
     purged: Option<Position>,
     last: Option<Position>,
-    /// The term of the vote; `None` when it does not decode.
-    voted: Option<u64>,
+    /// The term of the vote, or `None` if the vote cannot be decoded.
+    vote_term: Option<u64>,
     /// The first position of each term.
     terms: Vec<Position>,
-    is_sound: bool,
+    is_intact: bool,
 }
 
 impl CheckedLog {
@@ -238,270 +245,337 @@ impl CheckedLog {
     }
 }
 
-/// Checks the log in `dir`. `salt` is that of its node, if it is known.
-fn check_log(dir: &Path, salt: Option<u64>, listener: &dyn Listener) -> Result<CheckedLog, Error> {
-    let folder = dir.join(LOG_FOLDER);
-    if !folder.is_dir() {
-        listener.found(remark(Part::Log, "there is no log yet").of(&folder));
+/// Checks the log in `dir`. `salt` is the value that this node writes into its log segments to mark them as its own, or
+/// `None` if the identity file is unreadable.
+fn check_log(dir: &Path, salt: Option<u64>, listener: &dyn CheckListener) -> Result<CheckedLog, Error> {
+    let log_dir = dir.join(LOG_DIR);
+    if !log_dir.is_dir() {
+        listener.on_finding(note_finding(CheckedComponent::Log, "there is no log yet").with_file(&log_dir));
         return Ok(CheckedLog {
             purged: None,
             last: None,
-            voted: Some(0),
+            vote_term: Some(0),
             terms: Vec::new(),
-            is_sound: true,
+            is_intact: true,
         });
     }
-    let disk = FsDisk::read_only(&folder);
+    let disk = FsDisk::read_only(&log_dir);
     let mut findings = Vec::new();
-    let checked = log::recovery::check(&disk, &mut |shown| match shown {
-        Shown::Segment(read) => {
-            listener.found(segment(read));
-            findings.extend(salt.filter(|salt| *salt != read.salt).map(|salt| stranger(read, salt)));
+    let checked = log::recovery::check(&disk, &mut |item| match item {
+        LogCheckItem::Segment(segment) => {
+            listener.on_finding(segment_finding(segment));
+            findings.extend(
+                salt.filter(|salt| *salt != segment.salt)
+                    .map(|salt| wrong_salt_finding(segment, salt)),
+            );
         }
-        Shown::Record(file, offset, record) => {
-            listener.goes_on("the log's entries are read");
-            if findings.len() < UNREADABLE_MAX {
-                findings.extend(unreadable(file, offset, record));
+        LogCheckItem::Record(file, offset, record) => {
+            listener.on_progress("reading log entries");
+            if findings.len() < UNDECODABLE_ENTRIES_MAX {
+                findings.extend(check_record(file, offset, record));
             }
         }
     })?;
-    findings.extend(checked.damage.iter().map(of_log));
-    findings.extend(backwards(&checked.terms));
-    let voted = vote(&checked, &mut findings);
-    for torn in &checked.torn {
+    findings.extend(checked.corruption.iter().map(log_error_finding));
+    findings.extend(check_term_order(&checked.terms));
+    let vote_term = check_vote(&checked, &mut findings);
+    for torn in &checked.torn_tails {
         let text = format!(
-            "torn tail of {} records, none of which was acknowledged: the next start cuts it",
+            "incomplete write at the end of the log ({} unacknowledged records); it will be truncated at the next \
+             startup",
             torn.frames
         );
-        listener.found(remark(Part::Log, text).at(Path::new(&torn.file), torn.offset));
+        listener.on_finding(note_finding(CheckedComponent::Log, text).with_offset(Path::new(&torn.file), torn.offset));
     }
-    for name in &checked.recycled_segments {
-        listener.found(sound(Part::Log, "kept to be written again").of(&folder.join(name)));
+    for name in &checked.spare_segments {
+        listener.on_finding(
+            intact_finding(CheckedComponent::Log, "recycled segment, kept for reuse").with_file(&log_dir.join(name)),
+        );
     }
     let at = |position: Option<Position>| position.map_or("nothing".to_owned(), |at| at.to_string());
     let text = format!(
-        "{} segments, purged through {}, last {}, committed {}, vote of term {}",
+        "{} segments, purged through {}, last entry {}, committed through {}, vote in term {}",
         checked.segments.len(),
         at(checked.purged),
         at(checked.last),
         at(checked.committed),
-        voted.map_or("unknown".to_owned(), |term| term.to_string())
+        vote_term.map_or("unknown".to_owned(), |term| term.to_string())
     );
-    let is_sound = findings.is_empty();
-    if is_sound {
-        listener.found(sound(Part::Log, text).of(&folder));
+    let is_intact = findings.is_empty();
+    if is_intact {
+        listener.on_finding(intact_finding(CheckedComponent::Log, text).with_file(&log_dir));
     }
-    findings.into_iter().for_each(|finding| listener.found(finding));
+    findings.into_iter().for_each(|finding| listener.on_finding(finding));
     Ok(CheckedLog {
         purged: checked.purged,
         last: checked.last,
-        voted,
+        vote_term,
         terms: checked.terms,
-        is_sound,
+        is_intact,
     })
 }
 
-fn segment(read: &CheckedSegment) -> Finding {
-    let records = match read.records {
+fn segment_finding(segment: &CheckedSegment) -> CheckFinding {
+    let records = match segment.records {
         Some((first, last)) => format!("records {first} to {last}"),
         None => "no records".to_owned(),
     };
-    sound(Part::Log, format!("{} bytes, {records}", read.bytes)).of(Path::new(&read.file))
+    intact_finding(CheckedComponent::Log, format!("{} bytes, {records}", segment.bytes))
+        .with_file(Path::new(&segment.file))
 }
 
-fn stranger(read: &CheckedSegment, salt: u64) -> Finding {
-    let (writer, own) = (NodeId(read.salt), NodeId(salt));
-    let text = format!("it was written by node {writer}, and this is {own}");
-    damaged(Part::Log, text, OWN_LOG).at(Path::new(&read.file), 0)
+fn wrong_salt_finding(segment: &CheckedSegment, salt: u64) -> CheckFinding {
+    let (writer, own) = (NodeId(segment.salt), NodeId(salt));
+    let text = format!("written by node {writer}, but this is node {own}");
+    corrupt_finding(CheckedComponent::Log, text, RESTORE_LOG_HINT).with_offset(Path::new(&segment.file), 0)
 }
 
-fn unreadable(file: &str, offset: u64, record: &Record) -> Option<Finding> {
-    let error = codec::entry(record.position, record.bytes.clone()).err()?;
-    Some(damaged(Part::Log, error.to_string(), REPLACE_FILE).at(Path::new(file), offset))
+fn check_record(file: &str, offset: u64, record: &LogRecord) -> Option<CheckFinding> {
+    let error = codec::decode_entry(record.position, record.bytes.clone()).err()?;
+    Some(
+        corrupt_finding(CheckedComponent::Log, error.to_string(), REPLACE_FILE_HINT)
+            .with_offset(Path::new(file), offset),
+    )
 }
 
-fn of_log(error: &log::Error) -> Finding {
+fn log_error_finding(error: &log::Error) -> CheckFinding {
     match error {
-        log::Error::Damaged { file, offset, found } => {
-            damaged(Part::Log, found.clone(), REPLACE_FILE).at(Path::new(file), *offset)
+        log::Error::Corrupt { file, offset, found } => {
+            corrupt_finding(CheckedComponent::Log, found.clone(), REPLACE_FILE_HINT)
+                .with_offset(Path::new(file), *offset)
         }
-        log::Error::Unknown { file, what, remedy, .. } => {
-            damaged(Part::Log, format!("it has {what}"), remedy).of(Path::new(file))
+        log::Error::UnsupportedFormat { file, what, remedy, .. } => {
+            corrupt_finding(CheckedComponent::Log, format!("file has {what}"), remedy).with_file(Path::new(file))
         }
         log::Error::Io { .. }
         | log::Error::Closed
         | log::Error::Failed { .. }
         | log::Error::OutOfOrder { .. }
-        | log::Error::TooLarge { .. } => Finding::new(Part::Log, Verdict::Damaged, error.to_string()),
+        | log::Error::TooLarge { .. } => {
+            CheckFinding::new(CheckedComponent::Log, CheckSeverity::Corrupt, error.to_string())
+        }
     }
 }
 
-/// Returns a finding if the term falls from one record to the next.
-fn backwards(terms: &[Position]) -> Option<Finding> {
+/// Returns a finding if the term decreases from one record to the next.
+fn check_term_order(terms: &[Position]) -> Option<CheckFinding> {
     let pair = terms.windows(2).find(|pair| pair[1].term < pair[0].term)?;
-    let text = format!("record {} follows one of the later term {}", pair[1], pair[0].term);
-    Some(damaged(Part::Log, text, OWN_LOG))
+    let text = format!(
+        "record {} follows a record with a higher term ({})",
+        pair[1], pair[0].term
+    );
+    Some(corrupt_finding(CheckedComponent::Log, text, RESTORE_LOG_HINT))
 }
 
-/// Returns the term of the vote. Adds a finding if it is lower than that of the last record: the vote of a term is flushed before
-/// the first record of that term is written.
-fn vote(checked: &Checked, findings: &mut Vec<Finding>) -> Option<u64> {
-    let voted = match checked.vote.as_deref().map(codec::vote).transpose() {
+/// Returns the term of the vote, or `None` if the vote cannot be decoded. Adds a finding if the vote's term is lower
+/// than the last record's term. A crash cannot cause that, because a term's vote is always fsynced before the term's
+/// first record is written.
+fn check_vote(checked: &LogCheckReport, findings: &mut Vec<CheckFinding>) -> Option<u64> {
+    let vote_term = match checked.vote.as_deref().map(codec::decode_vote).transpose() {
         Ok(vote) => vote.map_or(0, |vote| vote.leader_id.term),
         Err(error) => {
-            findings.push(damaged(Part::Log, error.to_string(), OWN_LOG));
+            findings.push(corrupt_finding(
+                CheckedComponent::Log,
+                error.to_string(),
+                RESTORE_LOG_HINT,
+            ));
             return None;
         }
     };
-    if let Some(last) = checked.last.filter(|last| last.term > voted) {
-        let text = format!("its last record, {last}, is of a later term than its vote, {voted}");
-        findings.push(damaged(Part::Log, text, OWN_LOG));
+    if let Some(last) = checked.last.filter(|last| last.term > vote_term) {
+        let text = format!("the last record ({last}) has a higher term than the vote (term {vote_term})");
+        findings.push(corrupt_finding(CheckedComponent::Log, text, RESTORE_LOG_HINT));
     }
-    Some(voted)
+    Some(vote_term)
 }
 
-/// Checks the database and the files that belong to it. Returns its row in `sqlite_quorlite`, if that can be read.
-fn check_database(dir: &Path, listener: &Arc<dyn Listener>) -> Result<Option<State>, Error> {
-    let Some(folder) = unless_damaged(check::folder(dir), Part::Pointer, listener.as_ref())? else {
+/// Checks the database and its related files. Returns the state stored in `sqlite_quorlite`, if it is readable.
+fn check_database(dir: &Path, listener: &Arc<dyn CheckListener>) -> Result<Option<ReplicaState>, Error> {
+    let Some(generations) = report_corruption(check::inspect_dir(dir), CheckedComponent::Pointer, listener.as_ref())?
+    else {
         return Ok(None);
     };
-    for path in &folder.leftovers {
-        let text = "is of no use any more: the next start removes it";
-        listener.found(remark(Part::Leftovers, text).of(path));
+    for path in &generations.leftovers {
+        let text = "obsolete: the next startup removes this file";
+        listener.on_finding(note_finding(CheckedComponent::Leftovers, text).with_file(path));
     }
-    let Some((number, path)) = folder.current else {
-        listener.found(remark(Part::Pointer, "there is no database yet"));
+    let Some((number, path)) = generations.current else {
+        listener.on_finding(note_finding(CheckedComponent::Pointer, "there is no database yet"));
         return Ok(None);
     };
-    listener.found(sound(Part::Pointer, format!("database {number} counts")));
+    listener.on_finding(intact_finding(
+        CheckedComponent::Pointer,
+        format!("database {number} is the current database"),
+    ));
     check_quarantine(dir, number, listener.as_ref())?;
     check_wal(&path, listener.as_ref())?;
-    let ticker = Arc::clone(listener);
-    let tick = move || ticker.goes_on("SQLite checks the database");
-    let Some(checked) = unless_damaged(check::database(&path, tick), Part::Database, listener.as_ref())? else {
+    let progress_listener = Arc::clone(listener);
+    let report_progress = move || progress_listener.on_progress("running SQLite's integrity check");
+    let Some(checked) = report_corruption(
+        check::inspect_database(&path, report_progress),
+        CheckedComponent::Database,
+        listener.as_ref(),
+    )?
+    else {
         return Ok(None);
     };
-    for fault in &checked.faults {
-        let damage = damaged(Part::Database, fault.text.clone(), REBUILD).of(&path);
-        listener.found(Finding {
-            offset: fault.offset,
-            ..damage
+    for problem in &checked.problems {
+        let finding = corrupt_finding(
+            CheckedComponent::Database,
+            problem.message.clone(),
+            REBUILD_INDEXES_HINT,
+        )
+        .with_file(&path);
+        listener.on_finding(CheckFinding {
+            offset: problem.offset,
+            ..finding
         });
     }
     let size = format!("{} pages of {} bytes", checked.pages, checked.page_bytes);
-    if checked.faults.is_empty() {
-        listener.found(sound(Part::Database, format!("{size}, integrity_check ok")).of(&path));
+    if checked.problems.is_empty() {
+        listener.on_finding(
+            intact_finding(CheckedComponent::Database, format!("{size}, integrity_check ok")).with_file(&path),
+        );
     }
-    report_loads(&checked.loads, &folder.loads, listener.as_ref());
-    report_state(&path, checked.found, checked.faults.is_empty(), listener.as_ref())
+    report_loads(&checked.loads, &generations.loads, listener.as_ref());
+    report_system_tables(
+        &path,
+        checked.system_tables,
+        checked.problems.is_empty(),
+        listener.as_ref(),
+    )
 }
 
-/// Reports what the next start will do with the quarantine file, if the current database is `number`.
-fn check_quarantine(dir: &Path, number: u64, listener: &dyn Listener) -> Result<(), Error> {
-    let finding = match Quarantine::look(dir) {
-        Ok(None) => sound(Part::Quarantine, "none: nobody has found the database wrong"),
-        Ok(Some((wrong, reason))) if wrong == number => {
-            let text = format!("database {number} is wrong, and serves nothing until the leader re-seeds it: {reason}");
-            remark(Part::Quarantine, text)
+/// Reports what the next startup will do with the quarantine file, given the current generation `number`.
+fn check_quarantine(dir: &Path, number: u64, listener: &dyn CheckListener) -> Result<(), Error> {
+    let finding = match Quarantine::read_offline(dir) {
+        Ok(None) => intact_finding(CheckedComponent::Quarantine, "not in quarantine"),
+        Ok(Some((generation, reason))) if generation == number => {
+            let text = format!(
+                "database {number} is quarantined and serves no requests until it has resynced from the leader: \
+                 {reason}"
+            );
+            note_finding(CheckedComponent::Quarantine, text)
         }
-        Ok(Some((wrong, _))) => {
-            let text = format!("it is about database {wrong}, which was replaced: the next start removes it");
-            remark(Part::Leftovers, text)
+        Ok(Some((generation, _))) => {
+            let text = format!(
+                "the quarantine file refers to database {generation}, which has been replaced: the next startup \
+                 removes the file"
+            );
+            note_finding(CheckedComponent::Leftovers, text)
         }
-        Err(Error::Foreign { path, what }) => damaged(Part::Quarantine, what, REJOIN).of(&path),
+        Err(Error::InvalidDataDir { path, what }) => {
+            corrupt_finding(CheckedComponent::Quarantine, what, REJOIN_HINT).with_file(&path)
+        }
         Err(error) => return Err(error),
     };
-    listener.found(finding);
+    listener.on_finding(finding);
     Ok(())
 }
 
-fn check_wal(database: &Path, listener: &dyn Listener) -> Result<(), Error> {
-    let Some(wal) = unless_damaged(check::wal(database), Part::Wal, listener)? else {
+fn check_wal(database: &Path, listener: &dyn CheckListener) -> Result<(), Error> {
+    let Some(wal) = report_corruption(check::inspect_wal(database), CheckedComponent::Wal, listener)? else {
         return Ok(());
     };
     let Some(wal) = wal else {
-        listener.found(sound(Part::Wal, "none, and none is needed"));
+        listener.on_finding(intact_finding(
+            CheckedComponent::Wal,
+            "no WAL file, and none is required",
+        ));
         return Ok(());
     };
     let text = format!(
-        "{} bytes: frames 1 to {} are good, {} of them committed; the first {} must be",
-        wal.bytes, wal.frames, wal.committed, wal.high_water
+        "{} bytes: frames 1 to {} are valid, {} of them committed; the first {} are required for recovery",
+        wal.bytes, wal.frames, wal.committed, wal.floor
     );
-    listener.found(sound(Part::Wal, text).of(&wal.path));
+    listener.on_finding(intact_finding(CheckedComponent::Wal, text).with_file(&wal.path));
     let uncommitted = wal.frames - wal.committed;
-    if uncommitted > 0 || wal.behind > 0 {
+    if uncommitted > 0 || wal.trailing_frames > 0 {
         let text = format!(
-            "{uncommitted} frames of a transaction that did not end, and {} from one that is bad: torn by a crash, or \
-             damaged; the log has what they held, unless it disagrees below",
-            wal.behind
+            "the WAL ends with {uncommitted} frames of an uncommitted transaction and {} invalid or unverifiable \
+             frames, caused by a crash or by corruption; their changes will be replayed from the Raft log unless an \
+             inconsistency is reported below",
+            wal.trailing_frames
         );
-        let torn = remark(Part::Wal, text);
-        listener.found(torn.at(&wal.path, wal.end));
+        let torn = note_finding(CheckedComponent::Wal, text);
+        listener.on_finding(torn.with_offset(&wal.path, wal.valid_end));
     }
     Ok(())
 }
 
-/// Reports what `sqlite_quorlite` contains, and returns it if it can be read.
-fn report_state(path: &Path, found: Found, is_whole: bool, listener: &dyn Listener) -> Result<Option<State>, Error> {
+/// Reports the contents of `sqlite_quorlite`, and returns them if they are readable.
+fn report_system_tables(
+    path: &Path,
+    found: SystemTableStatus,
+    is_intact: bool,
+    listener: &dyn CheckListener,
+) -> Result<Option<ReplicaState>, Error> {
     match found {
-        Found::Ours(state) => {
+        SystemTableStatus::Present(state) => {
             let applied = state
                 .applied
                 .map_or("nothing".to_owned(), |at| format!("entry {}.{}", at.term, at.index));
-            listener.found(sound(Part::Database, format!("it has applied {applied}")));
+            listener.on_finding(intact_finding(
+                CheckedComponent::Database,
+                format!("applied through {applied}"),
+            ));
             Ok(Some(state))
         }
-        Found::Newer(version) => {
-            let what = format!("was written by a newer release (version {version}): check it with that one");
-            Err(foreign(path, what))
+        SystemTableStatus::Newer(version) => {
+            let what = format!("was written by a newer release (version {version}); use that release to check it");
+            Err(invalid_data_dir(path, what))
         }
-        Found::Nothing if is_whole => {
-            listener.found(remark(Part::Database, "it is empty").of(path));
-            Ok(Some(State::default()))
+        SystemTableStatus::Empty if is_intact => {
+            listener.on_finding(note_finding(CheckedComponent::Database, "the database is empty").with_file(path));
+            Ok(Some(ReplicaState::default()))
         }
-        Found::Nothing => Ok(None),
-        Found::Foreign => {
-            let text = "sqlite_quorlite is missing or has no row: it is not a database of a node";
-            listener.found(damaged(Part::Database, text, REJOIN).of(path));
+        SystemTableStatus::Empty => Ok(None),
+        SystemTableStatus::Foreign => {
+            let text = "sqlite_quorlite is missing or empty: this is not a Quorlite node's database";
+            listener.on_finding(corrupt_finding(CheckedComponent::Database, text, REJOIN_HINT).with_file(path));
             Ok(None)
         }
     }
 }
 
-/// Reports the data that was gathered for loads, as recorded in our tables and as found in files.
-fn report_loads(stored: &[StoredLoad], files: &[LoadFile], listener: &dyn Listener) {
+/// Reports unfinished `/db/load` imports, comparing their records in the system tables with their staged files on disk.
+fn report_loads(stored: &[StoredLoad], files: &[LoadFile], listener: &dyn CheckListener) {
     for file in files {
         let text = match stored.iter().find(|load| load.id == file.id) {
             Some(load) if file.bytes < load.bytes => format!(
-                "{} bytes of {} that are gathered: the next start takes the rest from the log",
+                "the file of a load in progress contains only {} of the {} bytes received: the next startup \
+                 restores the rest from the log",
                 file.bytes, load.bytes
             ),
-            Some(load) => format!("{} bytes are gathered, last by entry {}", load.bytes, load.used),
-            None => "is of no load under way: the next start removes it".to_owned(),
+            Some(load) => format!(
+                "load in progress with {} bytes received, last updated by entry {}",
+                load.bytes, load.last_index
+            ),
+            None => "file does not belong to a load in progress: the next startup removes it".to_owned(),
         };
-        listener.found(remark(Part::Leftovers, text).of(&file.path));
+        listener.on_finding(note_finding(CheckedComponent::Leftovers, text).with_file(&file.path));
     }
     for load in stored.iter().filter(|load| files.iter().all(|file| file.id != load.id)) {
         let text = format!(
-            "load {:016x} has gathered {} bytes and no file: the next start takes them from the log",
+            "load {:016x} has received {} bytes but has no file: the next startup restores the file from the log",
             load.id, load.bytes
         );
-        listener.found(remark(Part::Leftovers, text));
+        listener.on_finding(note_finding(CheckedComponent::Leftovers, text));
     }
 }
 
-/// Checks whether a start would accept this log with this database.
-fn check_agreement(
+/// Checks whether startup would accept this log together with this database.
+fn check_consistency(
     dir: &Path,
     id: Option<NodeId>,
     log: &CheckedLog,
-    state: Option<&State>,
-    listener: &dyn Listener,
+    state: Option<&ReplicaState>,
+    listener: &dyn CheckListener,
 ) -> Result<(), Error> {
-    let (Some(id), Some(voted), true) = (id, log.voted, log.is_sound) else {
-        listener.found(remark(
-            Part::Agreement,
-            "not looked at, since what is damaged above decides it",
+    let (Some(id), Some(vote_term), true) = (id, log.vote_term, log.is_intact) else {
+        listener.on_finding(note_finding(
+            CheckedComponent::Consistency,
+            "skipped because of the corruption reported above",
         ));
         return Ok(());
     };
@@ -509,80 +583,95 @@ fn check_agreement(
         Some(state) => state,
         None if log.purged.is_none() => return Ok(()),
         None => {
-            listener.found(remark(Part::Agreement, "not looked at: there is no readable database"));
+            listener.on_finding(note_finding(
+                CheckedComponent::Consistency,
+                "skipped because there is no readable database",
+            ));
             return Ok(());
         }
     };
     let membership = Some(&state.membership[..]).filter(|bytes| !bytes.is_empty());
-    let pair = Pair {
+    let files = LogAndDatabase {
         id,
         purged: log.purged,
-        voted,
-        held: state.applied.and_then(|at| log.term_at(at.index)),
+        vote_term,
+        log_term: state.applied.and_then(|at| log.term_at(at.index)),
         applied: state.applied,
         membership,
     };
-    let found = match recovery::contradictions(&pair) {
+    let found = match recovery::find_inconsistencies(&files) {
         Ok(found) => found,
         Err(error) if error.kind() == io::ErrorKind::InvalidData => vec![error.to_string()],
         Err(source) => {
-            let what = "read the membership".to_owned();
+            let what = "could not read the membership".to_owned();
             return Err(Error::Io { what, source });
         }
     };
     if found.is_empty() {
-        listener.found(sound(Part::Agreement, ahead(state.applied, log)));
+        listener.on_finding(intact_finding(
+            CheckedComponent::Consistency,
+            describe_log_end(state.applied, log),
+        ));
     }
     for text in found {
-        listener.found(damaged(Part::Agreement, text, RESTORE_BOTH).of(dir));
+        listener.on_finding(
+            corrupt_finding(CheckedComponent::Consistency, text, RESTORE_LOG_AND_DATABASE_HINT).with_file(dir),
+        );
     }
     Ok(())
 }
 
-/// Returns a description of what the next start will do with the log.
-fn ahead(applied: Option<Position>, log: &CheckedLog) -> String {
+/// Describes where the log ends relative to the database.
+fn describe_log_end(applied: Option<Position>, log: &CheckedLog) -> String {
     let (applied, last) = (applied.map_or(0, |at| at.index), log.last.map_or(0, |at| at.index));
     if last >= applied {
         format!(
-            "the log goes on after the database, {} entries to {last}",
+            "the log is {} entries ahead of the database and ends at entry {last}",
             last - applied
         )
     } else {
-        format!("the log ends at entry {last}, and will go on after {applied}, which the database has")
+        format!(
+            "the log ends at entry {last}, but the database has applied entry {applied}; at the next startup, the \
+             log will restart after that entry"
+        )
     }
 }
 
-/// Returns the value of a check. Reports damage to `listener`, and returns `None` for it.
-fn unless_damaged<T>(
+/// Unwraps the result of a check. Reports corruption to `listener` and returns `None` instead of failing.
+fn report_corruption<T>(
     result: Result<T, sqlite::Error>,
-    part: Part,
-    listener: &dyn Listener,
+    component: CheckedComponent,
+    listener: &dyn CheckListener,
 ) -> Result<Option<T>, Error> {
     match result {
         Ok(value) => Ok(Some(value)),
-        Err(sqlite::Error::Damaged { path, offset, found }) => {
-            listener.found(damaged(part, found, REJOIN).at(&path, offset));
+        Err(sqlite::Error::CorruptFile {
+            path,
+            offset,
+            detail: found,
+        }) => {
+            listener.on_finding(corrupt_finding(component, found, REJOIN_HINT).with_offset(&path, offset));
             Ok(None)
         }
-        Err(sqlite::Error::Foreign { path, reason }) => {
-            listener.found(damaged(part, reason, REJOIN).of(&path));
+        Err(sqlite::Error::UnrecognizedFile { path, reason }) => {
+            listener.on_finding(corrupt_finding(component, reason, REJOIN_HINT).with_file(&path));
             Ok(None)
         }
         Err(error) => Err(error.into()),
     }
 }
 
-fn sound(part: Part, text: impl Into<String>) -> Finding {
-    Finding::new(part, Verdict::Sound, text)
+fn intact_finding(component: CheckedComponent, text: impl Into<String>) -> CheckFinding {
+    CheckFinding::new(component, CheckSeverity::Intact, text)
 }
 
-fn remark(part: Part, text: impl Into<String>) -> Finding {
-    Finding::new(part, Verdict::Remark, text)
+fn note_finding(component: CheckedComponent, text: impl Into<String>) -> CheckFinding {
+    CheckFinding::new(component, CheckSeverity::Note, text)
 }
 
-fn damaged(part: Part, text: impl Into<String>, remedy: &str) -> Finding {
-    Finding {
+fn corrupt_finding(component: CheckedComponent, text: impl Into<String>, remedy: &str) -> CheckFinding {
+    CheckFinding {
         remedy: Some(remedy.to_owned()),
-        ..Finding::new(part, Verdict::Damaged, text)
+        ..CheckFinding::new(component, CheckSeverity::Corrupt, text)
     }
 }

@@ -1,8 +1,13 @@
-//! Reads or draws the node's identity, and locks its data directory.
+//! Loads or generates the node's Raft identity, and locks its data directory.
 //!
-//! An identity is random, and fsynced with its directory before its first use. It belongs to one address: a process that
-//! starts at another address may run on a copy of the directory, and draws a new identity ([`settle`]). A directory that holds a
-//! log or a database without an identity, or files of another system, is refused with an error that names them.
+//! An identity is a random number. It is fsynced, along with its directory, before its first use.
+//!
+//! Each identity is bound to one address. Otherwise, if an operator copied a data directory to a second machine, two
+//! processes could vote as the same node. A process that starts at a different address therefore generates a new
+//! identity ([`resolve_identity`]).
+//!
+//! A directory that contains a log or database but no identity, or that belongs to another system, is rejected with an
+//! error that names the problem.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -12,7 +17,7 @@ use std::sync::Arc;
 use command::fault;
 use prost::Message;
 use rustix::fs::{FlockOperation, flock};
-use statefile::Format;
+use statefile::StateFileFormat;
 use tracing::warn;
 
 use crate::config::Config;
@@ -22,44 +27,46 @@ use crate::member::{NodeId, Peer};
 use crate::raft::network::PeerDialer;
 use crate::raft::proposal::Membership;
 use crate::raft::{control, membership};
-use crate::recovery::foreign;
+use crate::recovery::invalid_data_dir;
 
 #[cfg(test)]
 mod tests;
 
-const FILE: &str = "identity";
-const LOCK: &str = "lock";
-const FORMAT: Format = Format {
+const IDENTITY_FILE: &str = "identity";
+const LOCK_FILE: &str = "lock";
+const IDENTITY_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLIDN",
     version: 1,
 };
 
-/// The contents of the file `identity`.
+/// The contents of the `identity` file.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct Identity {
-    /// The node's identity in consensus. Never 0, so that an unset field on the wire is never a node.
+pub(crate) struct NodeIdentity {
+    /// The node's identity in Raft. Never 0, so that an unset protobuf field cannot be mistaken for a node.
     #[prost(fixed64, tag = "1")]
     pub id: u64,
-    /// The inter-node address that the identity was drawn for.
+    /// The inter-node address that the identity was generated for.
     #[prost(string, tag = "2")]
     pub address: String,
-    /// The first identity of this directory. It stays the salt of the log when the identity changes.
+    /// The first identity that this directory had. The log's segments are marked with this value as their salt, so the
+    /// value must stay the same when the identity changes.
     #[prost(fixed64, tag = "3")]
     pub salt: u64,
-    /// The identity under which the directory was last a member, until the present identity is a member.
+    /// The identity under which this directory was last a cluster member. The former identity is kept until the node
+    /// has joined the cluster under its current identity.
     #[prost(message, optional, tag = "4")]
-    pub former: Option<Former>,
-    /// The clusters that this node's cluster was recovered from.
+    pub former: Option<FormerIdentity>,
+    /// The IDs that this node's cluster had before each recovery from quorum loss.
     #[prost(fixed64, repeated, tag = "5")]
     pub former_clusters: Vec<u64>,
 }
 
-/// An earlier identity of a directory.
+/// A previous identity of a data directory.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct Former {
+pub(crate) struct FormerIdentity {
     #[prost(fixed64, tag = "1")]
     pub id: u64,
-    /// The node id that its user gave it.
+    /// The user-assigned node ID.
     #[prost(string, tag = "2")]
     pub name: String,
     /// The address at which this identity was a member.
@@ -67,8 +74,8 @@ pub(crate) struct Former {
     pub address: String,
 }
 
-impl From<Former> for Peer {
-    fn from(former: Former) -> Self {
+impl From<FormerIdentity> for Peer {
+    fn from(former: FormerIdentity) -> Self {
         Self {
             id: NodeId(former.id),
             name: former.name,
@@ -77,9 +84,9 @@ impl From<Former> for Peer {
     }
 }
 
-impl Identity {
-    /// Draws a new identity for a process at `address`.
-    fn draw(address: &str, random: &dyn Random) -> Self {
+impl NodeIdentity {
+    /// Generates a new identity for a process at `address`.
+    fn generate(address: &str, random: &dyn Random) -> Self {
         let id = random.next().max(1);
         Self {
             id,
@@ -94,20 +101,16 @@ impl Identity {
         NodeId(self.id)
     }
 
-    /// Changes to the identity `id` in a cluster that was recovered from the one of `last`. Durable on return.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`]
-    pub(crate) fn becomes(self, id: NodeId, last: &Membership, config: &Config) -> Result<Self, Error> {
-        let former = last.get_node(&self.id).map(|record| Former {
+    /// Durably switches to the identity `id` after quorum-loss recovery. `last` is the old cluster's final membership.
+    pub(crate) fn switch_after_recovery(self, id: NodeId, last: &Membership, config: &Config) -> Result<Self, Error> {
+        let former = last.get_node(&self.id).map(|record| FormerIdentity {
             id: self.id,
             name: record.name.clone(),
             address: record.address.clone(),
         });
         let mut former_clusters = self.former_clusters;
-        let recovered_from = membership::cluster(last);
-        // A start after a crash at this point runs this again.
+        let recovered_from = membership::cluster_id(last);
+        // This runs again if the node crashes before the recovery completes, so it must be idempotent.
         if !former_clusters.contains(&recovered_from) {
             former_clusters.push(recovered_from);
         }
@@ -122,272 +125,257 @@ impl Identity {
         Ok(new)
     }
 
-    /// Writes the identity to `dir`. Durable on return; blocks for two flushes.
+    /// Durably writes the identity to `dir`. Blocks for two fsyncs.
     fn write(&self, dir: &Path) -> Result<(), Error> {
-        Ok(FORMAT.write(&dir.join(FILE), self)?)
+        Ok(IDENTITY_FORMAT.write(&dir.join(IDENTITY_FILE), self)?)
     }
 }
 
-/// Checks whether `dir` is the data directory of a node: whether it holds an identity.
+/// Returns whether `dir` is a node's data directory, i.e. whether it contains an identity file.
 pub fn is_data_directory(dir: &Path) -> bool {
-    dir.join(FILE).exists()
+    dir.join(IDENTITY_FILE).exists()
 }
 
-/// The lock of a data directory, held until this is dropped.
+/// An exclusive lock on a data directory, released on drop.
 #[derive(Debug)]
 pub(crate) struct DirectoryLock {
     _file: File,
 }
 
-/// Creates the directory if it is absent and takes its lock.
-///
-/// # Errors
-///
-/// [`Error::Locked`] when another process holds it; [`Error::Io`].
-pub(crate) fn lock(dir: &Path) -> Result<DirectoryLock, Error> {
-    fs::create_dir_all(dir).map_err(|source| failed("create data directory", dir, source))?;
-    let path = dir.join(LOCK);
+/// Creates the directory if necessary and locks it. Returns [`Error::DataDirLocked`] if another process has the lock.
+pub(crate) fn lock_data_dir(dir: &Path) -> Result<DirectoryLock, Error> {
+    fs::create_dir_all(dir).map_err(|source| io_error("create data directory", dir, source))?;
+    let path = dir.join(LOCK_FILE);
     let file = OpenOptions::new()
         .create(true)
         .truncate(false)
         .write(true)
         .open(&path)
-        .map_err(|source| failed("open", &path, source))?;
+        .map_err(|source| io_error("open", &path, source))?;
     lock_file(dir, &path, file)
 }
 
 fn lock_file(dir: &Path, path: &Path, file: File) -> Result<DirectoryLock, Error> {
     match flock(&file, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => Ok(DirectoryLock { _file: file }),
-        Err(rustix::io::Errno::WOULDBLOCK) => Err(Error::Locked(dir.to_owned())),
-        Err(errno) => Err(failed("lock", path, errno.into())),
+        Err(rustix::io::Errno::WOULDBLOCK) => Err(Error::DataDirLocked(dir.to_owned())),
+        Err(errno) => Err(io_error("lock", path, errno.into())),
     }
 }
 
-/// Takes the lock of a stopped node, and changes nothing. Returns `None` if the directory has no lock, because no node has ever
-/// started in it.
-///
-/// # Errors
-///
-/// As [`lock`].
-pub(crate) fn lock_unchanged(dir: &Path) -> Result<Option<DirectoryLock>, Error> {
-    let path = dir.join(LOCK);
+/// Like [`lock_data_dir`], but does not create any files. Returns `None` if there is no lock file, which means that no
+/// node has ever started in the directory.
+pub(crate) fn lock_existing_data_dir(dir: &Path) -> Result<Option<DirectoryLock>, Error> {
+    let path = dir.join(LOCK_FILE);
     match File::open(&path) {
         Ok(file) => lock_file(dir, &path, file).map(Some),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(failed("open", &path, source)),
+        Err(source) => Err(io_error("open", &path, source)),
     }
 }
 
-/// Reads the identity. Returns `None` if the directory is new.
+/// Reads the identity, or returns `None` if the directory is new.
 ///
 /// # Errors
 ///
-/// [`Error::Foreign`] for a directory of another system, and for one that has data but no readable identity.
-pub(crate) fn read(dir: &Path) -> Result<Option<Identity>, Error> {
-    refuse_foreign(dir)?;
-    let path = dir.join(FILE);
-    match FORMAT.read::<Identity>(&path) {
-        Ok(None) if ["log", "db"].iter().any(|name| holds_files(&dir.join(name))) => {
-            let what = "holds a log or a database but no file \"identity\": restore that file, or move the data away and \
-                        let the node join anew";
-            Err(foreign(dir, what))
+/// Returns [`Error::InvalidDataDir`] if the directory belongs to another system, or has data but no readable identity.
+pub(crate) fn read(dir: &Path) -> Result<Option<NodeIdentity>, Error> {
+    reject_rqlite_dir(dir)?;
+    let path = dir.join(IDENTITY_FILE);
+    match IDENTITY_FORMAT.read::<NodeIdentity>(&path) {
+        Ok(None) if ["log", "db"].iter().any(|name| has_files(&dir.join(name))) => {
+            let what = "contains a log or database but no \"identity\" file; restore that file, or move the data elsewhere \
+                 and rejoin the node";
+            Err(invalid_data_dir(dir, what))
         }
         Ok(identity) => Ok(identity),
-        Err(statefile::Error::Damaged { path, what }) => Err(foreign(
+        Err(statefile::Error::Corrupt { path, what }) => Err(invalid_data_dir(
             &path,
-            format!("{what}: restore it, or move the data directory away and let the node join anew"),
+            format!("{what}; restore the file, or move the data directory elsewhere and rejoin the node"),
         )),
         Err(error) => Err(error.into()),
     }
 }
 
-/// Reads the identity, or gives the directory one if it is new; the process runs at `address`.
-///
-/// # Errors
-///
-/// As [`read`].
-pub(crate) fn open(dir: &Path, address: &str, random: &dyn Random) -> Result<Identity, Error> {
+/// Reads the identity, or generates one for `address` if the directory is new.
+pub(crate) fn read_or_generate(dir: &Path, address: &str, random: &dyn Random) -> Result<NodeIdentity, Error> {
     if let Some(identity) = read(dir)? {
         return Ok(identity);
     }
-    let identity = Identity::draw(address, random);
+    let identity = NodeIdentity::generate(address, random);
     identity.write(dir)?;
     Ok(identity)
 }
 
-fn holds_files(dir: &Path) -> bool {
+fn has_files(dir: &Path) -> bool {
     fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some())
 }
 
-/// Refuses the directory of another system.
-///
-/// # Errors
-///
-/// [`Error::Foreign`].
-pub(crate) fn refuse_foreign(dir: &Path) -> Result<(), Error> {
+/// Returns [`Error::InvalidDataDir`] if `dir` is an rqlite data directory.
+pub(crate) fn reject_rqlite_dir(dir: &Path) -> Result<(), Error> {
     if dir.join("raft.db").exists() {
-        let what = "is an rqlite data directory (raft.db): take a backup there (GET /db/backup), start quorlited on an \
-                    empty directory, and load the backup into it";
-        return Err(foreign(dir, what));
+        let what = "is an rqlite data directory (raft.db): take a backup with rqlite (GET /db/backup), start quorlited \
+             with an empty directory, and load the backup";
+        return Err(invalid_data_dir(dir, what));
     }
     Ok(())
 }
 
-fn failed(what: &str, path: &Path, source: io::Error) -> Error {
+fn io_error(what: &str, path: &Path, source: io::Error) -> Error {
     Error::Io {
-        what: format!("{what} {}", path.display()),
+        what: format!("could not {what} {}", path.display()),
         source,
     }
 }
 
-/// Creates an identity from the node's name in a new directory.
-///
-/// # Errors
-///
-/// As [`read`].
+/// Fault injection: derives a new directory's identity from the node's name, so that a wiped node reuses its old
+/// identity.
 #[cfg(debug_assertions)]
-pub(crate) fn reuse(dir: &Path, name: &str, address: &str) -> Result<(), Error> {
-    struct Named(u64);
-    impl Random for Named {
+pub(crate) fn derive_from_name(dir: &Path, name: &str, address: &str) -> Result<(), Error> {
+    struct FixedRandom(u64);
+    impl Random for FixedRandom {
         fn next(&self) -> u64 {
             self.0
         }
     }
     let number = name.bytes().fold(1, |id, byte| id << 8 | u64::from(byte));
-    open(dir, address, &Named(number)).map(drop)
+    read_or_generate(dir, address, &FixedRandom(number)).map(drop)
 }
 
-/// Decides the identity of the process that `config` describes. Changes are durable on return. `membership` is the last one in
+/// Decides which identity this process uses, and durably records any change. `membership` is the latest membership in
 /// the directory, committed or not.
 ///
-/// A directory that was a member's continues as that member only at the same address:
+/// A member keeps its identity only if it starts at the same address, or if it is the only voter:
 ///
 /// ```text
-///  address as in the last membership      ─► the same node. Asks no other node, so that a cluster starts after a power cut
-///  another address, other nodes vote      ─► the directory may be a copy: a new identity, which joins with the data, and
-///                                            replaces the old one once that is gone
-///  another address, no other node votes   ─► no node could add a new identity: the same node, unless it still answers at
-///                                            the old address
+///  same address                    ─► keep the identity without contacting any peer, so that a cluster can
+///                                     restart after a power failure
+///  new address, other voters exist ─► the directory may be a copy: generate a new identity, which joins with the
+///                                     existing data and replaces the old identity once the old node is gone
+///  new address, only voter         ─► no leader could add a new identity: keep the identity, unless a process is
+///                                     still using it at the old address
 /// ```
 ///
-/// Invariant: two processes never acknowledge under one identity, as long as each address leads to one process.
+/// Invariant: two processes never acknowledge entries with the same identity, provided that each address resolves to a
+/// single process.
 ///
 /// # Errors
 ///
-/// [`Error::Foreign`] when the directory belongs to another node, or is a copy from an only voter that still runs.
-pub(crate) async fn settle(
-    identity: Identity,
+/// Returns [`Error::InvalidDataDir`] if the directory belongs to a node with a different name, or was copied from a
+/// cluster's only voter that is still running.
+pub(crate) async fn resolve_identity(
+    identity: NodeIdentity,
     membership: Option<&Membership>,
     config: &Config,
     environment: &Environment,
-) -> Result<Identity, Error> {
+) -> Result<NodeIdentity, Error> {
     fault!(KeepIdentity, return Ok(identity));
-    match claim(&identity, membership, config) {
-        Claim::Member(id) => record_member(identity, id, config),
-        Claim::Drawn => Ok(identity),
-        Claim::Moved(before) => {
-            let dialler = PeerDialer {
-                me: before.id,
-                process: environment.random.next(),
+    match decide_identity(&identity, membership, config) {
+        IdentityDecision::Member(id) => persist_member_identity(identity, id, config),
+        IdentityDecision::NotJoined => Ok(identity),
+        IdentityDecision::Moved(previous) => {
+            let dialer = PeerDialer {
+                me: previous.id,
+                process_id: environment.random.next(),
                 transport: environment.transport.clone(),
                 addresses: Arc::default(),
                 acknowledged: Arc::default(),
             };
-            if control::is_another(&dialler, before.clone()).await {
+            if control::is_running_elsewhere(&dialer, previous.clone()).await {
                 let what = format!(
-                    "is a copy of that of node {}, which still runs at {}: stop that one first, or start this one with a \
-                     new data directory",
-                    before.name, before.address
+                    "is a copy of the data directory of node {}, which is still running at {}; stop that node \
+                     first, or start this node with a new data directory",
+                    previous.name, previous.address
                 );
-                return Err(foreign(&config.dir, what));
+                return Err(invalid_data_dir(&config.dir, what));
             }
-            warn!(from = %before.address, to = %config.address, "address changed, going on as the only voter");
-            record_member(identity, before.id.0, config)
+            warn!(from = %previous.address, to = %config.address, "address changed; keeping the existing Raft identity because this node is the only voter");
+            persist_member_identity(identity, previous.id.0, config)
         }
-        Claim::New(former) => {
-            let drawn = Identity {
+        IdentityDecision::New(former) => {
+            let generated = NodeIdentity {
                 salt: identity.salt,
                 former,
                 former_clusters: identity.former_clusters,
-                ..Identity::draw(&config.address, environment.random.as_ref())
+                ..NodeIdentity::generate(&config.address, environment.random.as_ref())
             };
-            drawn.write(&config.dir)?;
-            let before = drawn
+            generated.write(&config.dir)?;
+            let previous = generated
                 .former
                 .as_ref()
                 .map_or(&identity.address, |former| &former.address);
-            warn!(from = %before, to = %config.address, id = %drawn.id(), "address changed, joining as a new node with the data");
-            Ok(drawn)
+            warn!(from = %previous, to = %config.address, id = %generated.id(), "address changed; joining as a new node with the existing data");
+            Ok(generated)
         }
-        Claim::Renamed(name) => {
+        IdentityDecision::Renamed(name) => {
             let what = format!(
                 "belongs to node {name}, and a member cannot be renamed: start it with -node-id {name}, or start node {} \
                  with a new data directory",
                 config.name
             );
-            Err(foreign(&config.dir, what))
+            Err(invalid_data_dir(&config.dir, what))
         }
     }
 }
 
-/// The identity under which a process starts.
+/// Which identity a process starts with.
 #[derive(Debug, PartialEq, Eq)]
-enum Claim {
-    /// The member with this identity.
+enum IdentityDecision {
+    /// Use this identity, which is already a member at this address.
     Member(u64),
-    /// The identity in the file, which no cluster has added yet.
-    Drawn,
-    /// The given member, which is the only voter and had another address.
+    /// Use the identity in the file, which has not joined a cluster yet.
+    NotJoined,
+    /// Use the identity of this member, which is the only voter and previously had a different address.
     Moved(Peer),
-    /// A new identity. Holds the one under which the directory was last a member, if it ever was.
-    New(Option<Former>),
-    /// None: the directory belongs to the node of this name.
+    /// Generate a new identity. Contains the identity under which the directory was last a member, if any.
+    New(Option<FormerIdentity>),
+    /// Startup must fail, because the directory belongs to the member with this name.
     Renamed(String),
 }
 
-/// Compares the identity in the directory with the last membership and the address of this process.
-fn claim(identity: &Identity, membership: Option<&Membership>, config: &Config) -> Claim {
+/// Chooses an identity by comparing the stored identity with the last membership and this process's address.
+fn decide_identity(identity: &NodeIdentity, membership: Option<&Membership>, config: &Config) -> IdentityDecision {
     let former = identity.former.as_ref().map(|former| former.id);
     let ids = [Some(identity.id), former].into_iter().flatten();
     let member = ids.filter_map(|id| Some((id, membership?.get_node(&id)?))).next();
-    let is_drawn_for_this = identity.address == config.address;
+    let is_same_address = identity.address == config.address;
     let Some((id, record)) = member else {
-        return if is_drawn_for_this {
-            Claim::Drawn
+        return if is_same_address {
+            IdentityDecision::NotJoined
         } else {
-            Claim::New(identity.former.clone())
+            IdentityDecision::New(identity.former.clone())
         };
     };
-    let is_lone = membership.is_some_and(|membership| membership.voter_ids().all(|voter| voter == id));
+    let is_only_voter = membership.is_some_and(|membership| membership.voter_ids().all(|voter| voter == id));
     if record.address == config.address {
-        return if record.name == config.name || is_lone {
-            Claim::Member(id)
+        return if record.name == config.name || is_only_voter {
+            IdentityDecision::Member(id)
         } else {
-            Claim::Renamed(record.name.clone())
+            IdentityDecision::Renamed(record.name.clone())
         };
     }
-    if is_lone {
-        return Claim::Moved(Peer {
+    if is_only_voter {
+        return IdentityDecision::Moved(Peer {
             id: NodeId(id),
             name: record.name.clone(),
             address: record.address.clone(),
         });
     }
-    if id != identity.id && is_drawn_for_this {
-        // Drawn at an earlier start at this address, and not a member yet.
-        return Claim::Drawn;
+    if id != identity.id && is_same_address {
+        // An earlier startup already generated an identity for this address, but that identity has not joined yet.
+        return IdentityDecision::NotJoined;
     }
-    Claim::New(Some(Former {
+    IdentityDecision::New(Some(FormerIdentity {
         id,
         name: record.name.clone(),
         address: record.address.clone(),
     }))
 }
 
-/// Records that the directory belongs to the member `id` at this address, if the file differs.
-fn record_member(identity: Identity, id: u64, config: &Config) -> Result<Identity, Error> {
-    let member = Identity {
+/// Updates the identity file, if necessary, to record that the directory belongs to member `id` at the configured
+/// address.
+fn persist_member_identity(identity: NodeIdentity, id: u64, config: &Config) -> Result<NodeIdentity, Error> {
+    let member = NodeIdentity {
         id,
         address: config.address.clone(),
         salt: identity.salt,

@@ -1,11 +1,11 @@
-//! Recovers a node at its start: replaces a database that cannot be used (`DamagedDatabase`), and brings the log in line with the
+//! Crash recovery at startup. Replaces an unusable database (`DatabaseRecovery`) and reconciles the log with the
 //! database (`reconcile`).
 //!
-//! | module | does |
+//! | Module | Purpose |
 //! | --- | --- |
 //! | [`check`] | checks the data directory of a stopped node |
-//! | `identity` | decides under which identity a process starts |
-//! | [`new_membership`] | replaces the members of a cluster that has lost its majority for good |
+//! | `identity` | decides which identity a process starts with |
+//! | [`new_membership`] | replaces the membership of a cluster that has permanently lost its quorum |
 
 pub mod check;
 pub(crate) mod identity;
@@ -20,183 +20,199 @@ use tracing::{error, info, warn};
 
 use crate::apply::recovery_hints::RecoveryHints;
 use crate::apply::thread::Executor;
-use crate::apply::{Applied, Applier};
+use crate::apply::{Applier, LastApplied};
 use crate::database::Databases;
-use crate::error::{Error, chain};
+use crate::error::{Error, error_chain};
 use crate::health::{DatabaseOrigin, ReplicaHealth};
 use crate::member::NodeId;
 use crate::raft::{codec, log_storage, membership};
 
-/// Advice for a node that cannot use its files. They may still be the last copy of the data.
-const REJOIN: &str = "move the data directory away, keep it, and let the node join again with an empty one";
+/// The recovery hint for a node that cannot use its data directory. The hint tells the operator to keep the files,
+/// because they may be the last copy of the data.
+const REJOIN_HINT: &str = "move the data directory to a safe place and rejoin the node with an empty data directory";
 
-/// Brings `log` in line with a database that has applied `applied`, before consensus reads either. Durable on return.
+/// Reconciles `log` with the database's `applied` state, before Raft reads either. All changes are durable on return.
 ///
-/// Entries are applied once they are committed, even if they are not flushed here yet. A database that was received is in use
-/// before the log below it is purged. So after a crash the log may end before the last applied entry, or hold another entry
-/// there. Then the log is older than the committed entries, and starts over after the applied one.
+/// An entry is applied as soon as it is committed, even if it is not yet durable on this node. Likewise, a received
+/// snapshot is installed before the log below it is purged. After a crash, the log may therefore end before the last
+/// applied entry, or contain a different entry at that index. The log is then out of date, and restarts after the
+/// applied entry.
 ///
 /// ```text
-///  log holds the applied entry       ─► nothing to do
-///  log ends before it, or differs    ─► the log starts over after it
-///  log has it of a later term        ─► refused: it was committed, and no later term can have had another there
-///  log starts after it               ─► does not happen here: `DamagedDatabase::rescue` has replaced the database, or refused
-///  log's vote is of an earlier term  ─► flushed bytes are lost: an only voter goes on, another node is refused
+///  log contains the applied entry     ─► nothing to do
+///  log ends earlier, or conflicts     ─► restart the log after the applied entry
+///  log has a later term at that index ─► error: a later leader cannot have replaced a committed entry
+///  log starts after the applied entry ─► already handled by DatabaseRecovery
+///  vote is from an earlier term       ─► durable data was lost: error, unless this node is the only voter
 /// ```
 ///
-/// No crash leads to the last line. Consensus waits for the flush of the vote of a term before it accepts the first entry, or
-/// the database, of a leader of that term, and before it answers a candidate. If the vote is of an earlier term than the applied
-/// entry, a flushed vote was lost: the disk lied, or the log is an old copy. A node that has lost one vote may have lost the next
-/// as well, and entries that counted towards a majority. It could vote twice in one term, or help to elect a leader that lacks a
-/// committed entry. An only voter can contradict no other node.
+/// A crash cannot cause the last case. Raft fsyncs the vote for a term before it accepts an entry or a snapshot from
+/// that term's leader, and before it responds to a candidate. A vote that is older than the applied entry therefore
+/// means that the disk ignored an fsync, or that the log is an old copy. Such a node may also have lost later votes,
+/// and entries that counted toward a quorum. It could vote twice in one term, or help elect a leader that is missing a
+/// committed entry. The only voter in a cluster is exempt, because it cannot conflict with another node.
 ///
-/// Source: Raft thesis §3.8, "persisted state".
+/// See the Raft dissertation, §3.8, "Persisted state and server restarts".
 ///
 /// # Errors
 ///
-/// [`Error::Foreign`] when no crash can have left this log with this database; [`Error::Io`].
+/// Returns [`Error::InvalidDataDir`] if a crash cannot explain the mismatch between the log and the database.
 pub(crate) async fn reconcile(
     dir: &Path,
     id: NodeId,
     log: &log::Log,
     executor: &Executor,
-    applied: &Applied,
+    applied: &LastApplied,
 ) -> Result<(), Error> {
     let Some(at) = applied.position else {
         return Ok(());
     };
-    raise_vote(dir, id, log, at, applied).await?;
-    let held = log.position_at(at.index).map(|held| held.term);
-    if let Some(what) = held_later(held, at) {
-        return Err(foreign(dir, what));
+    ensure_vote_is_current(dir, id, log, at, applied).await?;
+    let log_term = log.position_at(at.index).map(|log_term| log_term.term);
+    if let Some(what) = describe_term_conflict(log_term, at) {
+        return Err(invalid_data_dir(dir, what));
     }
-    if held == Some(at.term) {
+    if log_term == Some(at.term) {
         return Ok(());
     }
-    let last = log.state().last.map_or(0, |at| at.index);
-    info!(applied = at.index, last, "log goes on after the database");
-    executor
-        .make_durable_through(at)
-        .await
-        .map_err(failed(format!("make the database durable through entry {}", at.index)))?;
-    log_storage::purge(log, at)
-        .await
-        .map_err(failed(format!("purge the log through entry {}", at.index)))
+    let last = log.status().last.map_or(0, |at| at.index);
+    info!(
+        applied = at.index,
+        last, "Raft log does not contain the database's last applied entry; restarting the log after that entry"
+    );
+    executor.make_durable_through(at).await.map_err(io_context(format!(
+        "could not make the database durable through entry {}",
+        at.index
+    )))?;
+    log_storage::purge(log, at).await.map_err(io_context(format!(
+        "could not purge the log through entry {}",
+        at.index
+    )))
 }
 
-/// Log and database of a stopped node, as far as they must agree.
-pub(crate) struct Pair<'a> {
-    /// The node.
+/// The parts of a stopped node's log and database that must be consistent with each other.
+pub(crate) struct LogAndDatabase<'a> {
     pub id: NodeId,
     /// The last entry that was purged from the log.
     pub purged: Option<Position>,
-    /// The term of the vote in the log; 0 for none.
-    pub voted: u64,
-    /// The term of the record at the index of the last applied entry, if the log has it.
-    pub held: Option<u64>,
+    /// The term of the stored vote, or 0 if there is none.
+    pub vote_term: u64,
+    /// The term of the log entry at the applied index, if the log contains that index.
+    pub log_term: Option<u64>,
     /// The last applied entry.
     pub applied: Option<Position>,
-    /// The membership that was applied last, in consensus' own encoding.
+    /// The last applied membership, in encoded form.
     pub membership: Option<&'a [u8]>,
 }
 
-/// Returns the reasons why a start would refuse this log and database.
+/// Returns the inconsistencies between the log and the database that would prevent startup.
 ///
 /// # Errors
 ///
-/// `InvalidData` when the membership does not decode.
-pub(crate) fn contradictions(pair: &Pair<'_>) -> io::Result<Vec<String>> {
+/// Returns `InvalidData` if the membership cannot be decoded.
+pub(crate) fn find_inconsistencies(files: &LogAndDatabase<'_>) -> io::Result<Vec<String>> {
     let mut found = Vec::new();
-    found.extend(starts_after(pair.purged, pair.applied));
-    if let Some(at) = pair.applied {
-        if pair.voted < at.term && others_vote(pair.id, pair.membership)? {
-            found.push(voted_before(pair.voted, at));
+    found.extend(describe_log_gap(files.purged, files.applied));
+    if let Some(at) = files.applied {
+        if files.vote_term < at.term && has_other_voters(files.id, files.membership)? {
+            found.push(describe_stale_vote(files.vote_term, at));
         }
-        found.extend(held_later(pair.held, at));
+        found.extend(describe_term_conflict(files.log_term, at));
     }
     Ok(found)
 }
 
-/// Describes the fault if entries are missing between `at`, the last applied one, and the start of the log.
-fn starts_after(purged: Option<Position>, at: Option<Position>) -> Option<String> {
+/// Describes the problem if entries are missing between the last applied entry, `at`, and the start of the log.
+fn describe_log_gap(purged: Option<Position>, at: Option<Position>) -> Option<String> {
     let purged = purged.filter(|purged| at.is_none_or(|at| purged.index > at.index))?;
     Some(format!(
-        "holds a database that ends at entry {} and a log that starts after entry {}",
+        "contains a database that ends at entry {} and a log that starts after entry {}",
         at.map_or(0, |at| at.index),
         purged.index
     ))
 }
 
-/// Describes the fault if the log has the last applied entry, `at`, of a later term.
-fn held_later(held: Option<u64>, at: Position) -> Option<String> {
-    let held = held.filter(|held| *held > at.term)?;
+/// Describes the problem if the log has a later term at the index of the last applied entry, `at`.
+fn describe_term_conflict(log_term: Option<u64>, at: Position) -> Option<String> {
+    let log_term = log_term.filter(|log_term| *log_term > at.term)?;
     Some(format!(
-        "holds a database whose last entry, {}, is of term {}, and a log that has it of term {held}: they are not of one \
-         node. Restore both from one moment, or {REJOIN}",
+        "contains a database whose last entry, {}, has term {}, and a log in which that entry has term {log_term}: \
+         the database and the log do not belong to the same node; restore both from the same point in time, or \
+         {REJOIN_HINT}",
         at.index, at.term
     ))
 }
 
-/// Describes the fault of a vote that is of an earlier term than the last applied entry, `at`, while other nodes vote, too.
-fn voted_before(voted: u64, at: Position) -> String {
+/// Describes the problem of a vote that is older than the last applied entry, `at`, in a cluster with other voters.
+fn describe_stale_vote(vote_term: u64, at: Position) -> String {
     format!(
-        "holds a database of term {} and a log of term {voted}: the disk has lost what it had reported as flushed, or the \
-         log was put back from an older copy. This node may have voted for, or acknowledged, what it no longer knows: \
-         {REJOIN}",
+        "contains a database at term {} and a log at term {vote_term}: the disk lost fsynced data, or the log was \
+         restored from an older copy, so this node may have lost votes or acknowledged entries; {REJOIN_HINT}",
         at.term
     )
 }
 
-/// Makes sure that the vote is not of an earlier term than the last applied entry, `at`. Refuses a node with other voters.
-async fn raise_vote(dir: &Path, id: NodeId, log: &log::Log, at: Position, applied: &Applied) -> Result<(), Error> {
-    let voted = log_storage::voted_term(&log.state()).map_err(failed("read the vote"))?;
-    if voted >= at.term {
+/// Ensures that the stored vote is not from an earlier term than the last applied entry, `at`. If it is, a cluster's
+/// only voter stores a new vote in the entry's term, and any other node fails to start.
+async fn ensure_vote_is_current(
+    dir: &Path,
+    id: NodeId,
+    log: &log::Log,
+    at: Position,
+    applied: &LastApplied,
+) -> Result<(), Error> {
+    let vote_term = log_storage::voted_term(&log.status()).map_err(io_context("could not read the vote"))?;
+    if vote_term >= at.term {
         return Ok(());
     }
-    if others_vote(id, applied.membership.as_deref()).map_err(failed("read the membership"))? {
-        return Err(foreign(dir, voted_before(voted, at)));
+    if has_other_voters(id, applied.membership.as_deref()).map_err(io_context("could not read the membership"))? {
+        return Err(invalid_data_dir(dir, describe_stale_vote(vote_term, at)));
     }
     warn!(
-        voted,
+        vote_term,
         applied = at.term,
-        "log has lost flushed bytes, going on as the only voter"
+        "Raft log has lost fsynced data; continuing because this node is the only voter"
     );
-    log_storage::spend_vote(log, id, at.term)
+    log_storage::vote_for_self(log, id, at.term)
         .await
-        .map_err(failed(format!("save a vote in term {}", at.term)))
+        .map_err(io_context(format!("could not save a vote in term {}", at.term)))
 }
 
-/// Returns whether a node other than `id` votes by `applied`, the membership that was applied last, in consensus' own encoding.
-/// If the vote in the log is of an earlier term, the log holds no later membership.
-pub(crate) fn others_vote(id: NodeId, applied: Option<&[u8]>) -> io::Result<bool> {
-    let stored = applied.map(codec::stored_membership).transpose()?;
-    Ok(stored.is_some_and(|stored| membership::others_vote(stored.membership(), id)))
+/// Returns whether `applied`, the encoded form of the last applied membership, has a voter other than `id`.
+///
+/// Callers use this when the log's vote is from an earlier term than the database. Such a log cannot contain a newer
+/// membership, so checking the last applied membership is sufficient.
+pub(crate) fn has_other_voters(id: NodeId, applied: Option<&[u8]>) -> io::Result<bool> {
+    let stored = applied.map(codec::decode_stored_membership).transpose()?;
+    Ok(stored.is_some_and(|stored| membership::has_other_voters(stored.membership(), id)))
 }
 
-/// Recovers a node whose database cannot be opened, or lacks entries that were purged from the log.
+/// Recovers a node whose database cannot be opened, or is missing entries that have been purged from the log.
 ///
 /// ```text
-///  database cannot be used ─► log never purged? ─► empty database, and all of the log is applied again
-///                         └─► membership known, others vote, and the log holds everything that was acknowledged?
-///      yes ─► empty database that claims "everything through the purged entry" ─► switch, damaged one kept ─► quarantine
-///      no  ─► refused, with the way out
+///  unusable database ─► log never purged? ─► create an empty database and replay the whole log
+///                    └─► membership known, other voters exist, and the log has every acknowledged entry?
+///      yes ─► create a placeholder at the purged index ─► switch, keeping the old files ─► quarantine
+///      no  ─► fail with recovery instructions
 /// ```
 ///
-/// Consensus needs no database: vote and entries are in the log, which is complete. The purged entries were applied here, and come
-/// with the leader's database, which must be no older. The entries in the log are applied after that.
+/// Raft can run without the database, because the vote and the entries are in the log, which is intact. The effects of
+/// the purged entries are restored by resyncing from the leader, whose database must be at least as recent. The entries
+/// in the log are applied after that.
 ///
 /// Invariants:
-/// * An empty database that stands in for another is marked as such in its folder, and flushed with the mark. So it is never
-///   served, whatever happens to the file of the quarantine.
-/// * A node is refused if it may have acknowledged entries that only the database had: it must not vote (D1).
-pub(crate) struct DamagedDatabase<'a> {
+/// * A placeholder database is marked as such in its directory, and fsynced together with that marker. It is therefore
+///   never served, even if the quarantine file is lost.
+/// * A node fails to start if it may have acknowledged entries that existed only in the database, because it must not
+///   vote (D1).
+pub(crate) struct DatabaseRecovery<'a> {
     pub id: NodeId,
     pub log: &'a log::Log,
     pub databases: &'a Databases,
     pub health: &'a ReplicaHealth,
 }
 
-impl<'a> DamagedDatabase<'a> {
+impl<'a> DatabaseRecovery<'a> {
     pub(crate) fn new(id: NodeId, log: &'a log::Log, databases: &'a Databases, health: &'a ReplicaHealth) -> Self {
         Self {
             id,
@@ -206,100 +222,116 @@ impl<'a> DamagedDatabase<'a> {
         }
     }
 
-    /// Checks that the database of `applier` holds the entries that were purged from the log. Requests a comparison with other
-    /// nodes if another program has opened it.
+    /// Checks that the database includes all entries that were purged from the log, and returns `applier` if so.
+    /// Requests a verification if another program has opened the database.
     ///
     /// # Errors
     ///
-    /// [`sqlite::Error::Unsound`] when the database ends before the log begins.
-    pub(crate) fn examine(&self, applier: Applier) -> Result<Applier, sqlite::Error> {
-        if let Some(message) = starts_after(self.log.state().purged, applier.applied().position) {
-            return Err(sqlite::Error::Unsound {
-                what: "compare log and database".to_owned(),
+    /// Returns [`sqlite::Error::CorruptDatabase`] if the database ends before the log begins.
+    pub(crate) fn validate(&self, applier: Applier) -> Result<Applier, sqlite::Error> {
+        if let Some(message) = describe_log_gap(self.log.status().purged, applier.applied().position) {
+            return Err(sqlite::Error::CorruptDatabase {
+                what: "reconcile log and database".to_owned(),
                 message,
             });
         }
         if applier.was_closed_elsewhere() {
             warn!(
-                "another program has opened this node's database, and may have written to it: it will be compared with others"
+                "another program has opened this node's database and may have modified it; requesting verification \
+                 on all nodes"
             );
-            self.health.suspect();
+            self.health.request_verification();
         }
         Ok(applier)
     }
 
-    /// Replaces the database, which cannot be used because of `damage`, by an empty one.
+    /// Replaces the unusable database with an empty one. `cause` is the error that made the database unusable.
     ///
     /// # Errors
     ///
-    /// [`Error::Foreign`], with the way out, when the node cannot go on without its database; errors of the disk.
-    pub(crate) fn rescue(&self, recovery_hints: &RecoveryHints, damage: &sqlite::Error) -> Result<(), Error> {
+    /// Returns [`Error::InvalidDataDir`] with recovery instructions if the node cannot continue without its database.
+    pub(crate) fn recover(&self, recovery_hints: &RecoveryHints, cause: &sqlite::Error) -> Result<(), Error> {
         let path = self.databases.path();
-        let refused = |what: &str| foreign(&path, format!("cannot be used: {}; {what}", chain(damage)));
-        if !recovery_hints.received().is_none_or(|at| self.holds(at)) {
-            return Err(refused(REJOIN));
+        let reject = |what: &str| invalid_data_dir(&path, format!("cannot be used: {}; {what}", error_chain(cause)));
+        if !recovery_hints
+            .received_snapshot_position()
+            .is_none_or(|at| self.log_contains(at))
+        {
+            return Err(reject(REJOIN_HINT));
         }
-        let Some(purged) = self.log.state().purged else {
-            let (_, aside) = self.databases.set_aside(self.databases.begin()?)?;
-            error!(damage = chain(damage), kept = %aside.display(), "the database cannot be used, and is made again from the log");
+        let Some(purged) = self.log.status().purged else {
+            let (_, kept_dir) = self
+                .databases
+                .switch_keeping_previous(self.databases.begin_generation()?)?;
+            error!(cause = error_chain(cause), kept = %kept_dir.display(), "database is unusable; rebuilding it from the Raft log");
             return Ok(());
         };
-        let (membership, at) = recovery_hints.membership().ok_or_else(|| refused(REJOIN))?;
-        let stored = codec::stored_membership(&membership).map_err(|_| refused(REJOIN))?;
+        let (membership, at) = recovery_hints.membership().ok_or_else(|| reject(REJOIN_HINT))?;
+        let stored = codec::decode_stored_membership(&membership).map_err(|_| reject(REJOIN_HINT))?;
         if !stored.voter_ids().any(|voter| voter != self.id.0) {
-            return Err(refused(&advice_for_only_voter(&path)));
+            return Err(reject(&only_voter_hint(&path)));
         }
-        if !self.holds(at) {
-            return Err(refused(REJOIN));
+        if !self.log_contains(at) {
+            return Err(reject(REJOIN_HINT));
         }
-        self.replace(purged, (membership, at), damage)
+        self.install_placeholder(purged, (membership, at), cause)
     }
 
-    /// Checks whether the log holds the entry at `at`, or held it before it was purged.
-    fn holds(&self, at: Position) -> bool {
-        let is_purged = self.log.state().purged.is_some_and(|purged| purged.index >= at.index);
-        is_purged || self.log.position_at(at.index).is_some_and(|held| held.term == at.term)
+    /// Returns whether the log contains the entry at `at`, or contained it before a purge.
+    fn log_contains(&self, at: Position) -> bool {
+        let is_purged = self.log.status().purged.is_some_and(|purged| purged.index >= at.index);
+        is_purged
+            || self
+                .log
+                .position_at(at.index)
+                .is_some_and(|entry| entry.term == at.term)
     }
 
-    /// Creates an empty database that stands in for one that held everything through `purged`, and enters quarantine.
-    fn replace(&self, purged: Position, membership: (Bytes, Position), damage: &sqlite::Error) -> Result<(), Error> {
-        let building = self.databases.begin()?;
-        let mut stand_in = Applier::open(&building.database(), self.databases.options())?;
-        stand_in.stand_in(purged, membership)?;
-        drop(stand_in);
-        DatabaseOrigin::stand_in(building.folder())?;
-        let (generation, aside) = self.databases.set_aside(building)?;
+    /// Installs an empty placeholder database whose applied position is `purged`, and enters quarantine.
+    fn install_placeholder(
+        &self,
+        purged: Position,
+        membership: (Bytes, Position),
+        cause: &sqlite::Error,
+    ) -> Result<(), Error> {
+        let pending = self.databases.begin_generation()?;
+        let mut placeholder = Applier::open(&pending.database(), self.databases.options())?;
+        placeholder.make_placeholder(purged, membership)?;
+        drop(placeholder);
+        DatabaseOrigin::record_placeholder(pending.dir())?;
+        let (generation, kept_dir) = self.databases.switch_keeping_previous(pending)?;
         let reason = format!(
-            "its database could not be used, and is kept in {}: {}",
-            aside.display(),
-            chain(damage)
+            "this node's database was unusable and has been kept in {}: {}",
+            kept_dir.display(),
+            error_chain(cause)
         );
         self.health.quarantine.enter(generation.number(), &reason);
-        // The node may have been in quarantine for the damaged database.
-        self.health.quarantine.keep(generation.number());
+        // If the old database was already quarantined, `enter` did nothing and the file still names the old generation.
+        self.health.quarantine.persist(generation.number());
         Ok(())
     }
 }
 
-/// Returns the advice for an only voter whose database cannot be used.
-fn advice_for_only_voter(database: &Path) -> String {
+/// Returns the hint for a cluster's only voter whose database is unusable.
+fn only_voter_hint(database: &Path) -> String {
     format!(
-        "it is the only voter, so that nobody can re-seed it: move the data directory away, keep it, start the node with an empty \
-         one, and load a backup; or load what this file still holds: curl -XPOST localhost:4001/boot --data-binary @{}",
+        "this node is the only voter, so it cannot resync: move the data directory to a safe place, start the node \
+         with an empty data directory, and load a backup; or load what remains in this file with curl -XPOST \
+         localhost:4001/boot --data-binary @{}",
         database.display()
     )
 }
 
-/// Returns the error for files that a node must not start with.
-fn foreign(path: &Path, what: impl Into<String>) -> Error {
-    Error::Foreign {
+/// Returns the error for files that prevent a node from starting.
+fn invalid_data_dir(path: &Path, what: impl Into<String>) -> Error {
+    Error::InvalidDataDir {
         path: path.to_owned(),
         what: what.into(),
     }
 }
 
-/// Converts an error of the operation `what`.
-fn failed(what: impl Into<String>) -> impl FnOnce(io::Error) -> Error {
+/// Returns a function that wraps an I/O error with the context `what`.
+fn io_context(what: impl Into<String>) -> impl FnOnce(io::Error) -> Error {
     move |source| Error::Io {
         what: what.into(),
         source,

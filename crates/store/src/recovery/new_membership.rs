@@ -1,27 +1,34 @@
-//! Replaces the membership of a cluster that has lost its majority for good, without asking the former members.
+//! Recovers a cluster that has permanently lost its quorum, by forcing a new membership without the old members'
+//! consent.
 //!
 //! ```text
-//!  last membership ─► are the new members the same? ─ yes ─► nothing to do
+//!  last membership ─► same as the new members? ─ yes ─► nothing to do
 //!                              │ no
-//!                              └─► save a vote ─► new identity ─► append one entry to the log: the new membership
+//!                              └─► save a vote ─► new identity ─► append the new membership to the log
 //! ```
 //!
-//! The entry decides: after a crash before its flush the node still belongs to the old cluster, and the next start repeats all
-//! steps. The first leader of the new cluster commits all earlier entries in its log, committed before or not.
+//! The appended entry is the commit point. If the node crashes before that entry is fsynced, it still belongs to the
+//! old cluster, and the next startup repeats all steps. The first leader of the new cluster commits all earlier entries
+//! in its log, whether or not they were committed before.
 //!
-//! An operator may give the same members to several nodes, and each changes its log alone. The logs may differ at the end, and an
-//! election must still find the one that holds more. So each recovery raises the terms by a large step:
+//! An operator can give the same membership to several nodes, and each node changes its log independently. Their logs
+//! may end differently, and the election must still select the most up-to-date log. Each recovery therefore increases
+//! the term by a large step that preserves the old order:
 //!
 //! ```text
-//!  bits 48 to 63: number of recoveries    0 to 47: below 2^32 × recoveries: the term of the last entry before the recovery
-//!                                                  above that: terms of elections since
+//!  bits 48 to 63:  number of recoveries
+//!  bits 0 to 47:   below 2^32 × recoveries: the term of the last entry before the recovery
+//!                  above that:              the terms of later elections
 //! ```
+//!
+//! For example, logs that end in terms 5 and 7 get their membership entries in terms 2^48 + 5 and 2^48 + 7. Both nodes
+//! store a vote in term 2^48 + 2^32, and the second node's log is still the more recent one.
 //!
 //! Invariants:
-//! * Two nodes write the new membership at the same term and index only if their logs are the same before it.
-//! * A leader that is elected afterwards has a later term than the new membership on any node.
-//! * All nodes of a cluster that get the same members compute the same new cluster number and identities, which no node had
-//!   before. A former member that returns is refused.
+//! * Two nodes write the new membership at the same term and index only if their logs are identical up to that entry.
+//! * Any leader that is elected afterward has a higher term than the new membership entry on every node.
+//! * Nodes of the same cluster that are given the same members derive the same new cluster ID and node identities, none
+//!   of which were used before. An old member that comes back is rejected.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -30,74 +37,75 @@ use command::Position;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::apply::{Applied, Applier};
+use crate::apply::{Applier, LastApplied};
 use crate::config::Config;
 use crate::database::Databases;
-use crate::environment::{Runner, log_disk};
+use crate::environment::{Runner, open_log_disk};
 use crate::error::Error;
-use crate::member::{Member, NamedMember, NodeId};
-use crate::raft::proposal::{Entry, EntryPayload, Membership, Record, log_id};
+use crate::member::{ClusterMember, NodeId, RecoveryMember};
+use crate::raft::proposal::{EntryPayload, MemberRecord, Membership, RaftEntry, log_id};
 use crate::raft::{codec, log_storage, membership};
-use crate::recovery::identity::{self, Identity};
-use crate::recovery::{failed, foreign};
+use crate::recovery::identity::{self, NodeIdentity};
+use crate::recovery::{invalid_data_dir, io_context};
 
 #[cfg(test)]
 mod tests;
 
-/// Position of the lowest bit of the number of recoveries in a term.
+/// Bit offset of the recovery count within a term.
 const RECOVERIES_SHIFT: u32 = 48;
 
-/// Binary logarithm of the maximum number of elections between two recoveries.
-const ELECTIONS_BITS: u32 = 32;
+/// Each recovery reserves 2^`ELECTION_TERM_BITS` terms for the elections that can happen before the next recovery.
+const ELECTION_TERM_BITS: u32 = 32;
 
-/// Writes the membership that `config` names to the log, unless it is in force already. Returns this node's identity in it.
-/// Durable on return.
+/// Durably appends the recovery membership in `config` to the log, unless it is already the current membership. Returns
+/// this node's identity in that membership.
 ///
-/// `log` and the database must agree, and `identity` is that of the node's last start. `quarantine` is the reason if the
-/// database is wrong.
+/// `log` must already be reconciled with the database. `identity` is the node's previous identity, and `quarantine` is
+/// the quarantine reason, if any.
 ///
 /// # Errors
 ///
-/// [`Error::Foreign`] when this node is not among the members, at another address, or alone with a wrong database;
-/// [`Error::Io`].
-pub(crate) async fn recover(
-    identity: Identity,
+/// Returns [`Error::InvalidDataDir`] if this node is not among the new members, is listed with a different address, or
+/// is quarantined in a membership with only one voter.
+pub(crate) async fn force_new_membership(
+    identity: NodeIdentity,
     log: &log::Log,
-    applied: &Applied,
+    applied: &LastApplied,
     config: &Config,
     quarantine: Option<String>,
-) -> Result<Identity, Error> {
-    let last = log_storage::last_membership(log, applied).map_err(failed("read the last membership"))?;
-    let state = log.state();
+) -> Result<NodeIdentity, Error> {
+    let last = log_storage::last_membership(log, applied).map_err(io_context("could not read the last membership"))?;
+    let state = log.status();
     let (Some(members), Some(last), Some(end)) = (&config.recovery, last, state.last.or(state.purged)) else {
-        warn!("no members to replace: this node was never part of a cluster");
+        warn!("skipping recovery because this node has never been part of a cluster");
         return Ok(identity);
     };
-    if is_in_force(&last, members) {
-        info!("the members to recover with are those in force");
+    if has_exact_members(&last, members) {
+        info!("skipping recovery because the requested membership is already in effect");
         return Ok(identity);
     }
-    check_own(members, config)?;
+    ensure_this_node_is_listed(members, config)?;
     if let Some(reason) = quarantine.filter(|_| members.iter().filter(|member| member.voter).count() == 1) {
         let what = format!(
-            "holds a wrong database, and no other voter could give this node a sound one: recover with another node. {reason}"
+            "contains a corrupt or diverged database, and there would be no other voter to resync from; recover the \
+             cluster from another node: {reason}"
         );
-        return Err(foreign(&config.dir, what));
+        return Err(invalid_data_dir(&config.dir, what));
     }
-    let cluster = cluster_after(membership::cluster(&last), members);
-    let me = id_in(cluster, &config.name);
-    let (entry_term, vote_term) = terms_after(end.term);
-    log_storage::spend_vote(log, me, vote_term)
+    let cluster = derive_cluster_id(membership::cluster_id(&last), members);
+    let me = derive_node_id(cluster, &config.name);
+    let (entry_term, vote_term) = recovery_terms(end.term);
+    log_storage::vote_for_self(log, me, vote_term)
         .await
-        .map_err(failed("save a vote"))?;
-    let identity = identity.becomes(me, &last, config)?;
+        .map_err(io_context("could not save a vote"))?;
+    let identity = identity.switch_after_recovery(me, &last, config)?;
     let at = Position {
         term: entry_term,
         index: end.index + 1,
     };
-    log_storage::append(log, record(at, cluster, members)?)
+    log_storage::append(log, make_membership_record(at, cluster, members)?)
         .await
-        .map_err(failed("write the new membership"))?;
+        .map_err(io_context("could not write the new membership"))?;
     let members: Vec<&str> = members.iter().map(|member| member.name.as_str()).collect();
     warn!(
         members = members.join(", "),
@@ -107,24 +115,25 @@ pub(crate) async fn recover(
     Ok(identity)
 }
 
-/// Returns the term of the new membership, and the term of the vote that is saved before it. The last entry is of `term`.
-fn terms_after(term: u64) -> (u64, u64) {
+/// Returns the terms for the new membership entry and for the vote that precedes it, given the `term` of the last log
+/// entry.
+fn recovery_terms(term: u64) -> (u64, u64) {
     let (recoveries, rest) = (term >> RECOVERIES_SHIFT, term & ((1 << RECOVERIES_SHIFT) - 1));
     let base = (recoveries + 1) << RECOVERIES_SHIFT;
-    (base | rest, base | (recoveries + 1) << ELECTIONS_BITS)
+    (base | rest, base | (recoveries + 1) << ELECTION_TERM_BITS)
 }
 
-/// Checks whether `membership` has exactly these members.
-fn is_in_force(membership: &Membership, members: &[NamedMember]) -> bool {
+/// Returns whether `membership` consists of exactly these members.
+fn has_exact_members(membership: &Membership, members: &[RecoveryMember]) -> bool {
     let mut known: Vec<(&str, &str, bool)> = membership
         .nodes()
         .map(|(_, record)| (record.name.as_str(), record.address.as_str(), record.voter))
         .collect();
     known.sort_unstable();
-    known == sorted(members)
+    known == sorted_members(members)
 }
 
-fn sorted(members: &[NamedMember]) -> Vec<(&str, &str, bool)> {
+fn sorted_members(members: &[RecoveryMember]) -> Vec<(&str, &str, bool)> {
     let mut named: Vec<_> = members
         .iter()
         .map(|member| (member.name.as_str(), member.address.as_str(), member.voter))
@@ -133,43 +142,45 @@ fn sorted(members: &[NamedMember]) -> Vec<(&str, &str, bool)> {
     named
 }
 
-/// Checks that this node is one of the new members, at its own address.
-fn check_own(members: &[NamedMember], config: &Config) -> Result<(), Error> {
+/// Checks that this node is one of the new members, and is listed with its actual address.
+fn ensure_this_node_is_listed(members: &[RecoveryMember], config: &Config) -> Result<(), Error> {
     let what = match members.iter().find(|member| member.name == config.name) {
         Some(own) if own.address == config.address => return Ok(()),
         Some(own) => format!(
-            "is to be recovered with node {} at {}, and that node was started at {}: make the two addresses the same",
+            "the recovery membership lists node {} at {}, but the node was started at {}; use the same address in \
+             both places",
             own.name, own.address, config.address
         ),
         None => format!(
-            "is to be recovered with members of which node {} is none: add it to them, or start it with a new data directory, and keep this one",
+            "the recovery membership does not include node {}; add the node to the membership, or move this data \
+             directory to a safe place and start the node with an empty one",
             config.name
         ),
     };
-    Err(foreign(&config.dir, what))
+    Err(invalid_data_dir(&config.dir, what))
 }
 
-/// Returns the number of the cluster that results when the cluster numbered `cluster` gets these members.
-fn cluster_after(cluster: u64, members: &[NamedMember]) -> u64 {
+/// Derives the new cluster ID from the old cluster ID and the new members.
+fn derive_cluster_id(cluster: u64, members: &[RecoveryMember]) -> u64 {
     let mut text = format!("{cluster:016x}\n");
-    for (name, address, voter) in sorted(members) {
+    for (name, address, voter) in sorted_members(members) {
         text.push_str(&format!("{name}\0{address}\0{voter}\n"));
     }
     xxh3_64(text.as_bytes()).max(1)
 }
 
-/// Returns the identity of the node called `name` in the recovered cluster `cluster`.
-fn id_in(cluster: u64, name: &str) -> NodeId {
+/// Derives the identity of the node called `name` in the recovered cluster.
+fn derive_node_id(cluster: u64, name: &str) -> NodeId {
     NodeId(xxh3_64(format!("{cluster:016x}\0{name}").as_bytes()).max(1))
 }
 
-/// Returns the log record of the new membership.
-fn record(at: Position, cluster: u64, members: &[NamedMember]) -> Result<log::Record, Error> {
-    let id = |member: &NamedMember| id_in(cluster, &member.name).0;
-    let nodes: BTreeMap<u64, Record> = members
+/// Builds the log record for the new membership.
+fn make_membership_record(at: Position, cluster: u64, members: &[RecoveryMember]) -> Result<log::LogRecord, Error> {
+    let id = |member: &RecoveryMember| derive_node_id(cluster, &member.name).0;
+    let nodes: BTreeMap<u64, MemberRecord> = members
         .iter()
         .map(|member| {
-            let record = Record {
+            let record = MemberRecord {
                 name: member.name.clone(),
                 address: member.address.clone(),
                 voter: member.voter,
@@ -180,36 +191,38 @@ fn record(at: Position, cluster: u64, members: &[NamedMember]) -> Result<log::Re
         .collect();
     let voters: BTreeSet<u64> = members.iter().filter(|member| member.voter).map(id).collect();
     let membership = Membership::new(vec![voters], nodes).map_err(|error| Error::Membership(error.to_string()))?;
-    let entry = Entry {
+    let entry = RaftEntry {
         log_id: log_id(at),
         payload: EntryPayload::Membership(membership),
     };
-    Ok(log::Record {
+    Ok(log::LogRecord {
         position: at,
-        bytes: codec::entry_body(&entry),
+        bytes: codec::encode_entry(&entry),
     })
 }
 
-/// Returns the identity of a stopped node and the members that it knew last, by its log and its database. Opens both as a start
-/// does.
+/// Returns a stopped node's identity and its last known members. Opens the log and the database in the same way as a
+/// normal startup.
 ///
 /// # Errors
 ///
-/// [`Error::Locked`] while a node runs there; [`Error::Foreign`] where none ever was a member; what SQLite reports.
-pub fn read(dir: &Path) -> Result<(NodeId, Vec<Member>), Error> {
-    let no_member = || foreign(dir, "holds nothing of a member of a cluster");
-    let _lock = identity::lock_unchanged(dir)?.ok_or_else(no_member)?;
+/// Returns [`Error::DataDirLocked`] if the node is running, or [`Error::InvalidDataDir`] if the directory has never
+/// belonged to a cluster member.
+pub fn read_last_members(dir: &Path) -> Result<(NodeId, Vec<ClusterMember>), Error> {
+    let no_member = || invalid_data_dir(dir, "does not contain the data of a cluster member");
+    let _lock = identity::lock_existing_data_dir(dir)?.ok_or_else(no_member)?;
     let identity = identity::read(dir)?.ok_or_else(no_member)?;
     let config = Config::new(dir.to_owned(), String::new(), identity.address.clone());
     let databases = Databases::open(&config, Runner::Inline)?;
     let applier = Applier::open(&databases.path(), databases.options())?;
-    let options = log::Options {
+    let options = log::LogOptions {
         salt: identity.salt,
         ..config.log.clone()
     };
-    // Writes nothing, since the flusher does not run.
-    let (log, _flusher) = log::open(log_disk(dir)?, options)?;
-    let last = log_storage::last_membership(&log, &applier.applied()).map_err(failed("read the last membership"))?;
+    // The flusher is never started, so nothing is written.
+    let (log, _flusher) = log::open(open_log_disk(dir)?, options)?;
+    let last = log_storage::last_membership(&log, &applier.applied())
+        .map_err(io_context("could not read the last membership"))?;
     let members = membership::members(&last.ok_or_else(no_member)?);
     Ok((identity.id(), members))
 }

@@ -1,61 +1,61 @@
-//! Tests the log as an archive has it: a copy and the entries after it come to what the cluster has.
-#![expect(clippy::expect_used, reason = "a test's own scaffolding may fail the test")]
+//! Tests that replaying the log archive on a base backup reproduces the cluster's database.
+#![expect(clippy::expect_used, reason = "test helpers may panic")]
 
 use std::ops::ControlFlow;
 
-use command::entry::Form;
-use command::request::{ClientKey, Key, KeyOrigin, Kind, Statement};
-use sqlite::Cancel;
+use command::entry::LoadFormat;
+use command::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, Statement};
+use sqlite::QueryCancelToken;
 use store::environment::Runner;
 use store::member::SkipCheck;
-use store::node::archive::{Following, Reached, Replay, Segment, Until};
+use store::node::archive::{ArchiveReplay, ArchiveSegment, NextSegment, RecoveryTarget, ReplayStop};
 use store::node::backup;
 use store::{Error, Node};
 
-use crate::load::{append_chunk, file, load, pieces};
-use crate::skip::{ENDLESS, run_endless};
-use crate::support::{Cluster, PATIENCE, succeed, until};
+use crate::load::{append_chunks, load_bytes, make_database_file, split_into_chunks};
+use crate::skip::{ENDLESS_INSERT, start_endless_write};
+use crate::support::{Cluster, TIMEOUT, execute_ok, wait_for};
 
-/// Small enough for several segments.
+/// The size limit of an archive segment. It is small enough that the tests produce several segments.
 const SEGMENT_BYTES: usize = 20_000;
 
-fn copy(node: &Node) -> Result<(u64, Vec<u8>), sqlite::Error> {
-    let (mut bytes, cancel) = (Vec::new(), Cancel::new());
-    let begun = node.begin_backup(&backup::Form::Archive, &cancel)?;
-    let index = begun.revision.index;
-    begun.write(&mut |piece| {
-        bytes.extend_from_slice(piece.as_ref());
+fn take_base_backup(node: &Node) -> Result<(u64, Vec<u8>), sqlite::Error> {
+    let (mut bytes, cancel) = (Vec::new(), QueryCancelToken::new());
+    let snapshot = node.begin_backup(&backup::BackupKind::Archive, &cancel)?;
+    let index = snapshot.revision.index;
+    snapshot.write(&mut |chunk| {
+        bytes.extend_from_slice(chunk.as_ref());
         ControlFlow::Continue(())
     })?;
     Ok((index, bytes))
 }
 
 /// Returns all segments after the entry at `index`.
-async fn segments(node: &Node, mut index: u64) -> Vec<Segment> {
+async fn read_segments_after(node: &Node, mut index: u64) -> Vec<ArchiveSegment> {
     let mut segments = Vec::new();
     loop {
-        match node.segment_after(index, SEGMENT_BYTES).await.expect("readable") {
-            Following::Segment(segment) => {
+        match node.read_segment_after(index, SEGMENT_BYTES).await.expect("readable") {
+            NextSegment::Segment(segment) => {
                 assert_eq!(segment.range().0, index + 1);
                 index = segment.range().1;
                 segments.push(segment);
             }
-            Following::Nothing => return segments,
-            Following::Gap => panic!("a gap after {index}"),
+            NextSegment::UpToDate => return segments,
+            NextSegment::Gap => panic!("a gap after {index}"),
         }
     }
 }
 
-fn begin(copy: &[u8]) -> (tempfile::TempDir, Replay) {
+fn begin_replay(base_backup: &[u8]) -> (tempfile::TempDir, ArchiveReplay) {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let replay = Replay::begin(dir.path(), Vec::new(), Runner::Threads, &mut &*copy).expect("a copy");
+    let replay = ArchiveReplay::begin(dir.path(), Vec::new(), Runner::Threads, &mut &*base_backup).expect("a copy");
     (dir, replay)
 }
 
-async fn write_with_key(node: &Node, key: &str) {
+async fn write_with_idempotency_key(node: &Node, key: &str) {
     let mut write = node.stamp(
         vec![Statement::new("INSERT INTO t(v) VALUES('once')")],
-        Kind::Execute,
+        RequestKind::Execute,
         true,
     );
     let client = ClientKey {
@@ -63,171 +63,189 @@ async fn write_with_key(node: &Node, key: &str) {
         body_hash: 1,
         ..ClientKey::default()
     };
-    write.key = Some(Key {
+    write.key = Some(IdempotencyKey {
         origin: Some(KeyOrigin::Client(client)),
     });
-    let reply = node.write(write, PATIENCE).await.expect("taken");
+    let reply = node.write(write, TIMEOUT).await.expect("write accepted");
     assert_eq!(reply.error, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_and_the_log_after_it_come_to_the_same_as_the_cluster() {
+async fn replay_of_base_backup_and_segments_matches_cluster() {
     let cluster = Cluster::form_with(&["a", "b", "c"], |config| {
         config.limits.steps_max = u64::MAX;
         config.foreign_keys = true;
     })
     .await;
     let leader = cluster.leader().await;
-    succeed(
+    execute_ok(
         &leader,
         &["CREATE TABLE t(id INTEGER PRIMARY KEY, v DEFAULT (hex(randomblob(50))))"],
     )
     .await;
-    write_with_key(&leader, "before the copy").await;
-    let (copied, bytes) = copy(&leader).expect("a copy");
-    write_with_key(&leader, "before the copy").await;
-    write_with_key(&leader, "after it").await;
-    write_with_key(&leader, "after it").await;
+    write_with_idempotency_key(&leader, "before the copy").await;
+    let (base_index, bytes) = take_base_backup(&leader).expect("a copy");
+    write_with_idempotency_key(&leader, "before the copy").await;
+    write_with_idempotency_key(&leader, "after it").await;
+    write_with_idempotency_key(&leader, "after it").await;
     for _ in 0..200 {
-        succeed(&leader, &["INSERT INTO t DEFAULT VALUES"]).await;
+        execute_ok(&leader, &["INSERT INTO t DEFAULT VALUES"]).await;
     }
     let before_load = leader.applied();
     let content_before_load = leader.content_hash().await.expect("hashable").hash;
-    let loaded = load(&leader, &file(1).await, Form::File).await;
+    let loaded = load_bytes(&leader, &make_database_file(1).await, LoadFormat::File).await;
     assert_eq!(loaded.error, None);
-    succeed(&leader, &["CREATE TABLE t(id)"]).await;
-    let (waiting, skipped) = run_endless(&leader, loaded.index).await;
+    execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
+    let (waiting, skipped) = start_endless_write(&leader, loaded.index).await;
     leader
-        .skip(skipped, SkipCheck::AskVoters, PATIENCE)
+        .skip_entry(skipped, SkipCheck::CheckVoters, TIMEOUT)
         .await
         .expect("skipped");
-    waiting.await.expect("no panic").expect("answered");
-    let last = succeed(&leader, &["INSERT INTO t VALUES(random())"]).await.index;
-    cluster.converged(last).await;
+    waiting.await.expect("no panic").expect("a reply");
+    let last = execute_ok(&leader, &["INSERT INTO t VALUES(random())"]).await.index;
+    cluster.assert_converged(last).await;
 
-    let segments = segments(&leader, copied).await;
+    let segments = read_segments_after(&leader, base_index).await;
     assert!(segments.len() > 3, "{}", segments.len());
-    let (_dir, mut replay) = begin(&bytes);
-    assert!(replay.foreign_keys());
+    let (_dir, mut replay) = begin_replay(&bytes);
+    assert!(replay.enforces_foreign_keys());
     for segment in &segments {
-        assert_eq!(replay.apply(segment, Until::End).expect("it follows"), Reached::End);
+        assert_eq!(
+            replay.apply(segment, RecoveryTarget::End).expect("it follows"),
+            ReplayStop::EndOfSegment
+        );
     }
     let content = leader.content_hash().await.expect("hashable").hash;
     assert_eq!(replay.content_hash().expect("hashable"), content);
-    assert_eq!(replay.revision().id, leader.revision().await.expect("known").id);
+    assert_eq!(replay.revision().id, leader.fetch_revision().await.expect("known").id);
 
-    let texts: Vec<String> = segments
+    let descriptions: Vec<String> = segments
         .iter()
         .flat_map(|segment| &segment.entries)
         .map(|entry| entry.describe().expect("readable").text)
         .collect();
     assert!(
-        texts.iter().any(|text| text == ENDLESS) && texts.contains(&"(a SQLite file replaced the database)".to_owned())
+        descriptions.iter().any(|text| text == ENDLESS_INSERT)
+            && descriptions.contains(&"(a SQLite file replaced the database)".to_owned())
     );
 
-    let (_dir, mut earlier) = begin(&bytes);
+    let (_dir, mut earlier) = begin_replay(&bytes);
     let reached = segments
         .iter()
-        .map(|segment| earlier.apply(segment, Until::Index(before_load)).expect("it follows"))
-        .find(|reached| *reached == Reached::Wanted);
-    assert_eq!((reached, earlier.index()), (Some(Reached::Wanted), before_load));
+        .map(|segment| {
+            earlier
+                .apply(segment, RecoveryTarget::Index(before_load))
+                .expect("it follows")
+        })
+        .find(|reached| *reached == ReplayStop::TargetReached);
+    assert_eq!(
+        (reached, earlier.index()),
+        (Some(ReplayStop::TargetReached), before_load)
+    );
     assert_eq!(earlier.content_hash().expect("hashable"), content_before_load);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replay_stops_at_a_gap_and_at_another_content() {
+async fn replay_stops_at_gap_or_divergence() {
     let cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
-    succeed(&node, &["CREATE TABLE t(id)"]).await;
-    let (copied, bytes) = copy(&node).expect("a copy");
-    succeed(&node, &["INSERT INTO t VALUES(1)"]).await;
-    succeed(&node, &["INSERT INTO t VALUES(2)"]).await;
-    let whole = segments(&node, copied).await.remove(0);
-    let (_dir, mut replay) = begin(&bytes);
-    let mut torn = whole.clone();
-    torn.entries.remove(0);
-    let failed = replay.apply(&torn, Until::End);
+    execute_ok(&node, &["CREATE TABLE t(id)"]).await;
+    let (base_index, bytes) = take_base_backup(&node).expect("a copy");
+    execute_ok(&node, &["INSERT INTO t VALUES(1)"]).await;
+    execute_ok(&node, &["INSERT INTO t VALUES(2)"]).await;
+    let complete = read_segments_after(&node, base_index).await.remove(0);
+    let (_dir, mut replay) = begin_replay(&bytes);
+    let mut incomplete = complete.clone();
+    incomplete.entries.remove(0);
+    let failed = replay.apply(&incomplete, RecoveryTarget::End);
     assert!(
-        matches!(&failed, Err(Error::Archive(why)) if why.contains("not in the archive")),
+        matches!(&failed, Err(Error::Archive(message)) if message.contains("not in the archive")),
         "{failed:?}"
     );
-    let other = Segment {
+    let other = ArchiveSegment {
         revision: "another".to_owned(),
-        ..whole
+        ..complete
     };
-    let failed = replay.apply(&other, Until::End);
+    let failed = replay.apply(&other, RecoveryTarget::End);
     assert!(
-        matches!(&failed, Err(Error::Archive(why)) if why.contains("another content")),
+        matches!(&failed, Err(Error::Archive(message)) if message.contains("different content")),
         "{failed:?}"
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replay_is_compared_with_what_the_cluster_has_verified() {
+async fn replay_is_checked_against_verified_content_hashes() {
     let cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
-    succeed(&node, &["CREATE TABLE t(id)"]).await;
-    let (copied, bytes) = copy(&node).expect("a copy");
+    execute_ok(&node, &["CREATE TABLE t(id)"]).await;
+    let (base_index, bytes) = take_base_backup(&node).expect("a copy");
     let mut verified = Vec::new();
     for _ in 0..2 {
-        succeed(&node, &["INSERT INTO t VALUES(1)"]).await;
-        node.verify(PATIENCE).await.expect("taken");
+        execute_ok(&node, &["INSERT INTO t VALUES(1)"]).await;
+        node.verify(TIMEOUT).await.expect("verification started");
         let index = node.applied();
-        let known = || node.status().soundness.content.filter(|mark| mark.index >= index);
-        verified.push(until("a verification", known).await.index);
+        let known = || node.status().health.content.filter(|mark| mark.index >= index);
+        verified.push(wait_for("a verification", known).await.index);
     }
-    // Only entries after a verification can tell what it found.
-    succeed(&node, &["INSERT INTO t VALUES(2)"]).await;
-    let mut segments = segments(&node, copied).await;
-    let contents = |segments: &[Segment]| segments.last().expect("one").contents.clone();
-    let told: Vec<u64> = contents(&segments).iter().map(|content| content.index).collect();
-    assert_eq!(told, verified);
+    // A segment includes a verification's content hash only if entries follow that verification, so write one more.
+    execute_ok(&node, &["INSERT INTO t VALUES(2)"]).await;
+    let mut segments = read_segments_after(&node, base_index).await;
+    let contents = |segments: &[ArchiveSegment]| segments.last().expect("one").content_hashes.clone();
+    let expected: Vec<u64> = contents(&segments).iter().map(|content| content.index).collect();
+    assert_eq!(expected, verified);
 
-    let (_dir, mut replay) = begin(&bytes);
+    let (_dir, mut replay) = begin_replay(&bytes);
     for segment in &segments {
-        replay.apply(segment, Until::End).expect("the same");
+        replay.apply(segment, RecoveryTarget::End).expect("the same");
     }
-    // The same effects, and other rows: as if a function had another result here.
+    // Simulate matching effects but different rows, as if a function returned a different result during replay.
     for segment in &mut segments {
-        for content in &mut segment.contents {
+        for content in &mut segment.content_hashes {
             content.hash ^= u64::from(content.index == verified[1]);
         }
     }
-    let (_dir, mut replay) = begin(&bytes);
+    let (_dir, mut replay) = begin_replay(&bytes);
     let failed = segments
         .iter()
-        .find_map(|segment| replay.apply(segment, Until::End).err());
-    let told = format!("the entries up to {} come to another content", verified[1]);
+        .find_map(|segment| replay.apply(segment, RecoveryTarget::End).err());
+    let expected = format!("the entries up to {} produced different content", verified[1]);
     assert!(
-        matches!(&failed, Some(Error::Archive(why)) if why.contains(&told)),
+        matches!(&failed, Some(Error::Archive(message)) if message.contains(&expected)),
         "{failed:?}"
     );
-    assert_eq!(replay.sound(), verified[0]);
+    assert_eq!(replay.last_valid_index(), verified[0]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_boot_and_a_purged_log_are_gaps_and_a_load_under_way_puts_a_copy_off() {
+async fn boot_leaves_a_gap_and_pending_load_blocks_base_backup() {
     let cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
-    let first = succeed(&node, &["CREATE TABLE t(id)"]).await.index;
-    let file = file(1).await;
-    append_chunk(&node, &pieces(7, &file)[..1]).await;
-    assert!(matches!(copy(&node), Err(sqlite::Error::Loading)));
-    // Somebody still sends pieces of it; then nobody does.
-    node.give_up_silent(first, PATIENCE).await.expect("asked");
-    assert!(matches!(copy(&node), Err(sqlite::Error::Loading)));
-    node.give_up_silent(node.applied(), PATIENCE).await.expect("given up");
+    let first = execute_ok(&node, &["CREATE TABLE t(id)"]).await.index;
+    let file = make_database_file(1).await;
+    append_chunks(&node, &split_into_chunks(7, &file)[..1]).await;
+    assert!(matches!(take_base_backup(&node), Err(sqlite::Error::LoadInProgress)));
+    // An unfinished load is discarded only if it has received no chunk after the given index. The first call therefore
+    // keeps the load, and the second call discards it.
+    node.discard_abandoned_loads(first, TIMEOUT)
+        .await
+        .expect("nothing to discard");
+    assert!(matches!(take_base_backup(&node), Err(sqlite::Error::LoadInProgress)));
+    node.discard_abandoned_loads(node.applied(), TIMEOUT)
+        .await
+        .expect("load discarded");
 
-    let mut boot = node.begin_boot().expect("alone");
+    let mut boot = node.begin_boot().expect("a single-node leader");
     boot.upload.write(&file).expect("written");
-    node.boot(boot, PATIENCE).await.expect("booted");
-    let (copied, _) = copy(&node).expect("a copy");
+    node.boot(boot, TIMEOUT).await.expect("booted");
+    let (base_index, _) = take_base_backup(&node).expect("a copy");
     assert_eq!(
-        node.segment_after(first, SEGMENT_BYTES).await.expect("readable"),
-        Following::Gap
+        node.read_segment_after(first, SEGMENT_BYTES).await.expect("readable"),
+        NextSegment::Gap
     );
     assert_eq!(
-        node.segment_after(copied, SEGMENT_BYTES).await.expect("readable"),
-        Following::Nothing
+        node.read_segment_after(base_index, SEGMENT_BYTES)
+            .await
+            .expect("readable"),
+        NextSegment::UpToDate
     );
 }

@@ -1,85 +1,92 @@
-//! Tests the kept row changes of a node that gets another's database.
-#![expect(clippy::expect_used, reason = "a test's own scaffolding may fail the test")]
+//! Tests that retained row changes are transferred along with a snapshot.
+#![expect(clippy::expect_used, reason = "test helpers may panic")]
 
 use command::entry::SettingsChange;
-use sqlite::limits::HeldMemory;
+use sqlite::limits::MemoryReservation;
 use store::Node;
-use store::apply::changes::reader::{Kept, WithoutValues};
+use store::apply::changes::reader::{ChangeItem, WithoutValues};
 
-use crate::support::{Cluster, PATIENCE, reopen, succeed, until};
+use crate::support::{Cluster, TIMEOUT, execute_ok, reopen, wait_for};
 
-/// Returns what a node keeps after entry `after`: the indexes of writes, and gaps as pairs.
-fn kept(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>) {
+/// Returns the indexes of the changes that `node` retains after `after`, and the ranges of any gaps.
+fn read_retained_changes(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>) {
     let mut reader = node.changes().read_after(after);
     let (mut indexes, mut gaps) = (Vec::new(), Vec::new());
-    while let Some(kept) = reader
-        .read_next(&WithoutValues, &mut HeldMemory::default())
+    while let Some(retained) = reader
+        .read_next(&WithoutValues, &mut MemoryReservation::default())
         .expect("readable")
     {
-        match kept {
-            Kept::Group(group) => indexes.push(group.index),
-            Kept::Gap { from, to } => gaps.push((from, to)),
+        match retained {
+            ChangeItem::Group(group) => indexes.push(group.index),
+            ChangeItem::Gap { from, to } => gaps.push((from, to)),
         }
     }
     (indexes, gaps)
 }
 
-async fn capture(node: &Node, is_on: bool) {
+async fn set_change_capture(node: &Node, enabled: bool) {
     let change = SettingsChange {
-        captures_changes: Some(is_on),
+        captures_changes: Some(enabled),
         ..SettingsChange::default()
     };
-    node.change_settings(change, PATIENCE).await.expect("changed");
+    node.change_settings(change, TIMEOUT).await.expect("changed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn changes_come_with_the_database_and_what_nobody_has_is_a_gap() {
+async fn snapshot_transfers_captured_changes_and_their_gaps() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    leader.capture_changes(PATIENCE).await.expect("captured");
+    leader.enable_change_capture(TIMEOUT).await.expect("captured");
     let insert = "INSERT INTO t(v) VALUES(randomblob(2000))";
-    let created = succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY, v)"])
+    let created = execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY, v)"])
         .await
         .index;
     for _ in 0..20 {
-        succeed(&leader, &[insert]).await;
+        execute_ok(&leader, &[insert]).await;
     }
-    cluster.converged(leader.applied()).await;
+    cluster.assert_converged(leader.applied()).await;
     let config = cluster.stop_a_follower(&leader).await;
     for _ in 0..100 {
-        succeed(&leader, &[insert]).await;
+        execute_ok(&leader, &[insert]).await;
     }
-    capture(&leader, false).await;
-    let missed = succeed(&leader, &[insert]).await.index;
-    capture(&leader, true).await;
-    succeed(&leader, &[insert]).await;
-    leader.snapshot(Some(0)).await.expect("a snapshot");
-    until("a purged log", || {
+    set_change_capture(&leader, false).await;
+    let missed = execute_ok(&leader, &[insert]).await.index;
+    set_change_capture(&leader, true).await;
+    execute_ok(&leader, &[insert]).await;
+    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    wait_for("a purged log", || {
         (leader.status().purged > created + 100).then_some(())
     })
     .await;
 
-    let back = reopen(config.clone(), &cluster.board).await;
-    back.wait_applied(leader.applied(), PATIENCE).await.expect("caught up");
-    assert_eq!(back.status().restores, 1);
-    let (indexes, gaps) = kept(&leader, created);
+    let restarted = reopen(config.clone(), &cluster.network).await;
+    restarted
+        .wait_applied(leader.applied(), TIMEOUT)
+        .await
+        .expect("caught up");
+    assert_eq!(restarted.status().restores, 1);
+    let (indexes, gaps) = read_retained_changes(&leader, created);
     assert_eq!(indexes.len(), 121);
     assert_eq!(gaps, [(missed, missed + 1)]);
-    // Readers see an entry before `wait_applied` does, if it was applied here.
-    until("the changes", || {
-        (kept(&back, created) == (indexes.clone(), gaps.clone())).then_some(())
+    // When a node applies an entry itself, its changes are readable before `wait_applied` returns. Changes that arrive
+    // in a snapshot may become readable later, so poll for them.
+    wait_for("the changes", || {
+        (read_retained_changes(&restarted, created) == (indexes.clone(), gaps.clone())).then_some(())
     })
     .await;
 
-    let next = succeed(&leader, &[insert]).await.index;
-    back.wait_applied(next, PATIENCE).await.expect("applied");
-    cluster.board.unplug(&back.peer().address);
-    back.shutdown().await;
-    drop(back);
-    let again = reopen(config, &cluster.board).await;
-    assert_eq!(kept(&again, created), kept(&leader, created));
+    let next = execute_ok(&leader, &[insert]).await.index;
+    restarted.wait_applied(next, TIMEOUT).await.expect("applied");
+    cluster.network.unregister(&restarted.peer().address);
+    restarted.shutdown().await;
+    drop(restarted);
+    let restarted_again = reopen(config, &cluster.network).await;
     assert_eq!(
-        again.changes().count_after(created).expect("countable"),
+        read_retained_changes(&restarted_again, created),
+        read_retained_changes(&leader, created)
+    );
+    assert_eq!(
+        restarted_again.changes().count_after(created).expect("countable"),
         leader.changes().count_after(created).expect("countable")
     );
 }

@@ -1,48 +1,49 @@
-//! Tests three nodes: replication, read levels, membership, hand-over, catching up.
+//! Tests replication, read levels, membership, leadership transfer and catch-up in a three-node cluster.
 
 use std::time::Duration;
 
 use command::request::ReadLevel;
 use store::Error;
-use store::member::{Joined, Majority};
+use store::member::{AddMemberOutcome, RemovalPolicy};
 
-use crate::support::{Cluster, config, execute, open, query, reopen, succeed, until};
+use crate::support::{Cluster, config, execute, execute_ok, open, query, reopen, wait_for};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_reach_every_node() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(
+    execute_ok(
         &leader,
         &["CREATE TABLE t(id INTEGER PRIMARY KEY, r, at DEFAULT CURRENT_TIMESTAMP)"],
     )
     .await;
     let mut index = 0;
     for id in 1..=100 {
-        index = succeed(&leader, &[&format!("INSERT INTO t(id, r) VALUES({id}, random())")])
+        index = execute_ok(&leader, &[&format!("INSERT INTO t(id, r) VALUES({id}, random())")])
             .await
             .index;
     }
-    cluster.converged(index).await;
+    cluster.assert_converged(index).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_names_the_leader_and_answers_linearizable_reads_itself() {
+async fn follower_redirects_writes_and_serves_linearizable_reads() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    succeed(
+    execute_ok(
         &leader,
         &["CREATE TABLE t(id INTEGER PRIMARY KEY)", "INSERT INTO t VALUES(1)"],
     )
     .await;
-    let Err(Error::NotLeader { leader: Some(named) }) = execute(&follower, &["INSERT INTO t VALUES(2)"]).await else {
-        panic!("a follower took a write");
+    let Err(Error::NotLeader { leader: Some(reported) }) = execute(&follower, &["INSERT INTO t VALUES(2)"]).await
+    else {
+        panic!("a follower accepted a write");
     };
-    assert_eq!(&named, leader.peer());
+    assert_eq!(&reported, leader.peer());
     for id in 2..=20 {
-        succeed(&leader, &[&format!("INSERT INTO t VALUES({id})")]).await;
+        execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id})")]).await;
         let rows = query(&follower, "SELECT max(id) FROM t", ReadLevel::Linearizable)
             .await
             .expect("allowed");
@@ -55,23 +56,23 @@ async fn a_follower_names_the_leader_and_answers_linearizable_reads_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_joiner_learns_first_and_then_votes() {
+async fn new_node_joins_as_learner_and_is_promoted() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let node = open(config(dir.path(), "d", true), &cluster.board)
+    let node = open(config(dir.path(), "d", true), &cluster.network)
         .await
         .expect("a new node");
     assert_eq!(
-        leader.add(node.peer().clone(), true).await.expect("added"),
-        Joined::Added
+        leader.add_member(node.peer().clone(), true).await.expect("added"),
+        AddMemberOutcome::Added
     );
     assert_eq!(
-        leader.add(node.peer().clone(), true).await.expect("a member"),
-        Joined::Unchanged
+        leader.add_member(node.peer().clone(), true).await.expect("a member"),
+        AddMemberOutcome::Unchanged
     );
-    until("promotion", || {
+    wait_for("promotion", || {
         leader
             .members()
             .iter()
@@ -79,28 +80,28 @@ async fn a_joiner_learns_first_and_then_votes() {
             .then_some(())
     })
     .await;
-    let index = succeed(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
+    let index = execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
     cluster.nodes.push(node);
     cluster.dirs.push(dir);
-    cluster.converged(index).await;
+    cluster.assert_converged(index).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_never_votes_and_reads_auto_locally() {
+async fn read_replica_does_not_vote_and_serves_auto_reads_locally() {
     let cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let replica = open(config(dir.path(), "r", false), &cluster.board)
+    let replica = open(config(dir.path(), "r", false), &cluster.network)
         .await
         .expect("a new node");
-    leader.add(replica.peer().clone(), false).await.expect("added");
-    let index = succeed(
+    leader.add_member(replica.peer().clone(), false).await.expect("added");
+    let index = execute_ok(
         &leader,
         &["CREATE TABLE t(id INTEGER PRIMARY KEY)", "INSERT INTO t VALUES(7)"],
     )
     .await
     .index;
-    replica.wait_applied(index, PATIENCE).await.expect("replicated");
+    replica.wait_applied(index, TIMEOUT).await.expect("replicated");
     assert_eq!(
         query(&replica, "SELECT id FROM t", ReadLevel::Auto)
             .await
@@ -112,13 +113,13 @@ async fn a_replica_never_votes_and_reads_auto_locally() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_are_removed_and_the_last_voter_stays() {
+async fn any_node_but_the_last_voter_can_be_removed() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     leader
-        .remove("nobody", Majority::Keep)
+        .remove_member("nobody", RemovalPolicy::PreserveQuorum)
         .await
-        .expect("removing nobody succeeds");
+        .expect("removing an unknown node succeeds");
     let others: Vec<String> = cluster
         .nodes
         .iter()
@@ -126,49 +127,52 @@ async fn nodes_are_removed_and_the_last_voter_stays() {
         .filter(|n| *n != leader.peer().name)
         .collect();
     for name in others {
-        leader.remove(&name, Majority::Keep).await.expect("removed");
+        leader
+            .remove_member(&name, RemovalPolicy::PreserveQuorum)
+            .await
+            .expect("removed");
     }
     assert_eq!(leader.members().len(), 1);
     let error = leader
-        .remove(&leader.peer().name.clone(), Majority::Keep)
+        .remove_member(&leader.peer().name.clone(), RemovalPolicy::PreserveQuorum)
         .await
         .expect_err("the last voter");
     assert!(error.to_string().starts_with("need at least one voter"), "{error}");
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leadership_is_handed_over_on_request() {
+async fn leadership_is_transferred_on_request() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     let follower = cluster.follower().await;
-    // Each has answered the new leader by then.
-    cluster.converged(leader.applied()).await;
+    // Wait until every follower has responded to the new leader.
+    cluster.assert_converged(leader.applied()).await;
     assert!(matches!(
-        leader.transfer(Some("zz"), PATIENCE).await,
+        leader.transfer_leadership(Some("zz"), TIMEOUT).await,
         Err(Error::UnknownNode)
     ));
     assert!(matches!(
-        leader.transfer(Some(&leader.peer().name), PATIENCE).await,
+        leader.transfer_leadership(Some(&leader.peer().name), TIMEOUT).await,
         Err(Error::AlreadyLeader)
     ));
     leader
-        .transfer(Some(&follower.peer().name), PATIENCE)
+        .transfer_leadership(Some(&follower.peer().name), TIMEOUT)
         .await
-        .expect("handed over");
-    until("the new leader", || follower.is_leader().then_some(())).await;
-    let lone = Cluster::form(&["x"]).await;
+        .expect("leadership transferred");
+    wait_for("the new leader", || follower.is_leader().then_some(())).await;
+    let single = Cluster::form(&["x"]).await;
     assert!(matches!(
-        lone.leader().await.transfer(None, PATIENCE).await,
+        single.leader().await.transfer_leadership(None, TIMEOUT).await,
         Err(Error::NoPeer)
     ));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_that_fell_off_the_log_is_sent_the_database() {
+async fn follower_behind_purged_log_receives_snapshot() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY, v BLOB)"]).await;
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY, v BLOB)"]).await;
     let lost = cluster
         .nodes
         .iter()
@@ -176,36 +180,33 @@ async fn a_follower_that_fell_off_the_log_is_sent_the_database() {
         .expect("a follower");
     let node = cluster.nodes.remove(lost);
     let (name, address) = (node.peer().name.clone(), node.peer().address.clone());
-    cluster.board.unplug(&address);
+    cluster.network.unregister(&address);
     node.shutdown().await;
     drop(node);
     for id in 1..=200 {
-        succeed(&leader, &[&format!("INSERT INTO t VALUES({id}, randomblob(2000))")]).await;
+        execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id}, randomblob(2000))")]).await;
     }
-    leader.snapshot(Some(0)).await.expect("a snapshot");
-    until("a purged log", || (leader.status().purged > 150).then_some(())).await;
+    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    wait_for("a purged log", || (leader.status().purged > 150).then_some(())).await;
 
-    let back = reopen(config(cluster.dirs[lost].path(), &name, true), &cluster.board).await;
-    let index = succeed(&leader, &["INSERT INTO t VALUES(1000, 'last')"]).await.index;
-    back.wait_applied(index, PATIENCE).await.expect("caught up");
-    assert_eq!(back.status().restores, 1);
-    cluster.nodes.push(back);
-    cluster.converged(index).await;
+    let restarted = reopen(config(cluster.dirs[lost].path(), &name, true), &cluster.network).await;
+    let index = execute_ok(&leader, &["INSERT INTO t VALUES(1000, 'last')"]).await.index;
+    restarted.wait_applied(index, TIMEOUT).await.expect("caught up");
+    assert_eq!(restarted.status().restores, 1);
+    cluster.nodes.push(restarted);
+    cluster.assert_converged(index).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_cluster_goes_on_without_its_leader() {
+async fn cluster_fails_over_when_leader_stops() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
-    until("a leader that knows itself followed", || {
-        leader.expects_leader().then_some(())
-    })
-    .await;
-    cluster.board.unplug(&leader.peer().address);
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    wait_for("a leader with quorum contact", || leader.expects_leader().then_some(())).await;
+    cluster.network.unregister(&leader.peer().address);
     cluster.nodes.retain(|node| node.peer() != leader.peer());
     leader.shutdown().await;
     let next = cluster.leader().await;
-    let index = succeed(&next, &["INSERT INTO t VALUES(1)"]).await.index;
-    cluster.converged(index).await;
+    let index = execute_ok(&next, &["INSERT INTO t VALUES(1)"]).await.index;
+    cluster.assert_converged(index).await;
 }

@@ -1,111 +1,119 @@
-//! Tests that replicas that differ are found, reported, put in quarantine and re-seeded.
+//! Tests that diverged replicas are detected, reported, quarantined and resynced.
 
 use std::path::Path;
 use std::time::Duration;
 
 use command::request::ReadLevel;
 use store::config::Config;
-use store::recovery::check::{Part, Verdict};
+use store::recovery::check::{CheckSeverity, CheckedComponent};
 use store::{Error, Node};
 
-use crate::check::findings;
-use crate::support::{Cluster, Fault, PATIENCE, config, execute, query, read, reopen, succeed, until};
+use crate::check::run_check;
+use crate::support::{
+    Cluster, Fault, TIMEOUT, config, execute, execute_ok, make_read_request, query, reopen, wait_for,
+};
 
-/// A write that takes more steps than "c" allows.
-const HEAVY: &str =
+/// A write that exceeds node c's limit on SQLite VM steps. It fails on node c and succeeds on the other nodes.
+const EXPENSIVE_INSERT: &str =
     "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 100000 UNION ALL SELECT x+1 FROM c LIMIT 20000) SELECT x FROM c";
 
-/// Allows fewer steps on "c", so that it applies heavy writes differently from the others. Real nodes have equal
-/// limits.
-fn change(config: &mut Config) {
-    config.mark_entries = 4;
+/// Lowers node c's limit on SQLite VM steps, so that node c diverges on expensive writes. In production, all nodes have
+/// the same limits.
+fn configure_divergence(config: &mut Config) {
+    config.effect_hash_entries = 4;
     config.compare_interval = Duration::from_millis(50);
     if config.name == "c" {
         config.limits.steps_max = 10_000;
     }
 }
 
-async fn form() -> Cluster {
-    let cluster = Cluster::form_with(&["a", "b", "c"], change).await;
-    succeed(&cluster.leader().await, &["CREATE TABLE t(id)"]).await;
+async fn form_diverging_cluster() -> Cluster {
+    let cluster = Cluster::form_with(&["a", "b", "c"], configure_divergence).await;
+    execute_ok(&cluster.leader().await, &["CREATE TABLE t(id)"]).await;
     cluster
 }
 
-fn named(cluster: &Cluster, name: &str) -> Node {
+fn node_named(cluster: &Cluster, name: &str) -> Node {
     match cluster.nodes.iter().find(|node| node.peer().name == name) {
         Some(node) => node.clone(),
         None => panic!("no node is called {name}"),
     }
 }
 
-/// Returns the leader, after hand-overs until it is "c" or until it is not.
-async fn leader(cluster: &Cluster, is_c: bool) -> Node {
-    let deadline = tokio::time::Instant::now() + PATIENCE;
+/// Transfers leadership until the leader is node c (if `elect_node_c` is true) or any other node (if it is false).
+/// Returns that leader.
+async fn elect_leader(cluster: &Cluster, elect_node_c: bool) -> Node {
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
     loop {
         let leader = cluster.leader().await;
-        if (leader.peer().name == "c") == is_c {
+        if (leader.peer().name == "c") == elect_node_c {
             return leader;
         }
-        // Refused while nobody answers in time, on a busy machine: then it is asked again.
-        leader.transfer(is_c.then_some("c"), PATIENCE).await.ok();
-        assert!(tokio::time::Instant::now() < deadline, "nobody takes over");
+        // The transfer can time out on a busy machine. The loop retries it.
+        leader
+            .transfer_leadership(elect_node_c.then_some("c"), TIMEOUT)
+            .await
+            .ok();
+        assert!(tokio::time::Instant::now() < deadline, "leadership transfer timed out");
     }
 }
 
-/// Writes past the next index at which nodes compare.
-async fn fill(cluster: &Cluster) -> u64 {
+/// Writes past the next index at which nodes record a state hash.
+async fn write_past_next_state_hash(cluster: &Cluster) -> u64 {
     let mut last = 0;
     for id in 0..8 {
-        let leader = leader(cluster, false).await;
-        last = succeed(&leader, &[&format!("INSERT INTO t VALUES({id})")]).await.index;
+        let leader = elect_leader(cluster, false).await;
+        last = execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id})")])
+            .await
+            .index;
     }
     last
 }
 
-async fn reseeded(node: &Node) {
-    until("re-seeding", || (node.status().soundness.reseeds == 1).then_some(())).await;
-    assert_eq!(node.status().soundness.quarantine, None);
+async fn wait_for_resync(node: &Node) {
+    wait_for("resync", || (node.status().health.resyncs == 1).then_some(())).await;
+    assert_eq!(node.status().health.quarantine, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_applies_otherwise_is_told_by_all_and_reseeded() {
-    let cluster = form().await;
-    succeed(&leader(&cluster, false).await, &[HEAVY]).await;
-    let last = fill(&cluster).await;
-    let third = named(&cluster, "c");
-    reseeded(&third).await;
-    cluster.converged(last).await;
+async fn diverged_node_is_reported_by_all_nodes_and_resyncs() {
+    let cluster = form_diverging_cluster().await;
+    execute_ok(&elect_leader(&cluster, false).await, &[EXPENSIVE_INSERT]).await;
+    let last = write_past_next_state_hash(&cluster).await;
+    let node_c = node_named(&cluster, "c");
+    wait_for_resync(&node_c).await;
+    cluster.assert_converged(last).await;
     for node in &cluster.nodes {
-        let alarm = until("an alarm", || node.status().soundness.last_alarm).await;
+        let alarm = wait_for("an alarm", || node.status().health.last_alarm).await;
         assert!(
-            alarm.contains("node c") && alarm.contains("a majority (a, b)"),
+            alarm.contains("node c") && alarm.contains("the majority (a, b)"),
             "{alarm}"
         );
     }
-    // It goes on with the others.
-    let last = fill(&cluster).await;
-    cluster.converged(last).await;
-    assert_eq!(third.status().soundness.reseeds, 1);
+    // The resynced node keeps replicating normally.
+    let last = write_past_next_state_hash(&cluster).await;
+    cluster.assert_converged(last).await;
+    assert_eq!(node_c.status().health.resyncs, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_applies_otherwise_hands_over_first() {
-    let cluster = form().await;
-    let wrong = leader(&cluster, true).await;
-    // What it answers is what it did: nobody knows better yet.
-    let reply = execute(&wrong, &[HEAVY]).await.expect("answered");
+async fn diverged_leader_steps_down_before_resync() {
+    let cluster = form_diverging_cluster().await;
+    let diverged = elect_leader(&cluster, true).await;
+    // The divergence has not been detected yet, so the leader returns its own result.
+    let reply = execute(&diverged, &[EXPENSIVE_INSERT]).await.expect("a reply");
     assert!(!reply.outcomes.is_empty() || reply.error.is_some(), "{reply:?}");
     for id in 0..8 {
-        // Refused for certain once it is found out.
-        execute(&wrong, &[&format!("INSERT INTO t VALUES({id})")]).await.ok();
+        // These writes are rejected once the divergence is detected.
+        execute(&diverged, &[&format!("INSERT INTO t VALUES({id})")]).await.ok();
     }
-    reseeded(&wrong).await;
-    let last = fill(&cluster).await;
-    cluster.converged(last).await;
+    wait_for_resync(&diverged).await;
+    let last = write_past_next_state_hash(&cluster).await;
+    cluster.assert_converged(last).await;
 }
 
-/// Writes until a write is not answered.
-async fn write_until_refused(node: Node, nth: u64) -> Error {
+/// Writes until a write fails, and returns the error.
+async fn write_until_error(node: Node, nth: u64) -> Error {
     for id in 0_u64.. {
         if let Err(error) = execute(&node, &[&format!("INSERT INTO t VALUES({nth}{id})")]).await {
             return error;
@@ -115,77 +123,80 @@ async fn write_until_refused(node: Node, nth: u64) -> Error {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_write_that_a_quarantine_overtakes_is_told_of_it() {
-    let cluster = form().await;
-    let wrong = leader(&cluster, true).await;
+async fn write_in_flight_during_quarantine_does_not_report_a_stopped_node() {
+    let cluster = form_diverging_cluster().await;
+    let diverged = elect_leader(&cluster, true).await;
     let writers: Vec<_> = (1..=32)
-        .map(|nth| tokio::spawn(write_until_refused(wrong.clone(), nth)))
+        .map(|nth| tokio::spawn(write_until_error(diverged.clone(), nth)))
         .collect();
-    execute(&wrong, &[HEAVY]).await.ok();
+    execute(&diverged, &[EXPENSIVE_INSERT]).await.ok();
     for writer in writers {
         let error = writer.await.expect("no panic");
-        // Nothing has stopped.
+        // Quarantine must not be reported as a stopped node.
         assert!(!matches!(error, Error::Stopped(_)), "{error}");
     }
-    reseeded(&wrong).await;
+    wait_for_resync(&diverged).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_in_quarantine_serves_nothing_and_stays_there_through_a_restart() {
-    let mut cluster = form().await;
-    let leading = leader(&cluster, false).await;
-    // Whoever asks for a database has to wait for the connection.
+async fn quarantine_rejects_requests_and_survives_restart() {
+    let mut cluster = form_diverging_cluster().await;
+    let current_leader = elect_leader(&cluster, false).await;
+    // Slow down new connections to delay the resync.
     for name in ["a", "b"] {
         cluster
-            .board
-            .fault(&format!("{name}:4002"), Some(Fault::Slow(Duration::from_millis(1500))));
+            .network
+            .set_fault(&format!("{name}:4002"), Some(Fault::Slow(Duration::from_millis(1500))));
     }
-    succeed(&leading, &[HEAVY]).await;
-    let last = fill(&cluster).await;
-    let third = named(&cluster, "c");
-    let reason = until("quarantine", || third.status().soundness.quarantine).await;
-    assert!(reason.contains("differs from that of a majority (a, b)"), "{reason}");
-    let refused = third.confirm(read(ReadLevel::None)).await;
-    assert!(matches!(refused, Err(Error::Quarantined(_))), "{refused:?}");
+    execute_ok(&current_leader, &[EXPENSIVE_INSERT]).await;
+    let last = write_past_next_state_hash(&cluster).await;
+    let node_c = node_named(&cluster, "c");
+    let reason = wait_for("quarantine", || node_c.status().health.quarantine).await;
+    assert!(reason.contains("differs from the majority (a, b)"), "{reason}");
+    let rejected = node_c.confirm_read(make_read_request(ReadLevel::None)).await;
+    assert!(matches!(rejected, Err(Error::Quarantined(_))), "{rejected:?}");
     for level in [ReadLevel::Weak, ReadLevel::Linearizable, ReadLevel::Strong] {
-        let elsewhere = third.confirm(read(level)).await;
+        let redirected = node_c.confirm_read(make_read_request(level)).await;
         assert!(
-            matches!(elsewhere, Err(Error::NotLeader { leader: Some(_) })),
-            "{elsewhere:?}"
+            matches!(redirected, Err(Error::NotLeader { leader: Some(_) })),
+            "{redirected:?}"
         );
     }
-    let refused = execute(&third, &["INSERT INTO t VALUES(9)"]).await;
-    assert!(matches!(refused, Err(Error::NotLeader { .. })), "{refused:?}");
+    let rejected = execute(&node_c, &["INSERT INTO t VALUES(9)"]).await;
+    assert!(matches!(rejected, Err(Error::NotLeader { .. })), "{rejected:?}");
 
-    let place = cluster
+    let position = cluster
         .nodes
         .iter()
-        .position(|node| node.peer() == third.peer())
+        .position(|node| node.peer() == node_c.peer())
         .expect("there");
-    let mut again = config(cluster.dirs[place].path(), "c", true);
-    change(&mut again);
-    cluster.nodes.remove(place);
-    cluster.board.unplug("c:4002");
-    third.shutdown().await;
-    drop(third);
-    assert!(Path::new(&again.dir).join("quarantine").is_file());
-    let found = findings(&again.dir).expect("checkable");
-    let told = found.iter().find(|finding| finding.part == Part::Quarantine);
+    let mut restart_config = config(cluster.dirs[position].path(), "c", true);
+    configure_divergence(&mut restart_config);
+    cluster.nodes.remove(position);
+    cluster.network.unregister("c:4002");
+    node_c.shutdown().await;
+    drop(node_c);
+    assert!(Path::new(&restart_config.dir).join("quarantine").is_file());
+    let found = run_check(&restart_config.dir).expect("checkable");
+    let quarantine_finding = found
+        .iter()
+        .find(|finding| finding.component == CheckedComponent::Quarantine);
     assert!(
-        told.is_some_and(|told| told.verdict == Verdict::Remark && told.text.contains(&reason)),
+        quarantine_finding.is_some_and(|quarantine_finding| quarantine_finding.severity == CheckSeverity::Note
+            && quarantine_finding.text.contains(&reason)),
         "{found:?}"
     );
-    let third = reopen(again.clone(), &cluster.board).await;
-    assert!(third.status().soundness.quarantine.is_some());
-    cluster.nodes.push(third.clone());
+    let node_c = reopen(restart_config.clone(), &cluster.network).await;
+    assert!(node_c.status().health.quarantine.is_some());
+    cluster.nodes.push(node_c.clone());
     for name in ["a", "b"] {
-        cluster.board.fault(&format!("{name}:4002"), None);
+        cluster.network.set_fault(&format!("{name}:4002"), None);
     }
-    reseeded(&third).await;
-    cluster.converged(last).await;
-    assert!(!Path::new(&again.dir).join("quarantine").exists());
+    wait_for_resync(&node_c).await;
+    cluster.assert_converged(last).await;
+    assert!(!Path::new(&restart_config.dir).join("quarantine").exists());
     assert_eq!(
-        query(&third, "SELECT count(*) FROM t", ReadLevel::None)
+        query(&node_c, "SELECT count(*) FROM t", ReadLevel::None)
             .await
             .expect("served"),
         ["20008"]
@@ -193,101 +204,102 @@ async fn a_node_in_quarantine_serves_nothing_and_stays_there_through_a_restart()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_verify_the_same_index_and_agree() {
+async fn all_nodes_verify_at_the_same_index_and_agree() {
     let cluster = Cluster::form_with(&["a", "b", "c"], |config| {
         config.compare_interval = Duration::from_millis(50);
     })
     .await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id)", "INSERT INTO t VALUES(random())"]).await;
-    let index = leader.verify(PATIENCE).await.expect("taken").index;
-    succeed(&leader, &["INSERT INTO t VALUES(random())"]).await;
+    execute_ok(&leader, &["CREATE TABLE t(id)", "INSERT INTO t VALUES(random())"]).await;
+    let index = leader.verify(TIMEOUT).await.expect("verification started").index;
+    execute_ok(&leader, &["INSERT INTO t VALUES(random())"]).await;
     let mut hashes = Vec::new();
     for node in &cluster.nodes {
-        let mark = until("a verification", || {
-            let soundness = node.status().soundness;
-            soundness.check.and(soundness.content)
+        let state_hash = wait_for("a verification", || {
+            let health = node.status().health;
+            health.integrity_check.and(health.content)
         })
         .await;
-        assert_eq!(mark.index, index);
-        hashes.push(mark.hash);
+        assert_eq!(state_hash.index, index);
+        hashes.push(state_hash.hash);
     }
     assert!(hashes.windows(2).all(|pair| pair[0] == pair[1]), "{hashes:x?}");
     assert_ne!(leader.content_hash().await.expect("hashable").hash, hashes[0]);
-    assert!(cluster.nodes.iter().all(|node| node.status().soundness.alarms == 0));
+    assert!(cluster.nodes.iter().all(|node| node.status().health.alarms == 0));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_leader_asks_for_a_verification_by_itself() {
+async fn leader_starts_verification_on_schedule() {
     let cluster = Cluster::form_with(&["a", "b", "c"], |config| {
         config.compare_interval = Duration::from_millis(50);
         config.verify_interval = Duration::from_millis(200);
     })
     .await;
     for node in &cluster.nodes {
-        let first = until("a verification", || node.status().soundness.content).await;
-        until("another", || {
-            let mark = node.status().soundness.content;
-            mark.filter(|mark| mark.index > first.index)
+        let first = wait_for("a verification", || node.status().health.content).await;
+        wait_for("another", || {
+            let state_hash = node.status().health.content;
+            state_hash.filter(|state_hash| state_hash.index > first.index)
         })
         .await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_leader_and_the_copy_of_its_database_do_not_outvote_the_third() {
-    let mut cluster = form().await;
-    let wrong = leader(&cluster, true).await;
-    let sound = named(&cluster, "b");
+async fn diverged_leader_and_its_copy_do_not_outvote_third_node() {
+    let mut cluster = form_diverging_cluster().await;
+    let diverged = elect_leader(&cluster, true).await;
+    let intact = node_named(&cluster, "b");
 
-    // The one is away while the others come to differ, and gets the wrong leader's database when it is back.
-    let place = cluster
+    // Node a is down while the others diverge, and receives the diverged leader's database when it returns.
+    let position = cluster
         .nodes
         .iter()
         .position(|node| node.peer().name == "a")
         .expect("there");
-    let mut again = config(cluster.dirs[place].path(), "a", true);
-    change(&mut again);
-    let away = cluster.nodes.remove(place);
-    cluster.board.unplug("a:4002");
-    away.shutdown().await;
-    drop(away);
-    execute(&wrong, &[HEAVY]).await.ok();
+    let mut restart_config = config(cluster.dirs[position].path(), "a", true);
+    configure_divergence(&mut restart_config);
+    let stopped = cluster.nodes.remove(position);
+    cluster.network.unregister("a:4002");
+    stopped.shutdown().await;
+    drop(stopped);
+    execute(&diverged, &[EXPENSIVE_INSERT]).await.ok();
     for id in 0..8 {
-        succeed(&wrong, &[&format!("INSERT INTO t VALUES({id})")]).await;
+        execute_ok(&diverged, &[&format!("INSERT INTO t VALUES({id})")]).await;
     }
-    let all = wrong.applied();
-    wrong.snapshot(Some(0)).await.expect("taken");
-    until("a purged log", || (wrong.status().purged >= all).then_some(())).await;
-    let copy = reopen(again, &cluster.board).await;
+    let all = diverged.applied();
+    diverged.take_snapshot(Some(0)).await.expect("a snapshot");
+    wait_for("a purged log", || (diverged.status().purged >= all).then_some(())).await;
+    let copy = reopen(restart_config, &cluster.network).await;
     cluster.nodes.push(copy.clone());
-    until("a database", || (copy.status().restores == 1).then_some(())).await;
+    wait_for("a database", || (copy.status().restores == 1).then_some(())).await;
 
-    // What it says is what the leader says: nobody is found wrong, not by the verification either that it asks for.
+    // Node a received its database from the leader, so the two count as a single vote. There is no majority, and no
+    // node is quarantined, even after the verification that node a requests.
     for node in &cluster.nodes {
-        until("a verification", || node.status().soundness.content).await;
-        let alarm = until("an alarm", || {
-            let alarm = node.status().soundness.last_alarm;
-            alarm.filter(|alarm| alarm.contains("a has its database from c"))
+        wait_for("a verification", || node.status().health.content).await;
+        let alarm = wait_for("an alarm", || {
+            let alarm = node.status().health.last_alarm;
+            alarm.filter(|alarm| alarm.contains("a received its database from c"))
         });
         let alarm = alarm.await;
-        assert!(alarm.contains("no majority says which is right"), "{alarm}");
+        assert!(alarm.contains("there is no majority"), "{alarm}");
     }
     for node in &cluster.nodes {
-        assert_eq!(node.status().soundness.quarantines, 0);
+        assert_eq!(node.status().health.quarantines, 0);
     }
 
-    // An operator knows better.
-    for node in [&wrong, &copy] {
-        node.distrust().expect("there is another");
+    // An operator resolves the tie.
+    for node in [&diverged, &copy] {
+        node.request_resync().expect("a peer to resync from");
     }
-    for node in [&wrong, &copy] {
-        reseeded(node).await;
+    for node in [&diverged, &copy] {
+        wait_for_resync(node).await;
     }
-    let last = fill(&cluster).await;
-    cluster.converged(last).await;
+    let last = write_past_next_state_hash(&cluster).await;
+    cluster.assert_converged(last).await;
     assert_eq!(
-        query(&sound, "SELECT count(*) FROM t", ReadLevel::None)
+        query(&intact, "SELECT count(*) FROM t", ReadLevel::None)
             .await
             .expect("served"),
         ["20016"]

@@ -1,19 +1,19 @@
-//! Tests that idle nodes hardly ever wake up.
+//! Tests that idle nodes rarely wake up.
 
 use std::time::Duration;
 
 use tokio::runtime::Handle;
 
-use crate::support::{Cluster, succeed};
+use crate::support::{Cluster, execute_ok};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Returns the number of times that the thread of all `names` goes to sleep in a minute without requests. The clock is
-/// virtual, so the speed of the machine does not matter.
-async fn sleeps_in_a_minute(names: &[&str]) -> u64 {
+/// Returns how often the runtime thread of an idle cluster parks in one minute. Time is virtual, so the result does not
+/// depend on the machine's speed.
+async fn measure_parks_per_minute(names: &[&str]) -> u64 {
     let cluster = Cluster::form_inline(names).await;
-    succeed(&cluster.leader().await, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
-    // What follows a write is over by then.
+    execute_ok(&cluster.leader().await, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    // Let the background work that follows a write finish.
     tokio::time::sleep(MINUTE).await;
     let runtime = Handle::current().metrics();
     let before = runtime.worker_park_count(0);
@@ -22,13 +22,13 @@ async fn sleeps_in_a_minute(names: &[&str]) -> u64 {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lone_node_sleeps() {
-    let sleeps = sleeps_in_a_minute(&["a"]).await;
-    assert!(sleeps <= 10 * 60, "{sleeps} in a minute");
+async fn idle_single_node_rarely_wakes_up() {
+    let parks = measure_parks_per_minute(&["a"]).await;
+    assert!(parks <= 10 * 60, "{parks} in a minute");
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_only_hear_their_leader_sleep_between_heartbeats() {
-    let sleeps = sleeps_in_a_minute(&["a", "b", "c"]).await;
-    assert!(sleeps <= 50 * 60, "{sleeps} in a minute");
+async fn idle_cluster_sleeps_between_heartbeats() {
+    let parks = measure_parks_per_minute(&["a", "b", "c"]).await;
+    assert!(parks <= 50 * 60, "{parks} in a minute");
 }

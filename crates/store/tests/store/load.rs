@@ -1,28 +1,28 @@
-//! Tests databases that are loaded: through the log on every node, and around it into a lone one.
-#![expect(clippy::expect_used, reason = "a test's own scaffolding may fail the test")]
+//! Tests loading a database through the log, and booting a single node from a file.
+#![expect(clippy::expect_used, reason = "test helpers may panic")]
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::Path;
 
 use bytes::Bytes;
-use command::entry::{Chunk, Form};
+use command::entry::{LoadChunk, LoadFormat};
 use command::request::ReadLevel;
-use command::request::{ClientKey, Key, KeyOrigin, OutcomeKind, WriteReply};
-use sqlite::{Cancel, Journal};
-use store::node::backup::{self, Piece};
-use store::node::load::Loading;
+use command::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, WriteReply};
+use sqlite::{JournalMode, QueryCancelToken};
+use store::node::backup::{self, BackupChunk};
+use store::node::load::LoadRequest;
 use store::{Error, Node};
 
-use crate::support::{Cluster, PATIENCE, config, execute, open, query, reopen, succeed, until};
+use crate::support::{Cluster, TIMEOUT, config, execute, execute_ok, open, query, reopen, wait_for};
 
-const PIECE_BYTES: usize = 4096;
+const CHUNK_BYTES: usize = 4096;
 
-/// A SQLite file of some hundred rows and an FTS index, made by a node of its own.
-pub async fn file(first: u64) -> Vec<u8> {
-    let maker = Cluster::form(&["maker"]).await;
-    let node = maker.leader().await;
-    succeed(
+/// Uses a temporary node to build a SQLite file with a full-text index and 500 rows, whose IDs start at `first`.
+pub async fn make_database_file(first: u64) -> Vec<u8> {
+    let source = Cluster::form(&["maker"]).await;
+    let node = source.leader().await;
+    execute_ok(
         &node,
         &[
             "CREATE TABLE u(id INTEGER PRIMARY KEY, v TEXT)",
@@ -32,13 +32,13 @@ pub async fn file(first: u64) -> Vec<u8> {
         ],
     )
     .await;
-    backed_up(&node, backup::Form::File(Journal::Wal))
+    take_backup(&node, backup::BackupKind::File(JournalMode::Wal))
 }
 
-fn backed_up(node: &Node, form: backup::Form) -> Vec<u8> {
+fn take_backup(node: &Node, kind: backup::BackupKind) -> Vec<u8> {
     let mut bytes = Vec::new();
-    node.backup(&form, &Cancel::new(), &mut |piece| {
-        bytes.extend_from_slice(piece.as_ref());
+    node.backup(&kind, &QueryCancelToken::new(), &mut |chunk| {
+        bytes.extend_from_slice(chunk.as_ref());
         ControlFlow::Continue(())
     })
     .expect("a backup");
@@ -46,74 +46,79 @@ fn backed_up(node: &Node, form: backup::Form) -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_piece_of_a_backup_stays_as_it_is_while_it_is_held_and_then_gives_its_memory_to_the_next() {
-    let maker = Cluster::form(&["maker"]).await;
-    let node = maker.leader().await;
-    succeed(
+async fn backup_buffer_is_reused_only_after_its_chunk_is_dropped() {
+    let source = Cluster::form(&["maker"]).await;
+    let node = source.leader().await;
+    execute_ok(
         &node,
         &["CREATE TABLE t(v)", "INSERT INTO t VALUES(randomblob(2000000))"],
     )
     .await;
-    let form = backup::Form::File(Journal::Wal);
-    let (mut held, mut places) = (Vec::new(), BTreeSet::new());
-    let mut hold = |piece: Piece<'_>| {
-        let Piece::Large(bytes) = piece else {
-            panic!("a file leaves in large pieces")
+    let kind = backup::BackupKind::File(JournalMode::Wal);
+    let (mut retained, mut addresses) = (Vec::new(), BTreeSet::new());
+    let mut retain = |chunk: BackupChunk<'_>| {
+        let BackupChunk::Large(bytes) = chunk else {
+            panic!("a SQLite file is streamed in large chunks")
         };
-        held.push(bytes);
+        retained.push(bytes);
         ControlFlow::Continue(())
     };
-    node.backup(&form, &Cancel::new(), &mut hold).expect("a backup");
-    let mut release_snapshot = |piece: Piece<'_>| {
-        places.insert(piece.as_ref().as_ptr() as usize);
-        ControlFlow::Continue(())
-    };
-    node.backup(&form, &Cancel::new(), &mut release_snapshot)
+    node.backup(&kind, &QueryCancelToken::new(), &mut retain)
         .expect("a backup");
-    assert!(held.len() > 5 && places.len() == 1, "{} {}", held.len(), places.len());
-    assert!(held.concat() == backed_up(&node, form));
-}
-
-pub fn pieces(load: u64, bytes: &[u8]) -> Vec<Chunk> {
-    let piece = |(number, piece): (usize, &[u8])| Chunk {
-        load,
-        offset: (number * PIECE_BYTES) as u64,
-        bytes: Bytes::copy_from_slice(piece),
+    let mut record_address = |chunk: BackupChunk<'_>| {
+        addresses.insert(chunk.as_ref().as_ptr() as usize);
+        ControlFlow::Continue(())
     };
-    bytes.chunks(PIECE_BYTES).enumerate().map(piece).collect()
+    node.backup(&kind, &QueryCancelToken::new(), &mut record_address)
+        .expect("a backup");
+    assert!(
+        retained.len() > 5 && addresses.len() == 1,
+        "{} {}",
+        retained.len(),
+        addresses.len()
+    );
+    assert!(retained.concat() == take_backup(&node, kind));
 }
 
-pub async fn append_chunk(node: &Node, pieces: &[Chunk]) {
-    for piece in pieces {
-        let reply = node.append_chunk(piece.clone(), PATIENCE).await.expect("taken");
+pub fn split_into_chunks(load_id: u64, bytes: &[u8]) -> Vec<LoadChunk> {
+    let chunk = |(number, chunk): (usize, &[u8])| LoadChunk {
+        load_id,
+        offset: (number * CHUNK_BYTES) as u64,
+        bytes: Bytes::copy_from_slice(chunk),
+    };
+    bytes.chunks(CHUNK_BYTES).enumerate().map(chunk).collect()
+}
+
+pub async fn append_chunks(node: &Node, chunks: &[LoadChunk]) {
+    for chunk in chunks {
+        let reply = node.append_chunk(chunk.clone(), TIMEOUT).await.expect("accepted");
         assert_eq!(reply.error, None);
     }
 }
 
-async fn finish(node: &Node, load: u64, bytes: &[u8], form: Form) -> WriteReply {
-    let loading = Loading {
-        load,
+async fn finish_load(node: &Node, load_id: u64, bytes: &[u8], form: LoadFormat) -> WriteReply {
+    let request = LoadRequest {
+        load_id,
         bytes: bytes.len() as u64,
         form,
         key: None,
     };
-    node.load(loading, PATIENCE).await.expect("taken")
+    node.finish_load(request, TIMEOUT).await.expect("accepted")
 }
 
-pub async fn load(node: &Node, bytes: &[u8], form: Form) -> WriteReply {
-    let load = node.draw_load();
-    append_chunk(node, &pieces(load, bytes)).await;
-    finish(node, load, bytes, form).await
+pub async fn load_bytes(node: &Node, bytes: &[u8], form: LoadFormat) -> WriteReply {
+    let load_id = node.generate_load_id();
+    append_chunks(node, &split_into_chunks(load_id, bytes)).await;
+    finish_load(node, load_id, bytes, form).await
 }
 
-/// Shuts a node down and opens it again.
-async fn restart(cluster: &mut Cluster, place: usize) {
-    stopped(cluster, place, || {}).await;
+async fn restart_node(cluster: &mut Cluster, position: usize) {
+    run_while_node_is_stopped(cluster, position, || {}).await;
 }
 
-/// Files of loads in a node's directory.
-fn staged(cluster: &Cluster, place: usize) -> Vec<String> {
-    let entries = std::fs::read_dir(cluster.dirs[place].path().join("db")).expect("a folder");
+/// Returns the names of the staged load files in a node's directory.
+fn list_staged_files(cluster: &Cluster, position: usize) -> Vec<String> {
+    let entries = std::fs::read_dir(cluster.dirs[position].path().join("db")).expect("a directory");
     let names = entries.map(|entry| entry.expect("an entry").file_name().into_string().expect("text"));
     names.filter(|name| name.starts_with("load-")).collect()
 }
@@ -122,38 +127,38 @@ fn staged(cluster: &Cluster, place: usize) -> Vec<String> {
 async fn a_loaded_file_replaces_the_database_of_every_node() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE old(id)"]).await;
-    let file = file(1).await;
-    let reply = load(&leader, &file, Form::File).await;
+    execute_ok(&leader, &["CREATE TABLE old(id)"]).await;
+    let file = make_database_file(1).await;
+    let reply = load_bytes(&leader, &file, LoadFormat::File).await;
     assert_eq!((reply.error, reply.outcomes.len()), (None, 0));
-    cluster.converged(reply.index).await;
+    cluster.assert_converged(reply.index).await;
     for node in &cluster.nodes {
         let rows = query(node, "SELECT count(*), max(id) FROM u", ReadLevel::Linearizable).await;
         assert_eq!(rows.expect("readable"), ["500|500"]);
     }
-    let index = succeed(
+    let index = execute_ok(
         &leader,
         &["INSERT INTO u(v) VALUES('new')", "INSERT INTO f VALUES('more words')"],
     )
     .await
     .index;
-    cluster.converged(index).await;
-    for (place, node) in cluster.nodes.iter().enumerate() {
+    cluster.assert_converged(index).await;
+    for (position, node) in cluster.nodes.iter().enumerate() {
         let rows = query(node, "SELECT count(*) FROM f('words')", ReadLevel::None).await;
         assert_eq!(rows.expect("readable"), ["2"]);
-        assert_eq!(staged(&cluster, place), [""; 0]);
+        assert_eq!(list_staged_files(&cluster, position), [""; 0]);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_loaded_text_runs_on_every_node_as_one_unit() {
+async fn loaded_sql_runs_atomically_on_every_node() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    let maker = Cluster::form(&["maker"]).await;
+    let source = Cluster::form(&["maker"]).await;
     let dump = {
-        let node = maker.leader().await;
-        succeed(&node, &["CREATE TABLE t(id INTEGER PRIMARY KEY, v)"]).await;
-        succeed(
+        let node = source.leader().await;
+        execute_ok(&node, &["CREATE TABLE t(id INTEGER PRIMARY KEY, v)"]).await;
+        execute_ok(
             &node,
             &[
                 "INSERT INTO t(v) VALUES('it''s; é'), (x'00ff'), (1.5)",
@@ -161,29 +166,29 @@ async fn a_loaded_text_runs_on_every_node_as_one_unit() {
             ],
         )
         .await;
-        backed_up(&node, backup::Form::Text(Vec::new()))
+        take_backup(&node, backup::BackupKind::Sql(Vec::new()))
     };
-    let reply = load(&leader, &dump, Form::Text).await;
+    let reply = load_bytes(&leader, &dump, LoadFormat::Sql).await;
     assert!(
         matches!(reply.outcomes[0].kind, Some(OutcomeKind::Changes(_))),
         "{reply:?}"
     );
-    cluster.converged(reply.index).await;
+    cluster.assert_converged(reply.index).await;
     assert_eq!(
         leader.content_hash().await.expect("hashable").hash,
-        maker.leader().await.content_hash().await.expect("hashable").hash
+        source.leader().await.content_hash().await.expect("hashable").hash
     );
-    let failed = load(
+    let failed = load_bytes(
         &leader,
         b"INSERT INTO t(v) VALUES(7); INSERT INTO nobody VALUES(1)",
-        Form::Text,
+        LoadFormat::Sql,
     )
     .await;
     let Some(OutcomeKind::Error(message)) = &failed.outcomes[0].kind else {
         panic!("{failed:?}");
     };
     assert_eq!(message, "no such table: nobody");
-    cluster.converged(failed.index).await;
+    cluster.assert_converged(failed.index).await;
     assert_eq!(
         query(&leader, "SELECT count(*) FROM t", ReadLevel::None)
             .await
@@ -193,13 +198,16 @@ async fn a_loaded_text_runs_on_every_node_as_one_unit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_no_sound_database_changes_nothing() {
+async fn loading_invalid_file_changes_nothing() {
     let cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE old(id)"]).await;
-    let mut damaged = file(1).await;
-    damaged[PIECE_BYTES * 8..].fill(0xa5);
-    let error = load(&leader, &damaged, Form::File).await.error.expect("refused");
+    execute_ok(&leader, &["CREATE TABLE old(id)"]).await;
+    let mut corrupt = make_database_file(1).await;
+    corrupt[CHUNK_BYTES * 8..].fill(0xa5);
+    let error = load_bytes(&leader, &corrupt, LoadFormat::File)
+        .await
+        .error
+        .expect("rejected");
     assert!(error.message.starts_with("invalid SQLite data: "), "{error:?}");
     assert_eq!(
         query(&leader, "SELECT count(*) FROM old", ReadLevel::None)
@@ -207,39 +215,42 @@ async fn what_is_no_sound_database_changes_nothing() {
             .expect("readable"),
         ["0"]
     );
-    let short = load(&leader, b"SQLite format 3\0 and no more", Form::File).await;
+    let short = load_bytes(&leader, b"SQLite format 3\0 and no more", LoadFormat::File).await;
     assert_eq!(
-        short.error.expect("refused").message,
+        short.error.expect("rejected").message,
         "invalid SQLite data: not a SQLite database"
     );
-    leader.snapshot(Some(0)).await.expect("a snapshot");
+    leader.take_snapshot(Some(0)).await.expect("a snapshot");
     assert_eq!(
-        staged(&cluster, 0),
+        list_staged_files(&cluster, 0),
         [""; 0],
-        "what is of no use goes once that is durable"
+        "staged files are removed once the discard is durable"
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pieces_must_follow_on_each_other_and_may_come_twice() {
+async fn chunks_must_be_contiguous_and_may_be_repeated() {
     let cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
-    let file = file(1).await;
-    let id = leader.draw_load();
-    let pieces = pieces(id, &file);
-    append_chunk(&leader, &pieces[..3]).await;
+    let file = make_database_file(1).await;
+    let id = leader.generate_load_id();
+    let chunks = split_into_chunks(id, &file);
+    append_chunks(&leader, &chunks[..3]).await;
     let gap = leader
-        .append_chunk(pieces[4].clone(), PATIENCE)
+        .append_chunk(chunks[4].clone(), TIMEOUT)
         .await
-        .expect("taken")
+        .expect("accepted")
         .error
-        .expect("refused");
-    assert_eq!(gap.code, "load_refused");
-    let early = finish(&leader, id, &file, Form::File).await.error.expect("refused");
-    assert_eq!(early.code, "load_refused");
-    append_chunk(&leader, &pieces[..3]).await;
-    append_chunk(&leader, &pieces[1..]).await;
-    assert_eq!(finish(&leader, id, &file, Form::File).await.error, None);
+        .expect("rejected");
+    assert_eq!(gap.code, "load_rejected");
+    let early = finish_load(&leader, id, &file, LoadFormat::File)
+        .await
+        .error
+        .expect("rejected");
+    assert_eq!(early.code, "load_rejected");
+    append_chunks(&leader, &chunks[..3]).await;
+    append_chunks(&leader, &chunks[1..]).await;
+    assert_eq!(finish_load(&leader, id, &file, LoadFormat::File).await.error, None);
     assert_eq!(
         query(&leader, "SELECT count(*) FROM u", ReadLevel::None)
             .await
@@ -249,26 +260,30 @@ async fn pieces_must_follow_on_each_other_and_may_come_twice() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_begins_with_a_backup_only_if_nothing_was_written() {
+async fn restore_requires_an_unmodified_cluster() {
     let cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
-    let file = file(1).await;
-    let is_blank = async || leader.revision().await.expect("open").is_blank;
-    let damaged = load(&leader, &file[..file.len() / 2], Form::Restore).await;
-    assert_eq!(damaged.error.expect("refused").code, "load_unfit");
-    assert!(is_blank().await);
+    let file = make_database_file(1).await;
+    let is_pristine = async || leader.fetch_revision().await.expect("open").is_pristine;
+    let corrupt = load_bytes(&leader, &file[..file.len() / 2], LoadFormat::Restore).await;
+    assert_eq!(corrupt.error.expect("rejected").code, "load_invalid");
+    assert!(is_pristine().await);
 
-    let late = leader.draw_load();
-    append_chunk(&leader, &pieces(late, &file)).await;
-    assert!(is_blank().await);
-    assert_eq!(load(&leader, &file, Form::Restore).await.error, None);
-    assert!(!is_blank().await);
-    succeed(&leader, &["INSERT INTO u(v) VALUES('stays')"]).await;
-    let refused = finish(&leader, late, &file, Form::Restore)
+    let late = leader.generate_load_id();
+    append_chunks(&leader, &split_into_chunks(late, &file)).await;
+    assert!(is_pristine().await);
+    assert_eq!(load_bytes(&leader, &file, LoadFormat::Restore).await.error, None);
+    assert!(!is_pristine().await);
+    execute_ok(&leader, &["INSERT INTO u(v) VALUES('stays')"]).await;
+    let rejected = finish_load(&leader, late, &file, LoadFormat::Restore)
         .await
         .error
-        .expect("refused");
-    assert!(refused.message.contains("something was written"), "{}", refused.message);
+        .expect("rejected");
+    assert!(
+        rejected.message.contains("already been written to"),
+        "{}",
+        rejected.message
+    );
     assert_eq!(
         query(&leader, "SELECT count(*) FROM u", ReadLevel::None)
             .await
@@ -278,58 +293,58 @@ async fn a_cluster_begins_with_a_backup_only_if_nothing_was_written() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_third_load_takes_the_place_of_the_one_used_least_recently() {
+async fn third_concurrent_load_evicts_the_least_recently_used_load() {
     let cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
-    let file = file(1).await;
-    let ids: Vec<u64> = (0..3).map(|_| leader.draw_load()).collect();
-    append_chunk(&leader, &pieces(ids[0], &file)[..1]).await;
-    append_chunk(&leader, &pieces(ids[1], &file)[..1]).await;
-    append_chunk(&leader, &pieces(ids[0], &file)[1..]).await;
-    append_chunk(&leader, &pieces(ids[2], &file)[..1]).await;
+    let file = make_database_file(1).await;
+    let ids: Vec<u64> = (0..3).map(|_| leader.generate_load_id()).collect();
+    append_chunks(&leader, &split_into_chunks(ids[0], &file)[..1]).await;
+    append_chunks(&leader, &split_into_chunks(ids[1], &file)[..1]).await;
+    append_chunks(&leader, &split_into_chunks(ids[0], &file)[1..]).await;
+    append_chunks(&leader, &split_into_chunks(ids[2], &file)[..1]).await;
     let gone = leader
-        .append_chunk(pieces(ids[1], &file)[1].clone(), PATIENCE)
+        .append_chunk(split_into_chunks(ids[1], &file)[1].clone(), TIMEOUT)
         .await
-        .expect("taken");
-    assert_eq!(gone.error.expect("refused").code, "load_refused");
-    assert_eq!(finish(&leader, ids[0], &file, Form::File).await.error, None);
+        .expect("accepted");
+    assert_eq!(gone.error.expect("rejected").code, "load_rejected");
+    assert_eq!(finish_load(&leader, ids[0], &file, LoadFormat::File).await.error, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_load_survives_restarts_purges_and_joiners_on_its_way() {
+async fn pending_load_survives_restarts_purges_and_joins() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    let file = file(1).await;
-    let id = leader.draw_load();
-    let pieces = pieces(id, &file);
-    let third = pieces.len() / 3;
-    append_chunk(&leader, &pieces[..third]).await;
+    let file = make_database_file(1).await;
+    let id = leader.generate_load_id();
+    let chunks = split_into_chunks(id, &file);
+    let third = chunks.len() / 3;
+    append_chunks(&leader, &chunks[..third]).await;
     for node in &cluster.nodes {
-        node.wait_applied(leader.applied(), PATIENCE).await.expect("applied");
-        node.snapshot(Some(0)).await.expect("a snapshot");
+        node.wait_applied(leader.applied(), TIMEOUT).await.expect("applied");
+        node.take_snapshot(Some(0)).await.expect("a snapshot");
     }
-    append_chunk(&leader, &pieces[third..2 * third]).await;
-    for place in 0..cluster.nodes.len() {
-        restart(&mut cluster, place).await;
+    append_chunks(&leader, &chunks[third..2 * third]).await;
+    for position in 0..cluster.nodes.len() {
+        restart_node(&mut cluster, position).await;
     }
     let leader = cluster.leader().await;
-    // The log from the first pieces on is gone: the joiner is sent the database, and what is gathered beside it.
-    leader.snapshot(Some(0)).await.expect("a snapshot");
+    // The first chunks are purged from the log, so the new node must receive the staged data with its snapshot.
+    leader.take_snapshot(Some(0)).await.expect("a snapshot");
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let joiner = open(config(dir.path(), "d", false), &cluster.board)
+    let joiner = open(config(dir.path(), "d", false), &cluster.network)
         .await
         .expect("a new node");
-    leader.add(joiner.peer().clone(), false).await.expect("added");
+    leader.add_member(joiner.peer().clone(), false).await.expect("added");
     cluster.nodes.push(joiner.clone());
     cluster.dirs.push(dir);
-    until("a joiner that has caught up", || {
+    wait_for("a joiner that has caught up", || {
         (joiner.applied() >= leader.applied()).then_some(())
     })
     .await;
-    append_chunk(&leader, &pieces[2 * third..]).await;
-    let reply = finish(&leader, id, &file, Form::File).await;
+    append_chunks(&leader, &chunks[2 * third..]).await;
+    let reply = finish_load(&leader, id, &file, LoadFormat::File).await;
     assert_eq!(reply.error, None);
-    cluster.converged(reply.index).await;
+    cluster.assert_converged(reply.index).await;
     for node in &cluster.nodes {
         assert_eq!(
             query(node, "SELECT count(*) FROM u", ReadLevel::None)
@@ -338,40 +353,40 @@ async fn a_load_survives_restarts_purges_and_joiners_on_its_way() {
             ["500"]
         );
     }
-    let place = cluster
+    let position = cluster
         .nodes
         .iter()
         .position(|node| !node.is_leader())
         .expect("a follower");
-    restart(&mut cluster, place).await;
-    cluster.converged(reply.index).await;
+    restart_node(&mut cluster, position).await;
+    cluster.assert_converged(reply.index).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeated_end_of_a_load_has_its_first_answer() {
+async fn retried_load_returns_its_original_reply() {
     let cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id)"]).await;
-    let key = Key {
+    execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
+    let key = IdempotencyKey {
         origin: Some(KeyOrigin::Client(ClientKey {
             key: "once".to_owned(),
             body_hash: 1,
             ..ClientKey::default()
         })),
     };
-    let file = file(1).await;
-    for form in [Form::File, Form::File, Form::Text] {
-        let load = leader.draw_load();
-        append_chunk(&leader, &pieces(load, &file)).await;
-        let loading = Loading {
-            load,
+    let file = make_database_file(1).await;
+    for form in [LoadFormat::File, LoadFormat::File, LoadFormat::Sql] {
+        let load_id = leader.generate_load_id();
+        append_chunks(&leader, &split_into_chunks(load_id, &file)).await;
+        let request = LoadRequest {
+            load_id,
             bytes: file.len() as u64,
             form,
             key: Some(key.clone()),
         };
-        let reply = leader.load(loading, PATIENCE).await.expect("taken");
+        let reply = leader.finish_load(request, TIMEOUT).await.expect("accepted");
         assert_eq!((reply.error, reply.outcomes.len()), (None, 0));
-        succeed(&leader, &["INSERT INTO u(v) VALUES('stays')"]).await;
+        execute_ok(&leader, &["INSERT INTO u(v) VALUES('stays')"]).await;
     }
     assert_eq!(
         query(&leader, "SELECT count(*) FROM u", ReadLevel::None)
@@ -382,55 +397,58 @@ async fn a_repeated_end_of_a_load_has_its_first_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_that_was_refused_is_refused_again_under_its_key() {
+async fn retry_of_invalid_load_with_same_idempotency_key_is_rejected_again() {
     let cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
-    let key = Key {
+    let key = IdempotencyKey {
         origin: Some(KeyOrigin::Client(ClientKey {
             key: "unfit".to_owned(),
             body_hash: 1,
             ..ClientKey::default()
         })),
     };
-    let whole = file(1).await;
+    let whole = make_database_file(1).await;
     let half = &whole[..whole.len() / 2];
-    let load = leader.draw_load();
-    append_chunk(&leader, &pieces(load, half)).await;
-    let first = Loading {
-        load,
+    let load_id = leader.generate_load_id();
+    append_chunks(&leader, &split_into_chunks(load_id, half)).await;
+    let first = LoadRequest {
+        load_id,
         bytes: half.len() as u64,
-        form: Form::File,
+        form: LoadFormat::File,
         key: Some(key),
     };
-    // A client of ours sends all of it once more, and so under another number.
-    let load = leader.draw_load();
-    append_chunk(&leader, &pieces(load, half)).await;
-    let second = Loading { load, ..first.clone() };
-    for (loading, code) in [
-        (first.clone(), "load_unfit"),
-        (first, "load_refused"),
-        (second, "load_unfit"),
+    // Quorlite's own client retries by uploading everything again under a new load ID.
+    let load_id = leader.generate_load_id();
+    append_chunks(&leader, &split_into_chunks(load_id, half)).await;
+    let second = LoadRequest {
+        load_id,
+        ..first.clone()
+    };
+    for (request, code) in [
+        (first.clone(), "load_invalid"),
+        (first, "load_rejected"),
+        (second, "load_invalid"),
     ] {
-        let reply = leader.load(loading, PATIENCE).await.expect("taken");
-        assert_eq!(reply.error.expect("refused").code, code);
+        let reply = leader.finish_load(request, TIMEOUT).await.expect("accepted");
+        assert_eq!(reply.error.expect("rejected").code, code);
     }
 }
 
-pub async fn boot(node: &Node, file: &[u8]) {
-    let mut boot = node.begin_boot().expect("room");
-    for piece in file.chunks(1000) {
-        boot.upload.write(piece).expect("room");
+pub async fn boot_from_file(node: &Node, file: &[u8]) {
+    let mut boot = node.begin_boot().expect("upload started");
+    for chunk in file.chunks(1000) {
+        boot.upload.write(chunk).expect("written");
     }
-    node.boot(boot, PATIENCE).await.expect("booted");
+    node.boot(boot, TIMEOUT).await.expect("booted");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_booted_node_gives_its_joiners_what_was_booted() {
+async fn new_nodes_receive_the_booted_database() {
     let mut cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
-    succeed(&node, &["CREATE TABLE old(id)"]).await;
-    let file = file(1).await;
-    boot(&node, &file).await;
+    execute_ok(&node, &["CREATE TABLE old(id)"]).await;
+    let file = make_database_file(1).await;
+    boot_from_file(&node, &file).await;
     let state = node.status();
     assert!(state.purged > 0 && state.purged >= state.snapshot.0, "{state:?}");
     assert_eq!(
@@ -442,119 +460,128 @@ async fn a_booted_node_gives_its_joiners_what_was_booted() {
     assert!(
         execute(&node, &["INSERT INTO old VALUES(1)"])
             .await
-            .expect("taken")
+            .expect("accepted")
             .outcomes[0]
             != command::request::StatementResult::default()
     );
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let joiner = open(config(dir.path(), "b", true), &cluster.board)
+    let joiner = open(config(dir.path(), "b", true), &cluster.network)
         .await
         .expect("a new node");
-    node.add(joiner.peer().clone(), true).await.expect("added");
+    node.add_member(joiner.peer().clone(), true).await.expect("added");
     cluster.nodes.push(joiner);
     cluster.dirs.push(dir);
-    let index = succeed(&node, &["INSERT INTO u(v) VALUES('new')"]).await.index;
-    cluster.converged(index).await;
-    restart(&mut cluster, 0).await;
-    cluster.converged(index).await;
-    assert_eq!(staged(&cluster, 0), [""; 0]);
+    let index = execute_ok(&node, &["INSERT INTO u(v) VALUES('new')"]).await.index;
+    cluster.assert_converged(index).await;
+    restart_node(&mut cluster, 0).await;
+    cluster.assert_converged(index).await;
+    assert_eq!(list_staged_files(&cluster, 0), [""; 0]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_lone_node_is_booted_and_only_with_a_database() {
+async fn boot_requires_single_node_and_valid_database() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    let refused = leader.begin_boot().err().expect("refused");
+    let rejected = leader.begin_boot().err().expect("rejected");
     assert!(
-        matches!(&refused, Error::Membership(why) if why == "not single-node"),
-        "{refused}"
+        matches!(&rejected, Error::Membership(message) if message == "not single-node"),
+        "{rejected}"
     );
-    let lone = Cluster::form(&["d"]).await;
-    let node = lone.leader().await;
-    let mut boot = node.begin_boot().expect("room");
-    boot.upload.write(&[7; 8192]).expect("room");
-    let refused = node.boot(boot, PATIENCE).await.expect_err("refused");
-    assert!(matches!(&refused, Error::Sqlite(sqlite::Error::Unfit(_))), "{refused}");
-    assert_eq!([staged(&lone, 0), staged(&cluster, 0)].concat(), [""; 0]);
+    let single = Cluster::form(&["d"]).await;
+    let node = single.leader().await;
+    let mut boot = node.begin_boot().expect("upload started");
+    boot.upload.write(&[7; 8192]).expect("written");
+    let rejected = node.boot(boot, TIMEOUT).await.expect_err("rejected");
+    assert!(
+        matches!(&rejected, Error::Sqlite(sqlite::Error::InvalidDatabase(_))),
+        "{rejected}"
+    );
+    assert_eq!(
+        [list_staged_files(&single, 0), list_staged_files(&cluster, 0)].concat(),
+        [""; 0]
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_load_that_is_ended_twice_at_once_is_loaded_once() {
+async fn concurrently_finished_load_is_applied_once() {
     let cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
-    let file = file(1).await;
+    let file = make_database_file(1).await;
     for _ in 0..5 {
-        let id = leader.draw_load();
-        append_chunk(&leader, &pieces(id, &file)).await;
-        let ends = (0..4).map(|_| {
+        let id = leader.generate_load_id();
+        append_chunks(&leader, &split_into_chunks(id, &file)).await;
+        let finish_tasks = (0..4).map(|_| {
             let (node, file) = (leader.clone(), file.clone());
-            tokio::spawn(async move { finish(&node, id, &file, Form::File).await.error })
+            tokio::spawn(async move { finish_load(&node, id, &file, LoadFormat::File).await.error })
         });
-        let mut answers = Vec::new();
-        for end in ends.collect::<Vec<_>>() {
-            answers.push(end.await.expect("an answer"));
+        let mut errors = Vec::new();
+        for end in finish_tasks.collect::<Vec<_>>() {
+            errors.push(end.await.expect("a reply"));
         }
-        assert_eq!(answers.iter().filter(|error| error.is_none()).count(), 1, "{answers:?}");
-        succeed(&leader, &["INSERT INTO u(v) VALUES('goes on')"]).await;
+        assert_eq!(errors.iter().filter(|error| error.is_none()).count(), 1, "{errors:?}");
+        execute_ok(&leader, &["INSERT INTO u(v) VALUES('goes on')"]).await;
     }
 }
 
-/// A power loss takes from the log and from what is gathered whatever was not flushed; SQLite's WAL happened to be
-/// written.
+/// Simulates a power failure that loses the unsynced parts of the log and the staged file, while SQLite's WAL happens
+/// to survive.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_lost_pieces_of_a_load_with_its_log_is_reseeded() {
+async fn node_that_lost_staged_chunks_and_log_resyncs() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    let follows = |node: &Node| !node.is_leader();
-    let place = cluster.nodes.iter().position(follows).expect("a follower");
+    let is_follower = |node: &Node| !node.is_leader();
+    let position = cluster.nodes.iter().position(is_follower).expect("a follower");
     let (log, flushed) = (
-        cluster.dirs[place].path().join("log"),
-        tempfile::tempdir().expect("a folder"),
+        cluster.dirs[position].path().join("log"),
+        tempfile::tempdir().expect("a directory"),
     );
-    stopped(&mut cluster, place, || copy(&log, flushed.path())).await;
+    run_while_node_is_stopped(&mut cluster, position, || copy_files(&log, flushed.path())).await;
 
-    let file = file(1).await;
-    let id = leader.draw_load();
-    append_chunk(&leader, &pieces(id, &file)).await;
-    cluster.nodes[place]
-        .wait_applied(leader.applied(), PATIENCE)
+    let file = make_database_file(1).await;
+    let id = leader.generate_load_id();
+    append_chunks(&leader, &split_into_chunks(id, &file)).await;
+    cluster.nodes[position]
+        .wait_applied(leader.applied(), TIMEOUT)
         .await
         .expect("applied");
-    let gathered = cluster.dirs[place].path().join("db").join(&staged(&cluster, place)[0]);
-    stopped(&mut cluster, place, || {
+    let staged_file = cluster.dirs[position]
+        .path()
+        .join("db")
+        .join(&list_staged_files(&cluster, position)[0]);
+    run_while_node_is_stopped(&mut cluster, position, || {
         std::fs::remove_dir_all(&log).expect("removed");
         std::fs::create_dir(&log).expect("created");
-        copy(flushed.path(), &log);
-        std::fs::write(&gathered, vec![0; file.len()]).expect("written");
+        copy_files(flushed.path(), &log);
+        std::fs::write(&staged_file, vec![0; file.len()]).expect("written");
     })
     .await;
-    let torn = cluster.nodes[place].clone();
-    until("a database from the leader", || {
-        (torn.status().soundness.reseeds > 0).then_some(())
+    let follower = cluster.nodes[position].clone();
+    wait_for("a database from the leader", || {
+        (follower.status().health.resyncs > 0).then_some(())
     })
     .await;
 
-    let reply = finish(&leader, id, &file, Form::File).await;
+    let reply = finish_load(&leader, id, &file, LoadFormat::File).await;
     assert_eq!(reply.error, None);
-    cluster.converged(reply.index).await;
-    let rows = query(&torn, "SELECT count(*) FROM u", ReadLevel::None).await;
+    cluster.assert_converged(reply.index).await;
+    let rows = query(&follower, "SELECT count(*) FROM u", ReadLevel::None).await;
     assert_eq!(rows.expect("readable"), ["500"]);
 }
 
-/// Does `work` while a node is down.
-async fn stopped(cluster: &mut Cluster, place: usize, work: impl FnOnce()) {
-    let node = cluster.nodes.remove(place);
+/// Stops a node, runs `work`, and restarts the node.
+async fn run_while_node_is_stopped(cluster: &mut Cluster, position: usize, work: impl FnOnce()) {
+    let node = cluster.nodes.remove(position);
     let peer = node.peer().clone();
-    cluster.board.unplug(&peer.address);
+    cluster.network.unregister(&peer.address);
     node.shutdown().await;
     drop(node);
     work();
-    let config = config(cluster.dirs[place].path(), &peer.name, peer.name != "d");
-    cluster.nodes.insert(place, reopen(config, &cluster.board).await);
+    let config = config(cluster.dirs[position].path(), &peer.name, peer.name != "d");
+    cluster.nodes.insert(position, reopen(config, &cluster.network).await);
 }
 
-fn copy(from: &Path, to: &Path) {
-    for entry in std::fs::read_dir(from).expect("a folder") {
+fn copy_files(from: &Path, to: &Path) {
+    for entry in std::fs::read_dir(from).expect("a directory") {
         let entry = entry.expect("an entry");
         std::fs::copy(entry.path(), to.join(entry.file_name())).expect("copied");
     }

@@ -1,25 +1,25 @@
-//! Tests the store through its public functions: nodes over an in-process transport, on real files.
+//! Integration tests for the store's public API. Nodes use real files and an in-process transport.
 
 mod archive;
 mod changes;
 mod check;
 mod cluster;
-mod copies;
+mod copied_directories;
+mod corrupt_database;
 mod crashes;
+mod disk_full;
+mod disk_stalls;
 mod divergence;
 mod extensions;
 mod flags;
 mod idle;
 mod load;
-mod lone;
 mod membership;
 mod network;
 mod plain_sqlite;
 mod recovery;
-mod rescue;
 mod restarts;
-mod shortage;
+mod single_node;
 mod skip;
-mod stalling;
 mod support;
 mod transactions;

@@ -1,32 +1,32 @@
-//! Tests changes of membership, and what becomes of nodes that are removed.
+//! Tests membership changes and the behavior of removed nodes.
 
 use std::sync::Arc;
 
 use command::request::ReadLevel;
 use store::Error;
 use store::config::Config;
-use store::member::{Joined, Majority, NodeId};
+use store::member::{AddMemberOutcome, NodeId, RemovalPolicy};
 use store::recovery::new_membership;
 
-use crate::crashes::copy;
-use crate::support::{Cluster, PATIENCE, Switchboard, config, execute, open, query, reopen, succeed, until};
+use crate::crashes::copy_dir;
+use crate::support::{Cluster, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query, reopen, wait_for};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removed_leader_stops_leading_and_serves_no_weak_reads() {
+async fn removed_leader_steps_down_and_rejects_weak_reads() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let removed = cluster.leader().await;
-    succeed(&removed, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    execute_ok(&removed, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     removed
-        .remove(&removed.peer().name.clone(), Majority::Keep)
+        .remove_member(&removed.peer().name.clone(), RemovalPolicy::PreserveQuorum)
         .await
         .expect("other voters stay");
     cluster.nodes.retain(|node| node.peer() != removed.peer());
     let next = cluster.leader().await;
-    let index = succeed(&next, &["INSERT INTO t VALUES(1)"]).await.index;
-    cluster.converged(index).await;
+    let index = execute_ok(&next, &["INSERT INTO t VALUES(1)"]).await.index;
+    cluster.assert_converged(index).await;
     assert_eq!(next.members().len(), 2);
 
-    until("the end of its leadership", || (!removed.is_leader()).then_some(())).await;
+    wait_for("the end of its leadership", || (!removed.is_leader()).then_some(())).await;
     let read = query(&removed, "SELECT count(*) FROM t", ReadLevel::Weak).await;
     assert!(matches!(read, Err(Error::NotLeader { .. })), "{read:?}");
     assert_ne!(removed.leader().as_ref(), Some(removed.peer()));
@@ -34,38 +34,38 @@ async fn a_removed_leader_stops_leading_and_serves_no_weak_reads() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removal_that_would_lose_the_majority_is_refused() {
+async fn removal_that_would_lose_quorum_is_rejected() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let dead = cluster.stop_a_follower(&leader).await;
     let live = cluster.follower().await.peer().name.clone();
-    let refused = leader
-        .remove(&live, Majority::Keep)
+    let rejected = leader
+        .remove_member(&live, RemovalPolicy::PreserveQuorum)
         .await
         .expect_err("only the leader would be left");
-    let text = refused.to_string();
+    let text = rejected.to_string();
     assert!(
-        text.contains(&format!("without {live} there would be no majority")),
+        text.contains(&format!("cannot remove {live} without losing quorum")),
         "{text}"
     );
     assert!(text.contains(&dead.name), "{text}");
-    succeed(&leader, &["INSERT INTO t VALUES(1)"]).await;
-    // The dead one may go, and then the other.
+    execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await;
+    // Removing the stopped node first makes it safe to remove the live one.
     leader
-        .remove(&dead.name, Majority::Keep)
+        .remove_member(&dead.name, RemovalPolicy::PreserveQuorum)
         .await
-        .expect("two are left, and answer");
+        .expect("two reachable voters remain");
     leader
-        .remove(&live, Majority::Keep)
+        .remove_member(&live, RemovalPolicy::PreserveQuorum)
         .await
-        .expect("one is left, and answers");
-    succeed(&leader, &["INSERT INTO t VALUES(2)"]).await;
+        .expect("one reachable voter remains");
+    execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await;
     assert_eq!(leader.members().len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_shut_down_does_not_lead() {
+async fn node_is_not_leader_after_shutdown() {
     let cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
     node.shutdown().await;
@@ -78,30 +78,33 @@ async fn a_node_that_was_shut_down_does_not_lead() {
 async fn a_node_that_moved_is_reached_at_its_new_address() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let mut moved = cluster.stop_a_follower(&leader).await;
-    let lost = moved.name.clone();
+    let moved_name = moved.name.clone();
     moved.address = "elsewhere:4002".to_owned();
-    let back = reopen(moved, &cluster.board).await;
+    let restarted = reopen(moved, &cluster.network).await;
     assert_eq!(
-        leader.add(back.peer().clone(), true).await.expect("known"),
-        Joined::Replaced
+        leader.add_member(restarted.peer().clone(), true).await.expect("known"),
+        AddMemberOutcome::Replaced
     );
-    let index = succeed(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
-    back.wait_applied(index, PATIENCE).await.expect("reached");
+    let index = execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
+    restarted.wait_applied(index, TIMEOUT).await.expect("reached");
     let members = leader.members();
-    let member = members.iter().find(|m| m.peer.id == back.peer().id).expect("a member");
+    let member = members
+        .iter()
+        .find(|m| m.peer.id == restarted.peer().id)
+        .expect("a member");
     assert_eq!(member.peer.address, "elsewhere:4002");
-    assert!(member.voter, "{lost} was a voter");
-    cluster.nodes.push(back);
-    cluster.converged(index).await;
+    assert!(member.voter, "{moved_name} was a voter");
+    cluster.nodes.push(restarted);
+    cluster.assert_converged(index).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wiped_node_comes_back_under_its_name_as_another() {
+async fn wiped_node_rejoins_with_same_name_and_new_id() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let before: Vec<_> = leader.members().iter().map(|m| m.peer.id).collect();
     let wiped = cluster.stop_a_follower(&leader).await;
     let name = wiped.name.clone();
@@ -110,55 +113,63 @@ async fn a_wiped_node_comes_back_under_its_name_as_another() {
         dir: dir.path().to_owned(),
         ..wiped
     };
-    let back = open(wiped, &cluster.board).await.expect("an empty directory");
-    assert!(!before.contains(&back.peer().id), "an identity was used again");
-    let index = succeed(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
-    assert_eq!(back.applied(), 0, "it was appended to under its old identity");
+    let restarted = open(wiped, &cluster.network).await.expect("an empty directory");
+    assert!(!before.contains(&restarted.peer().id), "an identity was reused");
+    let index = execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
+    assert_eq!(restarted.applied(), 0, "received entries under its old identity");
     assert_eq!(
-        leader.add(back.peer().clone(), true).await.expect("admitted"),
-        Joined::Replaced
+        leader
+            .add_member(restarted.peer().clone(), true)
+            .await
+            .expect("admitted"),
+        AddMemberOutcome::Replaced
     );
-    until("promotion", || {
+    wait_for("promotion", || {
         let members = leader.members();
         (members.len() == 3 && members.iter().any(|m| m.peer.name == name && !m.catching_up)).then_some(())
     })
     .await;
-    cluster.nodes.push(back);
-    cluster.converged(index).await;
+    cluster.nodes.push(restarted);
+    cluster.assert_converged(index).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_nodes_that_found_the_same_cluster_found_one() {
-    let board = Arc::new(Switchboard::default());
+async fn concurrent_bootstraps_form_one_cluster() {
+    let network = Arc::new(TestNetwork::default());
     let (mut nodes, mut dirs) = (Vec::new(), Vec::new());
     for name in ["a", "b", "c"] {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        nodes.push(open(config(dir.path(), name, true), &board).await.expect("a new node"));
+        nodes.push(
+            open(config(dir.path(), name, true), &network)
+                .await
+                .expect("a new node"),
+        );
         dirs.push(dir);
     }
     let voters: Vec<_> = nodes.iter().map(|node| node.peer().clone()).collect();
     let (first, second) = tokio::join!(nodes[0].initialize(voters.clone()), nodes[1].initialize(voters.clone()));
-    // Either may have heard of the other first.
+    // One `initialize` call may fail, because a node that was already contacted by the other node is a cluster member
+    // and rejects bootstrapping.
     assert!(first.is_ok() || second.is_ok(), "{first:?} {second:?}");
-    let cluster = Cluster { board, nodes, dirs };
+    let cluster = Cluster { network, nodes, dirs };
     let leader = cluster.leader().await;
-    let index = succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"])
+    let index = execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"])
         .await
         .index;
-    cluster.converged(index).await;
-    assert!(nodes_agree(&cluster));
+    cluster.assert_converged(index).await;
+    assert!(nodes_agree_on_membership(&cluster));
     let again = cluster.nodes[2].initialize(voters).await;
     assert!(matches!(again, Err(Error::Membership(_))), "{again:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn several_joiners_at_once_all_become_voters() {
+async fn concurrently_joining_nodes_all_become_voters() {
     let mut cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     for name in ["b", "c", "d", "e"] {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let node = open(config(dir.path(), name, true), &cluster.board)
+        let node = open(config(dir.path(), name, true), &cluster.network)
             .await
             .expect("a new node");
         cluster.nodes.push(node);
@@ -167,8 +178,8 @@ async fn several_joiners_at_once_all_become_voters() {
     let joins = cluster.nodes[1..].iter().map(|node| {
         let (leader, peer) = (leader.clone(), node.peer().clone());
         tokio::spawn(async move {
-            // Another change may be in progress; a joiner tries again.
-            while leader.add(peer.clone(), true).await.is_err() {
+            // Retry, since another membership change may be in progress.
+            while leader.add_member(peer.clone(), true).await.is_err() {
                 tokio::task::yield_now().await;
             }
         })
@@ -176,38 +187,38 @@ async fn several_joiners_at_once_all_become_voters() {
     for join in joins.collect::<Vec<_>>() {
         join.await.expect("joined");
     }
-    until("five voters", || {
+    wait_for("five voters", || {
         let members = leader.members();
         (members.len() == 5 && members.iter().all(|m| m.voter && !m.catching_up)).then_some(())
     })
     .await;
-    let index = succeed(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
-    cluster.converged(index).await;
+    let index = execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
+    cluster.assert_converged(index).await;
 }
 
-fn nodes_agree(cluster: &Cluster) -> bool {
+fn nodes_agree_on_membership(cluster: &Cluster) -> bool {
     let first = cluster.nodes[0].members();
     cluster.nodes.iter().all(|node| node.members() == first)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_members_of_a_stopped_node_are_those_that_its_log_knows() {
+async fn membership_of_stopped_node_is_read_from_its_log() {
     let mut cluster = Cluster::form(&["a"]).await;
     let first = cluster.leader().await;
-    succeed(&first, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    execute_ok(&first, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let config = cluster.stop(&first).await;
     let (db, old) = (config.dir.join("db"), config.dir.join("old"));
-    copy(&db, &old);
-    let again = reopen(config.clone(), &cluster.board).await;
-    until("leadership", || again.leads().then_some(())).await;
-    let mut joiner = again.peer().clone();
+    copy_dir(&db, &old);
+    let restarted = reopen(config.clone(), &cluster.network).await;
+    wait_for("leadership", || restarted.is_active_leader().then_some(())).await;
+    let mut joiner = restarted.peer().clone();
     (joiner.id, joiner.name, joiner.address) = (NodeId(7), "b".to_owned(), "b:4002".to_owned());
-    again.add(joiner, false).await.expect("a learner");
-    again.shutdown().await;
-    // As after a power failure: the database is behind the log.
-    std::fs::remove_dir_all(&db).expect("there");
-    std::fs::rename(&old, &db).expect("there");
-    let (id, members) = new_membership::read(&config.dir).expect("a stopped node");
+    restarted.add_member(joiner, false).await.expect("a learner");
+    restarted.shutdown().await;
+    // Simulate a power failure after which the database is older than the log.
+    std::fs::remove_dir_all(&db).expect("removed");
+    std::fs::rename(&old, &db).expect("renamed");
+    let (id, members) = new_membership::read_last_members(&config.dir).expect("a stopped node");
     let names: Vec<&str> = members.iter().map(|member| member.peer.name.as_str()).collect();
     assert_eq!((id, names), (first.peer().id, vec!["a", "b"]));
 }

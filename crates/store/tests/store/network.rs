@@ -1,148 +1,153 @@
-//! Tests peers that are slow, hang, or are paused: the others go on.
+//! Tests that the cluster makes progress when peers are slow, unreachable or paused.
 
 use std::time::Duration;
 
 use command::request::ReadLevel;
 
-use crate::support::{Cluster, Fault, PATIENCE, config, execute, open, query, reopen, succeed, until};
+use crate::support::{Cluster, Fault, TIMEOUT, config, execute, execute_ok, open, query, reopen, wait_for};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn connections_that_take_longer_than_a_heartbeat_still_carry_heartbeats() {
+async fn heartbeats_work_when_connecting_takes_longer_than_their_interval() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
-    // A new leader makes new connections.
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    // A new leader opens new connections, which will be slow.
     for node in &cluster.nodes {
         let delay = Duration::from_millis(120);
-        cluster.board.fault(&node.peer().address, Some(Fault::Slow(delay)));
+        cluster
+            .network
+            .set_fault(&node.peer().address, Some(Fault::Slow(delay)));
     }
     let follower = cluster.follower().await;
-    // The transfer itself needs a connection within an election timeout, and may take more than one election.
-    let _ = leader.transfer(Some(&follower.peer().name), PATIENCE).await;
+    // The transfer fails unless a connection is established within an election timeout. Ignore the result, because a
+    // regular election then picks a leader.
+    let _ = leader.transfer_leadership(Some(&follower.peer().name), TIMEOUT).await;
     let leader = cluster.leader().await;
-    // A read index needs a heartbeat's answer, and no write comes to its help.
-    until("a confirmed read", || leader.is_leader().then_some(())).await;
+    // With no concurrent writes, a read index can be confirmed only by a heartbeat response.
+    wait_for("a confirmed read", || leader.is_leader().then_some(())).await;
     let mut confirmed = false;
     for _ in 0..20 {
         confirmed |= query(&leader, "SELECT count(*) FROM t", ReadLevel::Linearizable)
             .await
             .is_ok();
     }
-    assert!(confirmed, "no heartbeat was ever answered");
+    assert!(confirmed, "no heartbeat was acknowledged");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_peer_that_cannot_be_connected_to_does_not_keep_the_log_from_being_purged() {
+async fn unreachable_peer_does_not_block_log_purge() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let lost = cluster
         .nodes
         .iter()
         .position(|n| n.peer() != leader.peer())
         .expect("a follower");
     let node = cluster.nodes.remove(lost);
-    cluster.board.fault(&node.peer().address, Some(Fault::Hangs));
+    cluster.network.set_fault(&node.peer().address, Some(Fault::Hangs));
     node.shutdown().await;
     for id in 1..=100 {
-        succeed(&leader, &[&format!("INSERT INTO t VALUES({id})")]).await;
+        execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id})")]).await;
     }
-    leader.snapshot(Some(0)).await.expect("a snapshot");
-    until("a purged log", || (leader.status().purged > 100).then_some(())).await;
+    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    wait_for("a purged log", || (leader.status().purged > 100).then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_that_is_down_does_not_put_off_snapshots() {
+async fn stopped_follower_does_not_delay_snapshots() {
     let mut cluster = Cluster::form_with(&["a", "b", "c"], |config| config.snapshot_entries = 64).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let lost = cluster
         .nodes
         .iter()
         .position(|n| n.peer() != leader.peer())
         .expect("a follower");
     let node = cluster.nodes.remove(lost);
-    cluster.board.unplug(&node.peer().address);
+    cluster.network.unregister(&node.peer().address);
     node.shutdown().await;
     let mut id = 0;
-    let mut more = async |count: u64| {
+    let mut insert_rows = async |count: u64| {
         for _ in 0..count {
             id += 1;
-            succeed(&leader, &[&format!("INSERT INTO t VALUES({id})")]).await;
+            execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id})")]).await;
         }
     };
-    more(400).await;
-    leader.snapshot(Some(0)).await.expect("a snapshot");
-    until("a purged log", || (leader.status().purged > 300).then_some(())).await;
-    // The follower needs the database now, and cannot be reached.
+    insert_rows(400).await;
+    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    wait_for("a purged log", || (leader.status().purged > 300).then_some(())).await;
+    // The follower now needs a snapshot, but is unreachable.
     let before = leader.status().snapshot.0;
-    more(200).await;
-    until("a snapshot of its own accord", || {
+    insert_rows(200).await;
+    wait_for("an automatic snapshot", || {
         (leader.status().snapshot.0 > before).then_some(())
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_paused_follower_holds_up_neither_writes_nor_shutdown() {
+async fn paused_follower_blocks_neither_writes_nor_shutdown() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY, v BLOB)"]).await;
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY, v BLOB)"]).await;
     let paused = cluster.follower().await;
-    cluster.board.fault(&paused.peer().address, Some(Fault::Silent));
+    cluster
+        .network
+        .set_fault(&paused.peer().address, Some(Fault::Unresponsive));
     paused.shutdown().await;
-    // More than the frames that may wait for one peer.
+    // Write enough to overflow the queue of frames that are waiting to be sent to the paused follower.
     for id in 1..=100 {
-        succeed(&leader, &[&format!("INSERT INTO t VALUES({id}, randomblob(1000000))")]).await;
+        execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id}, randomblob(1000000))")]).await;
     }
-    tokio::time::timeout(PATIENCE, leader.shutdown())
+    tokio::time::timeout(TIMEOUT, leader.shutdown())
         .await
         .expect("shut down in time");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_to_a_node_that_was_shut_down_breaks() {
+async fn shutdown_closes_peer_streams() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let lost = cluster
         .nodes
         .iter()
         .position(|n| n.peer() != leader.peer())
         .expect("a follower");
     let node = cluster.nodes.remove(lost);
-    // It stays plugged in: only its own end of the streams can break them.
+    // The node stays registered on the network, so only the node itself can close its streams.
     node.shutdown().await;
     let (name, dir) = (node.peer().name.clone(), cluster.dirs[lost].path().to_owned());
     drop(node);
-    let back = reopen(config(&dir, &name, true), &cluster.board).await;
-    let index = succeed(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
-    back.wait_applied(index, PATIENCE).await.expect("reached again");
-    cluster.nodes.push(back);
-    cluster.converged(index).await;
+    let restarted = reopen(config(&dir, &name, true), &cluster.network).await;
+    let index = execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
+    restarted.wait_applied(index, TIMEOUT).await.expect("reached again");
+    cluster.nodes.push(restarted);
+    cluster.assert_converged(index).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_majority_nothing_waits_for_ever() {
+async fn requests_fail_instead_of_hanging_without_quorum() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
+    execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     for node in cluster.nodes.iter().filter(|node| node.peer() != leader.peer()) {
-        cluster.board.unplug(&node.peer().address);
+        cluster.network.unregister(&node.peer().address);
         node.shutdown().await;
     }
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let joiner = open(config(dir.path(), "d", true), &cluster.board)
+    let joiner = open(config(dir.path(), "d", true), &cluster.network)
         .await
         .expect("a new node");
-    let added = tokio::time::timeout(PATIENCE, leader.add(joiner.peer().clone(), true)).await;
-    assert!(added.expect("an answer").is_err());
-    let read = tokio::time::timeout(PATIENCE, query(&leader, "SELECT 1", ReadLevel::Linearizable)).await;
-    assert!(read.expect("an answer").is_err());
-    until("an end of the wait for another leader", || {
+    let added = tokio::time::timeout(TIMEOUT, leader.add_member(joiner.peer().clone(), true)).await;
+    assert!(added.expect("a response").is_err());
+    let read = tokio::time::timeout(TIMEOUT, query(&leader, "SELECT 1", ReadLevel::Linearizable)).await;
+    assert!(read.expect("a response").is_err());
+    wait_for("end of waiting for a leader", || {
         (!leader.expects_leader()).then_some(())
     })
     .await;
-    let write = tokio::time::timeout(PATIENCE * 2, execute(&leader, &["INSERT INTO t VALUES(1)"])).await;
-    assert!(write.expect("an answer").is_err());
+    let write = tokio::time::timeout(TIMEOUT * 2, execute(&leader, &["INSERT INTO t VALUES(1)"])).await;
+    assert!(write.expect("a response").is_err());
 }

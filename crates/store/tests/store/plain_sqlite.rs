@@ -1,13 +1,13 @@
-//! Tests that random transactions on a cluster show and leave what plain SQLite shows and leaves.
+//! Differential test: random transactions must return the same results and leave the same data as in plain SQLite.
 
-#![allow(clippy::unwrap_used, reason = "a test's failure is a panic")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 use std::sync::Arc;
 
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
 use command::entry::TransactionStatement;
-use command::request::{Kind, OutcomeKind, ReadLevel, SessionCounters, Statement, StatementResult, Value};
+use command::request::{OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement, StatementResult, Value};
 use parking_lot::Mutex;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::types::ValueRef;
@@ -15,10 +15,10 @@ use rusqlite::{Connection, params};
 use store::Error;
 use store::node::transaction::{CommitOutcome, TransactionMode};
 
-use crate::support::{Cluster, LOOK_AGAIN, PATIENCE, query, succeed};
-use crate::transactions::key;
+use crate::support::{Cluster, POLL_INTERVAL, TIMEOUT, execute_ok, query};
+use crate::transactions::make_commit_key;
 
-const TRANSACTIONS: usize = 80;
+const TRANSACTION_COUNT: usize = 80;
 
 const SCHEMA: &[&str] = &[
     "CREATE TABLE account(id INTEGER PRIMARY KEY, name TEXT UNIQUE, balance INTEGER CHECK(balance >= 0))",
@@ -30,8 +30,8 @@ const SCHEMA: &[&str] = &[
     "CREATE TRIGGER limited BEFORE INSERT ON account WHEN new.balance > 80 BEGIN SELECT RAISE(ABORT, 'too much'); END",
 ];
 
-/// The statements that transactions consist of. `#` is a small number.
-const STATEMENTS: &[&str] = &[
+/// Statement templates. Each `#` is replaced with a random digit.
+const STATEMENT_TEMPLATES: &[&str] = &[
     "INSERT INTO account(name, balance) VALUES('n#', #0)",
     "INSERT INTO account(name, balance) VALUES('n#', #0), ('n#', #0) RETURNING id, name",
     "INSERT OR REPLACE INTO account(name, balance) VALUES('n#', #0)",
@@ -63,7 +63,7 @@ const STATEMENTS: &[&str] = &[
     "SELECT * FROM missing",
 ];
 
-/// SQLite with the clock and the random numbers of the statement that runs, and nothing else of ours.
+/// Plain SQLite, except that it uses each statement's recorded timestamp and random seed.
 struct PlainSqlite {
     connection: Connection,
     random: Arc<Mutex<ChaCha8Rng>>,
@@ -71,15 +71,17 @@ struct PlainSqlite {
 
 impl PlainSqlite {
     fn new() -> Self {
-        let connection = sqlite::clock::plain_database().unwrap();
+        let connection = sqlite::clock::open_plain_database().unwrap();
         let random = Arc::new(Mutex::new(ChaCha8Rng::seed_from_u64(0)));
         let source = Arc::clone(&random);
-        let draw = move |_: &mut rusqlite::functions::Context<'_>| {
+        let random_function = move |_: &mut rusqlite::functions::Context<'_>| {
             let number = source.lock().next_u64().cast_signed();
             Ok(if number < 0 { -(number & i64::MAX) } else { number })
         };
         let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_INNOCUOUS;
-        connection.create_scalar_function("random", 0, flags, draw).unwrap();
+        connection
+            .create_scalar_function("random", 0, flags, random_function)
+            .unwrap();
         connection.execute_batch("PRAGMA foreign_keys = ON").unwrap();
         Self { connection, random }
     }
@@ -96,17 +98,17 @@ impl PlainSqlite {
         counters.unwrap()
     }
 
-    /// Runs a statement at the time at which the cluster has run it, and returns what a client sees.
+    /// Runs a statement with its recorded timestamp and seed, and returns the client-visible result.
     fn run(&self, statement: &TransactionStatement) -> String {
         *self.random.lock() = ChaCha8Rng::seed_from_u64(statement.seed);
         let sql = &statement.statement.as_ref().unwrap().sql;
-        let rows = sqlite::clock::at(statement.clock_us, || self.rows(sql));
+        let rows = sqlite::clock::with_sqlite_clock(statement.clock_us, || self.query_rows(sql));
         match rows {
             Err(rusqlite::Error::SqliteFailure(_, Some(text))) => format!("error: {text}"),
             Err(rusqlite::Error::SqlInputError { msg, .. }) => format!("error: {msg}"),
             Err(error) => panic!("{sql}: {error}"),
             Ok(rows) if !rows.is_empty() => rows.join(" "),
-            Ok(_) if is_counted(sql) => {
+            Ok(_) if reports_change_counters(sql) => {
                 let connection = &self.connection;
                 format!("{} after {}", connection.changes(), connection.last_insert_rowid())
             }
@@ -114,12 +116,12 @@ impl PlainSqlite {
         }
     }
 
-    /// Returns the rows as [`query`] does.
-    fn rows(&self, sql: &str) -> rusqlite::Result<Vec<String>> {
+    /// Returns the rows in the same format as [`query`].
+    fn query_rows(&self, sql: &str) -> rusqlite::Result<Vec<String>> {
         let mut statement = self.connection.prepare(sql)?;
         let columns = statement.column_count();
         let mut rows = statement.raw_query();
-        let mut shown = Vec::new();
+        let mut formatted = Vec::new();
         while let Some(row) = rows.next()? {
             let cells = (0..columns).map(|column| {
                 Ok(match row.get_ref(column)? {
@@ -129,23 +131,25 @@ impl PlainSqlite {
                     ValueRef::Text(bytes) | ValueRef::Blob(bytes) => String::from_utf8_lossy(bytes).into_owned(),
                 })
             });
-            shown.push(cells.collect::<rusqlite::Result<Vec<_>>>()?.join("|"));
+            formatted.push(cells.collect::<rusqlite::Result<Vec<_>>>()?.join("|"));
         }
-        Ok(shown)
+        Ok(formatted)
     }
 }
 
-/// Returns whether a client is shown the counters of `sql`, and not rows or the counters of a statement before it.
-fn is_counted(sql: &str) -> bool {
+/// Returns whether `sql` is an INSERT, UPDATE or DELETE without RETURNING. The test compares `changes()` and
+/// `last_insert_rowid()` only for these statements. Other statements return rows, or report the counters of an earlier
+/// statement.
+fn reports_change_counters(sql: &str) -> bool {
     let is_write = ["INSERT", "UPDATE", "DELETE"].iter().any(|word| sql.starts_with(word));
     is_write && !sql.contains("RETURNING")
 }
 
-/// Returns what a client sees of a result.
-fn shown(sql: &str, result: &StatementResult) -> String {
+/// Formats the client-visible part of a result.
+fn format_result(sql: &str, result: &StatementResult) -> String {
     match &result.kind {
         Some(OutcomeKind::Error(text)) => format!("error: {text}"),
-        Some(OutcomeKind::Changes(changes)) if is_counted(sql) => {
+        Some(OutcomeKind::Changes(changes)) if reports_change_counters(sql) => {
             format!("{} after {}", changes.rows_affected, changes.last_insert_id)
         }
         Some(OutcomeKind::Rows(rows)) if !rows.rows.is_empty() => {
@@ -165,83 +169,90 @@ fn shown(sql: &str, result: &StatementResult) -> String {
     }
 }
 
-/// Draws a statement.
-fn draw_statement(draw: &mut impl FnMut(usize) -> usize) -> String {
-    let parts: Vec<&str> = STATEMENTS[draw(STATEMENTS.len())].split('#').collect();
-    let rest = parts[1..].iter().map(|part| format!("{}{part}", draw(9) + 1));
+fn random_statement(random_below: &mut impl FnMut(usize) -> usize) -> String {
+    let parts: Vec<&str> = STATEMENT_TEMPLATES[random_below(STATEMENT_TEMPLATES.len())]
+        .split('#')
+        .collect();
+    let rest = parts[1..].iter().map(|part| format!("{}{part}", random_below(9) + 1));
     parts[0].to_owned() + &rest.collect::<String>()
 }
 
-/// The transactions run on both followers, and the leader commits them: what plain SQLite is given is the entry of each.
+/// Transactions run on the two followers and commit on the leader. Plain SQLite then replays the statements of each
+/// committed transaction, and must return the same results.
 #[tokio::test(flavor = "multi_thread")]
-async fn random_transactions_show_and_leave_what_plain_sqlite_does() {
+async fn random_transactions_match_plain_sqlite() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
-    succeed(&cluster.leader().await, SCHEMA).await;
+    execute_ok(&cluster.leader().await, SCHEMA).await;
     let plain = PlainSqlite::new();
     plain.connection.execute_batch(&SCHEMA.join(";")).unwrap();
     let mut random = ChaCha8Rng::seed_from_u64(7);
-    let mut draw = |below: usize| random.next_u32() as usize % below;
+    let mut random_below = |below: usize| random.next_u32() as usize % below;
     let (mut committed, mut index) = (0, 0);
-    let mut looks = tokio::time::interval(LOOK_AGAIN);
-    let deadline = tokio::time::Instant::now() + PATIENCE;
-    for number in 0..TRANSACTIONS {
+    let mut poll = tokio::time::interval(POLL_INTERVAL);
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
+    for number in 0..TRANSACTION_COUNT {
         let leader = cluster.leader().await;
         let mut followers = cluster.nodes.iter().filter(|node| node.peer() != leader.peer());
         let follower = followers.nth(number % 2).unwrap();
-        let begun = follower.begin(TransactionMode::Concurrent, plain.counters(), PATIENCE);
-        let mut transaction = begun.await.unwrap();
+        let begin_result = follower.begin_transaction(TransactionMode::Concurrent, plain.counters(), TIMEOUT);
+        let mut transaction = begin_result.await.unwrap();
         transaction.enforce_foreign_keys(true);
         let mut results = Vec::new();
-        for _ in 0..=draw(9) {
-            let sql = draw_statement(&mut draw);
-            let ran = loop {
+        for _ in 0..=random_below(9) {
+            let sql = random_statement(&mut random_below);
+            let result = loop {
                 let statement = vec![Statement::new(&sql)];
-                match transaction.run(statement, Kind::Request, PATIENCE).await {
-                    // The lease ran out on a busy machine, and the transaction has not begun yet.
+                match transaction.run(statement, RequestKind::Request, TIMEOUT).await {
+                    // On a busy machine, the leader's lease can expire before the transaction starts. Retry until it is
+                    // renewed.
                     Err(Error::NotLeader { .. }) if results.is_empty() => {
-                        assert!(looks.tick().await < deadline, "no lease")
+                        assert!(poll.tick().await < deadline, "no lease")
                     }
-                    ran => break ran.unwrap(),
+                    result => break result.unwrap(),
                 }
             };
-            results.push(shown(&sql, &ran[0]));
-            if transaction.aborted().is_some() {
+            results.push(format_result(&sql, &result[0]));
+            if transaction.abort_reason().is_some() {
                 break;
             }
         }
         if cluster.leader().await.peer() == follower.peer() {
-            // Elected meanwhile: it would commit the transaction itself.
+            // The follower has become the leader and would commit the transaction itself.
             continue;
         }
-        // It has no entry if a statement has rolled it back, if it has written nothing, or if a foreign key is violated.
-        let Err(Error::NotLeader { .. }) = transaction.commit(key(&format!("{number}")), PATIENCE).await else {
+        // There is no entry if the transaction rolled back, wrote nothing or violates a foreign key.
+        let Err(Error::NotLeader { .. }) = transaction.commit(make_commit_key(&format!("{number}")), TIMEOUT).await
+        else {
             continue;
         };
         let entry = transaction.take_entry().unwrap();
         plain.connection.execute_batch("BEGIN").unwrap();
-        for (statement, shown) in entry.statements.iter().zip(&results) {
-            assert_eq!(*shown, plain.run(statement), "{number}: {statement:?}");
+        for (statement, formatted) in entry.statements.iter().zip(&results) {
+            assert_eq!(*formatted, plain.run(statement), "{number}: {statement:?}");
         }
         plain.connection.execute_batch("COMMIT").unwrap();
         index = loop {
             let leader = cluster.leader().await;
-            match leader.commit_transaction(entry.clone(), PATIENCE).await {
+            match leader.commit_transaction(entry.clone(), TIMEOUT).await {
                 Ok(CommitOutcome::Committed(at)) => break at,
-                // Certain: nothing happened.
-                Err(Error::NotLeader { .. }) => assert!(looks.tick().await < deadline, "no lease"),
+                // The entry was definitely not appended, so it is safe to retry.
+                Err(Error::NotLeader { .. }) => assert!(poll.tick().await < deadline, "no lease"),
                 outcome => panic!("{number}: {outcome:?}"),
             }
         };
         committed += 1;
     }
-    assert!(committed > TRANSACTIONS / 4, "only {committed} have committed");
-    cluster.converged(index).await;
+    assert!(
+        committed > TRANSACTION_COUNT / 4,
+        "only {committed} transactions committed"
+    );
+    cluster.assert_converged(index).await;
     let tables = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite%' ORDER BY name";
-    let names = plain.rows(tables).unwrap();
+    let names = plain.query_rows(tables).unwrap();
     let contents = names.iter().map(|name| format!("SELECT * FROM {name}"));
     let schema = "SELECT type, name, sql FROM sqlite_schema WHERE name NOT LIKE 'sqlite%' ORDER BY name".to_owned();
     for sql in contents.chain([schema]) {
-        let held = query(&cluster.nodes[0], &sql, ReadLevel::None).await.unwrap();
-        assert_eq!(held, plain.rows(&sql).unwrap(), "{sql}");
+        let actual = query(&cluster.nodes[0], &sql, ReadLevel::None).await.unwrap();
+        assert_eq!(actual, plain.query_rows(&sql).unwrap(), "{sql}");
     }
 }

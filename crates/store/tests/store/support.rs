@@ -1,5 +1,5 @@
-//! Provides nodes for tests: an in-process transport, temporary directories, and waiting for conditions.
-#![expect(clippy::expect_used, reason = "a test's own scaffolding may fail the test")]
+//! Test harness: clusters on an in-process network, in temporary directories, and helpers that wait for conditions.
+#![expect(clippy::expect_used, reason = "test helpers may panic")]
 
 use std::collections::HashMap;
 use std::io;
@@ -9,13 +9,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use command::request::ReadLevel;
-use command::request::{Kind, OutcomeKind, Statement, WriteReply};
-use command::rows::{CellRef, Columns, End, RowSink};
+use command::request::{OutcomeKind, RequestKind, Statement, WriteReply};
+use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use parking_lot::Mutex;
-use sqlite::{Cancel, QueryOptions};
+use sqlite::{QueryCancelToken, QueryOptions};
 use store::config::Config;
 use store::environment::{
-    BoxFuture, Channel, Clock, Duplex, Environment, FRAMES_MAX, Machine, Random, Runner, Transport,
+    BoxFuture, Channel, Clock, Duplex, Environment, HostMachine, QUEUED_FRAMES_MAX, Random, Runner, Transport,
 };
 use store::member::Peer;
 use store::node::ReadRequest;
@@ -23,47 +23,46 @@ use store::{Error, Node};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 
-use crate::stalling::{Stall, Stalling};
+use crate::disk_stalls::{Stall, StallingDisk};
 
-/// Maximum time to wait for a condition before the test fails.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+/// How long a test waits for a condition before it fails.
+pub const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Interval at which a condition is checked.
-pub const LOOK_AGAIN: Duration = Duration::from_millis(5);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// A fault in the connection to an address.
+/// A network fault that affects connections to one address.
 #[derive(Clone, Copy, Debug)]
 pub enum Fault {
-    /// Connecting never ends.
+    /// Connection attempts never complete.
     Hangs,
-    /// Connections stand, and nothing is ever read or answered: a paused process.
-    Silent,
+    /// Connections succeed, but the peer never reads or responds, like a paused process.
+    Unresponsive,
     /// Connecting takes this long.
     Slow(Duration),
 }
 
-/// A transport between the nodes of this process, by address.
+/// An in-process network that routes connections by address.
 #[derive(Default)]
-pub struct Switchboard {
+pub struct TestNetwork {
     nodes: Mutex<HashMap<String, Node>>,
     faults: Mutex<HashMap<String, Fault>>,
-    /// Keeps the flushes of all nodes' logs from ending.
+    /// Stalls the log fsyncs of all nodes.
     pub stall: Arc<Stall>,
-    /// Time from the last reply of apply until consensus receives it.
-    pub apply_time: Mutex<Duration>,
+    /// Delay between applying a batch and reporting it to Raft.
+    pub apply_delay: Mutex<Duration>,
 }
 
-impl Switchboard {
-    pub fn plug(&self, node: &Node) {
+impl TestNetwork {
+    pub fn register(&self, node: &Node) {
         self.nodes.lock().insert(node.peer().address.clone(), node.clone());
     }
 
-    pub fn unplug(&self, address: &str) {
+    pub fn unregister(&self, address: &str) {
         self.nodes.lock().remove(address);
     }
 
-    /// Sets the fault of new connections to `address`. Open connections are not affected.
-    pub fn fault(&self, address: &str, fault: Option<Fault>) {
+    /// Sets the fault for new connections to `address`. Open connections are not affected.
+    pub fn set_fault(&self, address: &str, fault: Option<Fault>) {
         let mut faults = self.faults.lock();
         match fault {
             Some(fault) => faults.insert(address.to_owned(), fault),
@@ -72,22 +71,22 @@ impl Switchboard {
     }
 }
 
-pub struct Wire(pub Arc<Switchboard>);
+pub struct TestTransport(pub Arc<TestNetwork>);
 
-impl Transport for Wire {
+impl Transport for TestTransport {
     fn connect(&self, peer: &Peer, channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
         let node = self.0.nodes.lock().get(&peer.address).cloned();
         let fault = self.0.faults.lock().get(&peer.address).copied();
         Box::pin(async move {
-            let (to, from_here) = mpsc::channel(FRAMES_MAX);
-            let (from_there, back) = mpsc::channel(FRAMES_MAX);
+            let (to, from_here) = mpsc::channel(QUEUED_FRAMES_MAX);
+            let (from_there, back) = mpsc::channel(QUEUED_FRAMES_MAX);
             match fault {
                 Some(Fault::Hangs) => std::future::pending().await,
                 Some(Fault::Slow(delay)) => {
                     let _ = tokio::time::timeout(delay, std::future::pending::<()>()).await;
                 }
-                Some(Fault::Silent) => {
-                    // Held for as long as the other side holds its ends.
+                Some(Fault::Unresponsive) => {
+                    // Keep the channels open until the other side drops its ends.
                     tokio::spawn(async move {
                         let _unread = from_here;
                         from_there.closed().await;
@@ -97,17 +96,17 @@ impl Transport for Wire {
                 None => {}
             }
             let node = node.ok_or_else(|| io::Error::from(io::ErrorKind::ConnectionRefused))?;
-            let theirs = Duplex {
+            let remote = Duplex {
                 tx: from_there,
                 rx: from_here,
             };
-            tokio::spawn(async move { node.accept(channel, theirs).await });
+            tokio::spawn(async move { node.serve_peer_stream(channel, remote).await });
             Ok(Duplex { tx: to, rx: back })
         })
     }
 }
 
-struct WallClock(Arc<Switchboard>);
+struct WallClock(Arc<TestNetwork>);
 
 impl Clock for WallClock {
     fn now_us(&self) -> i64 {
@@ -115,20 +114,20 @@ impl Clock for WallClock {
         i64::try_from(since.as_micros()).expect("before the year 294,000")
     }
 
-    fn apply_time(&self) -> Duration {
-        *self.0.apply_time.lock()
+    fn simulated_apply_delay(&self) -> Duration {
+        *self.0.apply_delay.lock()
     }
 }
 
-struct Counter(AtomicU64);
+struct CounterRandom(AtomicU64);
 
-impl Random for Counter {
+impl Random for CounterRandom {
     fn next(&self) -> u64 {
         self.0.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed)
     }
 }
 
-/// Returns a configuration for busy machines: a leader is not lost after a second of silence.
+/// Returns a node configuration with an election timeout of one second, which tolerates busy machines.
 pub fn config(dir: &Path, name: &str, voter: bool) -> Config {
     Config {
         voter,
@@ -137,34 +136,34 @@ pub fn config(dir: &Path, name: &str, voter: bool) -> Config {
     }
 }
 
-pub async fn open(config: Config, board: &Arc<Switchboard>) -> Result<Node, Error> {
-    open_on(Runner::Threads, config, board).await
+pub async fn open(config: Config, network: &Arc<TestNetwork>) -> Result<Node, Error> {
+    open_on(Runner::Threads, config, network).await
 }
 
-async fn open_on(runner: Runner, config: Config, board: &Arc<Switchboard>) -> Result<Node, Error> {
-    // No two nodes share one, nor a node and the one that comes after it in its place.
+async fn open_on(runner: Runner, config: Config, network: &Arc<TestNetwork>) -> Result<Node, Error> {
+    // Every node gets a unique seed, including after a restart.
     static OPENED: AtomicU64 = AtomicU64::new(1);
     let seed = OPENED.fetch_add(1, Ordering::Relaxed) << 32 | u64::from(std::process::id());
     let environment = Environment {
-        transport: Arc::new(Wire(board.clone())),
-        disk: Arc::new(Stalling {
+        transport: Arc::new(TestTransport(network.clone())),
+        disk: Arc::new(StallingDisk {
             disk: log::FsDisk::new(config.dir.join("log")).expect("a log directory"),
-            stall: board.stall.clone(),
+            stall: network.stall.clone(),
         }),
-        clock: Arc::new(WallClock(board.clone())),
-        random: Arc::new(Counter(AtomicU64::new(seed))),
+        clock: Arc::new(WallClock(network.clone())),
+        random: Arc::new(CounterRandom(AtomicU64::new(seed))),
         runner,
-        machine: Machine::default(),
-        guard: Arc::default(),
+        machine: HostMachine::default(),
+        crash_guard: Arc::default(),
     };
     let node = Node::open(config, environment).await?;
-    board.plug(&node);
+    network.register(&node);
     Ok(node)
 }
 
-/// A cluster of voters named by their letters, each in a directory of its own.
+/// A cluster of voters, each with its own temporary directory.
 pub struct Cluster {
-    pub board: Arc<Switchboard>,
+    pub network: Arc<TestNetwork>,
     pub nodes: Vec<Node>,
     pub dirs: Vec<TempDir>,
 }
@@ -174,38 +173,37 @@ impl Cluster {
         Self::form_with(names, |_| {}).await
     }
 
-    /// Forms a cluster whose nodes have no threads of their own, so that a virtual clock can stand still while they
-    /// work.
+    /// Forms a cluster whose nodes run without threads, so that virtual time does not advance while they work.
     pub async fn form_inline(names: &[&str]) -> Self {
         Self::form_on(Runner::Inline, names, |_| {}).await
     }
 
-    /// Forms a cluster after `change` was applied to each configuration.
+    /// Forms a cluster, applying `change` to each node's configuration.
     pub async fn form_with(names: &[&str], change: impl Fn(&mut Config)) -> Self {
         Self::form_on(Runner::Threads, names, change).await
     }
 
     async fn form_on(runner: Runner, names: &[&str], change: impl Fn(&mut Config)) -> Self {
-        let board = Arc::new(Switchboard::default());
+        let network = Arc::new(TestNetwork::default());
         let (mut nodes, mut dirs) = (Vec::new(), Vec::new());
         for name in names {
             let dir = tempfile::tempdir().expect("a temporary directory");
             let mut config = config(dir.path(), name, true);
             change(&mut config);
-            nodes.push(open_on(runner, config, &board).await.expect("a new node"));
+            nodes.push(open_on(runner, config, &network).await.expect("a new node"));
             dirs.push(dir);
         }
         let voters = nodes.iter().map(|node| node.peer().clone()).collect();
         nodes[0].initialize(voters).await.expect("a new cluster");
-        assert!(nodes[0].is_initialized(), "known as soon as it is done");
-        let cluster = Self { board, nodes, dirs };
+        assert!(nodes[0].is_initialized(), "initialized immediately after bootstrap");
+        let cluster = Self { network, nodes, dirs };
         cluster.leader().await;
         cluster
     }
 
     /// Waits for a leader that is ready, and returns it.
     pub async fn leader(&self) -> Node {
-        until("a leader", || {
+        wait_for("a leader", || {
             self.nodes
                 .iter()
                 .find(|node| node.is_leader() && node.is_ready())
@@ -223,32 +221,32 @@ impl Cluster {
             .expect("a second node")
     }
 
-    /// Stops a follower, whose directory stays, and returns its configuration. A test that opens it again must put it
-    /// last.
+    /// Stops a follower and returns its configuration. Its directory moves to the end of `dirs`, so a test that reopens
+    /// the node must push it to the end of `nodes`.
     pub async fn stop_a_follower(&mut self, leader: &Node) -> Config {
         let follower = self.nodes.iter().find(|node| node.peer() != leader.peer());
         let follower = follower.expect("a follower").clone();
         self.stop(&follower).await
     }
 
-    /// Stops `node` like [`Self::stop_a_follower`].
+    /// Stops `node` and returns its configuration. See [`Self::stop_a_follower`] for how to reopen it.
     pub async fn stop(&mut self, node: &Node) -> Config {
-        let is_it = |other: &Node| other.peer() == node.peer();
-        let nth = self.nodes.iter().position(is_it).expect("a node of the cluster");
+        let is_target = |other: &Node| other.peer() == node.peer();
+        let nth = self.nodes.iter().position(is_target).expect("a node of the cluster");
         let node = self.nodes.remove(nth);
         let dir = self.dirs.remove(nth);
         let config = config(dir.path(), &node.peer().name, true);
         self.dirs.push(dir);
-        self.board.unplug(&node.peer().address);
+        self.network.unregister(&node.peer().address);
         node.shutdown().await;
         config
     }
 
-    /// Waits until every node has applied `index`, and checks that all hold the same content.
-    pub async fn converged(&self, index: u64) {
+    /// Waits until every node has applied `index`, and asserts that their content is identical.
+    pub async fn assert_converged(&self, index: u64) {
         let mut hashes = Vec::new();
         for node in &self.nodes {
-            node.wait_applied(index, PATIENCE).await.expect("applied in time");
+            node.wait_applied(index, TIMEOUT).await.expect("applied in time");
             hashes.push(node.content_hash().await.expect("hashable").hash);
         }
         assert!(
@@ -259,31 +257,33 @@ impl Cluster {
 }
 
 /// Waits until `probe` returns a value.
-pub async fn until<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
-    let deadline = tokio::time::Instant::now() + PATIENCE;
-    let mut looks = tokio::time::interval(LOOK_AGAIN);
+pub async fn wait_for<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
+    let mut poll = tokio::time::interval(POLL_INTERVAL);
     loop {
         if let Some(found) = probe() {
             return found;
         }
-        assert!(looks.tick().await < deadline, "no {what} within {PATIENCE:?}");
+        assert!(poll.tick().await < deadline, "no {what} within {TIMEOUT:?}");
     }
 }
 
 pub async fn execute(node: &Node, statements: &[&str]) -> Result<WriteReply, Error> {
     let statements = statements.iter().map(|sql| Statement::new(*sql)).collect();
-    node.write(node.stamp(statements, Kind::Execute, true), PATIENCE).await
+    node.write(node.stamp(statements, RequestKind::Execute, true), TIMEOUT)
+        .await
 }
 
-/// Executes `statements`, and expects no error anywhere in the reply.
-pub async fn succeed(node: &Node, statements: &[&str]) -> WriteReply {
-    let mut looks = tokio::time::interval(LOOK_AGAIN);
-    let deadline = tokio::time::Instant::now() + PATIENCE;
+/// Executes `statements` and asserts that none of them fails.
+pub async fn execute_ok(node: &Node, statements: &[&str]) -> WriteReply {
+    let mut poll = tokio::time::interval(POLL_INTERVAL);
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
     let reply = loop {
         match execute(node, statements).await {
-            // Certain: nothing happened. The lease ran out on a busy machine.
-            Err(Error::NotLeader { leader: None }) => assert!(looks.tick().await < deadline, "no lease"),
-            answer => break answer.expect("taken"),
+            // The leader's lease expired on a busy machine. The write was definitely not appended, so it is safe to
+            // retry.
+            Err(Error::NotLeader { leader: None }) => assert!(poll.tick().await < deadline, "no lease"),
+            result => break result.expect("write accepted"),
         }
     };
     assert_eq!(reply.error, None);
@@ -293,20 +293,20 @@ pub async fn succeed(node: &Node, statements: &[&str]) -> WriteReply {
     reply
 }
 
-pub fn read(level: ReadLevel) -> ReadRequest {
+pub fn make_read_request(level: ReadLevel) -> ReadRequest {
     ReadRequest {
         level,
         freshness: None,
         freshness_strict: false,
         min_index: 0,
-        timeout: PATIENCE,
+        timeout: TIMEOUT,
     }
 }
 
-/// Writes one row after another until `stop`. Returns which rows were acknowledged, refused, or of unknown outcome.
-pub async fn insert_until(node: Node, first: u64, stop: Arc<AtomicBool>) -> Inserted {
-    let mut inserted = Inserted::default();
-    let mut looks = tokio::time::interval(LOOK_AGAIN);
+/// Inserts rows with consecutive IDs, starting at `first`, until `stop` is set or a write has an unknown outcome.
+pub async fn insert_until_stopped(node: Node, first: u64, stop: Arc<AtomicBool>) -> InsertOutcomes {
+    let mut inserted = InsertOutcomes::default();
+    let mut poll = tokio::time::interval(POLL_INTERVAL);
     let mut id = first;
     while !stop.load(Ordering::Relaxed) {
         match execute(&node, &[&format!("INSERT INTO t(id) VALUES({id})")]).await {
@@ -316,12 +316,16 @@ pub async fn insert_until(node: Node, first: u64, stop: Arc<AtomicBool>) -> Inse
                 inserted.index = reply.index;
             }
             Err(
-                Error::NotLeader { .. } | Error::Transferring | Error::Enqueue | Error::Overloaded(_) | Error::NotReady,
+                Error::NotLeader { .. }
+                | Error::TransferInProgress
+                | Error::EnqueueTimeout
+                | Error::Overloaded(_)
+                | Error::NotReady,
             ) => {
-                inserted.refused.push(id);
-                looks.tick().await;
+                inserted.rejected.push(id);
+                poll.tick().await;
             }
-            Err(Error::LeadershipLost | Error::Unconfirmed | Error::Stopped(_)) => {
+            Err(Error::LeadershipLost | Error::ApplyTimeout | Error::Stopped(_)) => {
                 inserted.unknown.push(id);
                 return inserted;
             }
@@ -332,41 +336,46 @@ pub async fn insert_until(node: Node, first: u64, stop: Arc<AtomicBool>) -> Inse
     inserted
 }
 
-/// The results of one writer's inserts.
+/// The row IDs of one writer's inserts, by outcome.
 #[derive(Debug, Default)]
-pub struct Inserted {
+pub struct InsertOutcomes {
     pub acknowledged: Vec<u64>,
     pub unknown: Vec<u64>,
-    pub refused: Vec<u64>,
-    /// The last acknowledged index.
+    pub rejected: Vec<u64>,
+    /// The log index of the last acknowledged insert.
     pub index: u64,
 }
 
-/// Returns the ids in table `t` of a node, whatever its state.
-pub async fn ids(node: &Node) -> Vec<u64> {
+/// Returns the IDs in table `t`, read at level `none`.
+pub async fn read_ids(node: &Node) -> Vec<u64> {
     let rows = query(node, "SELECT id FROM t ORDER BY id", ReadLevel::None)
         .await
         .expect("readable");
     rows.iter().map(|row| row.parse().expect("a number")).collect()
 }
 
-/// Returns the rows of a query at a level, each as text with `|` between cells.
+/// Runs a query at `level` and returns each row as a string with `|` between cells.
 pub async fn query(node: &Node, sql: &str, level: ReadLevel) -> Result<Vec<String>, Error> {
-    node.confirm(read(level)).await?;
-    let mut sink = Text::default();
+    node.confirm_read(make_read_request(level)).await?;
+    let mut sink = TextSink::default();
     let statements = [Statement::new(sql)];
     let readers = node.readers();
-    let mut reader = readers.check_out(PATIENCE).expect("a reader");
+    let mut reader = readers.check_out(TIMEOUT).expect("a reader");
     reader
-        .query(&statements, &QueryOptions::default(), &mut sink, &Cancel::new())
+        .query(
+            &statements,
+            &QueryOptions::default(),
+            &mut sink,
+            &QueryCancelToken::new(),
+        )
         .expect("readable");
     Ok(sink.0)
 }
 
 #[derive(Default)]
-struct Text(Vec<String>);
+struct TextSink(Vec<String>);
 
-impl RowSink for Text {
+impl RowSink for TextSink {
     fn columns(&mut self, _columns: &Columns) -> std::ops::ControlFlow<()> {
         std::ops::ControlFlow::Continue(())
     }
@@ -385,22 +394,22 @@ impl RowSink for Text {
         std::ops::ControlFlow::Continue(())
     }
 
-    fn end(&mut self, end: End, _elapsed: Duration) -> std::ops::ControlFlow<()> {
-        if let End::Failed(text) = end {
+    fn end(&mut self, end: ResultEnd, _elapsed: Duration) -> std::ops::ControlFlow<()> {
+        if let ResultEnd::Failed(text) = end {
             self.0.push(format!("error: {text}"));
         }
         std::ops::ControlFlow::Continue(())
     }
 }
 
-/// Opens a directory again as soon as its last owner has let go of it.
-pub async fn reopen(config: Config, board: &Arc<Switchboard>) -> Node {
-    let deadline = tokio::time::Instant::now() + PATIENCE;
-    let mut looks = tokio::time::interval(LOOK_AGAIN);
+/// Reopens a data directory as soon as the previous node has unlocked it.
+pub async fn reopen(config: Config, network: &Arc<TestNetwork>) -> Node {
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
+    let mut poll = tokio::time::interval(POLL_INTERVAL);
     loop {
-        match open(config.clone(), board).await {
+        match open(config.clone(), network).await {
             Ok(node) => return node,
-            Err(Error::Locked(_)) => assert!(looks.tick().await < deadline, "still locked after {PATIENCE:?}"),
+            Err(Error::DataDirLocked(_)) => assert!(poll.tick().await < deadline, "still locked after {TIMEOUT:?}"),
             Err(error) => panic!("reopen: {error:?}"),
         }
     }

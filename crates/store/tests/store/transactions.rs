@@ -1,150 +1,158 @@
-//! Tests transactions over several requests on a cluster of three nodes.
-#![expect(clippy::expect_used, reason = "a test's own scaffolding may fail the test")]
+//! Tests interactive transactions on a three-node cluster.
+#![expect(clippy::expect_used, reason = "test helpers may panic")]
 
 use std::time::Duration;
 
-use command::request::{ClientKey, Key, KeyOrigin, Kind, OutcomeKind, ReadLevel, SessionCounters, Statement};
-use store::node::transaction::{CommitOutcome, Transaction, TransactionMode};
+use command::request::{
+    ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement,
+};
+use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 use store::{Error, Node};
 
-use crate::support::{Cluster, PATIENCE, query, succeed};
+use crate::support::{Cluster, TIMEOUT, execute_ok, query};
 
-/// Returns the key of a COMMIT.
-pub fn key(name: &str) -> Key {
+/// Returns an idempotency key for a COMMIT.
+pub fn make_commit_key(name: &str) -> IdempotencyKey {
     let key = ClientKey {
         key: name.to_owned(),
         ..ClientKey::default()
     };
-    Key {
+    IdempotencyKey {
         origin: Some(KeyOrigin::Client(key)),
     }
 }
 
-async fn begin(node: &Node, mode: TransactionMode) -> Transaction {
-    let begun = node.begin(mode, SessionCounters::default(), PATIENCE).await;
-    begun.unwrap_or_else(|error| panic!("begin: {error}"))
+async fn begin_transaction(node: &Node, mode: TransactionMode) -> InteractiveTransaction {
+    let result = node.begin_transaction(mode, SessionCounters::default(), TIMEOUT).await;
+    result.unwrap_or_else(|error| panic!("begin: {error}"))
 }
 
 /// Runs a statement that must not fail.
-async fn run(transaction: &mut Transaction, sql: &str) {
-    let ran = transaction
-        .run(vec![Statement::new(sql)], Kind::Request, PATIENCE)
+async fn run_ok(transaction: &mut InteractiveTransaction, sql: &str) {
+    let result = transaction
+        .run(vec![Statement::new(sql)], RequestKind::Request, TIMEOUT)
         .await;
-    let results = ran.expect("an open transaction");
+    let results = result.expect("an open transaction");
     assert!(!matches!(results[0].kind, Some(OutcomeKind::Error(_))), "{results:?}");
 }
 
-async fn shop() -> (Cluster, Node) {
+async fn form_cluster_with_stock_table() -> (Cluster, Node) {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    succeed(&leader, &["CREATE TABLE stock(id INTEGER PRIMARY KEY, n)"]).await;
-    succeed(&leader, &["INSERT INTO stock VALUES(1, 5)"]).await;
+    execute_ok(&leader, &["CREATE TABLE stock(id INTEGER PRIMARY KEY, n)"]).await;
+    execute_ok(&leader, &["INSERT INTO stock VALUES(1, 5)"]).await;
     (cluster, leader)
 }
 
-async fn stock(node: &Node) -> Vec<String> {
+async fn read_stock(node: &Node) -> Vec<String> {
     let rows = query(node, "SELECT n FROM stock ORDER BY id", ReadLevel::Linearizable).await;
     rows.expect("allowed")
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn others_see_a_transaction_once_it_has_committed() {
-    let (_cluster, leader) = shop().await;
+async fn transaction_is_visible_only_after_commit() {
+    let (_cluster, leader) = form_cluster_with_stock_table().await;
     for mode in [TransactionMode::Write, TransactionMode::Deferred] {
-        let before = stock(&leader).await;
-        let mut transaction = begin(&leader, mode).await;
-        run(&mut transaction, "SELECT n FROM stock").await;
-        run(&mut transaction, "UPDATE stock SET n = n - 1").await;
-        assert_eq!(stock(&leader).await, before);
-        let committed = transaction.commit(key(&format!("{mode:?}")), PATIENCE).await;
+        let before = read_stock(&leader).await;
+        let mut transaction = begin_transaction(&leader, mode).await;
+        run_ok(&mut transaction, "SELECT n FROM stock").await;
+        run_ok(&mut transaction, "UPDATE stock SET n = n - 1").await;
+        assert_eq!(read_stock(&leader).await, before);
+        let committed = transaction.commit(make_commit_key(&format!("{mode:?}")), TIMEOUT).await;
         assert!(matches!(committed, Ok(CommitOutcome::Committed(_))), "{committed:?}");
     }
-    assert_eq!(stock(&leader).await, ["3"]);
-    let mut rolled_back = begin(&leader, TransactionMode::Write).await;
-    run(&mut rolled_back, "DELETE FROM stock").await;
+    assert_eq!(read_stock(&leader).await, ["3"]);
+    let mut rolled_back = begin_transaction(&leader, TransactionMode::Write).await;
+    run_ok(&mut rolled_back, "DELETE FROM stock").await;
     rolled_back.rollback();
-    assert_eq!(stock(&leader).await, ["3"]);
+    assert_eq!(read_stock(&leader).await, ["3"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_runs_transactions_that_the_leader_commits() {
-    let (cluster, leader) = shop().await;
+    let (cluster, leader) = form_cluster_with_stock_table().await;
     let follower = cluster.nodes.iter().find(|node| !node.is_leader()).expect("a follower");
-    let refused = follower
-        .begin(TransactionMode::Write, SessionCounters::default(), PATIENCE)
+    let rejected = follower
+        .begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT)
         .await;
-    assert!(matches!(refused, Err(Error::NotLeader { .. })));
+    assert!(matches!(rejected, Err(Error::NotLeader { .. })));
     let mut outcomes = Vec::new();
     let (mut one, mut other) = (
-        begin(follower, TransactionMode::Concurrent).await,
-        begin(follower, TransactionMode::Concurrent).await,
+        begin_transaction(follower, TransactionMode::Concurrent).await,
+        begin_transaction(follower, TransactionMode::Concurrent).await,
     );
     for transaction in [&mut one, &mut other] {
-        run(transaction, "SELECT n FROM stock").await;
-        run(transaction, "UPDATE stock SET n = 4").await;
+        run_ok(transaction, "SELECT n FROM stock").await;
+        run_ok(transaction, "UPDATE stock SET n = 4").await;
     }
     for (name, transaction) in [("one", &mut one), ("other", &mut other)] {
-        let refused = transaction.commit(key(name), PATIENCE).await;
-        assert!(matches!(refused, Err(Error::NotLeader { .. })), "{refused:?}");
+        let rejected = transaction.commit(make_commit_key(name), TIMEOUT).await;
+        assert!(matches!(rejected, Err(Error::NotLeader { .. })), "{rejected:?}");
         let entry = transaction.take_entry().expect("not proposed");
-        outcomes.push(leader.commit_transaction(entry, PATIENCE).await.expect("decided"));
+        outcomes.push(leader.commit_transaction(entry, TIMEOUT).await.expect("decided"));
     }
     assert!(matches!(
         outcomes[..],
         [CommitOutcome::Committed(_), CommitOutcome::Conflict]
     ));
-    // Whoever asks later is told the same.
-    let asked = leader.abort_transaction(key("one"), PATIENCE).await.expect("decided");
-    assert!(matches!(asked, CommitOutcome::Committed(_)), "{asked:?}");
-    assert_eq!(stock(follower).await, ["4"]);
+    // A later abort reports the same outcome.
+    let outcome = leader
+        .abort_transaction(make_commit_key("one"), TIMEOUT)
+        .await
+        .expect("decided");
+    assert!(matches!(outcome, CommitOutcome::Committed(_)), "{outcome:?}");
+    assert_eq!(read_stock(follower).await, ["4"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deferred_transaction_notices_at_its_first_write_what_others_have_changed() {
-    let (_cluster, leader) = shop().await;
-    let mut unharmed = begin(&leader, TransactionMode::Deferred).await;
-    run(&mut unharmed, "SELECT n FROM stock WHERE id = 1").await;
-    succeed(&leader, &["INSERT INTO stock VALUES(2, 7)"]).await;
-    run(&mut unharmed, "UPDATE stock SET n = n + 1").await;
-    let committed = unharmed.commit(key("unharmed"), PATIENCE).await;
+async fn deferred_transaction_detects_conflicts_at_first_write() {
+    let (_cluster, leader) = form_cluster_with_stock_table().await;
+    let mut unaffected = begin_transaction(&leader, TransactionMode::Deferred).await;
+    run_ok(&mut unaffected, "SELECT n FROM stock WHERE id = 1").await;
+    execute_ok(&leader, &["INSERT INTO stock VALUES(2, 7)"]).await;
+    run_ok(&mut unaffected, "UPDATE stock SET n = n + 1").await;
+    let committed = unaffected.commit(make_commit_key("unharmed"), TIMEOUT).await;
     assert!(matches!(committed, Ok(CommitOutcome::Committed(_))), "{committed:?}");
-    assert_eq!(stock(&leader).await, ["6", "8"]);
+    assert_eq!(read_stock(&leader).await, ["6", "8"]);
 
-    let mut late = begin(&leader, TransactionMode::Deferred).await;
-    run(&mut late, "SELECT n FROM stock").await;
-    succeed(&leader, &["UPDATE stock SET n = 0"]).await;
+    let mut late = begin_transaction(&leader, TransactionMode::Deferred).await;
+    run_ok(&mut late, "SELECT n FROM stock").await;
+    execute_ok(&leader, &["UPDATE stock SET n = 0"]).await;
     let write = vec![Statement::new("UPDATE stock SET n = 9")];
-    let refused = late.run(write.clone(), Kind::Execute, PATIENCE).await;
-    assert!(matches!(refused, Err(Error::TransactionConflict)), "{refused:?}");
-    // It never runs outside of the transaction.
-    let over = late.run(write, Kind::Execute, PATIENCE).await;
-    assert!(matches!(over, Err(Error::TransactionAborted(_))), "{over:?}");
-    assert_eq!(stock(&leader).await, ["0", "0"]);
+    let rejected = late.run(write.clone(), RequestKind::Execute, TIMEOUT).await;
+    assert!(matches!(rejected, Err(Error::TransactionConflict)), "{rejected:?}");
+    // The statement must not run in autocommit mode after the transaction has ended.
+    let aborted = late.run(write, RequestKind::Execute, TIMEOUT).await;
+    assert!(matches!(aborted, Err(Error::TransactionAborted(_))), "{aborted:?}");
+    assert_eq!(read_stock(&leader).await, ["0", "0"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_transaction_that_only_reads_refuses_writes_and_commits() {
-    let (_cluster, leader) = shop().await;
-    let mut reading = begin(&leader, TransactionMode::Read).await;
+async fn read_only_transaction_rejects_writes_but_can_commit() {
+    let (_cluster, leader) = form_cluster_with_stock_table().await;
+    let mut reading = begin_transaction(&leader, TransactionMode::Read).await;
     let write = vec![Statement::new("UPDATE stock SET n = 9")];
-    let refused = reading.run(write, Kind::Execute, PATIENCE).await.expect("open");
+    let rejected = reading.run(write, RequestKind::Execute, TIMEOUT).await.expect("open");
     assert!(
-        matches!(&refused[0].kind, Some(OutcomeKind::Error(text)) if text.contains("readonly")),
-        "{refused:?}"
+        matches!(&rejected[0].kind, Some(OutcomeKind::Error(text)) if text.contains("readonly")),
+        "{rejected:?}"
     );
-    let committed = reading.commit(key("reading"), PATIENCE).await;
+    let committed = reading.commit(make_commit_key("reading"), TIMEOUT).await;
     assert!(matches!(committed, Ok(CommitOutcome::Committed(_))), "{committed:?}");
-    assert_eq!(stock(&leader).await, ["5"]);
+    assert_eq!(read_stock(&leader).await, ["5"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_idle_transaction_delays_another_write_for_a_second_at_most() {
-    let (_cluster, leader) = shop().await;
-    let mut idle = begin(&leader, TransactionMode::Write).await;
-    run(&mut idle, "SELECT n FROM stock").await;
-    let late = tokio::time::timeout(Duration::from_secs(10), succeed(&leader, &["UPDATE stock SET n = 1"]));
-    late.await.expect("the write passes");
-    run(&mut idle, "UPDATE stock SET n = 2").await;
-    let committed = idle.commit(key("idle"), PATIENCE).await;
+async fn idle_transaction_delays_other_writes_at_most_one_second() {
+    let (_cluster, leader) = form_cluster_with_stock_table().await;
+    let mut idle = begin_transaction(&leader, TransactionMode::Write).await;
+    run_ok(&mut idle, "SELECT n FROM stock").await;
+    let late = tokio::time::timeout(
+        Duration::from_secs(10),
+        execute_ok(&leader, &["UPDATE stock SET n = 1"]),
+    );
+    late.await.expect("the write proceeds");
+    run_ok(&mut idle, "UPDATE stock SET n = 2").await;
+    let committed = idle.commit(make_commit_key("idle"), TIMEOUT).await;
     assert_eq!(committed.expect("decided"), CommitOutcome::Conflict);
 }

@@ -1,4 +1,4 @@
-# Everything at once; scripts/manifests plays it.
+# Enables all features together. Tested by scripts/manifests.
 replicaCount: 3
 readReplicaCount: 1
 users:

@@ -1,3 +1,3 @@
-# A lone node.
+# A single-node cluster.
 replicaCount: 1
 networkPolicy: false

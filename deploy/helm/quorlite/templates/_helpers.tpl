@@ -4,7 +4,7 @@
 {{- $name | trunc 40 | trimSuffix "-" -}}
 {{- end -}}
 
-{{- /* What the pods of a role are found by. */ -}}
+{{- /* Selector labels for all pods of this release. */ -}}
 {{- define "quorlite.selector" -}}
 app.kubernetes.io/name: {{ .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name }}
@@ -17,7 +17,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end -}}
 
-{{- /* More than half of the nodes that start first, and the same when three become five: no pod restarts for that. */ -}}
+{{- /* A majority of the initial voters. The value is the same for three and five nodes, so scaling up restarts no pods. */ -}}
 {{- define "quorlite.bootstrapExpect" -}}
 {{- $nodes := int .Values.replicaCount -}}
 {{- min $nodes (max 3 (add 1 (div $nodes 2))) -}}
@@ -27,7 +27,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- if or .Values.users .Values.backup .Values.restore }}yes{{ end -}}
 {{- end -}}
 
-{{- /* The words of quorlited that voters and read replicas share. */ -}}
+{{- /* The quorlited flags that voters and read replicas share. */ -}}
 {{- define "quorlite.args" -}}
 - -disco-mode=dns
 - {{ printf "-disco-config={\"name\":\"%s-headless\"}" (include "quorlite.name" .) | squote }}

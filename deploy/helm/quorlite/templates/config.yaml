@@ -12,7 +12,7 @@ stringData:
   {{- if and (not $password) $before }}{{ $password = index $before.data "node-password" | default "" | b64dec }}{{ end }}
   {{- if not $password }}{{ $password = randAlphaNum 32 }}{{ end }}
   node-password: {{ $password | quote }}
-  {{- /* Probes have no password: everybody may ask whether a node is ready. */}}
+  {{- /* Probes do not authenticate, so allow anonymous readiness checks. */}}
   {{- $node := dict "username" "_system_quorlite" "password" $password "perms" (list "join" "join-read-replica" "remove") }}
   {{- $probe := dict "username" "*" "perms" (list "ready") }}
   users.json: {{ concat (list $node $probe) .Values.users | toJson | quote }}

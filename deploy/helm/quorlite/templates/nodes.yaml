@@ -22,13 +22,13 @@ spec:
     metadata:
       labels: *labels
       annotations:
-        # Users are read again when they change; what is said of backups is read at the start.
+        # Restarts the pods when the backup settings change, because they are read only at startup. Users are reloaded live.
         checksum/backup: {{ list $.Values.backup $.Values.restore | toJson | sha256sum | trunc 16 | quote }}
         {{- with $.Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      # A node needs -stop-delay, and up to 10 s for requests in progress.
+      # Shutdown takes -stop-delay, plus up to 10 s to finish in-flight requests.
       terminationGracePeriodSeconds: 60
       securityContext: {runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000}
       topologySpreadConstraints:
@@ -62,7 +62,7 @@ spec:
             - -bootstrap-expect={{ include "quorlite.bootstrapExpect" $ }}
             {{- end }}
           env:
-            # A node looks its peers up again until DNS knows them: it need not wait before it starts.
+            # Nodes retry DNS lookups until their peers appear, so no startup delay is needed.
             - {name: START_DELAY, value: "0"}
             {{- with $.Values.env }}
             {{- toYaml . | nindent 12 }}
@@ -78,7 +78,7 @@ spec:
             httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 1
             timeoutSeconds: 2
-          # Not whether there is a leader: without a majority, restarts make it worse.
+          # Liveness must not depend on a leader: restarting pods makes a quorum loss worse.
           livenessProbe:
             httpGet: {path: "/readyz?noleader", port: http, scheme: {{ $scheme }}}
             initialDelaySeconds: 30
@@ -116,7 +116,7 @@ spec:
         {{- end }}
         resources: {requests: {storage: {{ $.Values.storage.size }}}}
 ---
-# Machines that are emptied take one node at a time.
+# Allow only one pod at a time to be evicted, e.g. during `kubectl drain`.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -3,7 +3,7 @@
 {{- if .Values.readReplicaCount }}{{ $_ := set $roles "replica" (printf "%s-replica" $name) }}{{ end -}}
 {{- range $role, $service := $roles }}
 ---
-# For clients: any node that is ready takes any request.
+# The service for clients. Any ready node can handle any request.
 apiVersion: v1
 kind: Service
 metadata:
@@ -20,7 +20,7 @@ spec:
   ports:
     - {name: http, port: {{ $.Values.service.port }}, targetPort: http}
 ---
-# For the nodes, which find each other before they are ready.
+# The headless service for peer discovery. It includes pods that are not ready yet.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,16 +1,16 @@
-//! Tests the benchmark's flags.
+//! Tests command-line parsing.
 
 use super::*;
 
 #[test]
-fn flags_are_read_and_have_defaults() {
-    let options = Options::parse(&[]).unwrap();
+fn flags_override_defaults() {
+    let options = RunnerOptions::parse(&[]).unwrap();
     assert_eq!(
-        (options.rounds, options.time, options.quorlited.clone()),
+        (options.rounds, options.duration, options.quorlited.clone()),
         (3, Duration::from_secs(2), None)
     );
-    assert!(options.quorlite.ends_with("quorlite") && options.wants("anything"));
-    let words = [
+    assert!(options.quorlite.ends_with("quorlite") && options.is_selected("anything"));
+    let args = [
         "--quorlited",
         "/x/quorlited",
         "--rounds",
@@ -20,22 +20,22 @@ fn flags_are_read_and_have_defaults() {
         "--only",
         "reads",
     ];
-    let options = Options::parse(&words).unwrap();
-    assert_eq!((options.rounds, options.time), (5, Duration::from_millis(500)));
+    let options = RunnerOptions::parse(&args).unwrap();
+    assert_eq!((options.rounds, options.duration), (5, Duration::from_millis(500)));
     assert_eq!(options.quorlited, Some("/x/quorlited".into()));
-    assert!(options.wants("point reads, none") && !options.wants("durable writes"));
+    assert!(options.is_selected("point reads, none") && !options.is_selected("durable writes"));
 }
 
 #[test]
-fn what_makes_no_sense_is_named() {
-    for (words, text) in [
-        (&["--rounds"][..], "--rounds needs a value"),
-        (&["--rounds", "0"], "at least one"),
+fn errors_name_the_invalid_flag() {
+    for (args, text) in [
+        (&["--rounds"][..], "--rounds requires a value"),
+        (&["--rounds", "0"], "must be at least 1"),
         (&["--rounds", "x"], "--rounds x"),
         (&["--seconds", "-1"], "--seconds -1"),
         (&["--fast", "1"], "unknown flag --fast"),
     ] {
-        let error = format!("{:#}", Options::parse(words).unwrap_err());
-        assert!(error.contains(text), "{words:?}: {error}");
+        let error = format!("{:#}", RunnerOptions::parse(args).unwrap_err());
+        assert!(error.contains(text), "{args:?}: {error}");
     }
 }

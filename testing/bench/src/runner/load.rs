@@ -1,63 +1,71 @@
-//! Runs the load generator once, as a process of its own.
+//! Runs the load generator as a child process and parses its report.
 
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, bail};
 use serde_json::Value;
 
-use crate::options::Options;
+use crate::options::RunnerOptions;
 
 #[cfg(test)]
 mod tests;
 
-/// Figures of a run.
+/// The results of one load generator run.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Load {
-    /// Rows per second; of queued writes, those applied.
+pub struct LoadResults {
+    /// Rows per second. For queued writes, this is the rate at which rows were applied.
     pub rows_per_s: f64,
-    /// Rows acknowledged in all, warm-up included.
+    /// Total number of acknowledged rows, including the warmup.
     pub acknowledged: f64,
     /// Median latency of a request, in milliseconds.
     pub p50_ms: f64,
-    /// 99th percentile, in milliseconds.
+    /// 99th percentile latency, in milliseconds.
     pub p99_ms: f64,
-    /// Longest, in milliseconds.
+    /// Maximum latency, in milliseconds.
     pub max_ms: f64,
 }
 
-/// Runs `quorlite bench LINE` against `address`.
+/// Runs `quorlite bench` against `address`. `arguments` is split at whitespace.
 ///
 /// # Errors
 ///
-/// If the run is not a result: what failed first.
-pub fn run(options: &Options, line: &str, address: &str) -> anyhow::Result<Load> {
+/// Fails if the load generator cannot be run, or if it reports the run as invalid, e.g. because a request failed. In
+/// the second case, the error is one of the failure messages from its report.
+pub fn run(options: &RunnerOptions, arguments: &str, address: &str) -> anyhow::Result<LoadResults> {
     let mut command = Command::new(&options.quorlite);
     command
         .arg("bench")
-        .args(line.split_whitespace())
+        .args(arguments.split_whitespace())
         .args(["--json", "-a", address]);
     let output = command
         .stdin(Stdio::null())
         .output()
-        .context("start the load generator")?;
+        .context("could not start the load generator")?;
     let Ok(report) = serde_json::from_slice::<Value>(&output.stdout) else {
         bail!("{}", String::from_utf8_lossy(&output.stderr).trim());
     };
-    parse(&report)
+    parse_report(&report)
 }
 
-fn parse(report: &Value) -> anyhow::Result<Load> {
-    if report["good"] != true {
+fn parse_report(report: &Value) -> anyhow::Result<LoadResults> {
+    if report["valid"] != true {
         let failures = report["failures"].as_object();
-        let first = failures
+        let failure_message = failures
             .and_then(|failures| failures.values().next())
             .and_then(|failure| failure["first"].as_str());
-        bail!("{}", first.unwrap_or("acknowledged rows are missing"));
+        bail!(
+            "{}",
+            failure_message.unwrap_or("the load generator found that acknowledged rows are missing from the database")
+        );
     }
-    let number = |value: &Value| value.as_f64().context("the report lacks a number");
+    let number = |value: &Value| {
+        value
+            .as_f64()
+            .context("the load generator's report is missing a numeric field")
+    };
     let latency = &report["latency_us"];
     let applied = report["queue"]["applied_per_s"].as_f64();
-    Ok(Load {
+    Ok(LoadResults {
         rows_per_s: applied.map_or_else(|| number(&report["rows_per_s"]), Ok)?,
         acknowledged: number(&report["acknowledged"])?,
         p50_ms: number(&latency["p50"])? / 1e3,

@@ -1,4 +1,4 @@
-//! Reads what a process and a server report of themselves: `/proc`, and single HTTP requests outside the measurement.
+//! Reads process and server statistics from `/proc` and over HTTP, outside the measurement interval.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -10,53 +10,50 @@ use serde_json::Value;
 #[cfg(test)]
 mod tests;
 
-const TIMEOUT: Duration = Duration::from_secs(5);
-/// Paths at which a server may report its flushes, and the ends of the names that the counter may have.
-const COUNTERS: [&str; 2] = ["/status", "/debug/vars"];
-const FLUSHES: [&str; 2] = ["flushes", "num_flushes"];
+const HTTP_READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// Endpoints that may report a server's fsync count.
+const FSYNC_COUNTER_ENDPOINTS: [&str; 2] = ["/status", "/debug/vars"];
+/// A JSON field whose name ends in one of these suffixes is treated as the fsync counter.
+const FSYNC_COUNTER_SUFFIXES: [&str; 2] = ["flushes", "num_flushes"];
 
-/// The status of `GET path`.
-///
-/// # Errors
-///
-/// If there is no HTTP answer.
-pub fn status(address: &str, path: &str) -> anyhow::Result<u16> {
-    Ok(get(address, path)?.0)
+/// Returns the status code of `GET path`.
+pub fn fetch_status_code(address: &str, path: &str) -> anyhow::Result<u16> {
+    Ok(http_get(address, path)?.0)
 }
 
-/// The status and body of `GET path`. HTTP/1.0, so that the body ends with the connection.
-///
-/// # Errors
-///
-/// If there is no HTTP answer.
-pub fn get(address: &str, path: &str) -> anyhow::Result<(u16, Vec<u8>)> {
+/// Returns the status code and body of `GET path`. Uses HTTP/1.0, so that the body ends when the connection closes.
+pub fn http_get(address: &str, path: &str) -> anyhow::Result<(u16, Vec<u8>)> {
     let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(TIMEOUT))?;
+    stream.set_read_timeout(Some(HTTP_READ_TIMEOUT))?;
     write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n")?;
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer)?;
-    let head_end = answer
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response)?;
+    let head_end = response
         .windows(4)
-        .position(|four| four == b"\r\n\r\n")
-        .context("no head")?;
-    let status = answer
+        .position(|window| window == b"\r\n\r\n")
+        .context("HTTP response ended before the end of its headers")?;
+    let status = response
         .get(9..12)
         .and_then(|digits| std::str::from_utf8(digits).ok()?.parse().ok());
-    Ok((status.context("no status")?, answer.split_off(head_end + 4)))
+    Ok((
+        status.context("HTTP response has no valid status code")?,
+        response.split_off(head_end + 4),
+    ))
 }
 
-/// Returns the number of flushes of a server's log, if the server reports it.
-pub fn flushes(address: &str) -> Option<u64> {
-    COUNTERS.iter().find_map(|path| {
-        let (_, body) = get(address, path).ok()?;
-        find_number(&serde_json::from_slice(&body).ok()?)
+/// Fetches the number of log fsyncs from the server at `address`. Returns `None` if the server does not report it.
+pub fn fetch_fsync_count(address: &str) -> Option<u64> {
+    FSYNC_COUNTER_ENDPOINTS.iter().find_map(|path| {
+        let (_, body) = http_get(address, path).ok()?;
+        find_fsync_count(&serde_json::from_slice(&body).ok()?)
     })
 }
 
-/// HTTP address of the leader among `nodes`, if one of them knows it.
-pub fn leader(nodes: &[String]) -> Option<String> {
+/// Queries `nodes`, a list of HTTP addresses, and returns the leader's address. Returns `None` if no node knows a
+/// leader.
+pub fn find_leader(nodes: &[String]) -> Option<String> {
     nodes.iter().find_map(|node| {
-        let (_, body) = get(node, "/nodes?ver=2").ok()?;
+        let (_, body) = http_get(node, "/nodes?ver=2").ok()?;
         let list: Value = serde_json::from_slice(&body).ok()?;
         let leader = list["nodes"].as_array()?.iter().find(|node| node["leader"] == true)?;
         let url = leader["api_addr"].as_str()?;
@@ -64,41 +61,33 @@ pub fn leader(nodes: &[String]) -> Option<String> {
     })
 }
 
-/// Resident memory in bytes.
-///
-/// # Errors
-///
-/// If `/proc` does not say.
-pub fn resident_bytes(process: u32) -> anyhow::Result<u64> {
-    Ok(field(&format!("/proc/{process}/status"), "VmRSS:")? * 1024)
+/// Returns the resident memory of a process in bytes.
+pub fn read_resident_bytes(pid: u32) -> anyhow::Result<u64> {
+    Ok(read_proc_field(&format!("/proc/{pid}/status"), "VmRSS:")? * 1024)
 }
 
-/// Bytes that a process has caused to be written to disks since it began.
-///
-/// # Errors
-///
-/// If `/proc` does not say.
-pub fn written_bytes(process: u32) -> anyhow::Result<u64> {
-    field(&format!("/proc/{process}/io"), "write_bytes:")
+/// Returns the number of bytes that a process has written to disk since it started.
+pub fn read_written_bytes(pid: u32) -> anyhow::Result<u64> {
+    read_proc_field(&format!("/proc/{pid}/io"), "write_bytes:")
 }
 
-fn field(path: &str, name: &str) -> anyhow::Result<u64> {
-    let text = std::fs::read_to_string(path).with_context(|| format!("read {path}"))?;
-    number_after(&text, name).with_context(|| format!("no {name} in {path}"))
+fn read_proc_field(path: &str, name: &str) -> anyhow::Result<u64> {
+    let text = std::fs::read_to_string(path).with_context(|| format!("could not read {path}"))?;
+    parse_field_value(&text, name).with_context(|| format!("could not find the field {name} in {path}"))
 }
 
-fn number_after(text: &str, name: &str) -> Option<u64> {
+fn parse_field_value(text: &str, name: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(name))?;
     line.split_whitespace().next()?.parse().ok()
 }
 
-/// The first number whose name is that of a count of flushes, however deep.
-fn find_number(value: &Value) -> Option<u64> {
+/// Searches `value` recursively for the first fsync counter.
+fn find_fsync_count(value: &Value) -> Option<u64> {
     let members = value.as_object()?;
-    let named = members
+    let counter = members
         .iter()
-        .find(|(name, _)| FLUSHES.iter().any(|end| name.ends_with(end)));
-    named
+        .find(|(name, _)| FSYNC_COUNTER_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)));
+    counter
         .and_then(|(_, number)| number.as_u64())
-        .or_else(|| members.values().find_map(find_number))
+        .or_else(|| members.values().find_map(find_fsync_count))
 }

@@ -1,184 +1,200 @@
-//! Prints the table, as Markdown for docs/concepts/performance.md and as JSON for programs.
+//! Formats the results as Markdown for docs/concepts/performance.md, or as JSON.
 
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
 
-use super::rows::{self, ROWS, Row};
-use super::samples::{Measure, Medians, Samples};
-use crate::options::Options;
+use super::samples::{BenchMetric, Medians, Samples};
+use super::scenarios::{self, BenchScenario, SCENARIOS};
+use crate::options::RunnerOptions;
 
 #[cfg(test)]
 mod tests;
 
-/// The tables as Markdown: floors, loads beside their floors, cost per row, starts and memory.
-pub fn markdown(options: &Options, samples: &Samples) -> String {
+/// Formats the Markdown tables: baselines, throughput, I/O cost per row, and startup time and memory.
+pub fn format_markdown(options: &RunnerOptions, samples: &Samples) -> String {
     let mut text = format!(
-        "{} rounds of {} s a row, medians; {} cores, {}\n\n",
+        "medians of {} rounds, {} s per scenario; {} cores, {}\n\n",
         options.rounds,
-        options.time.as_secs_f64(),
+        options.duration.as_secs_f64(),
         std::thread::available_parallelism().map_or(0, std::num::NonZero::get),
-        machine(),
+        describe_machine(),
     );
-    floors(&mut text, samples);
+    write_baseline_table(&mut text, samples);
     if options.quorlited.is_some() {
-        loads(&mut text, options, samples);
-        costs(&mut text, options, samples);
-        others(&mut text, samples);
+        write_throughput_table(&mut text, options, samples);
+        write_io_cost_table(&mut text, options, samples);
+        write_startup_and_memory_table(&mut text, samples);
     }
     text
 }
 
-/// Every figure of every turn, and what is missing.
-pub fn json(options: &Options, samples: &Samples) -> Value {
-    let figures = samples.measured().map(|(row, measure)| {
-        let medians = samples.medians(row, measure);
-        let turns = samples
-            .turns(row, measure)
+/// Formats all samples and failures as JSON.
+pub fn format_json(options: &RunnerOptions, samples: &Samples) -> Value {
+    let results = samples.measured_metrics().map(|(scenario, metric)| {
+        let medians = samples.medians(scenario, metric);
+        let pairs = samples
+            .samples(scenario, metric)
             .iter()
-            .map(|turn| json!([turn.value, turn.floor]));
+            .map(|sample| json!([sample.value, sample.baseline]));
         json!({
-            "row": row,
-            "measure": measure.name(),
+            "row": scenario,
+            "measure": metric.name(),
             "median": medians.map(|medians| medians.value),
-            "floor": medians.and_then(|medians| medians.floor),
+            "baseline": medians.and_then(|medians| medians.baseline),
             "ratio": medians.and_then(|medians| medians.ratio),
-            "turns": turns.collect::<Vec<_>>(),
+            "samples": pairs.collect::<Vec<_>>(),
         })
     });
-    let missing = samples.missing().map(|(row, reason)| (row.to_owned(), json!(reason)));
+    let failures = samples
+        .failures()
+        .map(|(scenario, reason)| (scenario.to_owned(), json!(reason)));
     json!({
         "rounds": options.rounds,
-        "seconds": options.time.as_secs_f64(),
-        "machine": machine(),
-        "figures": figures.collect::<Vec<_>>(),
-        "missing": missing.collect::<serde_json::Map<_, _>>(),
+        "seconds": options.duration.as_secs_f64(),
+        "machine": describe_machine(),
+        "results": results.collect::<Vec<_>>(),
+        "missing": failures.collect::<serde_json::Map<_, _>>(),
     })
 }
 
-fn floors(text: &mut String, samples: &Samples) {
-    text.push_str("| floor | per s | p50 ms | p99 ms | max ms | flushes per row | bytes per row |\n");
+fn write_baseline_table(text: &mut String, samples: &Samples) {
+    text.push_str("| baseline | per s | p50 ms | p99 ms | max ms | fsyncs per row | bytes per row |\n");
     text.push_str("| --- | ---: | ---: | ---: | ---: | ---: | ---: |\n");
-    let is_shown = |(row, measure): &(&str, Measure)| *measure == Measure::Main && is_floor(row);
-    let mut rows: Vec<&str> = samples.measured().filter(is_shown).map(|(row, _)| row).collect();
-    rows.sort_by_key(|row| by_clients(row));
-    for row in rows {
-        let cell = |measure, digits| number(samples.medians(row, measure).map(|medians| medians.value), digits);
+    let is_shown = |(scenario, metric): &(&str, BenchMetric)| *metric == BenchMetric::Primary && is_baseline(scenario);
+    let mut titles: Vec<&str> = samples
+        .measured_metrics()
+        .filter(is_shown)
+        .map(|(scenario, _)| scenario)
+        .collect();
+    titles.sort_by_key(|scenario| sort_key(scenario));
+    for scenario in titles {
+        let cell =
+            |metric, digits| format_optional(samples.medians(scenario, metric).map(|medians| medians.value), digits);
         let _ = writeln!(
             text,
-            "| {row} | {} | {} | {} | {} | {} | {} |",
-            cell(Measure::Main, 0),
-            cell(Measure::P50, 3),
-            cell(Measure::P99, 3),
-            cell(Measure::Max, 1),
-            cell(Measure::Flushes, 3),
-            cell(Measure::Bytes, 0),
+            "| {scenario} | {} | {} | {} | {} | {} | {} |",
+            cell(BenchMetric::Primary, 0),
+            cell(BenchMetric::P50, 3),
+            cell(BenchMetric::P99, 3),
+            cell(BenchMetric::Max, 1),
+            cell(BenchMetric::FsyncsPerRow, 3),
+            cell(BenchMetric::BytesPerRow, 0),
         );
     }
 }
 
-fn loads(text: &mut String, options: &Options, samples: &Samples) {
+fn write_throughput_table(text: &mut String, options: &RunnerOptions, samples: &Samples) {
     text.push_str(
-        "\n| rows per s | rqlite v10.3 | quorlite | floor | ratio | p50 ms | p99 ms | max ms | floor's p99 |\n",
+        "\n| rows per s | rqlite v10.3 | quorlite | baseline | ratio | p50 ms | p99 ms | max ms | baseline p99 |\n",
     );
     text.push_str("| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n");
-    for row in wanted(options) {
-        let title = row.title();
-        let Some(main) = samples.medians(&title, Measure::Main) else {
-            let reason = samples.reason(&title).unwrap_or("not measured");
+    for scenario in selected_scenarios(options) {
+        let title = scenario.title();
+        let Some(main) = samples.medians(&title, BenchMetric::Primary) else {
+            let reason = samples.failure_reason(&title).unwrap_or("not measured");
             let _ = writeln!(
                 text,
                 "| {title} | {} | n/a: {} |",
-                grouped(row.reference, 0),
+                format_number(scenario.rqlite_rows_per_s, 0),
                 reason.replace('|', "/")
             );
             continue;
         };
-        let value = |measure, digits| number(samples.medians(&title, measure).map(|medians| medians.value), digits);
-        let floor_p99 = samples.medians(&title, Measure::P99).and_then(|medians| medians.floor);
+        let value =
+            |metric, digits| format_optional(samples.medians(&title, metric).map(|medians| medians.value), digits);
+        let baseline_p99 = samples
+            .medians(&title, BenchMetric::P99)
+            .and_then(|medians| medians.baseline);
         let _ = writeln!(
             text,
             "| {title} | {} | {} | {} | {} | {} | {} | {} | {} |",
-            grouped(row.reference, 0),
-            grouped(main.value, 0),
-            number(main.floor, 0),
-            percent(main.ratio),
-            value(Measure::P50, 3),
-            value(Measure::P99, 3),
-            value(Measure::Max, 1),
-            number(floor_p99, 3),
+            format_number(scenario.rqlite_rows_per_s, 0),
+            format_number(main.value, 0),
+            format_optional(main.baseline, 0),
+            format_percent(main.ratio),
+            value(BenchMetric::P50, 3),
+            value(BenchMetric::P99, 3),
+            value(BenchMetric::Max, 1),
+            format_optional(baseline_p99, 3),
         );
     }
 }
 
-fn costs(text: &mut String, options: &Options, samples: &Samples) {
-    let counted: Vec<&Row> = wanted(options).filter(|row| row.is_counted()).collect();
-    if counted.is_empty() {
+fn write_io_cost_table(text: &mut String, options: &RunnerOptions, samples: &Samples) {
+    let scenarios: Vec<&BenchScenario> = selected_scenarios(options)
+        .filter(|scenario| scenario.tracks_io())
+        .collect();
+    if scenarios.is_empty() {
         return;
     }
-    text.push_str("\n| cost of a row | flushes | floor | ratio | bytes written | floor | ratio |\n");
+    text.push_str("\n| cost per row | fsyncs | baseline | ratio | bytes written | baseline | ratio |\n");
     text.push_str("| --- | ---: | ---: | ---: | ---: | ---: | ---: |\n");
-    for row in counted {
-        let title = row.title();
-        let cells = |measure, digits| match samples.medians(&title, measure) {
+    for scenario in scenarios {
+        let title = scenario.title();
+        let cells = |metric, digits| match samples.medians(&title, metric) {
             Some(Medians {
-                value, floor, ratio, ..
+                value, baseline, ratio, ..
             }) => {
                 let ratio = ratio.map_or_else(|| "–".to_owned(), |ratio| format!("{ratio:.2} x"));
-                format!("{} | {} | {ratio}", grouped(value, digits), number(floor, digits))
+                format!(
+                    "{} | {} | {ratio}",
+                    format_number(value, digits),
+                    format_optional(baseline, digits)
+                )
             }
-            None => "n/a: the server does not tell | – | –".to_owned(),
+            None => "n/a: not reported by the server | – | –".to_owned(),
         };
         let _ = writeln!(
             text,
             "| {title} | {} | {} |",
-            cells(Measure::Flushes, 3),
-            cells(Measure::Bytes, 0)
+            cells(BenchMetric::FsyncsPerRow, 3),
+            cells(BenchMetric::BytesPerRow, 0)
         );
     }
 }
 
-fn others(text: &mut String, samples: &Samples) {
+fn write_startup_and_memory_table(text: &mut String, samples: &Samples) {
     text.push_str("\n| | rqlite v10.3 | quorlite |\n| --- | ---: | ---: |\n");
-    for (name, unit, reference) in rows::OTHERS {
-        let value = match samples.medians(name, Measure::Main) {
-            Some(medians) => format!("{} {unit}", grouped(medians.value, 1)),
-            None => format!("n/a: {}", samples.reason(name).unwrap_or("not measured")),
+    for (name, unit, rqlite_result) in scenarios::STARTUP_AND_MEMORY_ROWS {
+        let value = match samples.medians(name, BenchMetric::Primary) {
+            Some(medians) => format!("{} {unit}", format_number(medians.value, 1)),
+            None => format!("n/a: {}", samples.failure_reason(name).unwrap_or("not measured")),
         };
-        let _ = writeln!(text, "| {name} | {reference} {unit} | {value} |");
+        let _ = writeln!(text, "| {name} | {rqlite_result} {unit} | {value} |");
     }
 }
 
-fn wanted(options: &Options) -> impl Iterator<Item = &'static Row> {
-    ROWS.iter().filter(|row| options.wants(row.name))
+fn selected_scenarios(options: &RunnerOptions) -> impl Iterator<Item = &'static BenchScenario> {
+    SCENARIOS.iter().filter(|scenario| options.is_selected(scenario.name))
 }
 
-/// Whether a name is not that of a load or of another figure of the server.
-fn is_floor(name: &str) -> bool {
+/// Returns whether `name` refers to a baseline rather than to a Quorlite measurement.
+fn is_baseline(name: &str) -> bool {
     ["raw ", "bare ", "HTTP "].iter().any(|start| name.starts_with(start))
 }
 
-/// Sorts by name, then by the number of clients.
-fn by_clients(title: &str) -> (&str, u32) {
+/// Returns a key that sorts titles by name, then by client count.
+fn sort_key(title: &str) -> (&str, u32) {
     let Some((name, clients)) = title.rsplit_once(", ") else {
         return (title, 0);
     };
-    match clients.split_once(' ').and_then(|(number, _)| number.parse().ok()) {
-        Some(number) => (name, number),
+    match clients.split_once(' ').and_then(|(count, _)| count.parse().ok()) {
+        Some(count) => (name, count),
         None => (title, 0),
     }
 }
 
-fn percent(ratio: Option<f64>) -> String {
+fn format_percent(ratio: Option<f64>) -> String {
     ratio.map_or_else(|| "–".to_owned(), |ratio| format!("{:.0} %", ratio * 100.0))
 }
 
-fn number(value: Option<f64>, digits: usize) -> String {
-    value.map_or_else(|| "–".to_owned(), |value| grouped(value, digits))
+fn format_optional(value: Option<f64>, digits: usize) -> String {
+    value.map_or_else(|| "–".to_owned(), |value| format_number(value, digits))
 }
 
-/// A number with its thousands apart.
-fn grouped(value: f64, digits: usize) -> String {
+/// Formats a number with thousands separators and `digits` decimal places.
+fn format_number(value: f64, digits: usize) -> String {
     let text = format!("{value:.digits$}");
     let (whole, fraction) = text
         .split_once('.')
@@ -196,18 +212,18 @@ fn grouped(value: f64, digits: usize) -> String {
     }
 }
 
-/// The machine's processor and load, since neither can be told from the figures.
-fn machine() -> String {
+/// Describes the CPU model and load average, which are needed to interpret the results.
+fn describe_machine() -> String {
     let cpu = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = cpu
         .lines()
         .find_map(|line| line.strip_prefix("model name"))
         .unwrap_or_default();
     let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    let minutes: Vec<&str> = load.split_whitespace().take(3).collect();
+    let load_averages: Vec<&str> = load.split_whitespace().take(3).collect();
     format!(
         "{}; load average at the end {}",
         model.trim_start_matches(['\t', ' ', ':']),
-        minutes.join(" ")
+        load_averages.join(" ")
     )
 }

@@ -1,42 +1,43 @@
-//! Runs one round: raw floors, bare servers, one node, three nodes; all on fresh directories.
+//! Runs one benchmark round in fresh directories: the disk and SQLite baselines, then the single-node scenarios, then
+//! the three-node scenarios.
 
 use std::path::Path;
 
-use super::children::{Bare, Node};
-use super::load::{self, Load};
-use super::rows::{self, Floor, ROWS, Row, Site};
-use super::samples::{Measure, Samples};
-use super::{probe, say};
-use crate::floors;
-use crate::options::Options;
+use super::load::{self, LoadResults};
+use super::processes::{BaselineServer, BenchNode};
+use super::samples::{BenchMetric, Samples};
+use super::scenarios::{self, Baseline, BenchScenario, SCENARIOS, TargetNode};
+use super::{print_progress, probe};
+use crate::baselines;
+use crate::options::RunnerOptions;
 
-/// Requests of 1,000 rows before the restart that is measured.
-const RESTART_LOAD: &str = "bulk -n 120";
-const WARMUP: &str = "300ms";
+/// The workload that runs before the timed restart: 120 requests of 1,000 rows.
+const RESTART_WORKLOAD: &str = "bulk -n 120";
+const WARMUP_DURATION: &str = "300ms";
 
-/// The bare servers of a round.
-struct Floors {
-    noop: Bare,
-    read: Bare,
-    write: Bare,
-    /// The same, with its disk on a thread of its own.
-    apart: Bare,
-    /// The same on three nodes, leader first.
-    replicated: [Bare; 3],
+/// The baseline servers for one round.
+struct BaselineServers {
+    noop: BaselineServer,
+    read: BaselineServer,
+    write: BaselineServer,
+    /// The write server with a separate disk thread.
+    disk_thread: BaselineServer,
+    /// The replicated write server: the leader, followed by its two followers.
+    replicated: [BaselineServer; 3],
 }
 
-/// Counters of a process since its start.
+/// A server's cumulative fsyncs and bytes written.
 #[derive(Debug, Clone, Copy)]
-struct Counts {
-    flushes: Option<u64>,
+struct IoCounters {
+    fsyncs: Option<u64>,
     bytes: u64,
 }
 
-/// A load, and what each of its rows cost.
+/// The results of one load generator run, and its I/O cost per inserted row.
 #[derive(Debug, Clone, Copy)]
-struct Run {
-    load: Load,
-    flushes_per_row: Option<f64>,
+struct Measurement {
+    load: LoadResults,
+    fsyncs_per_row: Option<f64>,
     bytes_per_row: f64,
 }
 
@@ -44,33 +45,43 @@ struct Run {
 ///
 /// # Errors
 ///
-/// If a floor cannot be measured. What the server cannot do is noted in `samples`.
-pub fn run(options: &Options, samples: &mut Samples) -> anyhow::Result<()> {
+/// Fails if a baseline cannot be measured. Failures of the server under test are recorded in `samples` instead.
+pub fn run(options: &RunnerOptions, samples: &mut Samples) -> anyhow::Result<()> {
     let dir = tempfile::Builder::new()
         .prefix("quorlite-bench-")
         .tempdir_in(&options.dir)?;
-    raw(options, dir.path(), samples)?;
-    let floors = start_floors(dir.path())?;
+    measure_raw_baselines(options, dir.path(), samples)?;
+    let servers = start_baseline_servers(dir.path())?;
     if options.quorlited.is_none() {
-        return floors_alone(options, &floors, samples);
+        return measure_baselines_only(options, &servers, samples);
     }
-    if let Err(error) = lone(options, dir.path(), &floors, samples) {
-        miss_site(options, samples, |site| site == Site::Lone, &format!("{error:#}"));
+    if let Err(error) = measure_single_node(options, dir.path(), &servers, samples) {
+        record_target_failure(
+            options,
+            samples,
+            |target| target == TargetNode::Single,
+            &format!("{error:#}"),
+        );
     }
-    if let Err(error) = cluster(options, dir.path(), &floors, samples) {
-        miss_site(options, samples, |site| site != Site::Lone, &format!("{error:#}"));
+    if let Err(error) = measure_cluster(options, dir.path(), &servers, samples) {
+        record_target_failure(
+            options,
+            samples,
+            |target| target != TargetNode::Single,
+            &format!("{error:#}"),
+        );
     }
     Ok(())
 }
 
-fn raw(options: &Options, dir: &Path, samples: &mut Samples) -> anyhow::Result<()> {
-    say("  raw disk and raw SQLite");
-    let disk = floors::disk::flushes(dir, options.time)?;
-    let sqlite = floors::sqlite::figures(dir, options.time / 2)?;
+fn measure_raw_baselines(options: &RunnerOptions, dir: &Path, samples: &mut Samples) -> anyhow::Result<()> {
+    print_progress("  raw disk and raw SQLite");
+    let disk = baselines::disk::measure_fsyncs(dir, options.duration)?;
+    let sqlite = baselines::sqlite::measure_throughput(dir, options.duration / 2)?;
     for (name, value) in [
-        (rows::RAW_FLUSHES, disk.per_s),
+        (scenarios::RAW_FSYNCS_TITLE, disk.fsyncs_per_s),
         ("raw SQLite, inserts, 1 per transaction", sqlite.inserts),
-        (rows::RAW_INSERTS, sqlite.inserts_batched),
+        (scenarios::RAW_INSERTS_TITLE, sqlite.inserts_batched),
         (
             "raw SQLite, inserts, 1 per transaction, in a savepoint",
             sqlite.inserts_savepoint,
@@ -80,260 +91,358 @@ fn raw(options: &Options, dir: &Path, samples: &mut Samples) -> anyhow::Result<(
             sqlite.inserts_batched_savepoint,
         ),
         ("raw SQLite, point selects", sqlite.selects),
-        (rows::RAW_SCANS, sqlite.scans * floors::sqlite::BIG_ROWS as f64),
+        (
+            scenarios::RAW_SCANS_TITLE,
+            sqlite.scans * baselines::sqlite::SCAN_TABLE_ROWS as f64,
+        ),
     ] {
-        samples.add(name, Measure::Main, value, None);
+        samples.add(name, BenchMetric::Primary, value, None);
     }
-    samples.add(rows::RAW_FLUSHES, Measure::P50, disk.p50_us / 1e3, None);
-    samples.add(rows::RAW_FLUSHES, Measure::P99, disk.p99_us / 1e3, None);
+    samples.add(scenarios::RAW_FSYNCS_TITLE, BenchMetric::P50, disk.p50_us / 1e3, None);
+    samples.add(scenarios::RAW_FSYNCS_TITLE, BenchMetric::P99, disk.p99_us / 1e3, None);
     Ok(())
 }
 
-fn start_floors(dir: &Path) -> anyhow::Result<Floors> {
-    let sub = |name: &str| {
+fn start_baseline_servers(dir: &Path) -> anyhow::Result<BaselineServers> {
+    let create_subdir = |name: &str| {
         let path = dir.join(name);
         std::fs::create_dir(&path).map(|()| path)
     };
-    let first = Bare::start("follower", Some(&sub("floor-first")?), &[])?;
-    let second = Bare::start("follower", Some(&sub("floor-second")?), &[])?;
+    let first = BaselineServer::start("follower", Some(&create_subdir("floor-first")?), &[])?;
+    let second = BaselineServer::start("follower", Some(&create_subdir("floor-second")?), &[])?;
     let followers = [&*first.address, &*second.address];
-    Ok(Floors {
-        noop: Bare::start("noop", None, &[])?,
-        read: Bare::start("read", Some(&sub("floor-read")?), &[])?,
-        write: Bare::start("write", Some(&sub("floor-write")?), &[])?,
-        apart: Bare::start("apart", Some(&sub("floor-apart")?), &[])?,
+    Ok(BaselineServers {
+        noop: BaselineServer::start("noop", None, &[])?,
+        read: BaselineServer::start("read", Some(&create_subdir("floor-read")?), &[])?,
+        write: BaselineServer::start("write", Some(&create_subdir("floor-write")?), &[])?,
+        disk_thread: BaselineServer::start("apart", Some(&create_subdir("floor-apart")?), &[])?,
         replicated: [
-            Bare::start("replicated", Some(&sub("floor-leader")?), &followers)?,
+            BaselineServer::start("replicated", Some(&create_subdir("floor-leader")?), &followers)?,
             first,
             second,
         ],
     })
 }
 
-/// Without a server: each floor once, under every load that some row puts on it.
-fn floors_alone(options: &Options, floors: &Floors, samples: &mut Samples) -> anyhow::Result<()> {
-    let mut done = Vec::new();
-    for row in ROWS.iter().filter(|row| options.wants(row.name)) {
-        if !done.contains(&(row.floor, row.clients)) {
-            done.push((row.floor, row.clients));
-            floor_turn(options, floors, row, samples)?;
+/// Measures only the baselines, once for each client count that a selected scenario uses.
+fn measure_baselines_only(
+    options: &RunnerOptions,
+    servers: &BaselineServers,
+    samples: &mut Samples,
+) -> anyhow::Result<()> {
+    let mut measured = Vec::new();
+    for scenario in SCENARIOS.iter().filter(|scenario| options.is_selected(scenario.name)) {
+        if !measured.contains(&(scenario.baseline, scenario.clients)) {
+            measured.push((scenario.baseline, scenario.clients));
+            measure_baseline(options, servers, scenario, samples)?;
         }
     }
     Ok(())
 }
 
-/// Runs the floor of a row; there is nothing to run for a raw one.
-fn floor_turn(options: &Options, floors: &Floors, row: &Row, samples: &mut Samples) -> anyhow::Result<Option<Run>> {
-    let (name, server, work) = match row.floor {
-        Floor::Write => ("bare write server", &floors.write, "write --no-setup"),
-        Floor::Replicated => (
+/// Measures a scenario's baseline server. Returns `None` if the scenario is compared with the raw disk or raw SQLite
+/// instead, because those were already measured at the start of the round.
+///
+/// If the scenario tracks I/O, this function also measures the write server that has a separate disk thread, and
+/// records that result in `samples`.
+fn measure_baseline(
+    options: &RunnerOptions,
+    servers: &BaselineServers,
+    scenario: &BenchScenario,
+    samples: &mut Samples,
+) -> anyhow::Result<Option<Measurement>> {
+    let (name, server, workload) = match scenario.baseline {
+        Baseline::Write => ("bare write server", &servers.write, "write --no-setup"),
+        Baseline::Replicated => (
             "bare write server on three nodes",
-            &floors.replicated[0],
+            &servers.replicated[0],
             "write --no-setup",
         ),
-        Floor::Read => ("bare read server", &floors.read, "read --no-setup"),
-        Floor::Noop => ("HTTP no-op server", &floors.noop, "write --no-setup"),
-        Floor::Raw(_) => return Ok(None),
+        Baseline::Read => ("bare read server", &servers.read, "read --no-setup"),
+        Baseline::Noop => ("HTTP no-op server", &servers.noop, "write --no-setup"),
+        Baseline::Raw(_) => return Ok(None),
     };
-    let run = bare_turn(options, (name, server), work, row, None, samples)?;
-    if row.is_counted() {
-        let apart = ("bare write server with a thread for its disk", &floors.apart);
-        bare_turn(options, apart, work, row, Some(Beside::Run(run)), samples)?;
+    let measurement = measure_baseline_server(options, (name, server), workload, scenario, None, samples)?;
+    if scenario.tracks_io() {
+        let disk_thread = ("bare write server with a separate disk thread", &servers.disk_thread);
+        measure_baseline_server(
+            options,
+            disk_thread,
+            workload,
+            scenario,
+            Some(BaselineResult::Server(measurement)),
+            samples,
+        )?;
     }
-    Ok(Some(run))
+    Ok(Some(measurement))
 }
 
-/// Puts as many clients as the row has on a bare server.
-fn bare_turn(
-    options: &Options,
-    (name, server): (&'static str, &Bare),
-    work: &str,
-    row: &Row,
-    beside: Option<Beside>,
+/// Measures a baseline server with the scenario's number of clients.
+fn measure_baseline_server(
+    options: &RunnerOptions,
+    (name, server): (&'static str, &BaselineServer),
+    workload: &str,
+    scenario: &BenchScenario,
+    comparison: Option<BaselineResult>,
     samples: &mut Samples,
-) -> anyhow::Result<Run> {
-    let title = Row { name, ..*row }.title();
+) -> anyhow::Result<Measurement> {
+    let title = BenchScenario { name, ..*scenario }.title();
     let process = (server.address.as_str(), server.process.id());
-    let run = measure(options, &title, work, row.clients, process)?;
-    let is_counted = matches!(row.floor, Floor::Write | Floor::Replicated);
-    add(samples, &title, &run, beside, is_counted);
-    Ok(run)
+    let measurement = measure_workload(options, &title, workload, scenario.clients, process)?;
+    let tracks_io = matches!(scenario.baseline, Baseline::Write | Baseline::Replicated);
+    record_measurement(samples, &title, &measurement, comparison, tracks_io);
+    Ok(measurement)
 }
 
-fn lone(options: &Options, dir: &Path, floors: &Floors, samples: &mut Samples) -> anyhow::Result<()> {
-    let mut node = Node::start(options, "n1", dir, None)?;
+fn measure_single_node(
+    options: &RunnerOptions,
+    dir: &Path,
+    servers: &BaselineServers,
+    samples: &mut Samples,
+) -> anyhow::Result<()> {
+    let mut node = BenchNode::start(options, "n1", dir, None)?;
     samples.add(
-        rows::START_EMPTY,
-        Measure::Main,
-        node.start_time.as_secs_f64() * 1e3,
+        scenarios::EMPTY_START_TITLE,
+        BenchMetric::Primary,
+        node.startup_time.as_secs_f64() * 1e3,
         None,
     );
-    samples.add(rows::MEMORY_IDLE, Measure::Main, megabytes(node.process_id())?, None);
-    restart(options, &mut node, samples);
-    for row in ROWS
+    samples.add(
+        scenarios::IDLE_MEMORY_TITLE,
+        BenchMetric::Primary,
+        read_resident_mb(node.process_id())?,
+        None,
+    );
+    measure_restart(options, &mut node, samples);
+    for scenario in SCENARIOS
         .iter()
-        .filter(|row| row.site == Site::Lone && options.wants(row.name))
+        .filter(|scenario| scenario.target == TargetNode::Single && options.is_selected(scenario.name))
     {
-        turn(options, floors, row, (&node.http, node.process_id()), samples)?;
+        measure_scenario(
+            options,
+            servers,
+            scenario,
+            (&node.http_address, node.process_id()),
+            samples,
+        )?;
     }
-    samples.add(rows::MEMORY_AFTER, Measure::Main, megabytes(node.process_id())?, None);
+    samples.add(
+        scenarios::FINAL_MEMORY_TITLE,
+        BenchMetric::Primary,
+        read_resident_mb(node.process_id())?,
+        None,
+    );
     Ok(())
 }
 
-fn restart(options: &Options, node: &mut Node, samples: &mut Samples) {
-    let restarted = load::run(options, RESTART_LOAD, &node.http).and_then(|_| node.kill_and_restart());
+fn measure_restart(options: &RunnerOptions, node: &mut BenchNode, samples: &mut Samples) {
+    let restarted = load::run(options, RESTART_WORKLOAD, &node.http_address).and_then(|_| node.kill_and_restart());
     match restarted {
-        Ok(time) => samples.add(rows::RESTART, Measure::Main, time.as_secs_f64() * 1e3, None),
-        Err(error) => samples.miss(rows::RESTART, &format!("{error:#}")),
+        Ok(time) => samples.add(
+            scenarios::RESTART_TITLE,
+            BenchMetric::Primary,
+            time.as_secs_f64() * 1e3,
+            None,
+        ),
+        Err(error) => samples.record_failure(scenarios::RESTART_TITLE, &format!("{error:#}")),
     }
 }
 
-fn cluster(options: &Options, dir: &Path, floors: &Floors, samples: &mut Samples) -> anyhow::Result<()> {
-    let wanted: Vec<&Row> = ROWS
+fn measure_cluster(
+    options: &RunnerOptions,
+    dir: &Path,
+    servers: &BaselineServers,
+    samples: &mut Samples,
+) -> anyhow::Result<()> {
+    let selected: Vec<&BenchScenario> = SCENARIOS
         .iter()
-        .filter(|row| row.site != Site::Lone && options.wants(row.name))
+        .filter(|scenario| scenario.target != TargetNode::Single && options.is_selected(scenario.name))
         .collect();
-    if wanted.is_empty() {
+    if selected.is_empty() {
         return Ok(());
     }
-    let first = Node::start(options, "c1", dir, None)?;
-    let second = Node::start(options, "c2", dir, Some(&first.raft))?;
-    let third = Node::start(options, "c3", dir, Some(&first.raft))?;
+    let first = BenchNode::start(options, "c1", dir, None)?;
+    let second = BenchNode::start(options, "c2", dir, Some(&first.raft_address))?;
+    let third = BenchNode::start(options, "c3", dir, Some(&first.raft_address))?;
     let nodes = [&first, &second, &third];
-    let addresses: Vec<String> = nodes.iter().map(|node| node.http.clone()).collect();
-    for row in wanted {
-        // Asked anew each time: leadership may have moved, and a row through the wrong node is another row.
-        let leader = probe::leader(&addresses).unwrap_or_else(|| first.http.clone());
-        let through_leader = row.site == Site::Leader;
-        let Some(node) = nodes.iter().find(|node| (node.http == leader) == through_leader) else {
+    let addresses: Vec<String> = nodes.iter().map(|node| node.http_address.clone()).collect();
+    for scenario in selected {
+        // Look up the leader again for each scenario, because leadership may have changed. Otherwise, a scenario that
+        // is meant for the leader could run against a follower, or vice versa.
+        let leader = probe::find_leader(&addresses).unwrap_or_else(|| first.http_address.clone());
+        let through_leader = scenario.target == TargetNode::Leader;
+        let Some(node) = nodes
+            .iter()
+            .find(|node| (node.http_address == leader) == through_leader)
+        else {
             continue;
         };
-        turn(options, floors, row, (&node.http, node.process_id()), samples)?;
+        measure_scenario(
+            options,
+            servers,
+            scenario,
+            (&node.http_address, node.process_id()),
+            samples,
+        )?;
     }
     Ok(())
 }
 
-/// Runs a row's floor, then the row.
-fn turn(
-    options: &Options,
-    floors: &Floors,
-    row: &Row,
+/// Measures a scenario's baseline, and then the scenario itself. `server` is the HTTP address and process ID of the
+/// node under test.
+fn measure_scenario(
+    options: &RunnerOptions,
+    servers: &BaselineServers,
+    scenario: &BenchScenario,
     server: (&str, u32),
     samples: &mut Samples,
 ) -> anyhow::Result<()> {
-    let floor = floor_turn(options, floors, row, samples)?;
-    let title = row.title();
-    match measure(options, &title, row.load, row.clients, server) {
-        Ok(run) => add(samples, &title, &run, beside(row, floor, samples), row.is_counted()),
-        Err(error) => samples.miss(&title, &format!("{error:#}")),
+    let baseline = measure_baseline(options, servers, scenario, samples)?;
+    let title = scenario.title();
+    match measure_workload(options, &title, scenario.workload, scenario.clients, server) {
+        Ok(measurement) => record_measurement(
+            samples,
+            &title,
+            &measurement,
+            find_baseline_result(scenario, baseline, samples),
+            scenario.tracks_io(),
+        ),
+        Err(error) => samples.record_failure(&title, &format!("{error:#}")),
     }
     Ok(())
 }
 
-/// Returns the figure to compare a row with: the floor's run, or a rate of the raw loops of this round.
-fn beside(row: &Row, floor: Option<Run>, samples: &Samples) -> Option<Beside> {
-    match row.floor {
-        Floor::Raw(name) => Some(Beside::Rate(samples.turns(name, Measure::Main).last()?.value)),
-        Floor::Write | Floor::Replicated | Floor::Read | Floor::Noop => floor.map(Beside::Run),
+/// Returns what to compare a scenario with: its baseline server's results, or a raw baseline's rate from this round.
+fn find_baseline_result(
+    scenario: &BenchScenario,
+    baseline: Option<Measurement>,
+    samples: &Samples,
+) -> Option<BaselineResult> {
+    match scenario.baseline {
+        Baseline::Raw(name) => Some(BaselineResult::RawRate(
+            samples.samples(name, BenchMetric::Primary).last()?.value,
+        )),
+        Baseline::Write | Baseline::Replicated | Baseline::Read | Baseline::Noop => {
+            baseline.map(BaselineResult::Server)
+        }
     }
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Beside {
-    Run(Run),
-    Rate(f64),
+enum BaselineResult {
+    Server(Measurement),
+    RawRate(f64),
 }
 
-fn measure(
-    options: &Options,
+fn measure_workload(
+    options: &RunnerOptions,
     title: &str,
-    work: &str,
+    workload: &str,
     clients: u32,
-    (address, process): (&str, u32),
-) -> anyhow::Result<Run> {
-    say(&format!("  {title}"));
-    let seconds = options.time.as_secs_f64();
-    let before = counts(process, address)?;
+    (address, pid): (&str, u32),
+) -> anyhow::Result<Measurement> {
+    print_progress(&format!("  {title}"));
+    let seconds = options.duration.as_secs_f64();
+    let before = read_io_counters(pid, address)?;
     let load = load::run(
         options,
-        &format!("{work} -c {clients} -d {seconds}s -w {WARMUP}"),
+        &format!("{workload} -c {clients} -d {seconds}s -w {WARMUP_DURATION}"),
         address,
     )?;
-    let after = counts(process, address)?;
-    let flushes = after.flushes.zip(before.flushes).map(|(after, before)| after - before);
-    Ok(Run {
+    let after = read_io_counters(pid, address)?;
+    let fsyncs = after.fsyncs.zip(before.fsyncs).map(|(after, before)| after - before);
+    Ok(Measurement {
         load,
-        flushes_per_row: flushes.map(|flushes| flushes as f64 / load.acknowledged),
+        fsyncs_per_row: fsyncs.map(|fsyncs| fsyncs as f64 / load.acknowledged),
         bytes_per_row: (after.bytes - before.bytes) as f64 / load.acknowledged,
     })
 }
 
-fn counts(process: u32, address: &str) -> anyhow::Result<Counts> {
-    Ok(Counts {
-        flushes: probe::flushes(address),
-        bytes: probe::written_bytes(process)?,
+fn read_io_counters(pid: u32, address: &str) -> anyhow::Result<IoCounters> {
+    Ok(IoCounters {
+        fsyncs: probe::fetch_fsync_count(address),
+        bytes: probe::read_written_bytes(pid)?,
     })
 }
 
-/// Adds the figures of a run, those per row too if it is a counted one.
-fn add(samples: &mut Samples, title: &str, run: &Run, beside: Option<Beside>, is_counted: bool) {
-    let floor = match beside {
-        Some(Beside::Run(floor)) => Some(floor),
-        Some(Beside::Rate(_)) | None => None,
+/// Adds a measurement's throughput and latencies to `samples`, each paired with its baseline value. Also adds the I/O
+/// cost per row if `tracks_io` is set.
+fn record_measurement(
+    samples: &mut Samples,
+    title: &str,
+    measurement: &Measurement,
+    comparison: Option<BaselineResult>,
+    tracks_io: bool,
+) {
+    let baseline = match comparison {
+        Some(BaselineResult::Server(baseline)) => Some(baseline),
+        Some(BaselineResult::RawRate(_)) | None => None,
     };
-    let rate = match beside {
-        Some(Beside::Rate(rate)) => Some(rate),
-        Some(Beside::Run(floor)) => Some(floor.load.rows_per_s),
+    let rate = match comparison {
+        Some(BaselineResult::RawRate(rate)) => Some(rate),
+        Some(BaselineResult::Server(baseline)) => Some(baseline.load.rows_per_s),
         None => None,
     };
-    samples.add(title, Measure::Main, run.load.rows_per_s, rate);
+    samples.add(title, BenchMetric::Primary, measurement.load.rows_per_s, rate);
     samples.add(
         title,
-        Measure::P50,
-        run.load.p50_ms,
-        floor.map(|floor| floor.load.p50_ms),
+        BenchMetric::P50,
+        measurement.load.p50_ms,
+        baseline.map(|baseline| baseline.load.p50_ms),
     );
     samples.add(
         title,
-        Measure::P99,
-        run.load.p99_ms,
-        floor.map(|floor| floor.load.p99_ms),
+        BenchMetric::P99,
+        measurement.load.p99_ms,
+        baseline.map(|baseline| baseline.load.p99_ms),
     );
     samples.add(
         title,
-        Measure::Max,
-        run.load.max_ms,
-        floor.map(|floor| floor.load.max_ms),
+        BenchMetric::Max,
+        measurement.load.max_ms,
+        baseline.map(|baseline| baseline.load.max_ms),
     );
-    if !is_counted {
+    if !tracks_io {
         return;
     }
-    if let Some(flushes) = run.flushes_per_row {
+    if let Some(fsyncs) = measurement.fsyncs_per_row {
         samples.add(
             title,
-            Measure::Flushes,
-            flushes,
-            floor.and_then(|floor| floor.flushes_per_row),
+            BenchMetric::FsyncsPerRow,
+            fsyncs,
+            baseline.and_then(|baseline| baseline.fsyncs_per_row),
         );
     }
     samples.add(
         title,
-        Measure::Bytes,
-        run.bytes_per_row,
-        floor.map(|floor| floor.bytes_per_row),
+        BenchMetric::BytesPerRow,
+        measurement.bytes_per_row,
+        baseline.map(|baseline| baseline.bytes_per_row),
     );
 }
 
-fn miss_site(options: &Options, samples: &mut Samples, of_site: fn(Site) -> bool, reason: &str) {
-    say(&format!("  failed: {reason}"));
-    for row in ROWS.iter().filter(|row| of_site(row.site) && options.wants(row.name)) {
-        samples.miss(&row.title(), reason);
+/// Records `reason` as the failure of every selected scenario whose target node matches `is_affected`. If the single
+/// node is affected, the startup and memory measurements are marked as failed too.
+fn record_target_failure(
+    options: &RunnerOptions,
+    samples: &mut Samples,
+    is_affected: fn(TargetNode) -> bool,
+    reason: &str,
+) {
+    print_progress(&format!("  failed: {reason}"));
+    for scenario in SCENARIOS
+        .iter()
+        .filter(|scenario| is_affected(scenario.target) && options.is_selected(scenario.name))
+    {
+        samples.record_failure(&scenario.title(), reason);
     }
-    if of_site(Site::Lone) {
-        rows::OTHERS.iter().for_each(|(name, ..)| samples.miss(name, reason));
+    if is_affected(TargetNode::Single) {
+        scenarios::STARTUP_AND_MEMORY_ROWS
+            .iter()
+            .for_each(|(name, ..)| samples.record_failure(name, reason));
     }
 }
 
-fn megabytes(process: u32) -> anyhow::Result<f64> {
-    Ok(probe::resident_bytes(process)? as f64 / 1e6)
+fn read_resident_mb(pid: u32) -> anyhow::Result<f64> {
+    Ok(probe::read_resident_bytes(pid)? as f64 / 1e6)
 }

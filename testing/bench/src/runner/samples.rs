@@ -1,123 +1,134 @@
-//! Collects the results of the rounds by row: figures, the floor's figures of the same turn, or the reason why there
-//! are none.
+//! Collects the results of all rounds. For each scenario, it stores either the samples, each paired with the baseline
+//! value from the same round, or the reason why the scenario could not be measured.
 
 use std::collections::BTreeMap;
 
 #[cfg(test)]
 mod tests;
 
-/// A figure of a row.
+/// A metric recorded for a scenario.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Measure {
-    /// The row's own figure: rows per second of a load, or what its name says.
-    Main,
+pub enum BenchMetric {
+    /// The primary metric. For a workload, this is rows per second. For other measurements, it is the quantity that the
+    /// title names, e.g. startup time or memory use.
+    Primary,
     /// Median latency in milliseconds.
     P50,
-    /// 99th percentile in milliseconds.
+    /// 99th percentile latency in milliseconds.
     P99,
-    /// Longest latency in milliseconds.
+    /// Maximum latency in milliseconds.
     Max,
-    /// Flushes of the log per row.
-    Flushes,
-    /// Bytes written to disks per row.
-    Bytes,
+    /// Log fsyncs per inserted row.
+    FsyncsPerRow,
+    /// Bytes written to disk per inserted row.
+    BytesPerRow,
 }
 
-impl Measure {
-    /// Returns the name in JSON.
+impl BenchMetric {
+    /// Returns the metric's name in the JSON report.
     pub fn name(self) -> &'static str {
         match self {
-            Measure::Main => "value",
-            Measure::P50 => "p50_ms",
-            Measure::P99 => "p99_ms",
-            Measure::Max => "max_ms",
-            Measure::Flushes => "flushes_per_row",
-            Measure::Bytes => "bytes_per_row",
+            BenchMetric::Primary => "value",
+            BenchMetric::P50 => "p50_ms",
+            BenchMetric::P99 => "p99_ms",
+            BenchMetric::Max => "max_ms",
+            BenchMetric::FsyncsPerRow => "flushes_per_row",
+            BenchMetric::BytesPerRow => "bytes_per_row",
         }
     }
 }
 
-/// Name of a row, and what is measured of it.
-type Key = (String, Measure);
+/// A scenario title and a metric.
+type SampleKey = (String, BenchMetric);
 
-/// A figure that was measured in one turn.
+/// The value of a metric in one round.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Turn {
-    /// The server's.
+pub struct PairedSample {
+    /// The measured value.
     pub value: f64,
-    /// The floor's, measured just before it.
-    pub floor: Option<f64>,
+    /// The baseline's value in the same round.
+    pub baseline: Option<f64>,
 }
 
 /// Medians over the rounds.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Medians {
-    /// Median of the server's figures.
+    /// Median of the measured values.
     pub value: f64,
-    /// Median of the floor's figures.
-    pub floor: Option<f64>,
-    /// Median of the ratios within each turn.
+    /// Median of the baseline values.
+    pub baseline: Option<f64>,
+    /// Median of the per-round ratios of value to baseline.
     pub ratio: Option<f64>,
-    /// Number of turns.
-    pub turns: usize,
+    /// Number of samples.
+    pub count: usize,
 }
 
-/// All figures, by row and measure.
+/// All samples, by scenario and metric.
 #[derive(Debug, Default)]
 pub struct Samples {
-    turns: BTreeMap<Key, Vec<Turn>>,
-    missing: BTreeMap<String, String>,
+    by_metric: BTreeMap<SampleKey, Vec<PairedSample>>,
+    failures: BTreeMap<String, String>,
 }
 
 impl Samples {
-    /// Adds a figure of a row.
-    pub fn add(&mut self, row: &str, measure: Measure, value: f64, floor: Option<f64>) {
-        self.turns
-            .entry((row.to_owned(), measure))
+    /// Adds a sample.
+    pub fn add(&mut self, scenario: &str, metric: BenchMetric, value: f64, baseline: Option<f64>) {
+        self.by_metric
+            .entry((scenario.to_owned(), metric))
             .or_default()
-            .push(Turn { value, floor });
+            .push(PairedSample { value, baseline });
     }
 
-    /// Notes why a row has no figures; the first reason is kept.
-    pub fn miss(&mut self, row: &str, reason: &str) {
-        self.missing.entry(row.to_owned()).or_insert_with(|| reason.to_owned());
+    /// Records why a scenario could not be measured. Only the first reason is kept.
+    pub fn record_failure(&mut self, scenario: &str, reason: &str) {
+        self.failures
+            .entry(scenario.to_owned())
+            .or_insert_with(|| reason.to_owned());
     }
 
-    /// The medians of a figure.
-    pub fn medians(&self, row: &str, measure: Measure) -> Option<Medians> {
-        let turns = self.turns(row, measure);
-        let floors = turns.iter().filter_map(|turn| turn.floor);
-        let ratios = turns.iter().filter_map(|turn| Some(turn.value / turn.floor?));
+    /// Returns the medians of a metric, or `None` if it has no samples.
+    pub fn medians(&self, scenario: &str, metric: BenchMetric) -> Option<Medians> {
+        let samples = self.samples(scenario, metric);
+        let baselines = samples.iter().filter_map(|sample| sample.baseline);
+        let ratios = samples
+            .iter()
+            .filter_map(|sample| Some(sample.value / sample.baseline?));
         Some(Medians {
-            value: median(turns.iter().map(|turn| turn.value))?,
-            floor: median(floors),
+            value: median(samples.iter().map(|sample| sample.value))?,
+            baseline: median(baselines),
             ratio: median(ratios),
-            turns: turns.len(),
+            count: samples.len(),
         })
     }
 
-    /// Returns the reason why a row is missing.
-    pub fn reason(&self, row: &str) -> Option<&str> {
-        self.missing.get(row).map(String::as_str)
+    /// Returns why a scenario could not be measured.
+    pub fn failure_reason(&self, scenario: &str) -> Option<&str> {
+        self.failures.get(scenario).map(String::as_str)
     }
 
-    /// Every turn of a figure.
-    pub fn turns(&self, row: &str, measure: Measure) -> &[Turn] {
-        self.turns.get(&(row.to_owned(), measure)).map_or(&[], Vec::as_slice)
+    /// Returns all samples of a metric.
+    pub fn samples(&self, scenario: &str, metric: BenchMetric) -> &[PairedSample] {
+        self.by_metric
+            .get(&(scenario.to_owned(), metric))
+            .map_or(&[], Vec::as_slice)
     }
 
-    /// All rows and measures that have figures, in order.
-    pub fn measured(&self) -> impl Iterator<Item = (&str, Measure)> {
-        self.turns.keys().map(|(row, measure)| (row.as_str(), *measure))
+    /// Returns each (scenario, metric) pair that has samples, in sorted order.
+    pub fn measured_metrics(&self) -> impl Iterator<Item = (&str, BenchMetric)> {
+        self.by_metric
+            .keys()
+            .map(|(scenario, metric)| (scenario.as_str(), *metric))
     }
 
-    /// All rows that lack figures, with the reason.
-    pub fn missing(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.missing.iter().map(|(row, reason)| (row.as_str(), reason.as_str()))
+    /// Returns all scenarios that failed, with their reasons.
+    pub fn failures(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.failures
+            .iter()
+            .map(|(scenario, reason)| (scenario.as_str(), reason.as_str()))
     }
 }
 
-/// The middle one, or the mean of the two in the middle.
+/// Returns the median, which is the mean of the two middle values if the count is even.
 fn median(values: impl Iterator<Item = f64>) -> Option<f64> {
     let mut sorted: Vec<f64> = values.collect();
     sorted.sort_by(f64::total_cmp);

@@ -1,25 +1,21 @@
-//! Reads the request and answers a constant.
+//! The HTTP baseline, which reads each request and returns a constant response.
 
 use bytes::Bytes;
 
 use super::{Handler, serve};
 
-/// A reply that passes for a queued write and for a written row.
-const REPLY: &[u8] = br#"{"results":[{"last_insert_id":1,"rows_affected":1}],"sequence_number":1}"#;
+/// A response that is valid for both a queued write and a single-row insert.
+const RESPONSE: &[u8] = br#"{"results":[{"last_insert_id":1,"rows_affected":1}],"sequence_number":1}"#;
 
-struct Noop;
+struct NoopHandler;
 
-impl Handler for Noop {
-    async fn answer(&self, _path: &str, _body: Bytes) -> anyhow::Result<Bytes> {
-        Ok(Bytes::from_static(REPLY))
+impl Handler for NoopHandler {
+    async fn handle(&self, _path: &str, _body: Bytes) -> anyhow::Result<Bytes> {
+        Ok(Bytes::from_static(RESPONSE))
     }
 }
 
-/// Serves for ever.
-///
-/// # Errors
-///
-/// If it cannot listen.
+/// Serves requests until the process exits.
 pub fn run() -> anyhow::Result<()> {
-    serve(|| Ok(Noop))
+    serve(|| Ok(NoopHandler))
 }

@@ -1,6 +1,6 @@
-//! Answers one cached point SELECT, run inline on the thread that serves HTTP.
+//! The read baseline, which runs one cached point SELECT inline on the HTTP thread.
 //!
-//! No JSON parser: the key is the last number in the body.
+//! It does not parse JSON. The key is the last number in the request body.
 
 use std::path::Path;
 
@@ -8,45 +8,41 @@ use bytes::Bytes;
 use rusqlite::Connection;
 
 use super::{Handler, serve};
-use crate::floors::sqlite;
+use crate::baselines::sqlite;
 
 #[cfg(test)]
 mod tests;
 
-struct Reader {
+struct ReadHandler {
     db: Connection,
 }
 
-impl Handler for Reader {
-    async fn answer(&self, _path: &str, body: Bytes) -> anyhow::Result<Bytes> {
+impl Handler for ReadHandler {
+    async fn handle(&self, _path: &str, body: Bytes) -> anyhow::Result<Bytes> {
         let mut select = self.db.prepare_cached("SELECT v FROM bench_read WHERE k=?")?;
-        let mut rows = select.query([last_number(&body)])?;
-        let mut reply = Vec::with_capacity(128);
-        reply.extend_from_slice(br#"{"results":[{"columns":["v"],"types":["text"]"#);
+        let mut rows = select.query([parse_last_number(&body)])?;
+        let mut response = Vec::with_capacity(128);
+        response.extend_from_slice(br#"{"results":[{"columns":["v"],"types":["text"]"#);
         if let Some(row) = rows.next()? {
-            reply.extend_from_slice(br#","values":[[""#);
-            reply.extend_from_slice(row.get_ref(0)?.as_bytes()?);
-            reply.extend_from_slice(br#""]]"#);
+            response.extend_from_slice(br#","values":[[""#);
+            response.extend_from_slice(row.get_ref(0)?.as_bytes()?);
+            response.extend_from_slice(br#""]]"#);
         }
-        reply.extend_from_slice(b"}]}");
-        Ok(reply.into())
+        response.extend_from_slice(b"}]}");
+        Ok(response.into())
     }
 }
 
-/// Fills a new database in `dir` and serves for ever.
-///
-/// # Errors
-///
-/// If it cannot listen, or SQLite's.
+/// Creates and fills a database in `dir` and serves requests until the process exits.
 pub fn run(dir: &Path) -> anyhow::Result<()> {
     serve(|| {
         let db = sqlite::open(&dir.join("read.db"))?;
-        sqlite::fill_read(&db)?;
-        Ok(Reader { db })
+        sqlite::fill_read_table(&db)?;
+        Ok(ReadHandler { db })
     })
 }
 
-fn last_number(body: &[u8]) -> i64 {
+fn parse_last_number(body: &[u8]) -> i64 {
     let Some(end) = body.iter().rposition(u8::is_ascii_digit) else {
         return 0;
     };

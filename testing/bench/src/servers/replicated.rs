@@ -1,13 +1,13 @@
-//! Serves writes on three nodes: a batch goes to two followers while it is flushed here, and counts once one of them
-//! has flushed it, too.
+//! The replicated write baseline. The leader sends each batch to two followers while it fsyncs its own copy, and
+//! commits the batch once either follower has also fsynced it.
 //!
 //! ```text
-//!  leader     batch ──► both sockets ──► append, flush ──► the first acknowledgement ──► one transaction ──► replies
-//!  follower             batch ──► append, flush ──► a byte back ──► one transaction
+//!  leader     batch ──► send to both ──► append, fsync ──► first ack ──► one transaction ──► responses
+//!  follower             batch ──► append, fsync ──► one-byte ack ──► one transaction
 //! ```
 //!
-//! No terms, no election, no log index, no checksum, no second batch on its way: what three processes cost that store the same
-//! rows on the processors and the disk of one machine.
+//! There are no terms, elections, log indexes, checksums or pipelining. The baseline measures only the cost of three
+//! processes storing the same rows while sharing one machine's CPUs and disk.
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -18,16 +18,13 @@ use anyhow::ensure;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::serve;
-use super::write::{Disk, Shared, Writer, encode};
+use super::write::{InsertQueue, Storage, WriteHandler, encode_records};
 
-/// Makes log and database in `dir`, listens on a free port of the loopback, prints `listening ADDRESS`, and follows whoever
-/// connects until that connection ends.
-///
-/// # Errors
-///
-/// If a file cannot be made or written, or the connection fails.
-pub fn follow(dir: &Path) -> anyhow::Result<()> {
-    let mut disk = Disk::create(dir)?;
+/// Runs a follower with its log and database in `dir`. The follower listens on a free loopback port and prints
+/// `listening ADDRESS`. It accepts one connection, from the leader, and stores the batches that arrive until that
+/// connection closes.
+pub fn run_follower(dir: &Path) -> anyhow::Result<()> {
+    let mut storage = Storage::create(dir)?;
     let listener = TcpListener::bind("127.0.0.1:0")?;
     writeln!(std::io::stdout(), "listening {}", listener.local_addr()?)?;
     let (mut leader, _) = listener.accept()?;
@@ -38,14 +35,14 @@ pub fn follow(dir: &Path) -> anyhow::Result<()> {
         leader.read_exact(&mut length)?;
         records.resize(usize::try_from(u64::from_le_bytes(length))?, 0);
         leader.read_exact(&mut records)?;
-        disk.flush(&records)?;
+        storage.append_and_sync(&records)?;
         leader.write_all(&[1])?;
-        disk.apply(values(&records))?;
+        storage.insert_values(decode_records(&records))?;
     }
 }
 
-/// The values that [`encode`] wrote.
-fn values(mut records: &[u8]) -> impl Iterator<Item = &[u8]> {
+/// Decodes the values in log records that were written by [`encode_records`].
+fn decode_records(mut records: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let (length, rest) = records.split_first_chunk()?;
         let (value, rest) = rest.split_at_checked(u64::from_le_bytes(*length) as usize)?;
@@ -54,35 +51,34 @@ fn values(mut records: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// Makes log and database in `dir` and serves for ever, with followers at these addresses.
-///
-/// # Errors
-///
-/// If it cannot listen, a file cannot be made, or a follower does not answer.
+/// Runs the leader with its log and database in `dir`, and serves requests until the process exits.
 pub fn run(dir: &Path, followers: [&str; 2]) -> anyhow::Result<()> {
-    let disk = Disk::create(dir)?;
+    let storage = Storage::create(dir)?;
     serve(|| {
-        let shared = Rc::<Shared>::default();
-        let followers = [Follower::connect(followers[0])?, Follower::connect(followers[1])?];
-        tokio::task::spawn_local(replicate(Rc::clone(&shared), disk, followers));
-        Ok(Writer(shared))
+        let queue = Rc::<InsertQueue>::default();
+        let followers = [
+            FollowerConnection::connect(followers[0])?,
+            FollowerConnection::connect(followers[1])?,
+        ];
+        tokio::task::spawn_local(run_replication(Rc::clone(&queue), storage, followers));
+        Ok(WriteHandler(queue))
     })
 }
 
-struct Follower {
+struct FollowerConnection {
     socket: tokio::net::TcpStream,
-    /// Batches that it has flushed.
-    flushed: u64,
+    /// Number of batches that the follower has acknowledged.
+    acknowledged_batches: u64,
 }
 
-impl Follower {
+impl FollowerConnection {
     fn connect(address: &str) -> anyhow::Result<Self> {
         let socket = TcpStream::connect(address)?;
         socket.set_nodelay(true)?;
         socket.set_nonblocking(true)?;
         Ok(Self {
             socket: tokio::net::TcpStream::from_std(socket)?,
-            flushed: 0,
+            acknowledged_batches: 0,
         })
     }
 
@@ -91,32 +87,37 @@ impl Follower {
         Ok(self.socket.write_all(records).await?)
     }
 
-    /// Takes what acknowledgements have come, one at least.
-    async fn hear(&mut self) -> anyhow::Result<()> {
+    /// Waits for at least one acknowledgment. Each byte acknowledges one batch.
+    async fn receive_acks(&mut self) -> anyhow::Result<()> {
         let count = self.socket.read(&mut [0; 64]).await?;
-        ensure!(count > 0, "a follower has ended");
-        self.flushed += count as u64;
+        ensure!(count > 0, "a follower closed its replication connection");
+        self.acknowledged_batches += count as u64;
         Ok(())
     }
 }
 
-async fn replicate(shared: Rc<Shared>, mut disk: Disk, followers: [Follower; 2]) -> anyhow::Result<()> {
+async fn run_replication(
+    queue: Rc<InsertQueue>,
+    mut storage: Storage,
+    followers: [FollowerConnection; 2],
+) -> anyhow::Result<()> {
     let [mut first, mut second] = followers;
     let mut records = Vec::new();
-    for number in 1.. {
-        let batch = shared.batch().await;
-        encode(&batch, &mut records);
+    for batch_number in 1.. {
+        let batch = queue.wait_for_batch().await;
+        encode_records(&batch, &mut records);
         first.send(&records).await?;
         second.send(&records).await?;
-        disk.flush(&records)?;
-        while first.flushed.max(second.flushed) < number {
+        storage.append_and_sync(&records)?;
+        // The leader and either follower form a quorum (two of three), so wait only for the faster follower.
+        while first.acknowledged_batches.max(second.acknowledged_batches) < batch_number {
             tokio::select! {
-                heard = first.hear() => heard?,
-                heard = second.hear() => heard?,
+                result = first.receive_acks() => result?,
+                result = second.receive_acks() => result?,
             }
         }
-        disk.apply(batch.iter().map(|waiting| &waiting.value[..]))?;
-        shared.conclude(batch);
+        storage.insert_values(batch.iter().map(|write| &write.value[..]))?;
+        queue.acknowledge(batch);
     }
     Ok(())
 }

@@ -1,7 +1,8 @@
-//! Serves writes: whatever waits becomes one append and one flush, then one SQLite transaction, then the replies.
+//! The write baseline, which uses group commit. All pending writes share one log append, one fsync and one SQLite
+//! transaction, and are then acknowledged.
 //!
-//! No Raft, no JSON parser (the body is the value), no linger, no second thread: while a flush runs, requests wait in
-//! the sockets and make up the next batch.
+//! There is no Raft, JSON parsing (the body is the value), batching delay or second thread. During an fsync, new
+//! requests wait in the socket buffers and form the next batch.
 
 use std::cell::{Cell, RefCell};
 use std::fs::File;
@@ -15,115 +16,115 @@ use rusqlite::Connection;
 use tokio::sync::{Notify, oneshot};
 
 use super::{Handler, serve};
-use crate::floors::{disk, sqlite};
+use crate::baselines::{disk, sqlite};
 
-const LOG_BYTES: u64 = 64 * 1024 * 1024;
-/// Answer to a stored row.
-pub(super) const REPLY: &[u8] = br#"{"results":[{"last_insert_id":1,"rows_affected":1}]}"#;
+const LOG_FILE_BYTES: u64 = 64 * 1024 * 1024;
+/// The response to a successful write.
+pub(super) const INSERT_RESPONSE: &[u8] = br#"{"results":[{"last_insert_id":1,"rows_affected":1}]}"#;
 
-/// A row, and who waits for it.
-pub(super) struct Waiting {
+/// A value to insert, and the channel that notifies the request handler once the value is stored.
+pub(super) struct PendingInsert {
     pub(super) value: Bytes,
     pub(super) done: oneshot::Sender<()>,
 }
 
-/// State that the connections share with the flusher.
+/// The pending writes and counters that the request handlers share with the flusher task.
 #[derive(Default)]
-pub(super) struct Shared {
-    waiting: RefCell<Vec<Waiting>>,
+pub(super) struct InsertQueue {
+    pending: RefCell<Vec<PendingInsert>>,
     wake: Notify,
     rows: Cell<u64>,
-    flushes: Cell<u64>,
+    fsyncs: Cell<u64>,
 }
 
-impl Shared {
-    /// All that wait, once there are any.
-    pub(super) async fn batch(&self) -> Vec<Waiting> {
+impl InsertQueue {
+    /// Waits for at least one pending write, then takes all of them.
+    pub(super) async fn wait_for_batch(&self) -> Vec<PendingInsert> {
         loop {
             self.wake.notified().await;
-            let batch = self.waiting.take();
+            let batch = self.pending.take();
             if !batch.is_empty() {
                 return batch;
             }
         }
     }
 
-    /// Counts a batch that is stored, and answers.
-    pub(super) fn conclude(&self, batch: Vec<Waiting>) {
+    /// Updates the counters and acknowledges the writes in a stored batch.
+    pub(super) fn acknowledge(&self, batch: Vec<PendingInsert>) {
         self.rows.set(self.rows.get() + batch.len() as u64);
-        self.flushes.set(self.flushes.get() + 1);
-        for waiting in batch {
-            // A client that has gone away needs no reply.
-            let _ = waiting.done.send(());
+        self.fsyncs.set(self.fsyncs.get() + 1);
+        for write in batch {
+            // The client may have disconnected.
+            let _ = write.done.send(());
         }
     }
 }
 
-/// Takes rows, for whoever flushes them.
-pub(super) struct Writer(pub(super) Rc<Shared>);
+/// A handler that queues writes for the flusher task.
+pub(super) struct WriteHandler(pub(super) Rc<InsertQueue>);
 
-impl Handler for Writer {
-    async fn answer(&self, path: &str, body: Bytes) -> anyhow::Result<Bytes> {
+impl Handler for WriteHandler {
+    async fn handle(&self, path: &str, body: Bytes) -> anyhow::Result<Bytes> {
         if path != "/db/execute" {
-            return Ok(counts(self.0.rows.get(), self.0.flushes.get()));
+            return Ok(encode_counters(self.0.rows.get(), self.0.fsyncs.get()));
         }
-        let (done, flushed) = oneshot::channel();
-        self.0.waiting.borrow_mut().push(Waiting { value: body, done });
+        let (done, stored) = oneshot::channel();
+        self.0.pending.borrow_mut().push(PendingInsert { value: body, done });
         self.0.wake.notify_one();
-        flushed.await.context("the flusher has ended")?;
-        Ok(Bytes::from_static(REPLY))
+        stored.await.context("the flusher task exited")?;
+        Ok(Bytes::from_static(INSERT_RESPONSE))
     }
 }
 
-/// Encodes the counters for the runner.
-pub(super) fn counts(rows: u64, flushes: u64) -> Bytes {
+/// Encodes the row and fsync counters as JSON. The benchmark runner reads the fsync count to compute fsyncs per row.
+pub(super) fn encode_counters(rows: u64, flushes: u64) -> Bytes {
     format!(r#"{{"rows":{rows},"flushes":{flushes}}}"#).into()
 }
 
 /// The log and the database.
-pub(super) struct Disk {
+pub(super) struct Storage {
     log: File,
-    offset: u64,
+    log_offset: u64,
     records: Vec<u8>,
     db: Connection,
 }
 
-impl Disk {
-    /// Makes both in `dir`.
-    pub(super) fn create(dir: &Path) -> anyhow::Result<Disk> {
+impl Storage {
+    /// Creates the log and the database in `dir`.
+    pub(super) fn create(dir: &Path) -> anyhow::Result<Storage> {
         let db = sqlite::open(&dir.join("write.db"))?;
         db.execute_batch("CREATE TABLE bench_write (k INTEGER PRIMARY KEY, v TEXT NOT NULL)")?;
-        let log = disk::zero_filled(&dir.join("log"), LOG_BYTES)?;
-        Ok(Disk {
+        let log = disk::create_zero_filled(&dir.join("log"), LOG_FILE_BYTES)?;
+        Ok(Storage {
             log,
-            offset: 0,
+            log_offset: 0,
             records: Vec::new(),
             db,
         })
     }
 
-    /// Stores a batch by one append, one flush and one transaction.
-    pub(super) fn store(&mut self, batch: &[Waiting]) -> anyhow::Result<()> {
+    /// Stores a batch with one append, one fsync and one transaction.
+    pub(super) fn store_batch(&mut self, batch: &[PendingInsert]) -> anyhow::Result<()> {
         let mut records = std::mem::take(&mut self.records);
-        encode(batch, &mut records);
-        self.flush(&records)?;
+        encode_records(batch, &mut records);
+        self.append_and_sync(&records)?;
         self.records = records;
-        self.apply(batch.iter().map(|waiting| &waiting.value[..]))
+        self.insert_values(batch.iter().map(|write| &write.value[..]))
     }
 
-    /// Appends records and flushes them.
-    pub(super) fn flush(&mut self, records: &[u8]) -> anyhow::Result<()> {
-        if self.offset + records.len() as u64 > LOG_BYTES {
-            self.offset = 0;
+    /// Appends records to the log file and fsyncs the file. Wraps around to the start when the file is full.
+    pub(super) fn append_and_sync(&mut self, records: &[u8]) -> anyhow::Result<()> {
+        if self.log_offset + records.len() as u64 > LOG_FILE_BYTES {
+            self.log_offset = 0;
         }
-        self.log.write_all_at(records, self.offset)?;
+        self.log.write_all_at(records, self.log_offset)?;
         self.log.sync_data()?;
-        self.offset += records.len() as u64;
+        self.log_offset += records.len() as u64;
         Ok(())
     }
 
     /// Inserts values in one transaction.
-    pub(super) fn apply<'a>(&mut self, values: impl Iterator<Item = &'a [u8]>) -> anyhow::Result<()> {
+    pub(super) fn insert_values<'a>(&mut self, values: impl Iterator<Item = &'a [u8]>) -> anyhow::Result<()> {
         self.db.prepare_cached("BEGIN IMMEDIATE")?.execute([])?;
         let mut insert = self.db.prepare_cached("INSERT INTO bench_write(v) VALUES(?)")?;
         for value in values {
@@ -134,33 +135,29 @@ impl Disk {
     }
 }
 
-/// Writes the batch as the log has it: the length of each value, then the value.
-pub(super) fn encode(batch: &[Waiting], records: &mut Vec<u8>) {
+/// Encodes a batch as log records, each consisting of a length followed by the value.
+pub(super) fn encode_records(batch: &[PendingInsert], records: &mut Vec<u8>) {
     records.clear();
-    for waiting in batch {
-        records.extend_from_slice(&(waiting.value.len() as u64).to_le_bytes());
-        records.extend_from_slice(&waiting.value);
+    for write in batch {
+        records.extend_from_slice(&(write.value.len() as u64).to_le_bytes());
+        records.extend_from_slice(&write.value);
     }
 }
 
-/// Makes log and database in `dir` and serves for ever.
-///
-/// # Errors
-///
-/// If it cannot listen, or a file cannot be made.
+/// Creates the log and database in `dir` and serves requests until the process exits.
 pub fn run(dir: &Path) -> anyhow::Result<()> {
-    let disk = Disk::create(dir)?;
+    let storage = Storage::create(dir)?;
     serve(|| {
-        let shared = Rc::new(Shared::default());
-        tokio::task::spawn_local(flush(Rc::clone(&shared), disk));
-        Ok(Writer(shared))
+        let queue = Rc::new(InsertQueue::default());
+        tokio::task::spawn_local(run_flusher(Rc::clone(&queue), storage));
+        Ok(WriteHandler(queue))
     })
 }
 
-async fn flush(shared: Rc<Shared>, mut disk: Disk) -> anyhow::Result<()> {
+async fn run_flusher(queue: Rc<InsertQueue>, mut storage: Storage) -> anyhow::Result<()> {
     loop {
-        let batch = shared.batch().await;
-        disk.store(&batch)?;
-        shared.conclude(batch);
+        let batch = queue.wait_for_batch().await;
+        storage.store_batch(&batch)?;
+        queue.acknowledge(batch);
     }
 }

@@ -1,4 +1,4 @@
-//! Tests that the bare servers do their work: rows are in the database and in the log before the answer.
+//! Tests the baseline servers, e.g. that a write is in the log and the database before it is acknowledged.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -7,14 +7,14 @@ use std::process::{Child, Command, Stdio};
 
 use rusqlite::Connection;
 
-/// A bare server, killed when dropped.
-struct Bare {
+/// A baseline server that is killed when dropped.
+struct BaselineServer {
     child: Child,
     address: String,
 }
 
-impl Bare {
-    fn start(name: &str, dir: Option<&Path>) -> Bare {
+impl BaselineServer {
+    fn start(name: &str, dir: Option<&Path>) -> BaselineServer {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite-bench"));
         let mut child = command
             .args(["serve", name])
@@ -27,22 +27,22 @@ impl Bare {
             .read_line(&mut line)
             .unwrap();
         let address = line.trim().strip_prefix("listening ").unwrap().to_owned();
-        Bare { child, address }
+        BaselineServer { child, address }
     }
 
-    /// Posts a body and answers status line and body of the reply.
+    /// Sends a POST request and returns the response's status line and body.
     fn post(&self, path: &str, body: &str) -> (String, String) {
         let mut stream = TcpStream::connect(&self.address).unwrap();
         let length = body.len();
         write!(stream, "POST {path} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}").unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).unwrap();
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).unwrap();
+        let (head, body) = response.split_once("\r\n\r\n").unwrap();
         (head.lines().next().unwrap().to_owned(), body.to_owned())
     }
 }
 
-impl Drop for Bare {
+impl Drop for BaselineServer {
     fn drop(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
@@ -50,15 +50,15 @@ impl Drop for Bare {
 }
 
 #[test]
-fn an_answered_write_is_in_the_log_and_in_the_database() {
+fn acknowledged_write_is_in_the_log_and_the_database() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Bare::start("write", Some(dir.path()));
+    let server = BaselineServer::start("write", Some(dir.path()));
     for row in 1..=3 {
         let body = format!(r#"[["INSERT",{row},"some text"]]"#);
-        let (status, reply) = server.post("/db/execute", &body);
+        let (status, response) = server.post("/db/execute", &body);
         assert!(
-            status.contains("200") && reply.contains(r#""rows_affected":1"#),
-            "{status} {reply}"
+            status.contains("200") && response.contains(r#""rows_affected":1"#),
+            "{status} {response}"
         );
         let db = Connection::open(dir.path().join("write.db")).unwrap();
         let stored: String = db
@@ -75,22 +75,25 @@ fn an_answered_write_is_in_the_log_and_in_the_database() {
 }
 
 #[test]
-fn a_read_answers_the_value_of_its_key() {
+fn read_server_returns_the_value_for_the_requested_key() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Bare::start("read", Some(dir.path()));
-    let (status, reply) = server.post("/db/query?level=none", r#"[["SELECT v FROM bench_read WHERE k=?",1]]"#);
+    let server = BaselineServer::start("read", Some(dir.path()));
+    let (status, response) = server.post("/db/query?level=none", r#"[["SELECT v FROM bench_read WHERE k=?",1]]"#);
     assert!(status.contains("200"), "{status}");
     let value = r#""values":[["1cc52098ced2a0192cea8ea9b59e7faf75c82a73"]]"#;
-    assert!(reply.contains(value), "{reply}");
-    let (_, reply) = server.post("/db/query", r#"["SELECT v FROM bench_read WHERE k=10001"]"#);
-    assert!(!reply.contains("values"), "a key that is not there has no row: {reply}");
+    assert!(response.contains(value), "{response}");
+    let (_, response) = server.post("/db/query", r#"["SELECT v FROM bench_read WHERE k=10001"]"#);
+    assert!(
+        !response.contains("values"),
+        "a missing key must return no rows: {response}"
+    );
 }
 
 #[test]
-fn a_noop_answers() {
-    let (status, reply) = Bare::start("noop", None).post("/db/execute?queue", "[]");
+fn noop_server_returns_a_valid_queued_write_response() {
+    let (status, response) = BaselineServer::start("noop", None).post("/db/execute?queue", "[]");
     assert!(
-        status.contains("200") && reply.contains("sequence_number"),
-        "{status} {reply}"
+        status.contains("200") && response.contains("sequence_number"),
+        "{status} {response}"
     );
 }

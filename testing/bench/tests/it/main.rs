@@ -1,7 +1,6 @@
-//! Tests the built `quorlite-bench`: that the bare servers do what they claim, and what the runner makes of bad
-//! servers.
+//! Tests the `quorlite-bench` binary: the behavior of the baseline servers, and how the runner handles failing servers.
 
-#![allow(clippy::unwrap_used, reason = "a test fails where it stands")]
+#![allow(clippy::unwrap_used, reason = "a panic is how a test reports failure")]
 
 mod bare;
 mod runner;

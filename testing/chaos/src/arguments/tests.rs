@@ -1,29 +1,29 @@
-//! Tests command lines.
+//! Tests command-line parsing.
 
-use super::{Arguments, Weakness};
+use super::{ChaosArguments, WeakenedGuarantee};
 
-fn parsed(text: &str) -> Result<Arguments, String> {
-    Arguments::parse(text.split_whitespace().map(str::to_owned)).map_err(|error| format!("{error:#}"))
+fn parse_command_line(text: &str) -> Result<ChaosArguments, String> {
+    ChaosArguments::parse(text.split_whitespace().map(str::to_owned)).map_err(|error| format!("{error:#}"))
 }
 
 #[test]
-fn defaults_are_the_long_run() {
-    let arguments = parsed("").unwrap();
+fn defaults_are_3_nodes_and_100_rounds() {
+    let arguments = parse_command_line("").unwrap();
     assert_eq!((arguments.nodes, arguments.rounds, arguments.seconds), (3, 100, 10));
-    assert!(!arguments.is_sabotage());
+    assert!(!arguments.expects_violation());
 }
 
 #[test]
-fn every_word_is_read() {
-    let arguments = parsed("--nodes 5 --rounds 2 --seconds 3 --seed 4 --bin b --weaken batches").unwrap();
+fn parses_options_with_values() {
+    let arguments = parse_command_line("--nodes 5 --rounds 2 --seconds 3 --seed 4 --bin b --weaken batches").unwrap();
     assert_eq!((arguments.nodes, arguments.rounds, arguments.seconds), (5, 2, 3));
     assert_eq!((arguments.seed, arguments.bin.to_str()), (Some(4), Some("b")));
-    assert_eq!(arguments.weakness, Some(Weakness::Batches));
-    assert!(parsed("--lie *.log").unwrap().is_sabotage());
+    assert_eq!(arguments.weakness, Some(WeakenedGuarantee::Batches));
+    assert!(parse_command_line("--ignore-fsync *.log").unwrap().expects_violation());
 }
 
 #[test]
-fn what_makes_no_sense_is_refused() {
+fn rejects_invalid_arguments() {
     for text in [
         "--rounds",
         "--rounds x",
@@ -32,6 +32,6 @@ fn what_makes_no_sense_is_refused() {
         "--weaken all",
         "--what",
     ] {
-        assert!(parsed(text).is_err(), "{text}");
+        assert!(parse_command_line(text).is_err(), "{text}");
     }
 }

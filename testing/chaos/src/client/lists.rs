@@ -1,98 +1,108 @@
-//! Sends transactions on lists: several steps in one request, and reads of several lists at once.
+//! Sends list-append transactions (see `checkers::lists`), each as a single request.
 
-use checkers::history::{Moment, WriteId};
-use checkers::lists::{Fate, Step, Transaction};
+use checkers::history::{LogicalTime, WriteId};
+use checkers::lists::{ListStep, ListTransaction, ObservedOutcome};
 use checkers::workload;
 
-use super::{Attempt, Client, key};
-use crate::arguments::Weakness;
-use checkers::json::{self, items};
+use super::{AttemptResult, WorkloadClient, idempotency_key};
+use crate::arguments::WeakenedGuarantee;
+use checkers::json::{self, parse_list_items};
 
-impl Client {
-    /// Draws the steps of the next transaction, with its identity.
-    pub(super) fn draw_steps(&mut self) -> (WriteId, Vec<Step>) {
+impl WorkloadClient {
+    /// Generates the ID and the steps of the next transaction.
+    pub(super) fn generate_list_transaction(&mut self) -> (WriteId, Vec<ListStep>) {
         self.transactions += 1;
         let (mut sequence, client) = (self.sequence, self.id);
         let mut value = || {
             sequence += 1;
             (client * 1_000_000 + sequence).cast_signed()
         };
-        let base = self.round.base();
-        let steps = base.transaction(&mut self.chance, self.transactions, &mut value);
+        let base = self.round.id_base();
+        let steps = base.random_transaction(&mut self.rng, self.transactions, &mut value);
         self.sequence = sequence;
-        (self.next_id(), steps)
+        (self.next_write_id(), steps)
     }
 
     /// Runs a transaction in one request.
-    pub(super) fn transact(&mut self) {
-        let (id, steps) = self.draw_steps();
-        let begin = self.round.suite.tick();
-        let reads_only = steps.iter().all(|step| matches!(step, Step::Read { .. }));
-        let (fate, steps) = if reads_only {
-            let Some((_, results)) = self.look(true, &workload::steps(&steps)) else {
+    pub(super) fn run_list_transaction(&mut self) {
+        let (id, steps) = self.generate_list_transaction();
+        let begin = self.round.suite.next_timestamp();
+        let is_read_only = steps.iter().all(|step| matches!(step, ListStep::Read { .. }));
+        let (outcome, steps) = if is_read_only {
+            let Some((_, results)) = self.query(true, &workload::list_statements(&steps)) else {
                 return;
             };
-            (Fate::Done, filled(steps, results))
-        } else if self.round.suite.weakness == Some(Weakness::Batches) {
-            self.change_apart(steps)
+            (ObservedOutcome::Committed, with_read_results(steps, results))
+        } else if self.round.suite.weakness == Some(WeakenedGuarantee::Batches) {
+            self.send_separately(steps)
         } else {
-            self.change_lists(id, steps)
+            self.send_atomically(id, steps)
         };
-        self.note_transaction(id, steps, begin, fate);
+        self.record_transaction(id, steps, begin, outcome);
     }
 
-    /// Records a transaction that ends now.
-    pub(super) fn note_transaction(&self, id: WriteId, steps: Vec<Step>, begin: Moment, fate: Fate) {
-        let end = self.round.suite.tick();
-        self.round.suite.counts.add("transactions on lists");
-        self.tell(&format!(
-            "transaction {}-{} {begin}..{end} {steps:?}: {fate:?}",
+    /// Records a transaction that has just ended.
+    pub(super) fn record_transaction(
+        &self,
+        id: WriteId,
+        steps: Vec<ListStep>,
+        begin: LogicalTime,
+        outcome: ObservedOutcome,
+    ) {
+        let end = self.round.suite.next_timestamp();
+        self.round.suite.counts.add("list transactions");
+        self.log_event(&format!(
+            "transaction {}-{} {begin}..{end} {steps:?}: {outcome:?}",
             id.client, id.sequence
         ));
-        self.round.history.transaction(Transaction {
+        self.round.history.record_transaction(ListTransaction {
             id,
             steps,
             begin,
             end,
-            fate,
+            outcome,
         });
     }
 
-    fn change_lists(&mut self, id: WriteId, steps: Vec<Step>) -> (Fate, Vec<Step>) {
-        let key = self.chance.one_in(3).then(|| key(id));
-        match self.settle("/db/request", &workload::steps(&steps), key.as_deref()) {
-            Attempt::Done(done) if done.envelope.problem().is_none() => {
-                self.seen = self.seen.max(done.index);
-                (Fate::Done, filled(steps, done.envelope.rows()))
+    fn send_atomically(&mut self, id: WriteId, steps: Vec<ListStep>) -> (ObservedOutcome, Vec<ListStep>) {
+        let key = self.rng.one_in(3).then(|| idempotency_key(id));
+        match self.send_with_retry("/db/request", &workload::list_statements(&steps), key.as_deref()) {
+            AttemptResult::Completed(done) if done.envelope.statement_error().is_none() => {
+                self.highest_index = self.highest_index.max(done.index);
+                (
+                    ObservedOutcome::Committed,
+                    with_read_results(steps, done.envelope.rows()),
+                )
             }
-            Attempt::Done(done) if done.is_certain => (Fate::Refused, steps),
-            Attempt::Refused => (Fate::Refused, steps),
-            Attempt::Done(_) | Attempt::Unknown => (Fate::Unknown, steps),
+            AttemptResult::Completed(done) if done.is_certain => (ObservedOutcome::Rejected, steps),
+            AttemptResult::Rejected => (ObservedOutcome::Rejected, steps),
+            AttemptResult::Completed(_) | AttemptResult::Unknown => (ObservedOutcome::Unknown, steps),
         }
     }
 
-    /// A statement at a time, as if that were one transaction.
-    fn change_apart(&mut self, steps: Vec<Step>) -> (Fate, Vec<Step>) {
+    /// Sends one statement at a time, so the steps are not atomic, although the caller records them as one transaction.
+    /// Used for `--weaken batches`.
+    fn send_separately(&mut self, steps: Vec<ListStep>) -> (ObservedOutcome, Vec<ListStep>) {
         let mut results = Vec::new();
-        for statement in workload::steps(&steps) {
-            let attempt = self.settle("/db/request", &[statement], None);
-            let Attempt::Done(done) = attempt else {
-                return (Fate::Unknown, steps);
+        for statement in workload::list_statements(&steps) {
+            let attempt = self.send_with_retry("/db/request", &[statement], None);
+            let AttemptResult::Completed(done) = attempt else {
+                return (ObservedOutcome::Unknown, steps);
             };
             results.extend(done.envelope.rows());
         }
-        (Fate::Done, filled(steps, results))
+        (ObservedOutcome::Committed, with_read_results(steps, results))
     }
 }
 
-/// The steps, with what the answer shows of the lists that they read.
-pub(super) fn filled(steps: Vec<Step>, results: Vec<json::Rows>) -> Vec<Step> {
-    let fill = |(step, rows): (Step, json::Rows)| match step {
-        Step::Read { list, .. } => Step::Read {
+/// Fills in the values that each read step returned.
+pub(super) fn with_read_results(steps: Vec<ListStep>, results: Vec<json::ResultRows>) -> Vec<ListStep> {
+    let fill = |(step, rows): (ListStep, json::ResultRows)| match step {
+        ListStep::Read { list, .. } => ListStep::Read {
             list,
-            seen: Some(items(rows.first().and_then(|row| row.first()))),
+            seen: Some(parse_list_items(rows.first().and_then(|row| row.first()))),
         },
-        Step::Append { .. } => step,
+        ListStep::Append { .. } => step,
     };
     steps.into_iter().zip(results).map(fill).collect()
 }

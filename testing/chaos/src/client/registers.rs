@@ -1,75 +1,86 @@
-//! Sends operations on registers to any node: set, compare and swap, read.
+//! Sends register operations to random nodes: write, compare-and-set and read.
 //!
-//! Each value is set once in a round, so that a value says which operation set it.
+//! Each value is written only once per round, so a value identifies the operation that wrote it.
 
 use checkers::history::{Effect, Outcome};
-use checkers::linearizability::{Action, Operation};
+use checkers::linearizability::{RegisterAction, RegisterOperation};
 use checkers::workload;
 
-use super::{Attempt, Client, key, outcome};
-use checkers::json::integer;
+use super::{AttemptResult, WorkloadClient, idempotency_key, write_outcome};
+use checkers::json::integer_column;
 
-impl Client {
-    /// Runs an operation on a register.
-    pub(super) fn register(&mut self) {
-        let register = self.round.base().register(&mut self.chance);
-        match self.chance.weighted(&[(3, 0), (3, 1), (4, 2)]) {
+impl WorkloadClient {
+    /// Runs a random operation on a random register.
+    pub(super) fn run_register_operation(&mut self) {
+        let register = self.round.id_base().random_register(&mut self.rng);
+        match self.rng.weighted(&[(3, 0), (3, 1), (4, 2)]) {
             0 => {
-                let to = self.value();
-                self.change(register, Action::Write(to));
+                let to = self.next_unique_value();
+                self.write_register(register, RegisterAction::Write(to));
             }
             1 => {
-                let from = self.known.get(&register).copied().unwrap_or_default();
-                let to = self.value();
-                self.change(register, Action::Swap { from, to, did: None });
+                let from = self.register_values.get(&register).copied().unwrap_or_default();
+                let to = self.next_unique_value();
+                self.write_register(
+                    register,
+                    RegisterAction::CompareAndSet {
+                        from,
+                        to,
+                        succeeded: None,
+                    },
+                );
             }
-            _ => self.look_at(register),
+            _ => self.read_register(register),
         }
     }
 
-    /// A value that nobody else sets.
-    pub(super) fn value(&mut self) -> i64 {
-        let id = self.next_id();
+    /// Returns a value that no other operation writes.
+    pub(super) fn next_unique_value(&mut self) -> i64 {
+        let id = self.next_write_id();
         (id.client * 1_000_000 + id.sequence).cast_signed()
     }
 
-    fn change(&mut self, register: u64, action: Action) {
+    fn write_register(&mut self, register: u64, action: RegisterAction) {
         let id = checkers::history::WriteId {
             client: self.id,
             sequence: self.sequence,
         };
-        let key = self.chance.one_in(3).then(|| key(id));
-        let begin = self.round.suite.tick();
-        let attempt = self.settle("/db/execute", &workload::action(register, action), key.as_deref());
-        let end = self.round.suite.tick();
+        let key = self.rng.one_in(3).then(|| idempotency_key(id));
+        let begin = self.round.suite.next_timestamp();
+        let attempt = self.send_with_retry(
+            "/db/execute",
+            &workload::register_statements(register, action),
+            key.as_deref(),
+        );
+        let end = self.round.suite.next_timestamp();
         let outcome = match attempt {
-            Attempt::Done(done) => outcome(&done, Effect::Row),
-            Attempt::Refused => Outcome::Refused,
-            Attempt::Unknown => Outcome::Unknown,
+            AttemptResult::Completed(done) => write_outcome(&done, Effect::Row),
+            AttemptResult::Rejected => Outcome::Rejected,
+            AttemptResult::Unknown => Outcome::Unknown,
         };
-        self.count(outcome);
+        self.count_outcome(outcome);
         let (action, end) = match outcome {
-            // It is certain that nothing has happened.
-            Outcome::Refused => return,
+            // The operation definitely had no effect, so the history omits it.
+            Outcome::Rejected => return,
             Outcome::Unknown => (action, None),
             Outcome::Acknowledged { index, value } => {
-                self.seen = self.seen.max(index);
-                (answered(action, value.is_some()), Some(end))
+                self.highest_index = self.highest_index.max(index);
+                (with_compare_and_set_result(action, value.is_some()), Some(end))
             }
         };
         if let (
-            Action::Write(value)
-            | Action::Swap {
+            RegisterAction::Write(value)
+            | RegisterAction::CompareAndSet {
                 to: value,
-                did: Some(true),
+                succeeded: Some(true),
                 ..
             },
             Some(_),
         ) = (action, end)
         {
-            self.known.insert(register, value);
+            self.register_values.insert(register, value);
         }
-        self.note(Operation {
+        self.record_operation(RegisterOperation {
             register,
             action,
             begin,
@@ -77,47 +88,48 @@ impl Client {
         });
     }
 
-    /// Reads a register, at a level that promises the latest value.
-    fn look_at(&mut self, register: u64) {
-        let begin = self.round.suite.tick();
-        let Some((_, results)) = self.look(true, &workload::action(register, Action::Read(0))) else {
+    /// Reads a register linearizably.
+    fn read_register(&mut self, register: u64) {
+        let begin = self.round.suite.next_timestamp();
+        let Some((_, results)) = self.query(true, &workload::register_statements(register, RegisterAction::Read(0)))
+        else {
             return;
         };
-        let end = self.round.suite.tick();
+        let end = self.round.suite.next_timestamp();
         let value = results
             .first()
             .and_then(|rows| rows.first())
-            .map_or(i64::MIN, |row| integer(row, 0));
-        self.known.insert(register, value);
-        self.note(Operation {
+            .map_or(i64::MIN, |row| integer_column(row, 0));
+        self.register_values.insert(register, value);
+        self.record_operation(RegisterOperation {
             register,
-            action: Action::Read(value),
+            action: RegisterAction::Read(value),
             begin,
             end: Some(end),
         });
     }
 
-    fn note(&self, operation: Operation) {
-        let Operation {
+    fn record_operation(&self, operation: RegisterOperation) {
+        let RegisterOperation {
             register,
             action,
             begin,
             end,
         } = operation;
         self.round.suite.counts.add("register operations");
-        self.tell(&format!("register {register} {action:?} {begin}..{end:?}"));
-        self.round.history.operation(operation);
+        self.log_event(&format!("register {register} {action:?} {begin}..{end:?}"));
+        self.round.history.record_operation(operation);
     }
 }
 
-/// The action, with what its answer says of it.
-fn answered(action: Action, took_effect: bool) -> Action {
+/// Fills in whether a compare-and-set succeeded.
+fn with_compare_and_set_result(action: RegisterAction, took_effect: bool) -> RegisterAction {
     match action {
-        Action::Swap { from, to, .. } => Action::Swap {
+        RegisterAction::CompareAndSet { from, to, .. } => RegisterAction::CompareAndSet {
             from,
             to,
-            did: Some(took_effect),
+            succeeded: Some(took_effect),
         },
-        Action::Read(_) | Action::Write(_) => action,
+        RegisterAction::Read(_) | RegisterAction::Write(_) => action,
     }
 }

@@ -1,80 +1,82 @@
-//! Runs transactions over several requests, in all modes and on all nodes.
+//! Runs interactive transactions, in all modes and on all nodes.
 //!
-//! A transfer writes balances that its client has computed from what it has read, so that a lost update changes the total. Steps
-//! on lists are sent one by one. A COMMIT without a clear answer is sent again, to any node, until its outcome is known.
+//! A transfer reads two balances and writes back values that the client computed, so a lost update changes the total.
+//! List transactions send one step per request. A COMMIT with an unknown outcome is retried on random nodes until the
+//! outcome is known.
 
-use checkers::history::{Effect, Outcome, Write, WriteId};
-use checkers::json::{self, Envelope, integer};
-use checkers::lists::{Fate, Step};
+use checkers::history::{Effect, Outcome, RecordedWrite, WriteId};
+use checkers::json::{self, Envelope, integer_column};
+use checkers::lists::{ListStep, ObservedOutcome};
 use checkers::workload;
 use command::request::Statement;
 use serde_json::Value;
 
-use super::lists::filled;
-use super::{ATTEMPTS_MAX, Client, PATIENCE, TIMEOUT};
-use crate::http::{Failure, Request, Response};
-use crate::topology::NodeId;
+use super::lists::with_read_results;
+use super::{RESPONSE_TIMEOUT, TIMEOUT_PARAMETER, WRITE_ATTEMPTS_MAX, WorkloadClient};
+use crate::http::{ClientRequest, ClientResponse, SendError};
+use crate::topology::NodeIndex;
 
-const MODES: [&str; 3] = ["write", "deferred", "concurrent"];
+const TRANSACTION_MODES: [&str; 3] = ["write", "deferred", "concurrent"];
 
-/// Most times that a client begins a transaction, whatever ends it.
-const TRIES_MAX: u64 = 5;
+/// Maximum number of attempts per transfer, regardless of why the earlier attempts were aborted.
+const TRANSFER_ATTEMPTS_MAX: u64 = 5;
 
-/// Adds the row of a transfer with a rowid of its own: transactions without turns that are shown the same next rowid always meet.
-const INSERT: &str =
+/// The statement that inserts a transfer's `log` row with an explicit rowid. Without an explicit rowid, `concurrent`
+/// transactions, which do not take the write lock, would pick the same next rowid and always conflict.
+const INSERT_WITH_ROWID_SQL: &str =
     "INSERT INTO log(rowid, client, sequence, kind, a, b) VALUES(-1000000 * ?1 - ?2, ?1, ?2, 'move', ?3, ?4)";
 
 /// An open transaction.
 struct OpenTransaction {
     mode: &'static str,
     token: String,
-    /// The node to which most of its requests go.
-    node: NodeId,
+    /// The node on which the transaction began. It receives most of the transaction's requests.
+    node: NodeIndex,
 }
 
-impl Client {
-    /// Runs a transaction over several requests.
-    pub(super) fn interact(&mut self) {
-        let mode = *self.chance.pick(&MODES);
-        if self.chance.one_in(4) {
-            self.step_through_lists(mode);
+impl WorkloadClient {
+    /// Runs a transfer or a list transaction in a random mode.
+    pub(super) fn run_interactive_transaction(&mut self) {
+        let mode = *self.rng.pick(&TRANSACTION_MODES);
+        if self.rng.one_in(4) {
+            self.run_interactive_list_transaction(mode);
         } else {
-            self.transfer(mode);
+            self.run_transfer(mode);
         }
     }
 
-    fn transfer(&mut self, mode: &'static str) {
-        let id = self.next_id();
-        let accounts = self.round.base().accounts();
-        let from = self.chance.between(accounts.start, accounts.end);
+    fn run_transfer(&mut self, mode: &'static str) {
+        let id = self.next_write_id();
+        let accounts = self.round.id_base().accounts();
+        let from = self.rng.between(accounts.start, accounts.end);
         let to = if from + 1 == accounts.end {
             accounts.start
         } else {
             from + 1
         };
-        let begin = self.round.suite.tick();
-        let mut outcome = Outcome::Refused;
-        for _ in 0..TRIES_MAX {
+        let begin = self.round.suite.next_timestamp();
+        let mut outcome = Outcome::Rejected;
+        for _ in 0..TRANSFER_ATTEMPTS_MAX {
             outcome = self.try_transfer(mode, id, from, to);
-            if outcome != Outcome::Refused || !self.round.is_chaotic() {
+            if outcome != Outcome::Rejected || !self.round.is_injecting_faults() {
                 break;
             }
         }
-        let end = self.round.suite.tick();
+        let end = self.round.suite.next_timestamp();
         if let Outcome::Acknowledged { index, .. } = outcome {
-            self.seen = self.seen.max(index);
+            self.highest_index = self.highest_index.max(index);
             self.round.suite.counts.add(match mode {
-                "concurrent" => "transfers without turns",
-                _ => "transfers with turns",
+                "concurrent" => "transfers without the write lock",
+                _ => "transfers with the write lock",
             });
         }
-        self.tell(&format!(
+        self.log_event(&format!(
             "transfer {}-{} {mode} from {from} to {to}: {outcome:?}",
             id.client, id.sequence
         ));
-        self.round.history.write(Write {
+        self.round.history.record_write(RecordedWrite {
             id,
-            effect: Effect::Move { from, to },
+            effect: Effect::Transfer { from, to },
             begin,
             end,
             outcome,
@@ -82,125 +84,136 @@ impl Client {
     }
 
     fn try_transfer(&mut self, mode: &'static str, id: WriteId, from: u64, to: u64) -> Outcome {
-        let Some(open) = self.begin(mode) else {
-            return Outcome::Refused;
+        let Some(open) = self.begin_transaction(mode) else {
+            return Outcome::Rejected;
         };
-        match self.move_unit(&open, id, from, to) {
-            Some(()) => self.commit(&open),
-            None => self.give_up(&open),
+        match self.execute_transfer(&open, id, from, to) {
+            Some(()) => self.commit_with_retry(&open),
+            None => self.abandon_transaction(&open),
         }
     }
 
-    /// Computes both balances, and writes them. Returns `None` if the transaction cannot go on.
-    fn move_unit(&mut self, open: &OpenTransaction, id: WriteId, from: u64, to: u64) -> Option<()> {
+    /// Moves one unit between two accounts by reading both balances and writing the new values. Returns `None` if the
+    /// transaction cannot continue.
+    fn execute_transfer(&mut self, open: &OpenTransaction, id: WriteId, from: u64, to: u64) -> Option<()> {
         let mut balances = [0; 2];
         for (account, balance) in [from, to].into_iter().zip(&mut balances) {
-            let read = workload::statement("SELECT balance FROM account WHERE id = ?", &[account]);
-            let results = self.run_in(open, &[read])?;
-            *balance = integer(results.first()?.first()?, 0);
+            let read = workload::make_statement("SELECT balance FROM account WHERE id = ?", &[account]);
+            let results = self.execute_in_transaction(open, &[read])?;
+            *balance = integer_column(results.first()?.first()?, 0);
         }
-        let mut writes = workload::transfer(id, from, to, balances);
+        let mut writes = workload::transfer_statements(id, from, to, balances);
         if open.mode == "concurrent" {
-            INSERT.clone_into(&mut writes[1].sql);
+            INSERT_WITH_ROWID_SQL.clone_into(&mut writes[1].sql);
         }
-        self.run_in(open, &writes)?;
+        self.execute_in_transaction(open, &writes)?;
         Some(())
     }
 
-    fn step_through_lists(&mut self, mode: &'static str) {
-        let (id, mut steps) = self.draw_steps();
-        let begin = self.round.suite.tick();
-        let outcome = match self.begin(mode) {
-            Some(open) => match self.run_steps(&open, &mut steps) {
-                Some(()) => self.commit(&open),
-                None => self.give_up(&open),
+    fn run_interactive_list_transaction(&mut self, mode: &'static str) {
+        let (id, mut steps) = self.generate_list_transaction();
+        let begin = self.round.suite.next_timestamp();
+        let outcome = match self.begin_transaction(mode) {
+            Some(open) => match self.execute_list_steps(&open, &mut steps) {
+                Some(()) => self.commit_with_retry(&open),
+                None => self.abandon_transaction(&open),
             },
-            None => Outcome::Refused,
+            None => Outcome::Rejected,
         };
-        let fate = match outcome {
+        let commit_outcome = match outcome {
             Outcome::Acknowledged { index, .. } => {
-                self.seen = self.seen.max(index);
-                Fate::Done
+                self.highest_index = self.highest_index.max(index);
+                ObservedOutcome::Committed
             }
-            Outcome::Refused => Fate::Refused,
-            Outcome::Unknown => Fate::Unknown,
+            Outcome::Rejected => ObservedOutcome::Rejected,
+            Outcome::Unknown => ObservedOutcome::Unknown,
         };
-        self.note_transaction(id, steps, begin, fate);
+        self.record_transaction(id, steps, begin, commit_outcome);
     }
 
-    fn run_steps(&mut self, open: &OpenTransaction, steps: &mut [Step]) -> Option<()> {
+    fn execute_list_steps(&mut self, open: &OpenTransaction, steps: &mut [ListStep]) -> Option<()> {
         for step in steps {
-            let results = self.run_in(open, &workload::steps(std::slice::from_ref(step)))?;
-            *step = filled(vec![step.clone()], results).pop()?;
+            let results = self.execute_in_transaction(open, &workload::list_statements(std::slice::from_ref(step)))?;
+            *step = with_read_results(vec![step.clone()], results).pop()?;
         }
         Some(())
     }
 
-    /// Begins a transaction on any node; `None` if that does not let it.
-    fn begin(&mut self, mode: &'static str) -> Option<OpenTransaction> {
-        let node = self.chance.index(self.connections.len());
+    /// Begins a transaction on a random node. Returns `None` if that fails.
+    fn begin_transaction(&mut self, mode: &'static str) -> Option<OpenTransaction> {
+        let node = self.rng.index(self.connections.len());
         let body = format!(r#"{{"mode":"{mode}"}}"#);
-        let answer = self.send(node, "/db/transaction", &body, None).ok()?;
-        let answer: Value = serde_json::from_slice(&answer.body).ok()?;
+        let response = self
+            .send_transaction_request(node, "/db/transaction", &body, None)
+            .ok()?;
+        let response: Value = serde_json::from_slice(&response.body).ok()?;
         Some(OpenTransaction {
             mode,
-            token: answer.get("transaction")?.as_str()?.to_owned(),
+            token: response.get("transaction")?.as_str()?.to_owned(),
             node,
         })
     }
 
-    /// Runs statements, and thinks. Returns `None` if the transaction cannot go on: it is over, or the client does not know
-    /// whether they have run.
-    fn run_in(&mut self, open: &OpenTransaction, statements: &[Statement]) -> Option<Vec<json::Rows>> {
-        let node = if self.chance.one_in(5) {
-            self.chance.index(self.connections.len())
+    /// Executes statements in a transaction, then sleeps for a random think time, as an application would between
+    /// requests. Returns `None` if the transaction has ended or the outcome of the statements is unknown.
+    fn execute_in_transaction(
+        &mut self,
+        open: &OpenTransaction,
+        statements: &[Statement],
+    ) -> Option<Vec<json::ResultRows>> {
+        let node = if self.rng.one_in(5) {
+            self.rng.index(self.connections.len())
         } else {
             open.node
         };
-        let answer = self.send(node, "/db/request", &json::body(statements), Some(open));
-        std::thread::sleep(self.chance.millis(0, self.round.plan.think_ms));
-        let envelope = Envelope::parse(&answer.ok()?.body)?;
-        if let Some(problem) = envelope.problem() {
+        let response =
+            self.send_transaction_request(node, "/db/request", &json::encode_request_body(statements), Some(open));
+        std::thread::sleep(self.rng.millis(0, self.round.plan.think_time_ms_max));
+        let envelope = Envelope::parse(&response.ok()?.body)?;
+        if let Some(error) = envelope.statement_error() {
             let sql = &statements[0].sql;
             self.round
                 .suite
-                .fail(format!("{sql:?} failed in a transaction on n{}: {problem}", node + 1));
+                .fail(format!("{sql:?} failed in a transaction on n{}: {error}", node + 1));
         }
         if envelope.code.as_deref() == Some("transaction_conflict") {
-            self.round.suite.counts.add("transactions that met others");
+            self.round.suite.counts.add("transaction conflicts");
         }
         envelope.error.is_none().then(|| envelope.rows())
     }
 
-    /// Rolls a transaction back, or leaves it open as a client does that ends.
-    fn give_up(&mut self, open: &OpenTransaction) -> Outcome {
-        if !self.chance.one_in(8) {
-            // Without an answer it ends by itself.
-            _ = self.send(open.node, "/db/transaction/rollback", "", Some(open));
+    /// Rolls a transaction back, or occasionally leaves it open as a crashed client would.
+    fn abandon_transaction(&mut self, open: &OpenTransaction) -> Outcome {
+        if !self.rng.one_in(8) {
+            // If this request fails, the transaction times out.
+            _ = self.send_transaction_request(open.node, "/db/transaction/rollback", "", Some(open));
         }
-        Outcome::Refused
+        Outcome::Rejected
     }
 
-    /// Commits, and asks any node until one knows the outcome.
-    fn commit(&mut self, open: &OpenTransaction) -> Outcome {
+    /// Commits, retrying on random nodes until the outcome is known. Sometimes repeats the COMMIT to check that the
+    /// outcome is stable.
+    fn commit_with_retry(&mut self, open: &OpenTransaction) -> Outcome {
         let mut node = open.node;
-        for _ in 0..ATTEMPTS_MAX {
+        for _ in 0..WRITE_ATTEMPTS_MAX {
             let outcome = self.try_commit(node, open);
-            node = self.chance.index(self.connections.len());
+            node = self.rng.index(self.connections.len());
             if outcome == Outcome::Unknown {
-                std::thread::sleep(self.chance.millis(5, 150));
+                std::thread::sleep(self.rng.millis(5, 150));
                 continue;
             }
-            if self.chance.one_in(5) {
+            if self.rng.one_in(5) {
                 let again = self.try_commit(node, open);
-                // The index may be that of the later entry which has found out.
+                // Compare only the kind of outcome. The log indexes may differ, because a repeated COMMIT can report
+                // the index of a later entry that resolved the outcome.
                 let is_same = matches!(
                     (outcome, again),
-                    (Outcome::Acknowledged { .. }, Outcome::Acknowledged { .. }) | (Outcome::Refused, Outcome::Refused)
+                    (Outcome::Acknowledged { .. }, Outcome::Acknowledged { .. })
+                        | (Outcome::Rejected, Outcome::Rejected)
                 );
                 if !is_same && again != Outcome::Unknown {
                     self.round.suite.fail(format!(
-                        "a COMMIT was answered {outcome:?}, and {again:?} when it was repeated on n{}",
+                        "a COMMIT returned {outcome:?}, but {again:?} when repeated on n{}",
                         node + 1
                     ));
                 }
@@ -210,46 +223,46 @@ impl Client {
         Outcome::Unknown
     }
 
-    fn try_commit(&mut self, node: NodeId, open: &OpenTransaction) -> Outcome {
-        let Ok(answer) = self.send(node, "/db/transaction/commit", "", Some(open)) else {
+    fn try_commit(&mut self, node: NodeIndex, open: &OpenTransaction) -> Outcome {
+        let Ok(response) = self.send_transaction_request(node, "/db/transaction/commit", "", Some(open)) else {
             return Outcome::Unknown;
         };
-        let tree: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+        let tree: Value = serde_json::from_slice(&response.body).unwrap_or_default();
         if let Some(index) = tree.get("raft_index").and_then(Value::as_u64) {
             return Outcome::Acknowledged { index, value: None };
         }
         match tree.get("code").and_then(Value::as_str) {
             Some("transaction_conflict") => {
-                self.round.suite.counts.add("transactions that met others");
-                Outcome::Refused
+                self.round.suite.counts.add("transaction conflicts");
+                Outcome::Rejected
             }
-            Some("transaction_aborted") => Outcome::Refused,
+            Some("transaction_aborted") => Outcome::Rejected,
             Some(_) | None => Outcome::Unknown,
         }
     }
 
-    /// Sends a request, in a transaction if there is one.
-    fn send(
+    /// Sends a request to `node`. If `open` is given, the request is part of that transaction.
+    fn send_transaction_request(
         &mut self,
-        node: NodeId,
+        node: NodeIndex,
         path: &str,
         body: &str,
         open: Option<&OpenTransaction>,
-    ) -> Result<Response, Failure> {
-        let path = format!("{path}?{TIMEOUT}");
-        let request = Request {
+    ) -> Result<ClientResponse, SendError> {
+        let path = format!("{path}?{TIMEOUT_PARAMETER}");
+        let request = ClientRequest {
             method: "POST",
             path: &path,
             body,
             header: open.map(|open| ("X-Quorlite-Transaction", open.token.as_str())),
         };
-        let answer = self.connections[node].send(request, PATIENCE)?;
-        if !matches!(answer.status, 200 | 409 | 503) {
-            let (status, body) = (answer.status, String::from_utf8_lossy(&answer.body));
+        let response = self.connections[node].send(request, RESPONSE_TIMEOUT)?;
+        if !matches!(response.status, 200 | 409 | 503) {
+            let (status, body) = (response.status, String::from_utf8_lossy(&response.body));
             self.round
                 .suite
-                .fail(format!("n{} answered {path} with {status} {body}", node + 1));
+                .fail(format!("n{} responded to {path} with {status} {body}", node + 1));
         }
-        Ok(answer)
+        Ok(response)
     }
 }

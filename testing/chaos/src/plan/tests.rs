@@ -1,42 +1,42 @@
-//! Tests plans.
+//! Tests fault plan generation.
 
-use super::{Fault, KINDS, Means, Plan, expected};
+use super::{Capabilities, FAULT_KINDS, FaultKind, RoundPlan, expected_fault_names};
 
-const ALL: Means = Means {
-    rules: true,
-    own_disks: true,
+const ALL_CAPABILITIES: Capabilities = Capabilities {
+    can_drop_packets: true,
+    has_dedicated_disks: true,
 };
 
 #[test]
-fn each_kind_comes_in_some_plan() {
-    for (fault, name, ..) in KINDS {
-        let comes = |seed| {
-            Plan::new(seed, ALL)
+fn every_fault_kind_appears_in_some_plan() {
+    for (fault, name, ..) in FAULT_KINDS {
+        let is_enabled = |seed| {
+            RoundPlan::new(seed, ALL_CAPABILITIES)
                 .faults
                 .iter()
                 .any(|(weight, it)| *weight > 0 && it == fault)
         };
-        assert!((0..50).any(comes), "{name}");
+        assert!((0..50).any(is_enabled), "{name}");
         assert_eq!(fault.name(), *name);
     }
 }
 
 #[test]
-fn a_straight_round_has_no_faults_of_the_proxy() {
-    let plans: Vec<Plan> = (0..50).map(|seed| Plan::new(seed, ALL)).collect();
-    let straight = || plans.iter().filter(|plan| plan.is_straight);
-    assert!(straight().count() > 5);
-    assert!(straight().all(|plan| plan.faults.iter().all(|(_, fault)| *fault != Fault::Garble)));
+fn round_that_bypasses_the_proxy_has_no_proxy_faults() {
+    let plans: Vec<RoundPlan> = (0..50).map(|seed| RoundPlan::new(seed, ALL_CAPABILITIES)).collect();
+    let direct = || plans.iter().filter(|plan| plan.bypasses_proxy);
+    assert!(direct().count() > 5);
+    assert!(direct().all(|plan| plan.faults.iter().all(|(_, fault)| *fault != FaultKind::BitFlip)));
 }
 
 #[test]
-fn what_the_machine_lacks_is_not_expected() {
-    let bare = Means {
-        rules: false,
-        own_disks: false,
+fn expected_fault_names_omit_unsupported_faults() {
+    let bare = Capabilities {
+        can_drop_packets: false,
+        has_dedicated_disks: false,
     };
-    let names: Vec<&str> = expected(bare).collect();
+    let names: Vec<&str> = expected_fault_names(bare).collect();
     assert!(names.contains(&"kill") && names.contains(&"reset"));
     assert!(!names.contains(&"isolation") && !names.contains(&"full disk"));
-    assert_eq!(expected(ALL).count(), KINDS.len());
+    assert_eq!(expected_fault_names(ALL_CAPABILITIES).count(), FAULT_KINDS.len());
 }

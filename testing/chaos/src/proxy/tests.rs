@@ -1,41 +1,41 @@
-//! Tests what a chunk goes through.
+//! Tests how faults affect a chunk.
 
 use std::time::Duration;
 
-use checkers::chance::Chance;
+use checkers::rng::SeededRng;
 use tokio::time::Instant;
 
-use super::Route;
+use super::RouteFaults;
 
-fn late(route: &Route, chunk: &mut [u8]) -> Duration {
+fn apply_faults_and_measure_delay(route: &RouteFaults, chunk: &mut [u8]) -> Duration {
     let begin = Instant::now();
-    route.pass(chunk, &mut Chance::new(1, "chunk")) - begin
+    route.apply_faults(chunk, &mut SeededRng::new(1, "chunk")) - begin
 }
 
 #[test]
-fn a_sound_route_changes_nothing() {
+fn healthy_route_changes_nothing() {
     let mut chunk = [7; 100];
-    assert!(late(&Route::new(), &mut chunk) < Duration::from_secs(1));
+    assert!(apply_faults_and_measure_delay(&RouteFaults::new(), &mut chunk) < Duration::from_secs(1));
     assert_eq!(chunk, [7; 100]);
 }
 
 #[test]
-fn a_slow_or_lossy_route_is_late() {
-    let route = Route::new();
-    route.delay(5_000);
-    assert!(late(&route, &mut [0]) >= Duration::from_secs(5));
-    route.delay(0);
-    route.lose(1000);
-    assert!(late(&route, &mut [0]) >= Duration::from_millis(200));
+fn slow_or_lossy_route_delays_chunks() {
+    let route = RouteFaults::new();
+    route.set_delay(5_000);
+    assert!(apply_faults_and_measure_delay(&route, &mut [0]) >= Duration::from_secs(5));
+    route.set_delay(0);
+    route.set_loss(1000);
+    assert!(apply_faults_and_measure_delay(&route, &mut [0]) >= Duration::from_millis(200));
 }
 
 #[test]
-fn one_bit_of_one_chunk_is_garbled() {
-    let route = Route::new();
-    route.garble();
+fn bit_flip_affects_one_bit_of_one_chunk() {
+    let route = RouteFaults::new();
+    route.flip_bit();
     let mut chunks = [[0_u8; 64]; 2];
     for chunk in &mut chunks {
-        late(&route, chunk);
+        apply_faults_and_measure_delay(&route, chunk);
     }
     let flipped = |chunk: &[u8; 64]| chunk.iter().map(|byte| byte.count_ones()).sum::<u32>();
     assert_eq!((flipped(&chunks[0]), flipped(&chunks[1])), (1, 0));

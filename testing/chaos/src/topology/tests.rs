@@ -1,18 +1,18 @@
-//! Tests addresses and cuts, as far as they need no network.
+//! Tests addresses and drop rules without creating a network.
 
 use std::collections::BTreeSet;
 
-use checkers::chance::Chance;
+use checkers::rng::SeededRng;
 
 use super::Topology;
-use crate::enclosure::Enclosure;
+use crate::sandbox::Sandbox;
 
-const NODES: usize = 5;
+const NODE_COUNT: usize = 5;
 
-/// Creates a topology that could cut packets, before anything is built.
-fn closed() -> Topology {
-    let mut chance = Chance::new(1, "corner");
-    let topology = Topology::new(NODES, Enclosure::Open, &mut chance).unwrap();
+/// Creates a topology that uses namespace addresses, without creating the namespaces.
+fn make_namespaced_topology() -> Topology {
+    let mut rng = SeededRng::new(1, "corner");
+    let topology = Topology::new(NODE_COUNT, Sandbox::Unavailable, &mut rng).unwrap();
     Topology {
         has_network: true,
         ..topology
@@ -20,22 +20,22 @@ fn closed() -> Topology {
 }
 
 #[test]
-fn each_direction_between_two_nodes_has_rules_of_its_own() {
-    let topology = closed();
+fn each_direction_has_distinct_drop_rules() {
+    let topology = make_namespaced_topology();
     let pairs = || {
-        (0..NODES)
-            .flat_map(|from| (0..NODES).map(move |to| (from, to)))
+        (0..NODE_COUNT)
+            .flat_map(|from| (0..NODE_COUNT).map(move |to| (from, to)))
             .filter(|(from, to)| from != to)
     };
-    let rules: Vec<String> = pairs().flat_map(|(from, to)| topology.rules_of(from, to)).collect();
+    let rules: Vec<String> = pairs().flat_map(|(from, to)| topology.drop_rules(from, to)).collect();
     let distinct: BTreeSet<&String> = rules.iter().collect();
     assert_eq!(distinct.len(), rules.len());
-    assert_eq!(rules.len(), NODES * (NODES - 1) * 3);
+    assert_eq!(rules.len(), NODE_COUNT * (NODE_COUNT - 1) * 3);
 }
 
 #[test]
-fn a_cut_drops_what_one_says_and_not_what_it_hears() {
-    let rules = closed().rules_of(0, 2);
+fn drop_rules_match_only_packets_from_the_source_node() {
+    let rules = make_namespaced_topology().drop_rules(0, 2);
     assert!(
         rules.contains(&"prio 10 from 10.66.1.1 to 10.77.0.3 blackhole".to_owned()),
         "{rules:?}"
@@ -49,21 +49,21 @@ fn a_cut_drops_what_one_says_and_not_what_it_hears() {
 }
 
 #[test]
-fn the_proxy_knows_its_callers() {
-    let topology = closed();
-    for node in 0..NODES {
-        assert_eq!(topology.caller(topology.own_ip(node)), node);
+fn callers_are_identified_by_source_address() {
+    let topology = make_namespaced_topology();
+    for node in 0..NODE_COUNT {
+        assert_eq!(topology.identify_caller(topology.node_ip(node)), node);
     }
-    assert_eq!(topology.caller(topology.public_ip(1)), NODES);
+    assert_eq!(topology.identify_caller(topology.advertised_ip(1)), NODE_COUNT);
 }
 
 #[test]
-fn nodes_without_namespaces_are_apart_too() {
-    let open = Topology::new(NODES, Enclosure::Open, &mut Chance::new(1, "corner")).unwrap();
-    let addresses: BTreeSet<_> = (0..NODES)
-        .flat_map(|node| [open.listen(node), open.public(node)])
+fn nodes_have_distinct_addresses_without_namespaces() {
+    let topology = Topology::new(NODE_COUNT, Sandbox::Unavailable, &mut SeededRng::new(1, "corner")).unwrap();
+    let addresses: BTreeSet<_> = (0..NODE_COUNT)
+        .flat_map(|node| [topology.raft_listen_address(node), topology.advertised_address(node)])
         .collect();
-    assert_eq!(addresses.len(), 2 * NODES);
+    assert_eq!(addresses.len(), 2 * NODE_COUNT);
     assert!(addresses.iter().all(|address| address.ip().is_loopback()));
-    assert_eq!(open.source(0, 1), None);
+    assert_eq!(topology.proxy_source_ip(0, 1), None);
 }

@@ -1,20 +1,20 @@
-//! Tests the checker on histories that are known to be good or bad.
+//! Tests the checker on known valid and invalid histories.
 
 use std::collections::BTreeMap;
 
-use super::check;
-use crate::history::{Effect, Holding, Inner, Outcome, Read, Sample, Write, WriteId};
+use super::check_history;
+use crate::history::{Effect, FinalState, HashSample, Outcome, RecordedHistory, RecordedRead, RecordedWrite, WriteId};
 
-const DONE: Outcome = Outcome::Acknowledged { index: 5, value: None };
+const ACKNOWLEDGED: Outcome = Outcome::Acknowledged { index: 5, value: None };
 
-fn id(sequence: u64) -> WriteId {
+fn write_id(sequence: u64) -> WriteId {
     WriteId { client: 1, sequence }
 }
 
-fn write(sequence: u64, outcome: Outcome) -> Write {
+fn make_write(sequence: u64, outcome: Outcome) -> RecordedWrite {
     let begin = sequence * 10;
-    Write {
-        id: id(sequence),
+    RecordedWrite {
+        id: write_id(sequence),
         effect: Effect::Row,
         begin,
         end: begin + 5,
@@ -22,36 +22,36 @@ fn write(sequence: u64, outcome: Outcome) -> Write {
     }
 }
 
-fn increment(sequence: u64, value: i64) -> Write {
+fn make_increment(sequence: u64, value: i64) -> RecordedWrite {
     let outcome = Outcome::Acknowledged {
         index: sequence,
         value: Some(value),
     };
-    Write {
+    RecordedWrite {
         effect: Effect::Increment { counter: 7 },
-        ..write(sequence, outcome)
+        ..make_write(sequence, outcome)
     }
 }
 
-fn history(writes: Vec<Write>) -> Inner {
-    Inner {
+fn make_history(writes: Vec<RecordedWrite>) -> RecordedHistory {
+    RecordedHistory {
         writes,
-        ..Inner::default()
+        ..RecordedHistory::default()
     }
 }
 
-fn holding(rows: Vec<(WriteId, Effect)>) -> Holding {
+fn make_final_state(rows: Vec<(WriteId, Effect)>) -> FinalState {
     let counted = i64::try_from(rows.len()).unwrap();
-    Holding {
+    FinalState {
         node: "n1".to_owned(),
         rows,
-        counted,
-        ..Holding::default()
+        trigger_row_count: counted,
+        ..FinalState::default()
     }
 }
 
-fn read(begin: u64, rows: Vec<u64>, counters: &[(u64, i64)]) -> Read {
-    Read {
+fn make_read(begin: u64, rows: Vec<u64>, counters: &[(u64, i64)]) -> RecordedRead {
+    RecordedRead {
         node: "n2".to_owned(),
         is_linearizable: true,
         client: 1,
@@ -59,149 +59,175 @@ fn read(begin: u64, rows: Vec<u64>, counters: &[(u64, i64)]) -> Read {
         end: begin + 5,
         rows,
         counters: counters.iter().copied().collect(),
-        sum: 4000,
+        balance_sum: 4000,
     }
 }
 
-fn found(history: &Inner, holdings: &[Holding]) -> String {
-    check(history, holdings).join("\n")
+fn run_checker(history: &RecordedHistory, states: &[FinalState]) -> String {
+    check_history(history, states).join("\n")
 }
 
 #[test]
-fn acknowledged_rows_once_and_unknown_ones_or_not_are_fine() {
+fn writes_with_unknown_outcome_may_be_present_or_absent() {
     let writes = vec![
-        write(1, DONE),
-        write(2, Outcome::Unknown),
-        write(3, Outcome::Unknown),
-        write(4, Outcome::Refused),
+        make_write(1, ACKNOWLEDGED),
+        make_write(2, Outcome::Unknown),
+        make_write(3, Outcome::Unknown),
+        make_write(4, Outcome::Rejected),
     ];
-    let holding = holding(vec![(id(1), Effect::Row), (id(2), Effect::Row)]);
-    assert_eq!(found(&history(writes), &[holding]), "");
+    let state = make_final_state(vec![(write_id(1), Effect::Row), (write_id(2), Effect::Row)]);
+    assert_eq!(run_checker(&make_history(writes), &[state]), "");
 }
 
 #[test]
-fn a_lost_write_is_found() {
-    let found = found(&history(vec![write(1, DONE)]), &[holding(vec![])]);
-    assert_eq!(found, "n1 lost write 1-1, acknowledged at index 5");
+fn detects_lost_write() {
+    let violations = run_checker(
+        &make_history(vec![make_write(1, ACKNOWLEDGED)]),
+        &[make_final_state(vec![])],
+    );
+    assert_eq!(violations, "n1 lost write 1-1, acknowledged at index 5");
 }
 
 #[test]
-fn a_write_that_took_effect_twice_is_found() {
-    let rows = vec![(id(1), Effect::Row), (id(1), Effect::Row)];
+fn detects_duplicated_write() {
+    let rows = vec![(write_id(1), Effect::Row), (write_id(1), Effect::Row)];
     assert_eq!(
-        found(&history(vec![write(1, DONE)]), &[holding(rows)]),
-        "n1 holds write 1-1 2 times"
+        run_checker(
+            &make_history(vec![make_write(1, ACKNOWLEDGED)]),
+            &[make_final_state(rows)]
+        ),
+        "n1 has write 1-1 2 times"
     );
 }
 
 #[test]
-fn a_refused_write_that_happened_is_found() {
-    let found = found(
-        &history(vec![write(1, Outcome::Refused)]),
-        &[holding(vec![(id(1), Effect::Row)])],
+fn detects_rejected_write_that_was_applied() {
+    let violations = run_checker(
+        &make_history(vec![make_write(1, Outcome::Rejected)]),
+        &[make_final_state(vec![(write_id(1), Effect::Row)])],
     );
-    assert_eq!(found, "n1 holds write 1-1 1 times, although it was refused");
+    assert_eq!(violations, "n1 has write 1-1 1 times, although it was rejected");
 }
 
 #[test]
-fn a_row_that_nobody_wrote_is_found() {
-    let found = found(&history(vec![]), &[holding(vec![(id(9), Effect::Row)])]);
-    assert_eq!(found, "n1 holds write 1-9, which nobody wrote");
+fn detects_row_that_no_client_sent() {
+    let violations = run_checker(
+        &make_history(vec![]),
+        &[make_final_state(vec![(write_id(9), Effect::Row)])],
+    );
+    assert_eq!(violations, "n1 has write 1-9, which no client sent");
 }
 
 #[test]
-fn a_counter_that_lost_an_increment_is_found() {
+fn detects_lost_increment() {
     let effect = Effect::Increment { counter: 7 };
-    let mut holding = holding(vec![(id(1), effect), (id(2), effect)]);
-    holding.counters = BTreeMap::from([(7, 1)]);
-    let found = found(&history(vec![increment(1, 1), increment(2, 2)]), &[holding]);
-    assert_eq!(found, "n1 has counters {7: 1}, its rows say {7: 2}");
+    let mut state = make_final_state(vec![(write_id(1), effect), (write_id(2), effect)]);
+    state.counters = BTreeMap::from([(7, 1)]);
+    let violations = run_checker(
+        &make_history(vec![make_increment(1, 1), make_increment(2, 2)]),
+        &[state],
+    );
+    assert_eq!(violations, "n1 has counters {7: 1}, but its rows imply {7: 2}");
 }
 
 #[test]
-fn half_a_move_is_found() {
-    let effect = Effect::Move { from: 1, to: 2 };
-    let mut holding = holding(vec![(id(1), effect)]);
-    holding.accounts = BTreeMap::from([(1, 999), (2, 1000)]);
-    let writes = vec![Write {
+fn detects_partial_transfer() {
+    let effect = Effect::Transfer { from: 1, to: 2 };
+    let mut state = make_final_state(vec![(write_id(1), effect)]);
+    state.accounts = BTreeMap::from([(1, 999), (2, 1000)]);
+    let writes = vec![RecordedWrite {
         effect,
-        ..write(1, DONE)
+        ..make_write(1, ACKNOWLEDGED)
     }];
-    assert!(found(&history(writes), &[holding]).contains("its rows say {1: 999, 2: 1001}"));
+    assert!(run_checker(&make_history(writes), &[state]).contains("its rows imply {1: 999, 2: 1001}"));
 }
 
 #[test]
-fn a_value_answered_twice_and_a_value_that_went_back_are_found() {
-    assert!(found(&history(vec![increment(1, 4), increment(2, 4)]), &[]).contains("answered 4 twice"));
-    assert!(found(&history(vec![increment(1, 5), increment(2, 4)]), &[]).contains("after a lower value"));
-    assert_eq!(found(&history(vec![increment(1, 4), increment(2, 5)]), &[]), "");
+fn detects_repeated_and_decreasing_counter_values() {
+    assert!(
+        run_checker(&make_history(vec![make_increment(1, 4), make_increment(2, 4)]), &[]).contains("returned 4 twice")
+    );
+    assert!(
+        run_checker(&make_history(vec![make_increment(1, 5), make_increment(2, 4)]), &[])
+            .contains("and a lower value to a later write")
+    );
+    assert_eq!(
+        run_checker(&make_history(vec![make_increment(1, 4), make_increment(2, 5)]), &[]),
+        ""
+    );
 }
 
 #[test]
-fn replicas_that_differ_are_found() {
-    let sample = |node: &str, index, hash| Sample {
+fn detects_diverged_replicas() {
+    let sample = |node: &str, index, hash| HashSample {
         node: node.to_owned(),
         index,
         hash,
     };
-    let mut history = history(vec![]);
+    let mut history = make_history(vec![]);
     history.samples = vec![sample("n1", 4, 1), sample("n2", 5, 2), sample("n2", 4, 1)];
-    assert_eq!(found(&history, &[]), "");
+    assert_eq!(run_checker(&history, &[]), "");
     history.samples.push(sample("n3", 5, 3));
-    assert!(found(&history, &[]).starts_with("n2 and n3 differ at index 5"));
-    let other = Holding {
+    assert!(run_checker(&history, &[]).starts_with("n2 and n3 differ at index 5"));
+    let other = FinalState {
         hash: 1,
-        ..holding(vec![])
+        ..make_final_state(vec![])
     };
-    assert!(found(&Inner::default(), &[holding(vec![]), other]).contains("differ in the end"));
+    assert!(run_checker(&RecordedHistory::default(), &[make_final_state(vec![]), other]).contains("differ in the end"));
 }
 
 #[test]
-fn a_read_that_misses_an_acknowledged_write_is_found() {
-    let mut history = history(vec![write(1, DONE), write(2, Outcome::Unknown)]);
-    history.reads = vec![read(16, vec![1], &[]), read(26, vec![1, 2], &[])];
-    assert_eq!(found(&history, &[]), "");
-    history.reads = vec![read(16, vec![], &[])];
+fn detects_read_that_misses_acknowledged_write() {
+    let mut history = make_history(vec![make_write(1, ACKNOWLEDGED), make_write(2, Outcome::Unknown)]);
+    history.reads = vec![make_read(16, vec![1], &[]), make_read(26, vec![1, 2], &[])];
+    assert_eq!(run_checker(&history, &[]), "");
+    history.reads = vec![make_read(16, vec![], &[])];
     assert_eq!(
-        found(&history, &[]),
-        "a read on n2 at 16 missed write 1-1, acknowledged before"
+        run_checker(&history, &[]),
+        "a read on n2 at 16 missed write 1-1, which was acknowledged earlier"
     );
 }
 
 #[test]
-fn a_read_of_a_write_to_come_or_of_a_refused_one_is_found() {
-    let mut history = history(vec![write(1, Outcome::Refused), write(9, DONE)]);
-    history.reads = vec![read(16, vec![1, 9], &[])];
-    let found = found(&history, &[]);
-    assert!(found.contains("saw write 1-1, which cannot be") && found.contains("saw write 1-9, which cannot be"));
+fn detects_read_of_future_or_rejected_write() {
+    let mut history = make_history(vec![make_write(1, Outcome::Rejected), make_write(9, ACKNOWLEDGED)]);
+    history.reads = vec![make_read(16, vec![1, 9], &[])];
+    let violations = run_checker(&history, &[]);
+    assert!(
+        violations.contains("saw write 1-1, which was rejected or not yet sent")
+            && violations.contains("saw write 1-9, which was rejected or not yet sent")
+    );
 }
 
 #[test]
-fn a_stale_counter_is_found() {
-    let mut history = history(vec![increment(1, 1), increment(2, 2)]);
-    history.reads = vec![read(16, vec![1], &[(7, 1)]), read(26, vec![1, 2], &[(7, 2)])];
-    assert_eq!(found(&history, &[]), "");
-    history.reads = vec![read(26, vec![1, 2], &[(7, 1)])];
-    assert!(found(&history, &[]).contains("saw counter 7 at 1, not in 2..=2"));
+fn detects_stale_counter() {
+    let mut history = make_history(vec![make_increment(1, 1), make_increment(2, 2)]);
+    history.reads = vec![make_read(16, vec![1], &[(7, 1)]), make_read(26, vec![1, 2], &[(7, 2)])];
+    assert_eq!(run_checker(&history, &[]), "");
+    history.reads = vec![make_read(26, vec![1, 2], &[(7, 1)])];
+    assert!(run_checker(&history, &[]).contains("saw counter 7 at 1, not in 2..=2"));
 }
 
 #[test]
-fn a_read_that_goes_back_is_found() {
-    let unknown = |sequence| Write {
+fn detects_non_monotonic_read() {
+    let unknown = |sequence| RecordedWrite {
         outcome: Outcome::Unknown,
-        ..increment(sequence, 0)
+        ..make_increment(sequence, 0)
     };
-    let mut history = history(vec![unknown(1), unknown(2)]);
-    history.reads = vec![read(40, vec![1, 2], &[(7, 2)]), read(50, vec![1, 2], &[(7, 1)])];
-    assert!(found(&history, &[]).contains("at 1, a read before it at 2"));
+    let mut history = make_history(vec![unknown(1), unknown(2)]);
+    history.reads = vec![
+        make_read(40, vec![1, 2], &[(7, 2)]),
+        make_read(50, vec![1, 2], &[(7, 1)]),
+    ];
+    assert!(run_checker(&history, &[]).contains("at 1, but an earlier read saw 2"));
 }
 
 #[test]
-fn half_a_move_in_a_read_is_found() {
-    let mut history = history(vec![]);
-    history.reads = vec![Read {
-        sum: 3999,
-        ..read(10, vec![], &[])
+fn detects_read_of_partial_transfer() {
+    let mut history = make_history(vec![]);
+    history.reads = vec![RecordedRead {
+        balance_sum: 3999,
+        ..make_read(10, vec![], &[])
     }];
-    assert!(found(&history, &[]).contains("saw half a move"));
+    assert!(run_checker(&history, &[]).contains("saw a partial transfer"));
 }

@@ -1,158 +1,172 @@
-//! Tests histories of transactions on lists that are known to be good or bad.
+//! Tests the list checker on known valid and invalid histories.
 
-use super::{Fate, Step, Transaction, check};
+use super::{ListStep, ListTransaction, ObservedOutcome, check};
 use crate::history::WriteId;
 
-fn append(list: u64, value: i64) -> Step {
-    Step::Append { list, value }
+fn append(list: u64, value: i64) -> ListStep {
+    ListStep::Append { list, value }
 }
 
-fn read(list: u64, seen: &[i64]) -> Step {
-    Step::Read {
+fn read(list: u64, seen: &[i64]) -> ListStep {
+    ListStep::Read {
         list,
         seen: Some(seen.to_vec()),
     }
 }
 
-fn transaction(sequence: u64, begin: u64, end: u64, steps: Vec<Step>) -> Transaction {
-    Transaction {
+fn make_transaction(sequence: u64, begin: u64, end: u64, steps: Vec<ListStep>) -> ListTransaction {
+    ListTransaction {
         id: WriteId { client: 1, sequence },
         steps,
         begin,
         end,
-        fate: Fate::Done,
+        outcome: ObservedOutcome::Committed,
     }
 }
 
-fn with(fate: Fate, transaction: Transaction) -> Transaction {
-    Transaction { fate, ..transaction }
+fn with_outcome(outcome: ObservedOutcome, transaction: ListTransaction) -> ListTransaction {
+    ListTransaction { outcome, ..transaction }
 }
 
-fn found(transactions: &[Transaction]) -> String {
+fn run_checker(transactions: &[ListTransaction]) -> String {
     check(transactions, true).join("\n")
 }
 
 #[test]
-fn transactions_one_after_the_other_are_fine() {
+fn serial_transactions_are_valid() {
     let history = [
-        transaction(1, 1, 2, vec![append(1, 10), append(2, 11)]),
-        transaction(2, 3, 4, vec![read(1, &[10]), append(1, 12), read(1, &[10, 12])]),
-        transaction(3, 5, 6, vec![read(2, &[11]), read(1, &[10, 12])]),
+        make_transaction(1, 1, 2, vec![append(1, 10), append(2, 11)]),
+        make_transaction(2, 3, 4, vec![read(1, &[10]), append(1, 12), read(1, &[10, 12])]),
+        make_transaction(3, 5, 6, vec![read(2, &[11]), read(1, &[10, 12])]),
     ];
-    assert_eq!(found(&history), "");
+    assert_eq!(run_checker(&history), "");
 }
 
 #[test]
-fn transactions_that_overlap_have_either_order() {
+fn concurrent_transactions_may_commit_in_either_order() {
     for seen in [&[10, 11][..], &[11, 10]] {
         let history = [
-            transaction(1, 1, 9, vec![append(1, 10)]),
-            transaction(2, 2, 8, vec![append(1, 11)]),
-            transaction(3, 10, 11, vec![read(1, seen)]),
+            make_transaction(1, 1, 9, vec![append(1, 10)]),
+            make_transaction(2, 2, 8, vec![append(1, 11)]),
+            make_transaction(3, 10, 11, vec![read(1, seen)]),
         ];
-        assert_eq!(found(&history), "");
+        assert_eq!(run_checker(&history), "");
     }
 }
 
 #[test]
-fn an_unknown_transaction_may_have_happened_late_or_not_at_all() {
-    let unknown = with(Fate::Unknown, transaction(1, 1, 2, vec![append(1, 10), append(2, 11)]));
-    let before = transaction(2, 3, 4, vec![read(1, &[]), read(2, &[])]);
-    let after = transaction(3, 5, 6, vec![read(1, &[10]), read(2, &[11])]);
-    let never = transaction(4, 7, 8, vec![read(1, &[]), read(2, &[])]);
-    assert_eq!(found(&[unknown.clone(), before.clone(), after]), "");
-    assert_eq!(found(&[unknown, before, never]), "");
+fn transaction_with_unknown_outcome_may_commit_late_or_never() {
+    let unknown = with_outcome(
+        ObservedOutcome::Unknown,
+        make_transaction(1, 1, 2, vec![append(1, 10), append(2, 11)]),
+    );
+    let before = make_transaction(2, 3, 4, vec![read(1, &[]), read(2, &[])]);
+    let after = make_transaction(3, 5, 6, vec![read(1, &[10]), read(2, &[11])]);
+    let never = make_transaction(4, 7, 8, vec![read(1, &[]), read(2, &[])]);
+    assert_eq!(run_checker(&[unknown.clone(), before.clone(), after]), "");
+    assert_eq!(run_checker(&[unknown, before, never]), "");
 }
 
 #[test]
-fn half_of_an_unknown_transaction_is_found() {
-    let unknown = with(Fate::Unknown, transaction(1, 1, 2, vec![append(1, 10), append(2, 11)]));
-    let half = transaction(2, 3, 4, vec![read(1, &[10]), read(2, &[])]);
-    let whole = transaction(3, 5, 6, vec![read(2, &[11])]);
-    let found = found(&[unknown, half, whole]);
-    assert!(found.contains("no order"), "{found}");
+fn detects_partially_applied_transaction() {
+    let unknown = with_outcome(
+        ObservedOutcome::Unknown,
+        make_transaction(1, 1, 2, vec![append(1, 10), append(2, 11)]),
+    );
+    let half = make_transaction(2, 3, 4, vec![read(1, &[10]), read(2, &[])]);
+    let whole = make_transaction(3, 5, 6, vec![read(2, &[11])]);
+    let violations = run_checker(&[unknown, half, whole]);
+    assert!(violations.contains("not strictly serializable"), "{violations}");
 }
 
 #[test]
-fn a_read_between_two_appends_of_one_transaction_is_found() {
+fn detects_intermediate_read() {
     let history = [
-        transaction(1, 1, 9, vec![append(1, 10), append(1, 11)]),
-        transaction(2, 2, 8, vec![read(1, &[10])]),
-        transaction(3, 10, 12, vec![read(1, &[10, 11])]),
+        make_transaction(1, 1, 9, vec![append(1, 10), append(1, 11)]),
+        make_transaction(2, 2, 8, vec![read(1, &[10])]),
+        make_transaction(3, 10, 12, vec![read(1, &[10, 11])]),
     ];
-    assert!(found(&history).contains("no order"), "{}", found(&history));
+    assert!(
+        run_checker(&history).contains("not strictly serializable"),
+        "{}",
+        run_checker(&history)
+    );
 }
 
 #[test]
-fn two_transactions_that_each_missed_the_other_are_found() {
+fn detects_write_skew() {
     let history = [
-        transaction(1, 1, 9, vec![read(2, &[]), append(1, 10)]),
-        transaction(2, 2, 8, vec![read(1, &[]), append(2, 11)]),
-        transaction(3, 10, 11, vec![read(1, &[10]), read(2, &[11])]),
+        make_transaction(1, 1, 9, vec![read(2, &[]), append(1, 10)]),
+        make_transaction(2, 2, 8, vec![read(1, &[]), append(2, 11)]),
+        make_transaction(3, 10, 11, vec![read(1, &[10]), read(2, &[11])]),
     ];
-    assert!(found(&history).contains("Rw"), "{}", found(&history));
+    assert!(run_checker(&history).contains("Rw"), "{}", run_checker(&history));
 }
 
 #[test]
-fn a_read_that_misses_what_was_acknowledged_before_it_is_found() {
+fn detects_stale_read() {
     let history = [
-        transaction(1, 1, 2, vec![append(1, 10)]),
-        transaction(2, 3, 4, vec![read(1, &[])]),
-        transaction(3, 5, 6, vec![read(1, &[10])]),
+        make_transaction(1, 1, 2, vec![append(1, 10)]),
+        make_transaction(2, 3, 4, vec![read(1, &[])]),
+        make_transaction(3, 5, 6, vec![read(1, &[10])]),
     ];
-    assert!(found(&history).contains("Time"), "{}", found(&history));
+    assert!(run_checker(&history).contains("Time"), "{}", run_checker(&history));
 }
 
 #[test]
-fn the_same_read_is_fine_while_the_append_runs() {
+fn read_may_miss_concurrent_append() {
     let history = [
-        transaction(1, 1, 5, vec![append(1, 10)]),
-        transaction(2, 3, 4, vec![read(1, &[])]),
-        transaction(3, 6, 7, vec![read(1, &[10])]),
+        make_transaction(1, 1, 5, vec![append(1, 10)]),
+        make_transaction(2, 3, 4, vec![read(1, &[])]),
+        make_transaction(3, 6, 7, vec![read(1, &[10])]),
     ];
-    assert_eq!(found(&history), "");
+    assert_eq!(run_checker(&history), "");
 }
 
 #[test]
-fn two_orders_of_one_list_are_found() {
+fn detects_incompatible_list_orders() {
     let history = [
-        transaction(1, 1, 2, vec![append(1, 10)]),
-        transaction(2, 1, 2, vec![append(1, 11)]),
-        transaction(3, 3, 4, vec![read(1, &[10])]),
-        transaction(4, 5, 6, vec![read(1, &[11, 10])]),
+        make_transaction(1, 1, 2, vec![append(1, 10)]),
+        make_transaction(2, 1, 2, vec![append(1, 11)]),
+        make_transaction(3, 3, 4, vec![read(1, &[10])]),
+        make_transaction(4, 5, 6, vec![read(1, &[11, 10])]),
     ];
-    assert!(found(&history).contains("no beginning"), "{}", found(&history));
+    assert!(
+        run_checker(&history).contains("not a prefix"),
+        "{}",
+        run_checker(&history)
+    );
 }
 
 #[test]
-fn a_lost_append_is_found_only_where_the_end_was_read() {
+fn detects_lost_append_only_with_final_reads() {
     let history = [
-        transaction(1, 1, 2, vec![append(1, 10)]),
-        transaction(2, 1, 4, vec![read(1, &[])]),
+        make_transaction(1, 1, 2, vec![append(1, 10)]),
+        make_transaction(2, 1, 4, vec![read(1, &[])]),
     ];
-    assert!(found(&history).contains("lost 10"), "{}", found(&history));
+    assert!(run_checker(&history).contains("lost 10"), "{}", run_checker(&history));
     assert_eq!(check(&history, false), Vec::<String>::new());
 }
 
 #[test]
-fn a_value_twice_or_unsent_or_refused_is_found() {
-    let sent = transaction(1, 1, 2, vec![append(1, 10)]);
-    let twice = transaction(2, 3, 4, vec![read(1, &[10, 10])]);
-    assert!(found(&[sent.clone(), twice]).contains("twice"));
-    let unsent = transaction(2, 3, 4, vec![read(1, &[10, 99])]);
-    assert!(found(&[sent.clone(), unsent]).contains("nobody appended"));
-    let seen = transaction(2, 3, 4, vec![read(1, &[10])]);
-    assert!(found(&[with(Fate::Refused, sent), seen]).contains("was refused"));
+fn detects_duplicate_unsent_and_rejected_values() {
+    let sent = make_transaction(1, 1, 2, vec![append(1, 10)]);
+    let twice = make_transaction(2, 3, 4, vec![read(1, &[10, 10])]);
+    assert!(run_checker(&[sent.clone(), twice]).contains("twice"));
+    let unsent = make_transaction(2, 3, 4, vec![read(1, &[10, 99])]);
+    assert!(run_checker(&[sent.clone(), unsent]).contains("no client appended"));
+    let seen = make_transaction(2, 3, 4, vec![read(1, &[10])]);
+    assert!(run_checker(&[with_outcome(ObservedOutcome::Rejected, sent), seen]).contains("was rejected"));
 }
 
 #[test]
-fn a_transaction_that_does_not_see_itself_is_found() {
-    let history = [transaction(1, 1, 2, vec![append(1, 10), read(1, &[])])];
-    assert!(found(&history).contains("itself"), "{}", found(&history));
+fn detects_transaction_that_misses_its_own_append() {
+    let history = [make_transaction(1, 1, 2, vec![append(1, 10), read(1, &[])])];
+    assert!(run_checker(&history).contains("itself"), "{}", run_checker(&history));
 }
 
 #[test]
-fn a_history_of_thousands_is_judged() {
+fn long_valid_history_has_no_violations() {
     let mut history = Vec::new();
     let mut seen = Vec::new();
     for number in 0..4000_u64 {
@@ -162,7 +176,7 @@ fn a_history_of_thousands_is_judged() {
         }
         seen.push(value);
         let steps = vec![append(list, value), read(list, &seen)];
-        history.push(transaction(number + 1, number * 3, number * 3 + 4, steps));
+        history.push(make_transaction(number + 1, number * 3, number * 3 + 4, steps));
     }
-    assert_eq!(found(&history), "");
+    assert_eq!(run_checker(&history), "");
 }

@@ -1,36 +1,42 @@
-//! Tests the check of loads, on histories that are known to be good or bad.
+//! Tests the load checker on known valid and invalid histories.
 
-use super::{Load, check};
-use crate::lists::Fate;
+use super::{RecordedLoad, check};
+use crate::lists::ObservedOutcome;
 
-fn found(fate: Fate, loaded: &[(u64, u64)]) -> usize {
-    let load = Load {
+fn count_violations(outcome: ObservedOutcome, loaded: &[(u64, u64)]) -> usize {
+    let load = RecordedLoad {
         number: 7,
         rows: 2,
-        fate,
+        outcome,
     };
     check(&[load], "n1", loaded).len()
 }
 
 #[test]
-fn a_load_is_there_whole_or_not_at_all() {
+fn complete_or_absent_load_is_valid() {
     let whole = [(7, 1), (7, 0)];
-    assert_eq!(found(Fate::Done, &whole), 0);
-    assert_eq!(found(Fate::Unknown, &whole), 0);
-    assert_eq!(found(Fate::Unknown, &[]), 0);
-    assert_eq!(found(Fate::Refused, &[]), 0);
+    assert_eq!(count_violations(ObservedOutcome::Committed, &whole), 0);
+    assert_eq!(count_violations(ObservedOutcome::Unknown, &whole), 0);
+    assert_eq!(count_violations(ObservedOutcome::Unknown, &[]), 0);
+    assert_eq!(count_violations(ObservedOutcome::Rejected, &[]), 0);
 }
 
 #[test]
-fn half_a_load_none_and_two_are_found() {
-    assert_eq!(found(Fate::Done, &[]), 1);
-    assert_eq!(found(Fate::Done, &[(7, 0)]), 1);
-    assert_eq!(found(Fate::Unknown, &[(7, 1)]), 1);
-    assert_eq!(found(Fate::Done, &[(7, 0), (7, 1), (7, 1)]), 1);
-    assert_eq!(found(Fate::Refused, &[(7, 0), (7, 1)]), 1);
+fn detects_partial_lost_and_duplicated_loads() {
+    assert_eq!(count_violations(ObservedOutcome::Committed, &[]), 1);
+    assert_eq!(count_violations(ObservedOutcome::Committed, &[(7, 0)]), 1);
+    assert_eq!(count_violations(ObservedOutcome::Unknown, &[(7, 1)]), 1);
+    assert_eq!(
+        count_violations(ObservedOutcome::Committed, &[(7, 0), (7, 1), (7, 1)]),
+        1
+    );
+    assert_eq!(count_violations(ObservedOutcome::Rejected, &[(7, 0), (7, 1)]), 1);
 }
 
 #[test]
-fn rows_that_nobody_sent_are_found() {
-    assert_eq!(found(Fate::Done, &[(7, 0), (7, 1), (8, 0)]), 1);
+fn detects_rows_that_no_client_sent() {
+    assert_eq!(
+        count_violations(ObservedOutcome::Committed, &[(7, 0), (7, 1), (8, 0)]),
+        1
+    );
 }

@@ -1,82 +1,83 @@
-//! Reads bodies a second way: slow, plain, and with serde_json to say what is JSON and what its strings mean.
+//! A slow but simple reference parser for request bodies. It relies on serde_json to validate JSON and decode strings.
 
 use command::request::{Parameter, Statement, Value};
-use http::json::reader::Malformed;
+use http::json::reader::ParseError;
 use serde::de::{Deserialize, Deserializer, Error, IgnoredAny, Visitor};
 
-/// Deeper texts may be refused.
-const DEPTH_FREE: usize = 10_000;
+/// The nesting depth that the parser under test must support. It may reject input that is nested more deeply.
+const SUPPORTED_NESTING_DEPTH: usize = 10_000;
 
-type Read<T> = Result<T, Malformed>;
+type ParseResult<T> = Result<T, ParseError>;
 
-/// Reads the statements of `text`; `None` if its first value is no JSON, which must then be refused, for whatever reason.
-pub fn statements(text: &str) -> Option<Read<Vec<Statement>>> {
-    let (whole, _) = first(text)?;
-    let depth_max = whole.bytes().filter(|byte| matches!(byte, b'[' | b'{')).count();
-    if depth_max > DEPTH_FREE {
+/// Parses the statements in `text`. Returns `None` if the first JSON value in `text` is invalid or might exceed
+/// [`SUPPORTED_NESTING_DEPTH`]. In that case, the parser under test must return an error, but any error is accepted.
+pub fn parse_statements(text: &str) -> Option<ParseResult<Vec<Statement>>> {
+    let (document, _) = split_first_value(text)?;
+    let depth_upper_bound = document.bytes().filter(|byte| matches!(byte, b'[' | b'{')).count();
+    if depth_upper_bound > SUPPORTED_NESTING_DEPTH {
         return None;
     }
-    Some(list(whole))
+    Some(parse_statement_list(document))
 }
 
-fn list(whole: &str) -> Read<Vec<Statement>> {
-    if !whole.starts_with('[') {
-        return Err(Malformed::Shape);
+fn parse_statement_list(document: &str) -> ParseResult<Vec<Statement>> {
+    if !document.starts_with('[') {
+        return Err(ParseError::Shape);
     }
-    let items = items(whole);
+    let items = split_array(document);
     if items.is_empty() {
-        return Err(Malformed::Empty);
+        return Err(ParseError::Empty);
     }
-    items.into_iter().map(statement).collect()
+    items.into_iter().map(parse_statement).collect()
 }
 
-fn statement(item: &str) -> Read<Statement> {
+fn parse_statement(item: &str) -> ParseResult<Statement> {
     if item.starts_with('"') {
-        return Ok(Statement::new(string(item)));
+        return Ok(Statement::new(decode_string(item)));
     }
     if !item.starts_with('[') {
-        return Err(Malformed::Shape);
+        return Err(ParseError::Shape);
     }
-    let items = items(item);
+    let items = split_array(item);
     let Some((sql, values)) = items.split_first().filter(|(sql, _)| sql.starts_with('"')) else {
-        return Err(Malformed::Shape);
+        return Err(ParseError::Shape);
     };
-    let mut statement = Statement::new(string(sql));
+    let mut statement = Statement::new(decode_string(sql));
     for item in values {
         if item.starts_with('{') {
-            statement.parameters.extend(named(item)?);
+            statement.parameters.extend(parse_named_parameters(item)?);
         } else {
-            statement.parameters.push(Parameter::positional(value(item)?));
+            statement.parameters.push(Parameter::positional(parse_value(item)?));
         }
     }
     Ok(statement)
 }
 
-/// Reads named parameters. If a name appears twice, the last member counts.
-fn named(object: &str) -> Read<Vec<Parameter>> {
+/// Parses named parameters. If a name appears twice, the last value wins.
+fn parse_named_parameters(object: &str) -> ParseResult<Vec<Parameter>> {
     let mut parameters: Vec<Parameter> = Vec::new();
-    for (name, item) in members(object) {
-        let value = value(item)?;
-        let parameter = Parameter::named(string(name), value);
+    for (name, item) in split_object(object) {
+        let value = parse_value(item)?;
+        let parameter = Parameter::named(decode_string(name), value);
         parameters.retain(|earlier| earlier.name != parameter.name);
         parameters.push(parameter);
     }
     Ok(parameters)
 }
 
-fn value(item: &str) -> Read<Option<Value>> {
+fn parse_value(item: &str) -> ParseResult<Option<Value>> {
     Ok(Some(match item.as_bytes()[0] {
         b'n' => return Ok(None),
         b't' => Value::Integer(1),
         b'f' => Value::Integer(0),
-        b'"' => text(string(item)),
-        b'[' => Value::Blob(blob(item)?.into()),
-        b'{' => return Err(Malformed::Unsupported("map[string]interface {}".to_owned())),
-        _ => number(item)?,
+        b'"' => parse_text_or_hex_blob(decode_string(item)),
+        b'[' => Value::Blob(parse_byte_array(item)?.into()),
+        b'{' => return Err(ParseError::Unsupported("map[string]interface {}".to_owned())),
+        _ => parse_number(item)?,
     }))
 }
 
-fn number(literal: &str) -> Read<Value> {
+fn parse_number(literal: &str) -> ParseResult<Value> {
     if !literal.contains(['.', 'e', 'E'])
         && let Ok(value) = literal.parse()
     {
@@ -86,11 +87,11 @@ fn number(literal: &str) -> Read<Value> {
     if value.is_finite() {
         Ok(Value::Real(value))
     } else {
-        Err(Malformed::Number(literal.to_owned()))
+        Err(ParseError::Number(literal.to_owned()))
     }
 }
 
-fn text(text: String) -> Value {
+fn parse_text_or_hex_blob(text: String) -> Value {
     let trimmed = text.trim().as_bytes();
     if let [b'x' | b'X', b'\'', digits @ .., b'\''] = trimmed
         && digits.len() % 2 == 0
@@ -104,7 +105,7 @@ fn text(text: String) -> Value {
     Value::Text(text)
 }
 
-fn blob(array: &str) -> Read<Vec<u8>> {
+fn parse_byte_array(array: &str) -> ParseResult<Vec<u8>> {
     let byte = |item: &str| {
         item.parse().map_err(|_| {
             let name = match item.as_bytes()[0] {
@@ -115,43 +116,44 @@ fn blob(array: &str) -> Read<Vec<u8>> {
                 b'{' => "map[string]interface {}",
                 _ => item,
             };
-            Malformed::Unsupported(name.to_owned())
+            ParseError::Unsupported(name.to_owned())
         })
     };
-    items(array).into_iter().map(byte).collect()
+    split_array(array).into_iter().map(byte).collect()
 }
 
-/// The items of an array that is JSON.
-fn items(array: &str) -> Vec<&str> {
+/// Splits a valid JSON array into its elements.
+fn split_array(array: &str) -> Vec<&str> {
     let mut items = Vec::new();
     let mut rest = array[1..].trim_start();
     while !rest.starts_with(']') {
-        let (item, tail) = expected(rest.strip_prefix(',').unwrap_or(rest));
+        let (item, tail) = split_first_valid_value(rest.strip_prefix(',').unwrap_or(rest));
         items.push(item);
         rest = tail;
     }
     items
 }
 
-/// The members of an object that is JSON.
-fn members(object: &str) -> Vec<(&str, &str)> {
+/// Splits a valid JSON object into its keys and values.
+fn split_object(object: &str) -> Vec<(&str, &str)> {
     let mut members = Vec::new();
     let mut rest = object[1..].trim_start();
     while !rest.starts_with('}') {
-        let (name, tail) = expected(rest.strip_prefix(',').unwrap_or(rest));
-        let (item, tail) = expected(tail.strip_prefix(':').unwrap_or(tail));
+        let (name, tail) = split_first_valid_value(rest.strip_prefix(',').unwrap_or(rest));
+        let (item, tail) = split_first_valid_value(tail.strip_prefix(':').unwrap_or(tail));
         members.push((name, item));
         rest = tail;
     }
     members
 }
 
-fn expected(text: &str) -> (&str, &str) {
-    first(text).unwrap_or_else(|| panic!("serde_json took the whole and refuses a part: {text}"))
+fn split_first_valid_value(text: &str) -> (&str, &str) {
+    split_first_value(text)
+        .unwrap_or_else(|| panic!("serde_json accepted the document but rejected a part of it: {text}"))
 }
 
-/// The first value of `text`, and what follows it and white space; `None` if it is no JSON.
-fn first(text: &str) -> Option<(&str, &str)> {
+/// Splits `text` into its first JSON value and the rest, without leading whitespace. Returns `None` for invalid JSON.
+fn split_first_value(text: &str) -> Option<(&str, &str)> {
     let text = text.trim_start_matches([' ', '\t', '\r', '\n']);
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
     values.next()?.ok()?;
@@ -159,12 +161,12 @@ fn first(text: &str) -> Option<(&str, &str)> {
     Some((value, rest.trim_start_matches([' ', '\t', '\r', '\n'])))
 }
 
-/// Decodes a string literal; half a surrogate pair becomes U+FFFD.
-fn string(literal: &str) -> String {
-    let Wide(bytes) = serde_json::from_str(literal).unwrap_or_else(|error| panic!("{literal}: {error}"));
+/// Decodes a string literal, replacing unpaired surrogates with U+FFFD.
+fn decode_string(literal: &str) -> String {
+    let Wtf8String(bytes) = serde_json::from_str(literal).unwrap_or_else(|error| panic!("{literal}: {error}"));
     let mut text = String::new();
     let mut rest = bytes.as_slice();
-    // serde_json writes half a pair as the three bytes that UTF-8 would have for it, had it one.
+    // serde_json encodes an unpaired surrogate as three bytes, as if it were a valid code point (WTF-8).
     while let Some(at) = rest
         .windows(3)
         .position(|three| matches!(three, [0xed, 0xa0..=0xbf, _]))
@@ -177,23 +179,23 @@ fn string(literal: &str) -> String {
     text
 }
 
-/// A string that may hold half a surrogate pair.
-struct Wide(Vec<u8>);
+/// A string that may contain unpaired surrogates.
+struct Wtf8String(Vec<u8>);
 
-impl<'de> Deserialize<'de> for Wide {
+impl<'de> Deserialize<'de> for Wtf8String {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Bytes;
-        impl Visitor<'_> for Bytes {
-            type Value = Wide;
+        struct BytesVisitor;
+        impl Visitor<'_> for BytesVisitor {
+            type Value = Wtf8String;
 
             fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 f.write_str("a string")
             }
 
-            fn visit_bytes<E: Error>(self, bytes: &[u8]) -> Result<Wide, E> {
-                Ok(Wide(bytes.to_vec()))
+            fn visit_bytes<E: Error>(self, bytes: &[u8]) -> Result<Wtf8String, E> {
+                Ok(Wtf8String(bytes.to_vec()))
             }
         }
-        deserializer.deserialize_bytes(Bytes)
+        deserializer.deserialize_bytes(BytesVisitor)
     }
 }

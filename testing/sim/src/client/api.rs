@@ -1,155 +1,159 @@
-//! Sends requests over HTTP, to any node, which forwards them if it must.
+//! Sends requests over HTTP to a random node, which forwards them to the leader if necessary.
 //!
-//! It believes the API's answers as `docs/reference/http-api.md` has them. Who did the work is another node's leader as a rule, so that
-//! an answer is doubtful while any database may be damaged.
+//! Responses are interpreted as documented in `docs/reference/http-api.md`. Because any node may end up executing a
+//! request, no response is trusted while any database may be corrupt.
 
 use std::time::Duration;
 
-use checkers::json::{self, Envelope, Rows, integer, pairs, unsigned};
+use checkers::json::{self, Envelope, ResultRows, integer_column, unsigned_column, values_by_id};
 use command::request::ReadLevel;
 use command::request::{
-    Cell, Changes, ClientKey, Key, KeyOrigin, Kind, OutcomeKind, Row, Rows as Returned, Statement, StatementResult,
-    Value, WriteReply,
+    Cell, ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, ResultSet as Returned, Row, Statement,
+    StatementResult, Value, WriteCounters, WriteReply,
 };
 use serde_json::Value as Json;
 use tokio::time::timeout;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Attempt, Client, PATIENCE, is_doubted};
-use crate::front::http::{self, Request, Response};
-use crate::history::Read;
-use crate::linearizability::{Action, Operation};
-use crate::machine::Running;
+use super::{AttemptResult, REQUEST_TIMEOUT, SimClient, is_any_database_corrupt};
+use crate::front::http::{self, HttpRequest, HttpResponse};
+use crate::history::RecordedRead;
+use crate::linearizability::{RegisterAction, RegisterOperation};
+use crate::machine::RunningNode;
 use crate::network::MachineId;
-use crate::workload::{self, statement};
+use crate::workload::{self, make_statement};
 use crate::world::World;
 
-/// The time that a node may try, as a request parameter: a little less than its client waits.
-const TIMEOUT: &str = "timeout=3s";
+/// The server-side timeout parameter, slightly shorter than the client's own timeout.
+const TIMEOUT_PARAMETER: &str = "timeout=3s";
 
-/// The result of a request.
-pub(super) enum LeaderContact {
-    /// An answer.
-    Answer(Response),
-    /// No process was there: it certainly did not arrive.
-    Nobody,
-    /// No answer came, or not all of it.
-    Nothing,
+/// The outcome of an HTTP request.
+pub(super) enum HttpOutcome {
+    /// A complete response arrived.
+    Response(HttpResponse),
+    /// No process was running, so the request was definitely not received.
+    NotSent,
+    /// The response was missing or incomplete.
+    NoResponse,
 }
 
-impl Client {
+impl SimClient {
     /// Makes one attempt to send a write over HTTP.
     pub(super) async fn attempt_over_http(
         &mut self,
         statements: &[Statement],
-        (kind, is_atomic): (Kind, bool),
-        key: Option<Key>,
-    ) -> Attempt {
+        (kind, is_atomic): (RequestKind, bool),
+        key: Option<IdempotencyKey>,
+    ) -> AttemptResult {
         let endpoint = match kind {
-            Kind::Execute => "execute",
-            Kind::Request => "request",
+            RequestKind::Execute => "execute",
+            RequestKind::Request => "request",
         };
-        let path = format!("/db/{endpoint}?{TIMEOUT}&atomic={is_atomic}");
-        let was_doubtful = is_doubted(&self.world);
+        let path = format!("/db/{endpoint}?{TIMEOUT_PARAMETER}&atomic={is_atomic}");
+        let was_untrusted = is_any_database_corrupt(&self.world);
         let key = match key.and_then(|key| key.origin) {
             Some(KeyOrigin::Client(ClientKey { key, .. })) => Some(key),
             Some(KeyOrigin::Forward(_)) | None => None,
         };
-        let response = match self.ask(&path, statements, key.as_deref()).await {
-            LeaderContact::Answer(response) => response,
-            LeaderContact::Nobody => return Attempt::Refused,
-            LeaderContact::Nothing => return Attempt::Unknown,
+        let response = match self.post_to_any_node(&path, statements, key.as_deref()).await {
+            HttpOutcome::Response(response) => response,
+            HttpOutcome::NotSent => return AttemptResult::Rejected,
+            HttpOutcome::NoResponse => return AttemptResult::Unknown,
         };
         match (response.status, response.envelope()) {
-            (503, _) => Attempt::Refused,
+            (503, _) => AttemptResult::Rejected,
             (200, Some(envelope)) => {
-                let is_doubtful = was_doubtful || is_doubted(&self.world);
-                self.judged(&envelope, response.index.unwrap_or(0), is_doubtful)
+                let is_untrusted = was_untrusted || is_any_database_corrupt(&self.world);
+                self.interpret_response(&envelope, response.index.unwrap_or(0), is_untrusted)
             }
             (status, _) => {
                 let body = String::from_utf8_lossy(&response.body);
-                self.world.fail(format!("{path} was answered with {status} {body}"));
-                Attempt::Unknown
+                self.world
+                    .fail(format!("unexpected response to {path}: {status} {body}"));
+                AttemptResult::Unknown
             }
         }
     }
 
-    /// Returns the result of an attempt that was answered with status 200.
-    fn judged(&self, envelope: &Envelope, index: u64, is_doubtful: bool) -> Attempt {
+    /// Interprets a response with status 200.
+    fn interpret_response(&self, envelope: &Envelope, index: u64, is_untrusted: bool) -> AttemptResult {
         let Some(error) = &envelope.error else {
-            let reply = reply(envelope, index);
-            if is_doubtful {
-                self.world.counts.add("doubtful answers");
-                return Attempt::Doubtful(reply);
+            let reply = reply_from_envelope(envelope, index);
+            if is_untrusted {
+                self.world.counts.add("responses from suspect nodes");
+                return AttemptResult::Untrusted(reply);
             }
-            return Attempt::Done(reply);
+            return AttemptResult::Done(reply);
         };
         match envelope.code.as_deref() {
-            Some("not_appended") => Attempt::Refused,
-            Some("outcome_unknown" | "unknown") => Attempt::Unknown,
-            // It is done; how, is forgotten.
+            Some("not_appended") => AttemptResult::Rejected,
+            Some("outcome_unknown" | "unknown") => AttemptResult::Unknown,
+            // The write was applied, but its reply was not stored with the idempotency key, so its results are unknown.
             Some("reply_not_kept") => {
-                self.world.counts.add("replies not kept");
-                Attempt::Doubtful(WriteReply::default())
+                self.world.counts.add("replies not stored");
+                AttemptResult::Untrusted(WriteReply::default())
             }
-            code => Attempt::Done(WriteReply::failed(error, code.unwrap_or_default())),
+            code => AttemptResult::Done(WriteReply::failed(error, code.unwrap_or_default())),
         }
     }
 
-    /// Reads a register, at a level that promises the latest value.
-    pub(super) async fn look_over_http(&mut self, register: u64, level: ReadLevel) {
-        let begin = self.world.trace.tick();
-        let statements = workload::action(register, Action::Read(0));
+    /// Reads a register at a level that guarantees the latest value.
+    pub(super) async fn read_register_over_http(&mut self, register: u64, level: ReadLevel) {
+        let begin = self.world.trace.next_logical_time();
+        let statements = workload::register_statements(register, RegisterAction::Read(0));
         let Some((_, results)) = self.read_over_http(level, 0, &statements).await else {
             return;
         };
         let row = results.first().and_then(|rows| rows.first());
-        let value = row.map_or(i64::MIN, |row| integer(row, 0));
-        self.known.insert(register, value);
-        self.note(Operation {
+        let value = row.map_or(i64::MIN, |row| integer_column(row, 0));
+        self.register_values.insert(register, value);
+        self.record_operation(RegisterOperation {
             register,
-            action: Action::Read(value),
+            action: RegisterAction::Read(value),
             begin,
-            end: Some(self.world.trace.tick()),
+            end: Some(self.world.trace.next_logical_time()),
         });
     }
 
-    /// Reads what `client` has written, as one snapshot; at [`Level::None`] not before what this client has seen.
-    pub(super) async fn view_over_http(&mut self, client: u64, level: ReadLevel) {
+    /// Reads the rows of `client`, the counters and the total balance from one snapshot. At [`ReadLevel::None`], the
+    /// snapshot must include every write that has been acknowledged to this client.
+    pub(super) async fn read_view_over_http(&mut self, client: u64, level: ReadLevel) {
         let is_linearizable = level != ReadLevel::None;
-        let min_index = if is_linearizable { 0 } else { self.seen };
+        let min_index = if is_linearizable { 0 } else { self.seen_index };
         let statements = [
-            statement("SELECT sequence FROM log WHERE client = ? ORDER BY rowid", &[client]),
+            make_statement("SELECT sequence FROM log WHERE client = ? ORDER BY rowid", &[client]),
             Statement::new("SELECT id, n FROM counter"),
             Statement::new("SELECT sum(balance) FROM account"),
         ];
-        let begin = self.world.trace.tick();
+        let begin = self.world.trace.next_logical_time();
         let Some((node, results)) = self.read_over_http(level, min_index, &statements).await else {
             return;
         };
         let [rows, counters, sum] = results.as_slice() else {
-            self.world.fail(format!("{node} answered {} of 3 reads", results.len()));
+            self.world
+                .fail(format!("{node} returned {} results for 3 reads", results.len()));
             return;
         };
-        self.world.history.read(Read {
+        self.world.history.record_read(RecordedRead {
             node,
             is_linearizable,
             client,
             begin,
-            end: self.world.trace.tick(),
-            rows: rows.iter().map(|row| unsigned(row, 0)).collect(),
-            counters: pairs(counters),
-            sum: sum.first().map_or(0, |row| integer(row, 0)),
+            end: self.world.trace.next_logical_time(),
+            rows: rows.iter().map(|row| unsigned_column(row, 0)).collect(),
+            counters: values_by_id(counters),
+            balance_sum: sum.first().map_or(0, |row| integer_column(row, 0)),
         });
     }
 
-    /// The rows of each statement, and the process that was asked; `None` when there is no answer, or a doubtful one.
+    /// Returns the node that served the read, and the rows of each statement. Returns `None` if the response is missing
+    /// or untrusted.
     async fn read_over_http(
         &mut self,
         level: ReadLevel,
         min_index: u64,
         statements: &[Statement],
-    ) -> Option<(String, Vec<Rows>)> {
+    ) -> Option<(String, Vec<ResultRows>)> {
         let name = match level {
             ReadLevel::None => "none",
             ReadLevel::Weak => "weak",
@@ -157,21 +161,23 @@ impl Client {
             ReadLevel::Strong => "strong",
             ReadLevel::Auto => "auto",
         };
-        let path = format!("/db/query?{TIMEOUT}&linearizable_{TIMEOUT}&transaction&level={name}&min_index={min_index}");
-        let was_doubtful = is_doubted(&self.world);
-        let LeaderContact::Answer(response) = self.ask(&path, statements, None).await else {
+        let path = format!(
+            "/db/query?{TIMEOUT_PARAMETER}&linearizable_{TIMEOUT_PARAMETER}&transaction&level={name}&min_index={min_index}"
+        );
+        let was_untrusted = is_any_database_corrupt(&self.world);
+        let HttpOutcome::Response(response) = self.post_to_any_node(&path, statements, None).await else {
             return None;
         };
-        if was_doubtful || is_doubted(&self.world) {
-            self.world.counts.add("doubtful answers");
+        if was_untrusted || is_any_database_corrupt(&self.world) {
+            self.world.counts.add("responses from suspect nodes");
             return None;
         }
         let envelope = response.envelope().filter(|it| it.error.is_none())?;
-        if let Some(problem) = envelope.problem() {
-            // A disk that is about to stop its node fails its reads as well.
+        if let Some(error) = envelope.statement_error() {
+            // An injected disk fault can make reads fail before the node stops, so the error is tolerated in that case.
             let mut running = self.world.machines.iter().filter_map(|machine| machine.running());
-            if !running.any(|running| running.life.may_stop()) {
-                self.world.fail(format!("a read over HTTP failed: {problem}"));
+            if !running.any(|running| running.process.may_stop()) {
+                self.world.fail(format!("a read over HTTP failed: {error}"));
             }
             return None;
         }
@@ -179,90 +185,96 @@ impl Client {
         Some((response.served_by.clone(), envelope.rows()))
     }
 
-    /// Posts statements to some node.
-    async fn ask(&mut self, path: &str, statements: &[Statement], key: Option<&str>) -> LeaderContact {
-        let machine = self.api.index(self.world.machines.len());
-        let answer = post(&self.world, machine, (path, statements, key), PATIENCE).await;
-        if let LeaderContact::Answer(response) = &answer {
+    /// Posts statements to a random node.
+    async fn post_to_any_node(&mut self, path: &str, statements: &[Statement], key: Option<&str>) -> HttpOutcome {
+        let machine = self.http_rng.index(self.world.machines.len());
+        let result = post_statements(&self.world, machine, (path, statements, key), REQUEST_TIMEOUT).await;
+        if let HttpOutcome::Response(response) = &result {
             let trace = &self.world.trace;
-            let hash = trace.hash_of(&response.body);
-            trace.fold("http", &[machine as u64, u64::from(response.status), hash], &[]);
+            let hash = trace.hash_message(&response.body);
+            trace.hash_event("http", &[machine as u64, u64::from(response.status), hash], &[]);
         }
-        answer
+        result
     }
 }
 
-/// Posts statements, under a key if there is one, to the node on `machine`.
-pub(super) async fn post(
+/// Posts statements to the node on `machine`, with an optional idempotency key.
+pub(super) async fn post_statements(
     world: &World,
     machine: MachineId,
     (path, statements, key): (&str, &[Statement], Option<&str>),
-    patience: Duration,
-) -> LeaderContact {
+    request_timeout: Duration,
+) -> HttpOutcome {
     let machine = &world.machines[machine];
-    let Some(Running { life, front, .. }) = machine.running() else {
-        return LeaderContact::Nobody;
+    let Some(RunningNode { process, front, .. }) = machine.running() else {
+        return HttpOutcome::NotSent;
     };
-    machine.moving().await;
-    let body = json::body(statements);
-    let request = Request { path, key, body: &body };
-    let answer = tokio::select! {
+    machine.wait_unpaused().await;
+    let body = json::encode_request_body(statements);
+    let request = HttpRequest { path, key, body: &body };
+    let result = tokio::select! {
         biased;
-        _ = life.died() => None,
-        answer = timeout(patience, http::post(&front, request)) => answer.ok().flatten(),
+        _ = process.crashed() => None,
+        result = timeout(request_timeout, http::post(&front, request)) => result.ok().flatten(),
     };
-    machine.moving().await;
-    match answer.filter(|_| life.is_alive()) {
-        None => LeaderContact::Nothing,
+    machine.wait_unpaused().await;
+    match result.filter(|_| process.is_alive()) {
+        None => HttpOutcome::NoResponse,
         Some(response) => {
             world.counts.add("requests over HTTP");
             if response.served_by.ends_with(":4002") {
                 world.counts.add("requests forwarded");
             }
-            LeaderContact::Answer(response)
+            HttpOutcome::Response(response)
         }
     }
 }
 
-/// The key, for a request whose body is that of `statements`: over HTTP it is the body that must be the same again.
-pub fn for_body(key: Key, statements: &[Statement]) -> Key {
+/// Sets the key's body hash to the hash of the JSON body for `statements`, as the HTTP API does. A write can then be
+/// retried with the same key, whether it is sent directly to the store or over HTTP.
+pub fn with_body_hash(key: IdempotencyKey, statements: &[Statement]) -> IdempotencyKey {
     let origin = key.origin.map(|origin| match origin {
         KeyOrigin::Client(key) => KeyOrigin::Client(ClientKey {
-            body_hash: xxh3_64(json::body(statements).as_bytes()),
+            body_hash: xxh3_64(json::encode_request_body(statements).as_bytes()),
             ..key
         }),
         KeyOrigin::Forward(key) => KeyOrigin::Forward(key),
     });
-    Key { origin }
+    IdempotencyKey { origin }
 }
 
-/// An answer as the store gives it, without what JSON does not tell.
-fn reply(envelope: &Envelope, index: u64) -> WriteReply {
+/// Converts a JSON response to the store's reply type, leaving out what JSON does not carry.
+fn reply_from_envelope(envelope: &Envelope, index: u64) -> WriteReply {
     WriteReply {
-        outcomes: envelope.results.iter().map(outcome).collect(),
+        outcomes: envelope.results.iter().map(statement_result_from_json).collect(),
         error: None,
         index,
     }
 }
 
-fn outcome(result: &Json) -> StatementResult {
+fn statement_result_from_json(result: &Json) -> StatementResult {
     let kind = if let Some(error) = result.get("error") {
         OutcomeKind::Error(error.as_str().unwrap_or_default().to_owned())
     } else if result.get("columns").is_some() {
         let row = |row: &Vec<Json>| Row {
-            cells: row.iter().map(|cell| Cell { value: value(cell) }).collect(),
+            cells: row
+                .iter()
+                .map(|cell| Cell {
+                    value: value_from_json(cell),
+                })
+                .collect(),
         };
         OutcomeKind::Rows(Returned {
-            rows: json::rows(result).iter().map(row).collect(),
+            rows: json::parse_result_rows(result).iter().map(row).collect(),
             ..Returned::default()
         })
     } else {
-        OutcomeKind::Changes(Changes::default())
+        OutcomeKind::Changes(WriteCounters::default())
     };
     StatementResult::new(kind)
 }
 
-fn value(cell: &Json) -> Option<Value> {
+fn value_from_json(cell: &Json) -> Option<Value> {
     match cell {
         Json::Number(number) => Some(match number.as_i64() {
             Some(integer) => Value::Integer(integer),

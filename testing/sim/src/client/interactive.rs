@@ -1,216 +1,226 @@
-//! Runs transactions over several requests, in all modes and on all nodes.
+//! Runs interactive transactions, in every mode and on every node.
 //!
-//! A transfer writes balances that its client has computed from what it has read, so that a lost update changes the total. Steps
-//! on lists are sent one by one. Whoever does not know the outcome of a COMMIT aborts the transaction, which tells it.
+//! A transfer reads two account balances and writes back values that the client computed, so a lost update changes the
+//! total balance. List-append transactions send one step per request. If the outcome of a COMMIT is unknown, the client
+//! sends an abort request, whose response reports whether the transaction had already committed.
 
 use std::time::Duration;
 
 use command::request::{
-    ClientKey, Key, KeyOrigin, Kind, OutcomeKind, SessionCounters, Statement, StatementResult, Value, WriteReply,
+    ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, SessionCounters, Statement, StatementResult, Value,
+    WriteReply,
 };
 use store::Error;
-use store::node::transaction::{CommitOutcome, Transaction, TransactionMode};
+use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 
-use super::lists::filled;
-use super::{ATTEMPTS_MAX, Client, PATIENCE, is_doubted, is_refusal};
-use crate::history::{Effect, Outcome, Write, WriteId};
-use crate::lists::{self, Fate, Step};
-use crate::machine::Running;
+use super::lists::fill_in_read_results;
+use super::{ATTEMPTS_MAX, REQUEST_TIMEOUT, SimClient, is_any_database_corrupt, is_rejection};
+use crate::history::{Effect, Outcome, RecordedWrite, WriteId};
+use crate::lists::{self, ListStep, ObservedOutcome};
+use crate::machine::RunningNode;
 use crate::network::MachineId;
-use crate::workload::{self, Base};
+use crate::workload::{self, IdBase};
 
-/// About one activity in this many of a client is such a transaction.
-const SHARE: u64 = 6;
+/// About one client operation in this many is an interactive transaction.
+const INTERACTIVE_ONE_IN: u64 = 6;
 
-/// Most times that a transfer begins again after a conflict.
-const CONFLICTS_MAX: u64 = 5;
+/// Maximum number of attempts for a transfer. A transfer is retried whenever it definitely had no effect, e.g. after a
+/// conflict.
+const TRANSFER_ATTEMPTS_MAX: u64 = 5;
 
-const MODES: [TransactionMode; 3] = [
+const TRANSACTION_MODES: [TransactionMode; 3] = [
     TransactionMode::Write,
     TransactionMode::Deferred,
     TransactionMode::Concurrent,
 ];
 
-/// An open transaction, and the process that has it.
+/// An open transaction and the process that runs it.
 struct OpenTransaction {
     machine: MachineId,
-    running: Running,
-    transaction: Transaction,
-    /// Tells this transaction from all others.
-    key: Key,
+    running: RunningNode,
+    transaction: InteractiveTransaction,
+    /// Uniquely identifies the transaction.
+    key: IdempotencyKey,
 }
 
-/// The end of a transaction.
+/// The outcome of a transaction.
 #[derive(Clone, Copy)]
-enum End {
-    /// Committed at this index.
-    Done(u64),
-    Refused,
+enum TransactionOutcome {
+    /// The transaction committed at this log index.
+    Committed(u64),
+    Rejected,
     Unknown,
 }
 
-impl Client {
-    /// Draws whether the next activity is a transaction over several requests.
-    pub(super) fn is_to_interact(&mut self) -> bool {
-        // The seeds that show another missing guard stay as they were.
-        let is_known = self.world.plan.is_mended || mutation::is(mutation::Mutation::NoResultComparison);
-        is_known && self.sessions.one_in(SHARE)
+impl SimClient {
+    /// Decides at random whether the next operation is an interactive transaction.
+    pub(super) fn should_run_interactive(&mut self) -> bool {
+        // In a mutation run, interactive transactions run only if the mutation targets them, because the extra
+        // operations would change which seeds detect the other mutations.
+        let is_enabled =
+            self.world.plan.has_all_safeguards || mutation::is_active(mutation::Mutation::NoResultComparison);
+        is_enabled && self.interactive_rng.one_in(INTERACTIVE_ONE_IN)
     }
 
-    /// Runs one transaction, and begins again after a conflict.
-    pub(super) async fn interact(&mut self) {
-        if self.sessions.one_in(3) {
-            self.step_through_lists().await;
+    /// Runs one interactive transaction. A transfer is retried after a conflict.
+    pub(super) async fn run_interactive(&mut self) {
+        if self.interactive_rng.one_in(3) {
+            self.run_interactive_list_transaction().await;
         } else {
-            self.transfer().await;
+            self.run_transfer().await;
         }
     }
 
-    async fn transfer(&mut self) {
+    async fn run_transfer(&mut self) {
         self.sequence += 1;
-        let id = self.last_id();
-        let from = self.sessions.between(1, Base::default().accounts().end);
-        let to = from % (Base::default().accounts().end - 1) + 1;
-        let begin = self.world.trace.tick();
-        let mut end = End::Refused;
-        for _ in 0..CONFLICTS_MAX {
-            end = self.try_transfer(id, from, to).await;
-            if !matches!(end, End::Refused) {
+        let id = self.last_write_id();
+        let from = self.interactive_rng.between(1, IdBase::default().accounts().end);
+        let to = from % (IdBase::default().accounts().end - 1) + 1;
+        let begin = self.world.trace.next_logical_time();
+        let mut transaction_outcome = TransactionOutcome::Rejected;
+        for _ in 0..TRANSFER_ATTEMPTS_MAX {
+            transaction_outcome = self.try_transfer(id, from, to).await;
+            if !matches!(transaction_outcome, TransactionOutcome::Rejected) {
                 break;
             }
         }
-        let outcome = match end {
-            End::Done(index) => {
-                self.seen = self.seen.max(index);
+        let outcome = match transaction_outcome {
+            TransactionOutcome::Committed(index) => {
+                self.seen_index = self.seen_index.max(index);
                 Outcome::Acknowledged { index, value: None }
             }
-            End::Refused => Outcome::Refused,
-            End::Unknown => Outcome::Unknown,
+            TransactionOutcome::Rejected => Outcome::Rejected,
+            TransactionOutcome::Unknown => Outcome::Unknown,
         };
         let line = format!(
             "transfer {}-{} from {from} to {to}: {outcome:?}",
             id.client, id.sequence
         );
-        self.world.trace.line(&format!("c{}", self.id), line);
-        self.world.history.write(Write {
+        self.world.trace.record_line(&format!("c{}", self.id), line);
+        self.world.history.record_write(RecordedWrite {
             id,
-            effect: Effect::Move { from, to },
+            effect: Effect::Transfer { from, to },
             begin,
-            end: self.world.trace.tick(),
+            end: self.world.trace.next_logical_time(),
             outcome,
         });
     }
 
-    async fn try_transfer(&mut self, id: WriteId, from: u64, to: u64) -> End {
-        let Some(mut open) = self.begin().await else {
-            return End::Refused;
+    async fn try_transfer(&mut self, id: WriteId, from: u64, to: u64) -> TransactionOutcome {
+        let Some(mut open) = self.begin_transaction().await else {
+            return TransactionOutcome::Rejected;
         };
         let mut balances = [0; 2];
         for (account, balance) in [from, to].into_iter().zip(&mut balances) {
-            let read = workload::statement("SELECT balance FROM account WHERE id = ?", &[account]);
-            let read = self.run_in(&mut open, vec![read], Kind::Request).await;
-            let Some(found) = read.as_deref().and_then(integer) else {
-                return End::Refused;
+            let read = workload::make_statement("SELECT balance FROM account WHERE id = ?", &[account]);
+            let read = self
+                .run_in_transaction(&mut open, vec![read], RequestKind::Request)
+                .await;
+            let Some(found) = read.as_deref().and_then(first_integer) else {
+                return TransactionOutcome::Rejected;
             };
             *balance = found;
         }
-        let writes = workload::transfer(id, from, to, balances);
-        match self.run_in(&mut open, writes, Kind::Execute).await {
-            Some(_) => self.commit(open).await,
-            None => End::Refused,
+        let writes = workload::transfer_statements(id, from, to, balances);
+        match self.run_in_transaction(&mut open, writes, RequestKind::Execute).await {
+            Some(_) => self.commit_transaction(open).await,
+            None => TransactionOutcome::Rejected,
         }
     }
 
-    async fn step_through_lists(&mut self) {
-        let (id, mut steps) = self.draw_steps();
-        let begin = self.world.trace.tick();
-        let fate = match self.begin().await {
+    async fn run_interactive_list_transaction(&mut self) {
+        let (id, mut steps) = self.generate_steps();
+        let begin = self.world.trace.next_logical_time();
+        let outcome = match self.begin_transaction().await {
             Some(open) => self.run_steps(open, &mut steps).await,
-            None => Fate::Refused,
+            None => ObservedOutcome::Rejected,
         };
-        let end = self.world.trace.tick();
-        self.note_transaction(lists::Transaction {
+        let end = self.world.trace.next_logical_time();
+        self.record_transaction(lists::ListTransaction {
             id,
             steps,
             begin,
             end,
-            fate,
+            outcome,
         });
     }
 
-    async fn run_steps(&mut self, mut open: OpenTransaction, steps: &mut [Step]) -> Fate {
+    async fn run_steps(&mut self, mut open: OpenTransaction, steps: &mut [ListStep]) -> ObservedOutcome {
         for step in steps {
-            let statement = workload::steps(std::slice::from_ref(step));
-            let Some(outcomes) = self.run_in(&mut open, statement, Kind::Request).await else {
-                return Fate::Refused;
+            let statement = workload::list_statements(std::slice::from_ref(step));
+            let Some(outcomes) = self
+                .run_in_transaction(&mut open, statement, RequestKind::Request)
+                .await
+            else {
+                return ObservedOutcome::Rejected;
             };
             let reply = WriteReply {
                 outcomes,
                 ..WriteReply::default()
             };
-            if let Some(seen) = filled(vec![step.clone()], &reply).pop() {
+            if let Some(seen) = fill_in_read_results(vec![step.clone()], &reply).pop() {
                 *step = seen;
             }
         }
-        match self.commit(open).await {
-            End::Done(index) => {
-                self.seen = self.seen.max(index);
-                Fate::Done
+        match self.commit_transaction(open).await {
+            TransactionOutcome::Committed(index) => {
+                self.seen_index = self.seen_index.max(index);
+                ObservedOutcome::Committed
             }
-            End::Refused => Fate::Refused,
-            End::Unknown => Fate::Unknown,
+            TransactionOutcome::Rejected => ObservedOutcome::Rejected,
+            TransactionOutcome::Unknown => ObservedOutcome::Unknown,
         }
     }
 
-    /// Begins a transaction somewhere; `None` if no node lets it.
-    async fn begin(&mut self) -> Option<OpenTransaction> {
-        self.begun += 1;
-        let mode = *self.sessions.pick(&MODES);
+    /// Begins a transaction in a random mode. Returns `None` on failure.
+    async fn begin_transaction(&mut self) -> Option<OpenTransaction> {
+        self.interactive_transactions_started += 1;
+        let mode = *self.interactive_rng.pick(&TRANSACTION_MODES);
         let machine = match mode {
-            TransactionMode::Concurrent => self.sessions.index(self.world.machines.len()),
+            TransactionMode::Concurrent => self.interactive_rng.index(self.world.machines.len()),
             _ => self.world.leader()?.0,
         };
         let running = self.world.machines[machine].running()?;
-        self.world.machines[machine].moving().await;
+        self.world.machines[machine].wait_unpaused().await;
         let begun = tokio::select! {
             biased;
-            _ = running.life.died() => return None,
-            begun = running.node.begin(mode, SessionCounters::default(), PATIENCE) => begun,
+            _ = running.process.crashed() => return None,
+            begun = running.node.begin_transaction(mode, SessionCounters::default(), REQUEST_TIMEOUT) => begun,
         };
         let key = ClientKey {
-            key: format!("transaction {}-{}", self.id, self.begun),
-            since_index: self.seen,
+            key: format!("transaction {}-{}", self.id, self.interactive_transactions_started),
+            since_index: self.seen_index,
             ..ClientKey::default()
         };
         Some(OpenTransaction {
             machine,
             transaction: begun.ok()?,
             running,
-            key: Key {
+            key: IdempotencyKey {
                 origin: Some(KeyOrigin::Client(key)),
             },
         })
     }
 
-    /// Runs statements, and thinks. Returns `None` if the transaction is over, without effect.
-    async fn run_in(
+    /// Runs statements, then waits for a random think time. Returns `None` if the transaction ended without effect.
+    async fn run_in_transaction(
         &mut self,
         open: &mut OpenTransaction,
         statements: Vec<Statement>,
-        kind: Kind,
+        kind: RequestKind,
     ) -> Option<Vec<StatementResult>> {
         let machine = &self.world.machines[open.machine];
-        machine.moving().await;
+        machine.wait_unpaused().await;
         let ran = tokio::select! {
             biased;
-            _ = open.running.life.died() => return None,
-            ran = open.transaction.run(statements, kind, PATIENCE) => ran,
+            _ = open.running.process.crashed() => return None,
+            ran = open.transaction.run(statements, kind, REQUEST_TIMEOUT) => ran,
         };
         match ran {
-            // The client would compute from values that are wrong.
-            Ok(_) if machine.may_lie() || !open.running.life.is_alive() => None,
+            // Do not compute new values from results that may be wrong.
+            Ok(_) if machine.may_be_corrupt() || !open.running.process.is_alive() => None,
             Ok(results) => {
-                let pause = self.sessions.millis(0, 40);
+                let pause = self.interactive_rng.millis(0, 40);
                 tokio::time::sleep(pause).await;
                 Some(results)
             }
@@ -223,76 +233,81 @@ impl Client {
         }
     }
 
-    async fn commit(&mut self, mut open: OpenTransaction) -> End {
+    async fn commit_transaction(&mut self, mut open: OpenTransaction) -> TransactionOutcome {
         let machine = &self.world.machines[open.machine];
         let committed = tokio::select! {
             biased;
-            _ = open.running.life.died() => None,
-            committed = open.transaction.commit(open.key.clone(), PATIENCE) => Some(committed),
+            _ = open.running.process.crashed() => None,
+            committed = open.transaction.commit(open.key.clone(), REQUEST_TIMEOUT) => Some(committed),
         };
-        machine.moving().await;
-        let is_heard = open.running.life.is_alive();
-        match committed.filter(|_| is_heard) {
-            Some(Ok(outcome)) => return self.judge(outcome),
-            Some(Err(error)) if is_refusal(&error) => {
+        machine.wait_unpaused().await;
+        let is_delivered = open.running.process.is_alive();
+        match committed.filter(|_| is_delivered) {
+            Some(Ok(outcome)) => return self.record_outcome(outcome),
+            Some(Err(error)) if is_rejection(&error) => {
                 if let Some(entry) = open.transaction.take_entry()
                     && let Some((_, leader)) = self.world.leader()
                 {
                     let sent = tokio::select! {
                         biased;
-                        _ = leader.life.died() => None,
-                        sent = leader.node.commit_transaction(entry, PATIENCE) => Some(sent),
+                        _ = leader.process.crashed() => None,
+                        sent = leader.node.commit_transaction(entry, REQUEST_TIMEOUT) => Some(sent),
                     };
-                    if let Some(Ok(outcome)) = sent.filter(|_| leader.life.is_alive()) {
-                        return self.judge(outcome);
+                    if let Some(Ok(outcome)) = sent.filter(|_| leader.process.is_alive()) {
+                        return self.record_outcome(outcome);
                     }
                 }
             }
             Some(Err(_)) | None => {}
         }
         drop(open.transaction);
-        self.abort(open.key).await
+        self.abort_transaction(open.key).await
     }
 
-    /// Aborts a transaction whose COMMIT may have been sent, and learns its outcome.
-    async fn abort(&self, key: Key) -> End {
+    /// Aborts the transaction that `key` identifies, whose COMMIT may have been sent. Returns the actual outcome, which
+    /// is `Committed` if the COMMIT took effect first.
+    async fn abort_transaction(&self, key: IdempotencyKey) -> TransactionOutcome {
         for _ in 0..ATTEMPTS_MAX {
             if let Some((machine, leader)) = self.world.leader() {
                 let aborted = tokio::select! {
                     biased;
-                    _ = leader.life.died() => None,
-                    aborted = leader.node.abort_transaction(key.clone(), PATIENCE) => Some(aborted),
+                    _ = leader.process.crashed() => None,
+                    aborted = leader.node.abort_transaction(key.clone(), REQUEST_TIMEOUT) => Some(aborted),
                 };
-                self.world.machines[machine].moving().await;
-                if let Some(Ok(outcome)) = aborted.filter(|_| leader.life.is_alive()) {
-                    self.world.counts.add("unknown COMMITs settled");
-                    return self.judge(outcome);
+                self.world.machines[machine].wait_unpaused().await;
+                if let Some(Ok(outcome)) = aborted.filter(|_| leader.process.is_alive()) {
+                    self.world.counts.add("unknown COMMIT outcomes resolved");
+                    return self.record_outcome(outcome);
                 }
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        End::Unknown
+        TransactionOutcome::Unknown
     }
 
-    fn judge(&self, outcome: CommitOutcome) -> End {
-        let (name, end) = match outcome {
-            CommitOutcome::Committed(index) => ("interactive transactions", End::Done(index)),
-            CommitOutcome::Conflict => ("conflicts at COMMIT", End::Refused),
-            CommitOutcome::Aborted => ("aborted transactions", End::Refused),
-            CommitOutcome::Unknown => ("forgotten transactions", End::Unknown),
-            CommitOutcome::Refused(text) => {
-                self.world.fail(format!("a COMMIT was refused: {text}"));
-                return End::Unknown;
+    fn record_outcome(&self, outcome: CommitOutcome) -> TransactionOutcome {
+        let (name, transaction_outcome) = match outcome {
+            CommitOutcome::Committed(index) => ("interactive transactions", TransactionOutcome::Committed(index)),
+            CommitOutcome::Conflict => ("conflicts at COMMIT", TransactionOutcome::Rejected),
+            CommitOutcome::Aborted => ("aborted transactions", TransactionOutcome::Rejected),
+            CommitOutcome::Unknown => ("transactions with unknown outcome", TransactionOutcome::Unknown),
+            CommitOutcome::ForeignKeyViolation(text) => {
+                self.world.fail(format!("a COMMIT was rejected: {text}"));
+                return TransactionOutcome::Unknown;
             }
         };
         self.world.counts.add(name);
-        // A damaged leader says nothing of what the others decide.
-        if is_doubted(&self.world) { End::Unknown } else { end }
+        // A corrupt leader may reach a different decision than the other nodes.
+        if is_any_database_corrupt(&self.world) {
+            TransactionOutcome::Unknown
+        } else {
+            transaction_outcome
+        }
     }
 }
 
-/// Returns the number that a query has answered.
-fn integer(results: &[StatementResult]) -> Option<i64> {
+/// Returns the integer in the first cell of a query result.
+fn first_integer(results: &[StatementResult]) -> Option<i64> {
     let Some(OutcomeKind::Rows(rows)) = &results.first()?.kind else {
         return None;
     };

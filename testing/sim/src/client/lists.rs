@@ -1,116 +1,119 @@
-//! Sends transactions on lists: several steps in one request, and reads of several lists at once.
+//! Runs list-append transactions, which append unique values to lists and read the lists back. A transaction is either
+//! one write request with several steps, or a read of several lists from one snapshot.
 
 use command::request::ReadLevel;
-use command::request::{Kind, OutcomeKind, WriteReply};
+use command::request::{OutcomeKind, RequestKind, WriteReply};
 
-use super::{Client, Settled, key, problem};
+use super::{RetryResult, SimClient, first_error, make_idempotency_key};
 use crate::history::WriteId;
-use crate::lists::{Fate, Step, Transaction};
+use crate::lists::{ListStep, ListTransaction, ObservedOutcome};
 use crate::sql;
-use crate::workload::{self, Base};
+use crate::workload::{self, IdBase};
 
-impl Client {
-    /// Runs one transaction on lists.
-    pub(super) async fn transact(&mut self) {
-        let (_, steps) = self.draw_steps();
-        if steps.iter().all(|step| matches!(step, Step::Read { .. })) {
-            self.look_at_lists(steps).await;
+impl SimClient {
+    /// Runs one list-append transaction.
+    pub(super) async fn run_list_transaction(&mut self) {
+        let (_, steps) = self.generate_steps();
+        if steps.iter().all(|step| matches!(step, ListStep::Read { .. })) {
+            self.read_lists(steps).await;
         } else {
-            self.change_lists(steps).await;
+            self.write_lists(steps).await;
         }
     }
 
-    /// Draws the steps of the next transaction, with its identity.
-    pub(super) fn draw_steps(&mut self) -> (WriteId, Vec<Step>) {
-        self.transactions += 1;
+    /// Generates the ID and the steps of the next transaction.
+    pub(super) fn generate_steps(&mut self) -> (WriteId, Vec<ListStep>) {
+        self.list_transaction_count += 1;
         let mut values = self.sequence;
         let mut value = || {
             values += 1;
             (self.id * 1_000_000 + values).cast_signed()
         };
-        let steps = Base::default().transaction(&mut self.chance, self.transactions, &mut value);
+        let steps = IdBase::default().random_transaction(&mut self.rng, self.list_transaction_count, &mut value);
         self.sequence = values + 1;
-        (self.last_id(), steps)
+        (self.last_write_id(), steps)
     }
 
-    async fn change_lists(&mut self, steps: Vec<Step>) {
-        let id = self.last_id();
-        let key = self.chance.one_in(3).then(|| key(id));
-        let begin = self.world.trace.tick();
-        let settled = self.settle(workload::steps(&steps), Kind::Request, key).await;
-        let end = self.world.trace.tick();
-        let (fate, steps) = match settled {
-            Settled::Done { reply, is_certain } => match problem(&reply) {
+    async fn write_lists(&mut self, steps: Vec<ListStep>) {
+        let id = self.last_write_id();
+        let key = self.rng.one_in(3).then(|| make_idempotency_key(id));
+        let begin = self.world.trace.next_logical_time();
+        let result = self
+            .send_with_retries(workload::list_statements(&steps), RequestKind::Request, key)
+            .await;
+        let end = self.world.trace.next_logical_time();
+        let (outcome, steps) = match result {
+            RetryResult::Done { reply, is_certain } => match first_error(&reply) {
                 None => {
-                    self.seen = self.seen.max(reply.index);
-                    (Fate::Done, filled(steps, &reply))
+                    self.seen_index = self.seen_index.max(reply.index);
+                    (ObservedOutcome::Committed, fill_in_read_results(steps, &reply))
                 }
-                Some(_) if is_certain => (Fate::Refused, steps),
-                Some(_) => (Fate::Unknown, steps),
+                Some(_) if is_certain => (ObservedOutcome::Rejected, steps),
+                Some(_) => (ObservedOutcome::Unknown, steps),
             },
-            // In the log, but a damaged leader says nothing of what came of it.
-            Settled::Doubtful(_) => (Fate::Unknown, steps),
-            Settled::Refused => (Fate::Refused, steps),
-            Settled::Unknown => (Fate::Unknown, steps),
+            // The entry is committed, but a corrupt leader's reply does not prove its result.
+            RetryResult::Untrusted(_) => (ObservedOutcome::Unknown, steps),
+            RetryResult::Rejected => (ObservedOutcome::Rejected, steps),
+            RetryResult::Unknown => (ObservedOutcome::Unknown, steps),
         };
-        self.note_transaction(Transaction {
+        self.record_transaction(ListTransaction {
             id,
             steps,
             begin,
             end,
-            fate,
+            outcome,
         });
     }
 
-    /// Reads lists in one snapshot, at a level that promises the latest state.
-    async fn look_at_lists(&mut self, steps: Vec<Step>) {
-        let machine = self.chance.index(self.world.machines.len());
-        let begin = self.world.trace.tick();
-        let Some(running) = self.confirmed(machine, ReadLevel::Linearizable, 0).await else {
+    /// Reads lists from one linearizable snapshot.
+    async fn read_lists(&mut self, steps: Vec<ListStep>) {
+        let machine = self.rng.index(self.world.machines.len());
+        let begin = self.world.trace.next_logical_time();
+        let Some(running) = self.wait_until_readable(machine, ReadLevel::Linearizable, 0).await else {
             return;
         };
-        match sql::lists(&running.node, &steps) {
-            Ok(_) if self.may_lie(&running) => self.world.counts.add("doubtful answers"),
-            Ok(steps) => self.note_transaction(Transaction {
-                id: self.last_id(),
+        match sql::read_lists(&running.node, &steps) {
+            Ok(_) if self.may_be_corrupt(&running) => self.world.counts.add("responses from suspect nodes"),
+            Ok(steps) => self.record_transaction(ListTransaction {
+                id: self.last_write_id(),
                 steps,
                 begin,
-                end: self.world.trace.tick(),
-                fate: Fate::Done,
+                end: self.world.trace.next_logical_time(),
+                outcome: ObservedOutcome::Committed,
             }),
-            Err(error) => self.read_failed(&running, error),
+            Err(error) => self.report_read_error(&running, error),
         }
     }
 
-    pub(super) fn last_id(&self) -> WriteId {
+    pub(super) fn last_write_id(&self) -> WriteId {
         WriteId {
             client: self.id,
             sequence: self.sequence,
         }
     }
 
-    pub(super) fn note_transaction(&self, transaction: Transaction) {
-        let Transaction { id, steps, fate, .. } = &transaction;
-        self.world.counts.add("transactions on lists");
-        self.world.trace.line(
+    pub(super) fn record_transaction(&self, transaction: ListTransaction) {
+        let ListTransaction { id, steps, outcome, .. } = &transaction;
+        self.world.counts.add("list-append transactions");
+        self.world.trace.record_line(
             &format!("c{}", self.id),
-            format_args!("transaction {}-{} {steps:?}: {fate:?}", id.client, id.sequence),
+            format_args!("transaction {}-{} {steps:?}: {outcome:?}", id.client, id.sequence),
         );
-        self.world.history.transaction(transaction);
+        self.world.history.record_transaction(transaction);
     }
 }
 
-/// The steps, with what the reply shows of the lists that they read.
-pub(super) fn filled(steps: Vec<Step>, reply: &WriteReply) -> Vec<Step> {
-    let fill = |(step, outcome): (Step, Option<&command::request::StatementResult>)| match (
+/// Fills in the read steps with the list contents from `reply`.
+pub(super) fn fill_in_read_results(steps: Vec<ListStep>, reply: &WriteReply) -> Vec<ListStep> {
+    let fill = |(step, outcome): (ListStep, Option<&command::request::StatementResult>)| match (
         step,
         outcome.and_then(|it| it.kind.as_ref()),
     ) {
-        (Step::Read { list, .. }, Some(OutcomeKind::Rows(rows))) => {
+        (ListStep::Read { list, .. }, Some(OutcomeKind::Rows(rows))) => {
             let cell = rows.rows.first().and_then(|row| row.cells.first());
-            Step::Read {
+            ListStep::Read {
                 list,
-                seen: Some(sql::items(cell.and_then(|cell| cell.value.as_ref()))),
+                seen: Some(sql::parse_list_items(cell.and_then(|cell| cell.value.as_ref()))),
             }
         }
         (step, _) => step,

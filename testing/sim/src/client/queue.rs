@@ -1,74 +1,77 @@
-//! Queues writes over HTTP at any node, also at one that has just started, while their client goes on.
+//! Sends queued writes over HTTP in the background, to any node, even a node that has just started.
 //!
-//! What was taken into a queue is written once, as long as its process lives. A queue that gives a write up has lost it.
+//! A node's write queue must apply each accepted write exactly once, as long as the node's process stays alive. A
+//! dropped write fails the run.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::api::{self, LeaderContact};
-use super::{Client, is_doubted};
-use crate::history::{Effect, Outcome, Write, WriteId};
+use super::api::{self, HttpOutcome};
+use super::{SimClient, is_any_database_corrupt};
+use crate::history::{Effect, Outcome, RecordedWrite, WriteId};
+use crate::maintenance::ClientPermit;
 use crate::network::MachineId;
-use crate::upkeep::AtWork;
 use crate::workload;
 use crate::world::World;
 
-/// Number that is added to a client's own for the name of its queued writes: nobody reads them before the end.
-const QUEUED: u64 = 1_000;
+/// Offset added to the client ID for queued writes. Clients never read the rows of these IDs, so only the final check
+/// examines them.
+const CLIENT_ID_OFFSET: u64 = 1_000;
 
-/// Time after which a client no longer waits for a queued write.
-const PATIENCE: Duration = Duration::from_secs(12);
+/// Maximum time that a client waits for a queued write.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// Path of a queued write. It waits a little less than its client, and needs no leader to be taken.
-const PATH: &str = "/db/execute?queue&wait&noleader&timeout=10s";
+/// The request path for queued writes. The server's timeout is slightly shorter than [`QUEUE_TIMEOUT`], and `noleader`
+/// makes the server accept the write even without a leader.
+const QUEUED_WRITE_PATH: &str = "/db/execute?queue&wait&noleader&timeout=10s";
 
-/// About one activity in this many of a client is a queued write.
-const SHARE: u64 = 12;
+/// About one client operation in this many is a queued write.
+const QUEUED_ONE_IN: u64 = 12;
 
-impl Client {
-    /// Draws whether the next activity is a queued write.
-    pub(super) fn is_to_queue(&mut self) -> bool {
-        // The seeds that show a missing guard stay as they were.
-        self.world.plan.is_mended && self.queue.one_in(SHARE)
+impl SimClient {
+    /// Decides at random whether the next operation is a queued write.
+    pub(super) fn should_queue_write(&mut self) -> bool {
+        // Skip queued writes in mutation runs, because they would change which seeds detect each mutation.
+        self.world.plan.has_all_safeguards && self.queue_rng.one_in(QUEUED_ONE_IN)
     }
 
-    /// Queues a row at some node. [`Client::run`] waits for the answer in the end.
-    pub(super) fn queue(&mut self, at_work: AtWork) {
+    /// Queues an insert at a random node. [`SimClient::run`] waits for the response before it returns.
+    pub(super) fn queue_write(&mut self, permit: ClientPermit) {
         let id = WriteId {
-            client: QUEUED + self.id,
-            sequence: self.queued.len() as u64 + 1,
+            client: CLIENT_ID_OFFSET + self.id,
+            sequence: self.queued_write_tasks.len() as u64 + 1,
         };
-        let machine = self.queue.index(self.world.machines.len());
-        self.queued
-            .push(tokio::spawn(write(self.world.clone(), id, machine, at_work)));
+        let machine = self.queue_rng.index(self.world.machines.len());
+        self.queued_write_tasks
+            .push(tokio::spawn(send_queued_write(self.world.clone(), id, machine, permit)));
     }
 }
 
-async fn write(world: Arc<World>, id: WriteId, machine: MachineId, _at_work: AtWork) {
-    let begin = world.trace.tick();
-    let statements = workload::statements(id, Effect::Row);
-    let was_doubted = is_doubted(&world);
-    let answer = api::post(&world, machine, (PATH, &statements, None), PATIENCE).await;
-    let outcome = outcome(&world, id, answer, was_doubted || is_doubted(&world));
+async fn send_queued_write(world: Arc<World>, id: WriteId, machine: MachineId, _permit: ClientPermit) {
+    let begin = world.trace.next_logical_time();
+    let statements = workload::write_statements(id, Effect::Row);
+    let was_untrusted = is_any_database_corrupt(&world);
+    let result = api::post_statements(&world, machine, (QUEUED_WRITE_PATH, &statements, None), QUEUE_TIMEOUT).await;
+    let outcome = outcome_from_response(&world, id, result, was_untrusted || is_any_database_corrupt(&world));
     let line = format!("queued write {}-{}: {outcome:?}", id.client, id.sequence);
-    world.trace.line(&world.machines[machine].name, line);
-    world.history.write(Write {
+    world.trace.record_line(&world.machines[machine].name, line);
+    world.history.record_write(RecordedWrite {
         id,
         effect: Effect::Row,
         begin,
-        end: world.trace.tick(),
+        end: world.trace.next_logical_time(),
         outcome,
     });
 }
 
-fn outcome(world: &World, id: WriteId, answer: LeaderContact, is_doubtful: bool) -> Outcome {
-    let response = match answer {
-        LeaderContact::Answer(response) => response,
-        LeaderContact::Nobody => return Outcome::Refused,
-        LeaderContact::Nothing => return Outcome::Unknown,
+fn outcome_from_response(world: &World, id: WriteId, result: HttpOutcome, is_untrusted: bool) -> Outcome {
+    let response = match result {
+        HttpOutcome::Response(response) => response,
+        HttpOutcome::NotSent => return Outcome::Rejected,
+        HttpOutcome::NoResponse => return Outcome::Unknown,
     };
     match (response.status, response.envelope()) {
-        (503, _) => Outcome::Refused,
+        (503, _) => Outcome::Rejected,
         (200, Some(envelope)) if envelope.error.is_none() => {
             world.counts.add("queued writes done");
             Outcome::Acknowledged {
@@ -76,14 +79,14 @@ fn outcome(world: &World, id: WriteId, answer: LeaderContact, is_doubtful: bool)
                 value: None,
             }
         }
-        // The process ends, or nobody leads for long.
+        // The process is shutting down, or there was no leader for a long time.
         (200, Some(envelope)) if envelope.code.as_deref() == Some("outcome_unknown") => Outcome::Unknown,
         (408, _) => Outcome::Unknown,
-        _ if is_doubtful => Outcome::Unknown,
+        _ if is_untrusted => Outcome::Unknown,
         (status, _) => {
             let body = String::from_utf8_lossy(&response.body);
             world.fail(format!(
-                "queued write {}-{} was given up: {status} {body}",
+                "queued write {}-{} was dropped: {status} {body}",
                 id.client, id.sequence
             ));
             Outcome::Unknown

@@ -1,77 +1,85 @@
-//! Sends operations on registers to any node: set, compare and swap, read.
+//! Runs register operations (write, compare-and-swap, read) for the linearizability checker.
 //!
-//! Each value is set once in a run, so that a value says which operation set it.
+//! Every written value is unique within a run, so a read identifies the write that it observed.
 
 use command::request::ReadLevel;
 
-use super::{Client, key};
+use super::{SimClient, make_idempotency_key};
 use crate::history::{Effect, Outcome, WriteId};
-use crate::linearizability::{Action, Operation};
+use crate::linearizability::{RegisterAction, RegisterOperation};
 use crate::sql;
-use crate::workload::{self, Base};
+use crate::workload::{self, IdBase};
 
-impl Client {
+impl SimClient {
     /// Runs one operation on one register.
-    pub(super) async fn register(&mut self) {
-        let register = Base::default().register(&mut self.chance);
-        match self.chance.weighted(&[(3, 0), (3, 1), (4, 2)]) {
+    pub(super) async fn run_register_operation(&mut self) {
+        let register = IdBase::default().random_register(&mut self.rng);
+        match self.rng.weighted(&[(3, 0), (3, 1), (4, 2)]) {
             0 => {
-                let to = self.value();
-                self.change(register, Action::Write(to)).await;
+                let to = self.next_unique_value();
+                self.change_register(register, RegisterAction::Write(to)).await;
             }
             1 => {
-                let from = self.known.get(&register).copied().unwrap_or_default();
-                let to = self.value();
-                self.change(register, Action::Swap { from, to, did: None }).await;
+                let from = self.register_values.get(&register).copied().unwrap_or_default();
+                let to = self.next_unique_value();
+                self.change_register(
+                    register,
+                    RegisterAction::CompareAndSet {
+                        from,
+                        to,
+                        succeeded: None,
+                    },
+                )
+                .await;
             }
-            _ => self.look(register).await,
+            _ => self.read_register(register).await,
         }
     }
 
-    /// A value that nobody else sets.
-    pub(super) fn value(&mut self) -> i64 {
+    /// Returns a value that no other operation writes.
+    pub(super) fn next_unique_value(&mut self) -> i64 {
         self.sequence += 1;
         (self.id * 1_000_000 + self.sequence).cast_signed()
     }
 
-    async fn change(&mut self, register: u64, action: Action) {
+    async fn change_register(&mut self, register: u64, action: RegisterAction) {
         let id = WriteId {
             client: self.id,
             sequence: self.sequence,
         };
-        let key = self.chance.one_in(3).then(|| key(id));
-        let begin = self.world.trace.tick();
+        let key = self.rng.one_in(3).then(|| make_idempotency_key(id));
+        let begin = self.world.trace.next_logical_time();
         let outcome = self
-            .attempts(workload::action(register, action), key, Effect::Row)
+            .send_write(workload::register_statements(register, action), key, Effect::Row)
             .await;
-        let end = self.world.trace.tick();
+        let end = self.world.trace.next_logical_time();
         let (action, end) = match outcome {
-            // It is certain that nothing has happened.
-            Outcome::Refused => return,
+            // The operation definitely had no effect, so it is not recorded in the history.
+            Outcome::Rejected => return,
             Outcome::Unknown => (action, None),
-            // A damaged leader says nothing of what came of a swap.
-            Outcome::Acknowledged { index, .. } if self.is_doubtful => {
-                self.seen = self.seen.max(index);
+            // A corrupt leader's reply does not prove whether a swap succeeded.
+            Outcome::Acknowledged { index, .. } if self.is_reply_untrusted => {
+                self.seen_index = self.seen_index.max(index);
                 (action, None)
             }
             Outcome::Acknowledged { index, value } => {
-                self.seen = self.seen.max(index);
-                (answered(action, value.is_some()), Some(end))
+                self.seen_index = self.seen_index.max(index);
+                (with_compare_and_set_result(action, value.is_some()), Some(end))
             }
         };
         if let (
-            Action::Write(value)
-            | Action::Swap {
+            RegisterAction::Write(value)
+            | RegisterAction::CompareAndSet {
                 to: value,
-                did: Some(true),
+                succeeded: Some(true),
                 ..
             },
             Some(_),
         ) = (action, end)
         {
-            self.known.insert(register, value);
+            self.register_values.insert(register, value);
         }
-        self.note(Operation {
+        self.record_operation(RegisterOperation {
             register,
             action,
             begin,
@@ -79,58 +87,59 @@ impl Client {
         });
     }
 
-    /// Reads a register, at a level that promises the latest value.
-    async fn look(&mut self, register: u64) {
-        let level = if self.chance.one_in(4) {
+    /// Reads a register at a level that guarantees the latest value.
+    async fn read_register(&mut self, register: u64) {
+        let level = if self.rng.one_in(4) {
             ReadLevel::Strong
         } else {
             ReadLevel::Linearizable
         };
-        if self.api.one_in(3) {
-            return self.look_over_http(register, level).await;
+        if self.http_rng.one_in(3) {
+            return self.read_register_over_http(register, level).await;
         }
-        let machine = self.chance.index(self.world.machines.len());
-        let begin = self.world.trace.tick();
-        let Some(running) = self.confirmed(machine, level, 0).await else {
+        let machine = self.rng.index(self.world.machines.len());
+        let begin = self.world.trace.next_logical_time();
+        let Some(running) = self.wait_until_readable(machine, level, 0).await else {
             return;
         };
-        match sql::register(&running.node, register) {
-            Ok(_) if self.may_lie(&running) => self.world.counts.add("doubtful answers"),
+        match sql::read_register(&running.node, register) {
+            Ok(_) if self.may_be_corrupt(&running) => self.world.counts.add("responses from suspect nodes"),
             Ok(value) => {
-                self.known.insert(register, value);
-                self.note(Operation {
+                self.register_values.insert(register, value);
+                self.record_operation(RegisterOperation {
                     register,
-                    action: Action::Read(value),
+                    action: RegisterAction::Read(value),
                     begin,
-                    end: Some(self.world.trace.tick()),
+                    end: Some(self.world.trace.next_logical_time()),
                 });
             }
-            Err(error) => self.read_failed(&running, error),
+            Err(error) => self.report_read_error(&running, error),
         }
     }
 
-    pub(super) fn note(&self, operation: Operation) {
-        let Operation {
+    pub(super) fn record_operation(&self, operation: RegisterOperation) {
+        let RegisterOperation {
             register, action, end, ..
         } = operation;
-        let told = if end.is_some() { "" } else { ": unknown" };
+        let suffix = if end.is_some() { "" } else { ": unknown" };
         self.world.counts.add("register operations");
-        self.world.trace.line(
+        self.world.trace.record_line(
             &format!("c{}", self.id),
-            format_args!("register {register} {action:?}{told}"),
+            format_args!("register {register} {action:?}{suffix}"),
         );
-        self.world.history.operation(operation);
+        self.world.history.record_operation(operation);
     }
 }
 
-/// The action, with what its answer says of it.
-fn answered(action: Action, took_effect: bool) -> Action {
+/// Returns `action` with its `succeeded` flag set to `took_effect` if it is a compare-and-swap, and unchanged
+/// otherwise.
+fn with_compare_and_set_result(action: RegisterAction, took_effect: bool) -> RegisterAction {
     match action {
-        Action::Swap { from, to, .. } => Action::Swap {
+        RegisterAction::CompareAndSet { from, to, .. } => RegisterAction::CompareAndSet {
             from,
             to,
-            did: Some(took_effect),
+            succeeded: Some(took_effect),
         },
-        Action::Read(_) | Action::Write(_) => action,
+        RegisterAction::Read(_) | RegisterAction::Write(_) => action,
     }
 }

@@ -1,8 +1,8 @@
-//! Tests that hash keys of a thread that starts after the seed are the seed's.
+//! Tests that the seed determines the hash keys of a new thread.
 
 use std::hash::{BuildHasher, RandomState};
 
-fn keyed(seed: u64) -> u64 {
+fn hash_with_seed(seed: u64) -> u64 {
     super::seed(seed);
     let thread = std::thread::spawn(|| RandomState::new().hash_one(42_u64));
     thread.join().unwrap()
@@ -10,7 +10,14 @@ fn keyed(seed: u64) -> u64 {
 
 #[test]
 fn hash_keys_are_a_function_of_the_seed() {
-    // The stream is the process': a test beside this one may draw from it in between, but not each time.
-    assert!((0..1000).any(|_| keyed(7) == keyed(7)), "keys never repeat");
-    assert!((0..1000).any(|_| keyed(7) != keyed(8)), "keys are always the same");
+    // The RNG is process-wide, so a concurrent test may consume random bytes and spoil an attempt. One successful
+    // attempt is therefore enough.
+    assert!(
+        (0..1000).any(|_| hash_with_seed(7) == hash_with_seed(7)),
+        "the same seed never produced the same hasher keys"
+    );
+    assert!(
+        (0..1000).any(|_| hash_with_seed(7) != hash_with_seed(8)),
+        "different seeds always produced the same hasher keys"
+    );
 }

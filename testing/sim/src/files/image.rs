@@ -1,25 +1,26 @@
-//! Simulates one SQLite file on a disk: what is flushed, what is only written, and what a power loss leaves.
+//! Models one SQLite file: its synced content, its unsynced changes, and what survives a power loss.
 //!
-//! Model: data persist by sector of 512 bytes, in any order; the file's size persists in the order of its changes, as a
-//! journalled file system does it. Bytes between the two that were never written are zeros.
+//! Data persists in 512-byte sectors, in any order. Size changes persist in order, as on a journaling file system. If a
+//! new size persists but the data does not, the gap reads as zeros. For example, an unsynced 1,024-byte overwrite can
+//! survive completely, not at all, or in just one of its two sectors.
 
-use crate::chance::Chance;
-use crate::rot::{BITS_MAX, BLOCK_BYTES, Blow};
+use crate::bit_rot::{BITS_MAX, BLOCK_BYTES, CorruptionKind};
+use crate::rng::SeededRng;
 
-/// The unit in which unflushed bytes persist.
+/// The unit in which unsynced data persists.
 const SECTOR_BYTES: usize = 512;
 
-/// A file's content and its history since it was last flushed.
+/// A file's content and its changes since the last fsync.
 #[derive(Debug, Clone, Default)]
-pub struct Image {
-    flushed: Vec<u8>,
+pub struct FileImage {
+    synced: Vec<u8>,
     current: Vec<u8>,
-    /// Since `flushed` was true, in order.
+    /// The changes since the last fsync, in order.
     changes: Vec<Change>,
-    /// A flush failed: the kernel takes what was written for clean, and no flush writes it any more.
-    is_abandoned: bool,
-    /// Offset of the last damage, and the bytes that the damage left there.
-    scar: Option<(usize, Vec<u8>)>,
+    /// Set after a failed fsync. Linux marks the dirty pages as clean in that case, so later fsyncs do not write them.
+    has_failed_sync: bool,
+    /// The offset and the resulting bytes of the last injected corruption.
+    corruption: Option<(usize, Vec<u8>)>,
 }
 
 #[derive(Debug, Clone)]
@@ -28,24 +29,24 @@ enum Change {
     Size(usize),
 }
 
-/// The part of the unflushed changes that survives a power loss.
+/// Which unsynced changes survive a power loss.
 #[derive(Debug, Clone, Copy)]
-enum Survival {
+enum SurvivingChanges {
     Nothing,
     Everything,
-    /// The first changes do, the rest do not.
+    /// Only a prefix of the changes survives.
     Prefix,
-    /// Each sector has some version of its own.
+    /// Each sector independently keeps its content as of a random point in the sequence of changes.
     Torn,
 }
 
-impl Image {
-    /// A file whose every byte is flushed.
-    pub fn flushed(bytes: Vec<u8>) -> Image {
-        Image {
+impl FileImage {
+    /// Creates a file whose content is fully synced.
+    pub fn synced(bytes: Vec<u8>) -> FileImage {
+        FileImage {
             current: bytes.clone(),
-            flushed: bytes,
-            ..Image::default()
+            synced: bytes,
+            ..FileImage::default()
         }
     }
 
@@ -54,107 +55,108 @@ impl Image {
         &self.current
     }
 
-    /// `bytes` are written at `offset`.
+    /// Writes `bytes` at `offset`.
     pub fn write(&mut self, offset: usize, bytes: &[u8]) {
-        put(&mut self.current, offset, bytes);
+        write_at(&mut self.current, offset, bytes);
         self.changes.push(Change::Write {
             offset,
             bytes: bytes.to_vec(),
         });
     }
 
-    /// The file is cut or grown.
+    /// Truncates or extends the file.
     pub fn resize(&mut self, size: usize) {
         self.current.resize(size, 0);
         self.changes.push(Change::Size(size));
     }
 
-    /// Flushes everything written so far.
-    pub fn flush(&mut self) {
-        if self.is_abandoned {
+    /// Makes all changes durable, unless an earlier fsync failed.
+    pub fn sync(&mut self) {
+        if self.has_failed_sync {
             return;
         }
         self.changes.clear();
-        self.flushed.clone_from(&self.current);
+        self.synced.clone_from(&self.current);
     }
 
-    /// A flush fails: what it should have written never will be.
-    pub fn abandon(&mut self) {
-        self.is_abandoned = !self.changes.is_empty();
+    /// Simulates a failed fsync: later fsyncs do not make the pending changes durable.
+    pub fn fail_sync(&mut self) {
+        self.has_failed_sync = !self.changes.is_empty();
     }
 
-    /// Damages it, for good; nothing that is not flushed is left. False when it is too short for that.
-    pub fn strike(&mut self, blow: Blow, chance: &mut Chance) -> bool {
+    /// Permanently corrupts the file, and treats the result as synced. Returns false if the file is too short.
+    pub fn corrupt(&mut self, kind: CorruptionKind, rng: &mut SeededRng) -> bool {
         let size = self.current.len();
         let blocks = size / BLOCK_BYTES;
-        let hit = match blow {
-            Blow::Bits if size == 0 => return false,
-            Blow::Bits => {
-                let start = chance.index(size);
-                for _ in 0..=chance.below(BITS_MAX) {
-                    let offset = (start + chance.index(64)).min(size - 1);
-                    self.current[offset] ^= 1 << chance.below(8);
+        let hit = match kind {
+            CorruptionKind::BitFlips if size == 0 => return false,
+            CorruptionKind::BitFlips => {
+                let start = rng.index(size);
+                for _ in 0..=rng.below(BITS_MAX) {
+                    let offset = (start + rng.index(64)).min(size - 1);
+                    self.current[offset] ^= 1 << rng.below(8);
                 }
                 start..(start + 64).min(size)
             }
-            Blow::Block if blocks < 2 => return false,
-            Blow::Block => {
-                let meant = chance.index(blocks);
-                let hit = (meant + 1 + chance.index(blocks - 1)) % blocks;
-                let block = meant * BLOCK_BYTES..(meant + 1) * BLOCK_BYTES;
+            CorruptionKind::MisdirectedWrite if blocks < 2 => return false,
+            CorruptionKind::MisdirectedWrite => {
+                let source = rng.index(blocks);
+                let hit = (source + 1 + rng.index(blocks - 1)) % blocks;
+                let block = source * BLOCK_BYTES..(source + 1) * BLOCK_BYTES;
                 self.current.copy_within(block, hit * BLOCK_BYTES);
                 hit * BLOCK_BYTES..(hit + 1) * BLOCK_BYTES
             }
         };
-        self.scar = Some((hit.start, self.current[hit].to_vec()));
-        self.flushed.clone_from(&self.current);
+        self.corruption = Some((hit.start, self.current[hit].to_vec()));
+        self.synced.clone_from(&self.current);
         self.changes.clear();
         true
     }
 
-    /// Returns whether the last damage is still on the disk, because nothing was written there since.
-    pub fn is_scarred(&self) -> bool {
-        let scar = self.scar.as_ref();
-        scar.is_some_and(|(start, bytes)| self.flushed.get(*start..start + bytes.len()) == Some(bytes))
+    /// Returns whether the last injected corruption is still on disk, i.e. has not been durably overwritten.
+    pub fn is_corrupt(&self) -> bool {
+        let corruption = self.corruption.as_ref();
+        corruption.is_some_and(|(start, bytes)| self.synced.get(*start..start + bytes.len()) == Some(bytes))
     }
 
-    /// Cuts the file to `size` bytes. The rest is lost for good.
-    pub fn cut(&mut self, size: usize) {
+    /// Permanently truncates the file to `size` bytes.
+    pub fn truncate_durably(&mut self, size: usize) {
         self.current.truncate(size);
-        self.flushed.clone_from(&self.current);
+        self.synced.clone_from(&self.current);
         self.changes.clear();
     }
 
-    /// The power fails.
-    pub fn lose_power(&mut self, chance: &mut Chance) {
-        let kept = chance.weighted(&[
-            (3, Survival::Nothing),
-            (2, Survival::Everything),
-            (2, Survival::Prefix),
-            (3, Survival::Torn),
+    /// Simulates a power loss, which keeps a random part of the unsynced changes.
+    pub fn lose_power(&mut self, rng: &mut SeededRng) {
+        let kept = rng.weighted(&[
+            (3, SurvivingChanges::Nothing),
+            (2, SurvivingChanges::Everything),
+            (2, SurvivingChanges::Prefix),
+            (3, SurvivingChanges::Torn),
         ]);
         let count = self.changes.len();
         let survivor = match kept {
-            Survival::Nothing => std::mem::take(&mut self.flushed),
-            Survival::Everything => std::mem::take(&mut self.current),
-            Survival::Prefix => {
-                let kept = chance.index(count + 1);
-                self.replay(kept, &mut |_| kept)
+            SurvivingChanges::Nothing => std::mem::take(&mut self.synced),
+            SurvivingChanges::Everything => std::mem::take(&mut self.current),
+            SurvivingChanges::Prefix => {
+                let kept = rng.index(count + 1);
+                self.replay_changes(kept, &mut |_| kept)
             }
-            Survival::Torn => {
-                let sizes = chance.index(count + 1);
-                self.replay(sizes, &mut |_| chance.index(count + 1))
+            SurvivingChanges::Torn => {
+                let sizes = rng.index(count + 1);
+                self.replay_changes(sizes, &mut |_| rng.index(count + 1))
             }
         };
-        *self = Image {
-            scar: self.scar.take(),
-            ..Image::flushed(survivor)
+        *self = FileImage {
+            corruption: self.corruption.take(),
+            ..FileImage::synced(survivor)
         };
     }
 
-    /// The file after `sizes` changes of its size, and in each sector the first `version(sector)` changes of data.
-    fn replay(&self, sizes: usize, version: &mut dyn FnMut(usize) -> usize) -> Vec<u8> {
-        let mut file = self.flushed.clone();
+    /// Rebuilds the file from the synced content. The size reflects the first `sizes` changes, and each sector reflects
+    /// the first `version(sector)` changes.
+    fn replay_changes(&self, sizes: usize, version: &mut dyn FnMut(usize) -> usize) -> Vec<u8> {
+        let mut file = self.synced.clone();
         let mut versions = std::collections::BTreeMap::new();
         for (at, change) in self.changes.iter().enumerate() {
             match change {
@@ -164,7 +166,7 @@ impl Image {
                     if at < sizes && file.len() < offset + bytes.len() {
                         file.resize(offset + bytes.len(), 0);
                     }
-                    for (start, part) in sectors(*offset, bytes) {
+                    for (start, part) in split_into_sectors(*offset, bytes) {
                         let sector = start / SECTOR_BYTES;
                         let kept = *versions.entry(sector).or_insert_with(|| version(sector));
                         if at < kept && start < file.len() {
@@ -179,16 +181,16 @@ impl Image {
     }
 }
 
-/// `bytes` at `offset`, cut where sectors begin.
-fn sectors(offset: usize, bytes: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
+/// Splits a write of `bytes` at `offset` at sector boundaries.
+fn split_into_sectors(offset: usize, bytes: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     let mut start = offset;
     let mut rest = bytes;
     std::iter::from_fn(move || {
         if rest.is_empty() {
             return None;
         }
-        let room = SECTOR_BYTES - start % SECTOR_BYTES;
-        let (part, after) = rest.split_at(room.min(rest.len()));
+        let remaining = SECTOR_BYTES - start % SECTOR_BYTES;
+        let (part, after) = rest.split_at(remaining.min(rest.len()));
         let item = (start, part);
         start += part.len();
         rest = after;
@@ -196,7 +198,7 @@ fn sectors(offset: usize, bytes: &[u8]) -> impl Iterator<Item = (usize, &[u8])> 
     })
 }
 
-fn put(file: &mut Vec<u8>, offset: usize, bytes: &[u8]) {
+fn write_at(file: &mut Vec<u8>, offset: usize, bytes: &[u8]) {
     let end = offset + bytes.len();
     if file.len() < end {
         file.resize(end, 0);

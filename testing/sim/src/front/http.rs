@@ -1,28 +1,28 @@
-//! Sends HTTP requests in memory, one on each connection.
+//! A minimal HTTP client for in-memory streams. It sends one request per connection.
 
 use checkers::json::Envelope;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::Front;
+use super::Frontend;
 
-/// Bytes that lie in a connection, each way.
+/// Buffer size of a connection, per direction.
 pub const BUFFER_BYTES: usize = 64 * 1024;
 
-/// A request.
+/// An HTTP POST request.
 #[derive(Debug, Clone, Copy)]
-pub struct Request<'r> {
+pub struct HttpRequest<'r> {
     /// Path and query.
     pub path: &'r str,
     /// The idempotency key.
     pub key: Option<&'r str>,
-    /// The body.
+    /// The JSON body.
     pub body: &'r str,
 }
 
-/// An answer that came to its end.
+/// A complete HTTP response.
 #[derive(Debug)]
-pub struct Response {
-    /// The status.
+pub struct HttpResponse {
+    /// The HTTP status code.
     pub status: u16,
     /// The log index of a write.
     pub index: Option<u64>,
@@ -32,17 +32,17 @@ pub struct Response {
     pub body: Vec<u8>,
 }
 
-impl Response {
-    /// The results in it, if it has the API's form.
+impl HttpResponse {
+    /// Parses the body as the API's JSON envelope.
     pub fn envelope(&self) -> Option<Envelope> {
         Envelope::parse(&self.body)
     }
 }
 
-/// Posts a request to the API behind `front`; `None` when no whole answer comes.
-pub async fn post(front: &Front, request: Request<'_>) -> Option<Response> {
-    let mut stream = front.call();
-    let Request { path, key, body } = request;
+/// Posts a request to the API behind `front`. Returns `None` if the response is missing or incomplete.
+pub async fn post(front: &Frontend, request: HttpRequest<'_>) -> Option<HttpResponse> {
+    let mut stream = front.connect();
+    let HttpRequest { path, key, body } = request;
     let key = key.map(|key| format!("Idempotency-Key: {key}\r\n")).unwrap_or_default();
     let length = body.len();
     let head =
@@ -51,10 +51,10 @@ pub async fn post(front: &Front, request: Request<'_>) -> Option<Response> {
     stream.write_all(body.as_bytes()).await.ok()?;
     let mut bytes = Vec::new();
     stream.read_to_end(&mut bytes).await.ok()?;
-    read(&bytes)
+    parse_response(&bytes)
 }
 
-fn read(bytes: &[u8]) -> Option<Response> {
+fn parse_response(bytes: &[u8]) -> Option<HttpResponse> {
     let end = bytes.windows(4).position(|window| window == b"\r\n\r\n")?;
     let (head, body) = (str::from_utf8(&bytes[..end]).ok()?, &bytes[end + 4..]);
     let mut lines = head.split("\r\n");
@@ -66,9 +66,9 @@ fn read(bytes: &[u8]) -> Option<Response> {
     };
     let body = match header("content-length") {
         Some(length) => body.get(..length.parse().ok()?)?.to_vec(),
-        None => unchunked(body)?,
+        None => decode_chunked(body)?,
     };
-    Some(Response {
+    Some(HttpResponse {
         status,
         index: header("x-quorlite-index").and_then(|index| index.parse().ok()),
         served_by: header("x-rqlite-served-by").unwrap_or_default().to_owned(),
@@ -76,8 +76,8 @@ fn read(bytes: &[u8]) -> Option<Response> {
     })
 }
 
-/// A body that came in chunks, if its last one came.
-fn unchunked(mut bytes: &[u8]) -> Option<Vec<u8>> {
+/// Decodes a chunked body. Returns `None` if the final chunk is missing.
+fn decode_chunked(mut bytes: &[u8]) -> Option<Vec<u8>> {
     let mut body = Vec::new();
     loop {
         let line = bytes.windows(2).position(|window| window == b"\r\n")?;

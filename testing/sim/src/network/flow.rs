@@ -1,106 +1,105 @@
-//! Simulates one stream between two machines, and the frames in each of its directions.
+//! Simulates one stream between two machines, with a task that delivers the frames in each direction.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use store::environment::{Channel, FRAMES_MAX};
+use store::environment::{Channel, QUEUED_FRAMES_MAX};
 use tokio::sync::mpsc::{Receiver, Sender};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::{MachineId, Network};
-use crate::life::Life;
+use crate::process::SimProcess;
 use crate::release::{self, Release};
 
-/// Time that the data sent by an end may take to arrive after that end has stopped receiving; the same as in the
-/// production transport.
+/// How long a stream stays open after one end has stopped receiving, so that the frames that this end has already sent
+/// can still be delivered. The production transport uses the same limit.
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// A stream; both flows and the network know it.
+/// The state of a stream, shared by its two flows and the network.
 pub struct Link {
     ends: (MachineId, MachineId),
     channel: Channel,
-    state: watch::Sender<State>,
+    state: watch::Sender<LinkState>,
 }
 
 /// The state of a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum State {
-    /// Frames arrive.
+pub enum LinkState {
+    /// Frames are delivered.
     Open,
-    /// Nothing arrives any more: one end is dead, and the other has not noticed.
+    /// One end has crashed, and the other end has not detected the crash yet. No frames are delivered.
     Silent,
-    /// Both ends know.
+    /// Both ends see the stream as closed.
     Broken,
 }
 
 impl Link {
-    /// A stream that was just made.
+    /// Creates an open stream.
     pub fn new(from: MachineId, to: MachineId, channel: Channel) -> Link {
         Link {
             ends: (from, to),
             channel,
-            state: watch::Sender::new(State::Open),
+            state: watch::Sender::new(LinkState::Open),
         }
     }
 
     /// Returns whether the stream begins or ends at `machine`.
-    pub fn touches(&self, machine: MachineId) -> bool {
+    pub fn has_endpoint(&self, machine: MachineId) -> bool {
         self.ends.0 == machine || self.ends.1 == machine
     }
 
-    /// Nothing arrives from now on, and after `patience` both ends know.
-    pub fn end(self: &Arc<Link>, patience: Duration) {
-        if patience.is_zero() {
-            self.state.send_replace(State::Broken);
+    /// Stops delivering frames, and breaks the stream after `timeout`.
+    pub fn close_after(self: &Arc<Link>, timeout: Duration) {
+        if timeout.is_zero() {
+            self.state.send_replace(LinkState::Broken);
             return;
         }
         let waiting = self.state.send_if_modified(|state| {
-            let was_open = *state == State::Open;
+            let was_open = *state == LinkState::Open;
             if was_open {
-                *state = State::Silent;
+                *state = LinkState::Silent;
             }
             was_open
         });
         if waiting {
-            self.break_after(patience);
+            self.break_after(timeout);
         }
     }
 
-    /// After `patience` both ends know.
-    fn break_after(self: &Arc<Link>, patience: Duration) {
+    fn break_after(self: &Arc<Link>, timeout: Duration) {
         let link = self.clone();
         tokio::spawn(async move {
-            tokio::time::sleep(patience).await;
-            link.state.send_replace(State::Broken);
+            tokio::time::sleep(timeout).await;
+            link.state.send_replace(LinkState::Broken);
         });
     }
 }
 
 impl Link {
     fn is_open(&self) -> bool {
-        *self.state.borrow() == State::Open
+        *self.state.borrow() == LinkState::Open
     }
 
-    /// Resolves when nothing arrives any more.
-    async fn ending(&self) {
+    /// Resolves when the stream stops delivering frames.
+    async fn wait_stopped(&self) {
         // The sender lives as long as `self`.
         let _ = self
             .state
             .subscribe()
-            .wait_for(|state| *state != State::Open)
+            .wait_for(|state| *state != LinkState::Open)
             .await
             .map(drop);
     }
 
-    /// Resolves when both ends know.
-    async fn broken(&self) {
+    /// Resolves when both ends see the stream as closed.
+    async fn wait_broken(&self) {
         let _ = self
             .state
             .subscribe()
-            .wait_for(|state| *state == State::Broken)
+            .wait_for(|state| *state == LinkState::Broken)
             .await
             .map(drop);
     }
@@ -111,135 +110,141 @@ pub struct Flow {
     network: Network,
     link: Arc<Link>,
     route: (MachineId, MachineId),
-    lives: [Arc<Life>; 2],
-    /// Frames under way, and when each is due.
-    under_way: VecDeque<(Instant, Bytes)>,
-    /// The sender has let go of its end: what is under way still arrives.
+    processes: [Arc<SimProcess>; 2],
+    /// The frames in flight, with their delivery times.
+    in_flight: VecDeque<(Instant, Bytes)>,
+    /// The sender has closed its end. Frames in flight are still delivered.
     is_closing: bool,
-    /// The receiver has let go of its end: nothing arrives, but what it sent before does.
-    is_deaf: bool,
+    /// The receiver has closed its end. This flow drops its frames, but the opposite flow still delivers.
+    is_receiver_closed: bool,
 }
 
 impl Flow {
-    /// The flow along `route` of a stream between two processes.
-    pub fn new(network: Network, link: Arc<Link>, route: (MachineId, MachineId), lives: [Arc<Life>; 2]) -> Flow {
+    /// Creates the flow along `route` for a stream between two processes.
+    pub fn new(
+        network: Network,
+        link: Arc<Link>,
+        route: (MachineId, MachineId),
+        processes: [Arc<SimProcess>; 2],
+    ) -> Flow {
         Flow {
             network,
             link,
             route,
-            lives,
-            under_way: VecDeque::new(),
+            processes,
+            in_flight: VecDeque::new(),
             is_closing: false,
-            is_deaf: false,
+            is_receiver_closed: false,
         }
     }
 
-    /// Carries frames until the stream breaks, or its sender ends it and all have arrived.
+    /// Delivers frames until the stream breaks, or until the sender has closed it and all frames have arrived.
     pub async fn run(mut self, mut from: Receiver<Bytes>, to: Sender<Bytes>) {
         loop {
-            let due = self.under_way.front().map(|(due, _)| *due);
-            let has_room = !self.is_closing && self.under_way.len() < FRAMES_MAX;
+            let due = self.in_flight.front().map(|(due, _)| *due);
+            let has_capacity = !self.is_closing && self.in_flight.len() < QUEUED_FRAMES_MAX;
             tokio::select! {
                 biased;
-                () = self.link.broken() => return,
-                () = to.closed(), if !self.is_deaf => {
-                    self.is_deaf = true;
-                    self.under_way.clear();
+                () = self.link.wait_broken() => return,
+                () = to.closed(), if !self.is_receiver_closed => {
+                    self.is_receiver_closed = true;
+                    self.in_flight.clear();
                     self.link.break_after(DRAIN_TIME_MAX);
                 }
                 () = sleep_until(due), if due.is_some() => {
-                    if !self.deliver(&to).await {
+                    if !self.deliver_next_frame(&to).await {
                         break;
                     }
                 }
-                frame = from.recv(), if has_room => match frame {
-                    Some(_) if self.is_deaf => {}
-                    Some(frame) => self.send(frame),
+                frame = from.recv(), if has_capacity => match frame {
+                    Some(_) if self.is_receiver_closed => {}
+                    Some(frame) => self.schedule_frame(frame),
                     None => self.is_closing = true,
                 },
             }
-            if self.is_closing && self.under_way.is_empty() {
+            if self.is_closing && self.in_flight.is_empty() {
                 break;
             }
         }
-        self.link.end(Duration::ZERO);
+        self.link.close_after(Duration::ZERO);
     }
 
-    fn send(&mut self, frame: Bytes) {
+    fn schedule_frame(&mut self, frame: Bytes) {
         let (from, to) = self.route;
-        let is_ask = from == self.link.ends.0;
-        let sender = &self.lives[usize::from(!is_ask)];
+        let is_request = from == self.link.ends.0;
+        let sender = &self.processes[usize::from(!is_request)];
         let frame = match sender.release() {
-            Release::This => frame,
-            Release::Next => release::frame(self.link.channel, is_ask, &frame),
+            Release::Current => frame,
+            Release::Next => release::as_next_release_frame(self.link.channel, is_request, &frame),
         };
-        let due = Instant::now() + self.network.delay(from, to, frame.len());
-        let due = self.under_way.back().map_or(due, |(last, _)| due.max(*last));
-        self.under_way.push_back((due, frame));
+        let due = Instant::now() + self.network.pick_delay(from, to, frame.len());
+        // As in TCP, a frame never overtakes an earlier frame.
+        let due = self.in_flight.back().map_or(due, |(last, _)| due.max(*last));
+        self.in_flight.push_back((due, frame));
     }
 
-    /// Hands the first frame over once the route lets it; false when the stream is no more.
-    async fn deliver(&mut self, to: &Sender<Bytes>) -> bool {
+    /// Delivers the first frame once the route is available. Returns false if the stream has ended.
+    async fn deliver_next_frame(&mut self, to: &Sender<Bytes>) -> bool {
         if !self.wait_for_route().await {
             return false;
         }
-        let Some((_, frame)) = self.under_way.pop_front() else {
+        let Some((_, frame)) = self.in_flight.pop_front() else {
             return true;
         };
-        // A process that died this very moment neither sends nor hears.
-        if !self.lives.iter().all(|life| life.is_alive()) || !self.link.is_open() {
-            self.link.broken().await;
+        // A process that has just crashed can neither send nor receive.
+        if !self.processes.iter().all(|process| process.is_alive()) || !self.link.is_open() {
+            self.link.wait_broken().await;
             return false;
         }
         let (from, target) = self.route;
-        self.network.delivered(from, target, self.link.channel, &frame);
+        self.network.record_delivery(from, target, self.link.channel, &frame);
         let is_taken = tokio::select! {
             biased;
-            () = self.link.ending() => None,
+            () = self.link.wait_stopped() => None,
             sent = to.send(frame) => Some(sent.is_ok()),
         };
         if is_taken.is_none() {
-            self.link.broken().await;
+            self.link.wait_broken().await;
         }
         is_taken.unwrap_or(false)
     }
 
-    /// Waits while the route is cut; false once the stream has no patience left.
+    /// Waits while the route is paused or partitioned. Returns false if the stream breaks or times out.
     async fn wait_for_route(&self) -> bool {
         let (from, to) = self.route;
-        if self.network.route(from, to).is_held && !self.wait_while_held().await {
+        if self.network.route(from, to).is_paused && !self.wait_while_paused().await {
             return false;
         }
-        if !self.network.route(from, to).is_cut {
+        if !self.network.route(from, to).is_partitioned {
             return true;
         }
-        let patience = self.network.draw(|chance| chance.millis(300, 6000));
+        let timeout = self.network.with_rng(|rng| rng.millis(300, 6000));
         let mut changed = self.network.0.changed.subscribe();
         let healed = async {
-            while self.network.route(from, to).is_cut {
+            while self.network.route(from, to).is_partitioned {
                 if changed.changed().await.is_err() {
                     return;
                 }
             }
-            // TCP tries again only now and then.
-            let pause = self.network.draw(|chance| chance.millis(1, 300));
+            // Simulate TCP's retransmission delay.
+            let pause = self.network.with_rng(|rng| rng.millis(1, 300));
             tokio::time::sleep(pause).await;
         };
         tokio::select! {
             biased;
-            () = self.link.broken() => false,
-            healed = tokio::time::timeout(patience, healed) => healed.is_ok(),
+            () = self.link.wait_broken() => false,
+            healed = tokio::time::timeout(timeout, healed) => healed.is_ok(),
         }
     }
 }
 
 impl Flow {
-    /// Waits until neither end stands still, with all patience; false when the stream broke meanwhile.
-    async fn wait_while_held(&self) -> bool {
+    /// Waits, without a timeout, until neither end is paused. Returns false if the stream breaks first.
+    async fn wait_while_paused(&self) -> bool {
         let (from, to) = self.route;
         let mut changed = self.network.0.changed.subscribe();
-        let moves = async {
-            while self.network.route(from, to).is_held {
+        let resumed = async {
+            while self.network.route(from, to).is_paused {
                 if changed.changed().await.is_err() {
                     return;
                 }
@@ -247,8 +252,8 @@ impl Flow {
         };
         tokio::select! {
             biased;
-            () = self.link.broken() => false,
-            () = moves => true,
+            () = self.link.wait_broken() => false,
+            () = resumed => true,
         }
     }
 }

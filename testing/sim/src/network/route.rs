@@ -1,25 +1,25 @@
-//! Decides, for one direction between two machines, how long a frame takes, and whether any arrives.
+//! Models the latency and availability of one direction between two machines.
 
 use std::time::Duration;
 
-use crate::chance::Chance;
+use crate::rng::SeededRng;
 
-/// Bytes per millisecond of a good route: 100 MB/s.
+/// The bandwidth of a healthy route, 100 MB/s.
 const BYTES_PER_MS: usize = 100_000;
 
 /// The route of frames from one machine to another.
 #[derive(Debug, Clone)]
 pub struct Route {
-    /// Least time that a frame takes.
+    /// Minimum delay of a frame.
     pub latency: Duration,
-    /// Most time on top of it.
+    /// Maximum additional delay.
     pub jitter: Duration,
-    /// Divides the bandwidth and multiplies the latency.
-    pub slowness: u32,
-    /// Nothing arrives.
-    pub is_cut: bool,
-    /// An end stands still: nothing arrives, and nothing breaks.
-    pub is_held: bool,
+    /// The factor by which the route is slower than normal. It multiplies the latency and divides the bandwidth.
+    pub slowdown: u32,
+    /// The route is partitioned and delivers nothing.
+    pub is_partitioned: bool,
+    /// One end is paused. Frames wait, but streams do not time out.
+    pub is_paused: bool,
 }
 
 impl Default for Route {
@@ -27,18 +27,18 @@ impl Default for Route {
         Route {
             latency: Duration::from_millis(1),
             jitter: Duration::from_millis(1),
-            slowness: 1,
-            is_cut: false,
-            is_held: false,
+            slowdown: 1,
+            is_partitioned: false,
+            is_paused: false,
         }
     }
 }
 
 impl Route {
-    /// A route of some usual speed: the same rack, or the next town.
-    pub fn new(chance: &mut Chance) -> Route {
-        let latency = Duration::from_micros(chance.between(100, 3000));
-        let jitter = Duration::from_micros(chance.between(100, 4000));
+    /// Creates a route with a random latency between 0.1 ms (same rack) and 3 ms (a nearby city).
+    pub fn new(rng: &mut SeededRng) -> Route {
+        let latency = Duration::from_micros(rng.between(100, 3000));
+        let jitter = Duration::from_micros(rng.between(100, 4000));
         Route {
             latency,
             jitter,
@@ -46,15 +46,15 @@ impl Route {
         }
     }
 
-    /// Returns the time that a frame of `bytes` takes. Now and then a packet of the frame is lost and sent again.
-    pub fn delay(&self, chance: &mut Chance, bytes: usize) -> Duration {
-        let jitter = chance.below(u64::try_from(self.jitter.as_micros()).unwrap_or(u64::MAX));
-        let resent = if chance.one_in(200) {
-            chance.millis(20, 250)
+    /// Picks the delay for a frame of `bytes` bytes, including an occasional retransmission after packet loss.
+    pub fn pick_delay(&self, rng: &mut SeededRng, bytes: usize) -> Duration {
+        let jitter = rng.below(u64::try_from(self.jitter.as_micros()).unwrap_or(u64::MAX));
+        let retransmission = if rng.one_in(200) {
+            rng.millis(20, 250)
         } else {
             Duration::ZERO
         };
         let transfer = Duration::from_millis((bytes / BYTES_PER_MS) as u64);
-        (self.latency + Duration::from_micros(jitter) + transfer) * self.slowness + resent
+        (self.latency + Duration::from_micros(jitter) + transfer) * self.slowdown + retransmission
     }
 }

@@ -1,5 +1,5 @@
-//! Makes backups: one leaves its node piece by piece while the cluster goes on, and must hold what there was at some
-//! moment between its begin and its end.
+//! Streams backups in chunks while the cluster keeps running. A backup must match the database at some point between
+//! its start and its end.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -9,276 +9,285 @@ use std::time::Duration;
 use command::request::Value;
 use rusqlite::Connection;
 use rusqlite::types::ValueRef;
-use sqlite::{Cancel, Journal};
+use sqlite::{JournalMode, QueryCancelToken};
 use store::Node;
-use store::node::backup::Form;
+use store::node::backup::BackupKind;
 
-use super::{Administrator, confirmed};
-use crate::chance::Chance;
-use crate::history::{Effect, Holding, Moment, Read, WriteId};
-use crate::linearizability::{self, Action};
-use crate::lists::{Fate, Step, Transaction};
-use crate::machine::Running;
+use super::{Administrator, wait_until_readable};
+use crate::history::{Effect, FinalState, LogicalTime, RecordedRead, WriteId};
+use crate::linearizability::{self, RegisterAction};
+use crate::lists::{ListStep, ListTransaction, ObservedOutcome};
+use crate::machine::RunningNode;
 use crate::network::MachineId;
+use crate::rng::SeededRng;
 use crate::{checker, sql};
 
-/// Bytes that leave at a time; more than that and the text of a dump would be handed over line by line.
-const PIECE_BYTES: usize = 32 * 1024;
+/// Minimum size of a chunk that the backup thread sends to the simulation. Without buffering, a SQL dump would be sent
+/// line by line.
+const CHUNK_BYTES: usize = 32 * 1024;
 
-/// The client whose name the transactions of backups bear.
-const NOBODY: u64 = 1_000;
+/// The client ID under which backups appear in the list-append history.
+const BACKUP_CLIENT_ID: u64 = 1_000;
 
-/// Forms of a backup that are databases.
-const FILES: &[Form] = &[Form::File(Journal::Wal), Form::File(Journal::Rollback), Form::Compact];
+/// The backup formats that are database files.
+const FILE_FORMATS: &[BackupKind] = &[
+    BackupKind::File(JournalMode::Wal),
+    BackupKind::File(JournalMode::Rollback),
+    BackupKind::Compact,
+];
 
-/// A piece of a backup, as it is handed over.
-enum Piece {
+/// A message from the backup thread.
+enum BackupChunk {
     Bytes(Vec<u8>),
-    /// The last bytes, or why there are none.
+    /// The final bytes, or the error that ended the backup.
     End(Result<Vec<u8>, sqlite::Error>),
 }
 
-/// A backup on a thread of its own, which runs only while the simulation waits for it: so that it takes virtual time, and
-/// one seed has one order of events.
-struct Flow {
-    room_changes: SyncSender<()>,
-    pieces: Receiver<Piece>,
+/// Runs a backup on its own thread, in lockstep with the simulation. The thread runs only while the simulation is
+/// blocked waiting for the next chunk. Virtual time can therefore pass between chunks, and the order of events stays
+/// deterministic.
+struct BackupThread {
+    resume: SyncSender<()>,
+    chunks: Receiver<BackupChunk>,
 }
 
-impl Flow {
-    fn begin(node: Node, form: Form) -> Flow {
-        let (room_changes, my_turn) = sync_channel::<()>(0);
-        let (outlet, pieces) = sync_channel(1);
-        // What asks for the time there asks for the virtual one.
+impl BackupThread {
+    fn spawn(node: Node, kind: BackupKind) -> BackupThread {
+        let (resume, resumed) = sync_channel::<()>(0);
+        let (sender, chunks) = sync_channel(1);
+        // Enter the runtime, so that the thread sees virtual time.
         let runtime = tokio::runtime::Handle::current();
         std::thread::spawn(move || {
             let _context = runtime.enter();
-            if my_turn.recv().is_err() {
+            if resumed.recv().is_err() {
                 return;
             }
-            let mut held = Vec::new();
-            let ended = node.backup(&form, &Cancel::new(), &mut |piece| {
-                held.extend_from_slice(piece.as_ref());
-                if held.len() < PIECE_BYTES {
+            let mut buffer = Vec::new();
+            let result = node.backup(&kind, &QueryCancelToken::new(), &mut |chunk| {
+                buffer.extend_from_slice(chunk.as_ref());
+                if buffer.len() < CHUNK_BYTES {
                     return ControlFlow::Continue(());
                 }
-                let is_over = outlet.send(Piece::Bytes(std::mem::take(&mut held))).is_err() || my_turn.recv().is_err();
+                let is_over =
+                    sender.send(BackupChunk::Bytes(std::mem::take(&mut buffer))).is_err() || resumed.recv().is_err();
                 if is_over {
                     ControlFlow::Break(())
                 } else {
                     ControlFlow::Continue(())
                 }
             });
-            // Before the simulation goes on.
+            // Drop the node before the simulation resumes.
             drop(node);
-            // A simulation that is over hears nothing.
-            outlet.send(Piece::End(ended.map(|()| held))).ok();
+            // The receiver is gone if the simulation has ended.
+            sender.send(BackupChunk::End(result.map(|()| buffer))).ok();
         });
-        Flow { room_changes, pieces }
+        BackupThread { resume, chunks }
     }
 
-    /// Lets it run to its next piece; `None` when it is gone.
-    fn next(&self) -> Option<Piece> {
-        self.room_changes.send(()).ok()?;
-        self.pieces.recv().ok()
+    /// Runs the thread until its next chunk. Returns `None` if the thread has exited.
+    fn next_chunk(&self) -> Option<BackupChunk> {
+        self.resume.send(()).ok()?;
+        self.chunks.recv().ok()
     }
 }
 
-/// A database as it is now, in some form, at once.
-///
-/// # Errors
-///
-/// What the node said.
-pub fn now(node: &Node, chance: &mut Chance) -> Result<Vec<u8>, sqlite::Error> {
+/// Takes a complete backup in a random file format, without yielding to the simulation.
+pub fn take_backup_inline(node: &Node, rng: &mut SeededRng) -> Result<Vec<u8>, sqlite::Error> {
     let mut bytes = Vec::new();
-    node.backup(chance.pick(FILES), &Cancel::new(), &mut |piece| {
-        bytes.extend_from_slice(piece.as_ref());
+    node.backup(rng.pick(FILE_FORMATS), &QueryCancelToken::new(), &mut |chunk| {
+        bytes.extend_from_slice(chunk.as_ref());
         ControlFlow::Continue(())
     })?;
     Ok(bytes)
 }
 
 impl Administrator {
-    /// Takes a backup from some node, and looks into it.
-    pub(super) async fn back_up(&mut self) {
-        let machine = self.chance.index(self.world.machines.len());
-        let form = if self.chance.one_in(3) {
-            Form::Text(Vec::new())
+    /// Takes a backup from a random node and validates it.
+    pub(super) async fn take_and_check_backup(&mut self) {
+        let machine = self.rng.index(self.world.machines.len());
+        let kind = if self.rng.one_in(3) {
+            BackupKind::Sql(Vec::new())
         } else {
-            self.chance.pick(FILES).clone()
+            self.rng.pick(FILE_FORMATS).clone()
         };
-        let begin = self.world.trace.tick();
-        let may_lie = self.world.machines[machine].may_lie();
-        let Some(running) = confirmed(&self.world, machine).await else {
+        let begin = self.world.trace.next_logical_time();
+        let was_corrupt = self.world.machines[machine].may_be_corrupt();
+        let Some(running) = wait_until_readable(&self.world, machine).await else {
             return;
         };
-        let room_changes = running.files.room_changes();
-        let Some(ended) = self.flow(machine, &running, form.clone()).await else {
+        let space_epoch = running.files.space_epoch();
+        let Some(result) = self.stream_backup(machine, &running, kind.clone()).await else {
             return;
         };
-        let end = self.world.trace.tick();
-        if may_lie || self.world.machines[machine].may_lie() {
-            self.world.counts.add("doubtful answers");
+        let end = self.world.trace.next_logical_time();
+        if was_corrupt || self.world.machines[machine].may_be_corrupt() {
+            self.world.counts.add("responses from suspect nodes");
             return;
         }
-        let name = &running.life.name;
-        let bytes = match ended {
+        let name = &running.process.name;
+        let bytes = match result {
             Ok(bytes) => bytes,
             Err(error) => {
-                let is_known = running.life.may_stop()
-                    || running.files.was_full_since(room_changes)
-                    || self.world.machines[machine].is_wrong();
-                let told = format!("a backup of {name} failed: {error}");
-                if is_known {
-                    self.world.trace.line("ops", told);
+                let is_expected = running.process.may_stop()
+                    || running.files.was_full_since(space_epoch)
+                    || self.world.machines[machine].is_suspect();
+                let message = format!("a backup of {name} failed: {error}");
+                if is_expected {
+                    self.world.trace.record_line("ops", message);
                 } else {
-                    self.world.fail(told);
+                    self.world.fail(message);
                 }
                 return;
             }
         };
-        let line = format!("backup of {name} as {form:?}: {} bytes", bytes.len());
-        self.world.trace.line("ops", line);
-        match self.open(&form, &bytes).and_then(|backup| holding(&backup, name)) {
-            Ok(holding) => self.note(holding, begin, end),
-            Err(problem) => self.world.fail(format!("a backup of {name} as {form:?}: {problem}")),
+        let line = format!("backup of {name} as {kind:?}: {} bytes", bytes.len());
+        self.world.trace.record_line("ops", line);
+        match self
+            .open_backup(&kind, &bytes)
+            .and_then(|backup| read_content(&backup, name))
+        {
+            Ok(content) => self.record_backup(content, begin, end),
+            Err(problem) => self.world.fail(format!("invalid {kind:?} backup of {name}: {problem}")),
         }
     }
 
-    /// All of a backup; `None` when nobody hears its node any more.
-    async fn flow(
+    /// Collects a backup, with random delays between chunks. Returns `None` if the node crashes.
+    async fn stream_backup(
         &mut self,
         machine: MachineId,
-        running: &Running,
-        form: Form,
+        running: &RunningNode,
+        kind: BackupKind,
     ) -> Option<Result<Vec<u8>, sqlite::Error>> {
-        let flow = Flow::begin(running.node.clone(), form);
+        let thread = BackupThread::spawn(running.node.clone(), kind);
         let mut bytes = Vec::new();
-        let longest = *self.chance.pick(&[1, 5, 60]);
+        let longest = *self.rng.pick(&[1, 5, 60]);
         loop {
-            let piece = flow.next()?;
-            if !running.life.is_alive() {
+            let chunk = thread.next_chunk()?;
+            if !running.process.is_alive() {
                 return None;
             }
-            match piece {
-                Piece::Bytes(piece) => bytes.extend(piece),
-                Piece::End(Ok(last)) => {
+            match chunk {
+                BackupChunk::Bytes(chunk) => bytes.extend(chunk),
+                BackupChunk::End(Ok(last)) => {
                     bytes.extend(last);
                     return Some(Ok(bytes));
                 }
-                Piece::End(Err(error)) => return Some(Err(error)),
+                BackupChunk::End(Err(error)) => return Some(Err(error)),
             }
-            tokio::time::sleep(Duration::from_millis(self.chance.below(longest))).await;
-            self.world.machines[machine].moving().await;
+            tokio::time::sleep(Duration::from_millis(self.rng.below(longest))).await;
+            self.world.machines[machine].wait_unpaused().await;
         }
     }
 
-    fn open(&self, form: &Form, bytes: &[u8]) -> Result<Connection, String> {
-        match form {
-            Form::Text(_) => {
+    fn open_backup(&self, kind: &BackupKind, bytes: &[u8]) -> Result<Connection, String> {
+        match kind {
+            BackupKind::Sql(_) => {
                 let text = std::str::from_utf8(bytes).map_err(|error| error.to_string())?;
                 let connection = Connection::open_in_memory().map_err(|error| error.to_string())?;
                 connection.execute_batch(text).map_err(|error| error.to_string())?;
                 Ok(connection)
             }
-            Form::File(_) | Form::Compact | Form::Archive => connect(&self.world.scratch, bytes),
+            BackupKind::File(_) | BackupKind::Compact | BackupKind::Archive => {
+                open_database_bytes(&self.world.scratch, bytes)
+            }
         }
     }
 
-    /// A backup is a read of everything.
-    fn note(&mut self, holding: Holding, begin: Moment, end: Moment) {
+    /// Records the backup in the history as a linearizable read of the whole database.
+    fn record_backup(&mut self, content: FinalState, begin: LogicalTime, end: LogicalTime) {
         self.backups += 1;
         self.world.counts.add("backup");
-        for violation in checker::totals(&holding) {
+        for violation in checker::check_totals(&content) {
             self.world.fail(format!("in a backup: {violation}"));
         }
         let history = &self.world.history;
         for client in 1..=self.world.plan.clients {
             let of_client = |(id, _): &&(WriteId, Effect)| id.client == client;
-            history.read(Read {
-                node: holding.node.clone(),
+            history.record_read(RecordedRead {
+                node: content.node.clone(),
                 is_linearizable: true,
                 client,
                 begin,
                 end,
-                rows: holding
+                rows: content
                     .rows
                     .iter()
                     .filter(of_client)
                     .map(|(id, _)| id.sequence)
                     .collect(),
-                counters: holding.counters.clone(),
-                sum: holding.accounts.values().sum(),
+                counters: content.counters.clone(),
+                balance_sum: content.accounts.values().sum(),
             });
         }
-        for (register, value) in &holding.registers {
-            history.operation(linearizability::Operation {
+        for (register, value) in &content.registers {
+            history.record_operation(linearizability::RegisterOperation {
                 register: *register,
-                action: Action::Read(*value),
+                action: RegisterAction::Read(*value),
                 begin,
                 end: Some(end),
             });
         }
-        let steps = holding.lists.into_iter().map(|(list, items)| Step::Read {
+        let steps = content.lists.into_iter().map(|(list, items)| ListStep::Read {
             list,
             seen: Some(items),
         });
-        history.transaction(Transaction {
+        history.record_transaction(ListTransaction {
             id: WriteId {
-                client: NOBODY,
+                client: BACKUP_CLIENT_ID,
                 sequence: self.backups,
             },
             steps: steps.collect(),
             begin,
             end,
-            fate: Fate::Done,
+            outcome: ObservedOutcome::Committed,
         });
     }
 }
 
-/// Plain SQLite on a file of these bytes.
-///
-/// # Errors
-///
-/// What the disk or SQLite said.
-pub fn connect(scratch: &Path, bytes: &[u8]) -> Result<Connection, String> {
+/// Writes `bytes` to a scratch file and opens it with plain SQLite.
+pub fn open_database_bytes(scratch: &Path, bytes: &[u8]) -> Result<Connection, String> {
     let path = scratch.join("backup.sqlite");
     for suffix in ["-wal", "-shm", "-journal"] {
-        // Of the one before; mostly there is none.
+        // Remove leftovers from the previous backup, if any.
         std::fs::remove_file(path.with_extension(format!("sqlite{suffix}"))).ok();
     }
     std::fs::write(&path, bytes).map_err(|error| error.to_string())?;
     Connection::open(path).map_err(|error| error.to_string())
 }
 
-/// Returns the content of a backup. The backup must be sound, and must hold none of our own tables.
-fn holding(backup: &Connection, node: &str) -> Result<Holding, String> {
-    let sound = answer(backup, "PRAGMA integrity_check")?;
-    if sound != [[Value::Text("ok".to_owned())]] {
-        return Err(format!("it is not sound: {sound:?}"));
+/// Returns the content of a backup. The backup must pass the integrity check and contain no Quorlite system tables.
+fn read_content(backup: &Connection, node: &str) -> Result<FinalState, String> {
+    let integrity = query_rows(backup, "PRAGMA integrity_check")?;
+    if integrity != [[Value::Text("ok".to_owned())]] {
+        return Err(format!("integrity check failed: {integrity:?}"));
     }
-    let ours = answer(
+    let system_tables = query_rows(
         backup,
         "SELECT name FROM sqlite_schema WHERE name LIKE 'sqlite\\_quorlite%' ESCAPE '\\'",
     )?;
-    if !ours.is_empty() {
-        return Err(format!("it holds {ours:?}"));
+    if !system_tables.is_empty() {
+        return Err(format!("the backup contains system tables: {system_tables:?}"));
     }
-    let answers: Result<Vec<sql::Answer>, String> = sql::HOLDING.iter().map(|query| answer(backup, query)).collect();
-    sql::held(node, 0, answers?)
+    let results: Result<Vec<sql::QueryRows>, String> = sql::CONTENT_QUERIES
+        .iter()
+        .map(|query| query_rows(backup, query))
+        .collect();
+    sql::parse_content(node, 0, results?)
 }
 
-fn answer(connection: &Connection, query: &str) -> Result<sql::Answer, String> {
-    let read = || -> rusqlite::Result<sql::Answer> {
+fn query_rows(connection: &Connection, query: &str) -> Result<sql::QueryRows, String> {
+    let read = || -> rusqlite::Result<sql::QueryRows> {
         let mut statement = connection.prepare(query)?;
         let columns = statement.column_count();
-        let rows = statement.query_map([], |row| (0..columns).map(|at| Ok(value(row.get_ref(at)?))).collect())?;
+        let rows = statement.query_map([], |row| {
+            (0..columns).map(|at| Ok(to_value(row.get_ref(at)?))).collect()
+        })?;
         rows.collect()
     };
     read().map_err(|error| format!("{query}: {error}"))
 }
 
-fn value(cell: ValueRef<'_>) -> Value {
+fn to_value(cell: ValueRef<'_>) -> Value {
     match cell {
         ValueRef::Null => Value::Text("NULL".to_owned()),
         ValueRef::Integer(value) => Value::Integer(value),

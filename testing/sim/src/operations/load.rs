@@ -1,168 +1,174 @@
-//! Loads text, a file that replaces every node's database, and one that replaces a lone node's (`/boot`).
+//! Runs three kinds of import: loads of SQL text, loads of a database file, and `/boot` imports, which replace the
+//! database of a single-node cluster.
 //!
-//! Each brings rows that nobody else does, so that what became of it can be seen.
+//! Each import inserts rows with a unique load number, so the checkers can determine whether the import took effect.
 
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use bytes::Bytes;
-use command::entry::{Chunk, Form};
-use command::request::{ClientKey, Key, KeyOrigin, WriteReply};
+use command::entry::{LoadChunk, LoadFormat};
+use command::request::{ClientKey, IdempotencyKey, KeyOrigin, WriteReply};
 use store::Error;
-use store::node::load::Loading;
+use store::node::load::LoadRequest;
 
-use super::{PATIENCE, backup, confirmed, heard, told};
-use crate::chance::Chance;
-use crate::client::{is_refusal, problem};
-use crate::life::Death;
-use crate::lists::Fate;
-use crate::machine::Running;
+use super::{REQUEST_TIMEOUT, await_response, backup, describe_response, wait_until_readable};
+use crate::client::{first_error, is_rejection};
+use crate::lists::ObservedOutcome;
+use crate::machine::RunningNode;
 use crate::network::MachineId;
+use crate::process::CrashKind;
+use crate::rng::SeededRng;
 use crate::world::World;
 
-/// Attempts of one step before it is given up.
+/// Maximum number of attempts for each phase of a load: staging the chunks and applying the staged data.
 const ATTEMPTS_MAX: u64 = 12;
 
-/// Most pieces of a file.
-const PIECES_MAX: usize = 24;
+/// Maximum number of chunks per load.
+const CHUNKS_MAX: usize = 24;
 
-/// Maximum time for clients to finish their current work, before the replacement of the database is given up.
-const QUIET_MAX: Duration = Duration::from_secs(1);
+/// Maximum time to wait for clients to pause. If they take longer, the file load is skipped.
+const QUIESCE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The same when they ask nodes that are no longer of the cluster, and wait for as long as they will.
-const LONG_QUIET_MAX: Duration = Duration::from_secs(5);
+/// Like [`QUIESCE_TIMEOUT`], for a `/boot` import. This timeout is longer because nodes have just been removed, and
+/// clients may be waiting on those nodes until their requests time out.
+const BOOT_QUIESCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The data to load.
-struct Cargo {
-    load: u64,
+struct LoadData {
+    load_id: u64,
+    /// The load number, which identifies this load in the history and in its rows.
     number: u64,
     bytes: Bytes,
-    form: Form,
-    key: Option<Key>,
+    format: LoadFormat,
+    key: Option<IdempotencyKey>,
     /// Whether the load must fail on every node.
-    is_unfit: bool,
+    is_invalid: bool,
 }
 
-/// Loads a text: its rows are all there afterwards, or none.
-pub async fn text(world: &World, chance: &mut Chance) {
+/// Loads SQL text. Either all or none of its rows must be present afterward.
+pub async fn load_text(world: &World, rng: &mut SeededRng) {
     let Some((_, leader)) = world.leader() else { return };
-    let rows = chance.between(1, 30);
-    let is_unfit = chance.one_in(4);
-    let number = world.history.load(rows);
+    let rows = rng.between(1, 30);
+    let is_invalid = rng.one_in(4);
+    let number = world.history.begin_load(rows);
     let mut text = "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n".to_owned();
     for row in 0..rows {
-        // Writing to a string does not fail.
+        // Writing to a `String` cannot fail.
         let _ = writeln!(text, "INSERT INTO loaded VALUES({number},{row});");
     }
-    if is_unfit {
+    if is_invalid {
         text.push_str("INSERT INTO counted VALUES(2, 0, NULL);\n");
     }
     text.push_str("COMMIT;\n");
-    let cargo = Cargo {
-        load: leader.node.draw_load(),
+    let data = LoadData {
+        load_id: leader.node.generate_load_id(),
         number,
         bytes: text.into(),
-        form: Form::Text,
-        key: key(number, chance),
-        is_unfit,
+        format: LoadFormat::Sql,
+        key: maybe_idempotency_key(number, rng),
+        is_invalid,
     };
-    let fate = cargo.carry(world, chance).await;
-    end(world, number, "load of text", fate);
+    let outcome = data.stage_and_load(world, rng).await;
+    record_outcome(world, number, "load of text", outcome);
 }
 
-/// Puts a marked copy of the database in the place of the database of all nodes.
-pub async fn file(world: &World, chance: &mut Chance) {
-    let Some(_alone) = world.alone(QUIET_MAX).await else {
+/// Replaces the database on all nodes with a backup that contains a marker row.
+pub async fn load_file(world: &World, rng: &mut SeededRng) {
+    let Some(_exclusive) = world.pause_clients(QUIESCE_TIMEOUT).await else {
         return;
     };
     let Some((machine, leader)) = world.leader() else {
         return;
     };
-    let Some(running) = confirmed(world, machine).await else {
+    let Some(running) = wait_until_readable(world, machine).await else {
         return;
     };
-    let number = world.history.load(1);
-    let Some(mut bytes) = marked(world, &running, number, chance) else {
-        world.history.loaded(number, Fate::Refused);
+    let number = world.history.begin_load(1);
+    let Some(mut bytes) = take_backup_with_marker(world, &running, number, rng) else {
+        world.history.finish_load(number, ObservedOutcome::Rejected);
         return;
     };
-    let is_unfit = chance.one_in(6);
-    if is_unfit {
+    let is_invalid = rng.one_in(6);
+    if is_invalid {
         bytes.truncate(bytes.len() / 2);
     }
-    let cargo = Cargo {
-        load: leader.node.draw_load(),
+    let data = LoadData {
+        load_id: leader.node.generate_load_id(),
         number,
         bytes: bytes.into(),
-        form: Form::File,
-        key: key(number, chance),
-        is_unfit,
+        format: LoadFormat::File,
+        key: maybe_idempotency_key(number, rng),
+        is_invalid,
     };
-    let fate = cargo.carry(world, chance).await;
-    end(world, number, "load", fate);
-    world.conclude().await;
+    let outcome = data.stage_and_load(world, rng).await;
+    record_outcome(world, number, "load", outcome);
+    world.finish_database_replacement().await;
 }
 
-/// Puts a marked copy of the database in the place of the one of the only node that is left, around the log.
-pub async fn boot(world: &World, machine: MachineId, chance: &mut Chance) {
-    let Some(_alone) = world.alone(LONG_QUIET_MAX).await else {
+/// Runs a `/boot` import on `machine`, the only remaining node. The imported file is a backup that contains a marker
+/// row, and is not replicated through the log.
+pub async fn run_boot_import(world: &World, machine: MachineId, rng: &mut SeededRng) {
+    let Some(_exclusive) = world.pause_clients(BOOT_QUIESCE_TIMEOUT).await else {
         return;
     };
-    let Some(running) = confirmed(world, machine).await else {
+    let Some(running) = wait_until_readable(world, machine).await else {
         return;
     };
-    let number = world.history.load(1);
-    let Some(bytes) = marked(world, &running, number, chance) else {
-        world.history.loaded(number, Fate::Refused);
+    let number = world.history.begin_load(1);
+    let Some(bytes) = take_backup_with_marker(world, &running, number, rng) else {
+        world.history.finish_load(number, ObservedOutcome::Rejected);
         return;
     };
-    if chance.one_in(4) {
-        let death = *chance.pick(&[Death::Kill, Death::PowerLoss]);
-        running.life.die_after(chance.below(60), death);
+    if rng.one_in(4) {
+        let crash = *rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]);
+        running.process.crash_after(rng.below(60), crash);
     }
-    world.upkeep.note_boot();
+    world.maintenance.record_boot();
     let begun = running.node.begin_boot().and_then(|mut boot| {
         boot.upload.write(&bytes)?;
         Ok(boot)
     });
-    let answer = match begun {
-        Ok(boot) => heard(world, machine, &running, running.node.boot(boot, PATIENCE)).await,
+    let response = match begun {
+        Ok(boot) => await_response(world, machine, &running, running.node.boot(boot, REQUEST_TIMEOUT)).await,
         Err(error) => Some(Err(error)),
     };
-    let fate = match &answer {
-        Some(Ok(())) => Fate::Done,
-        Some(Err(error)) if is_refusal(error) || matches!(error, Error::Membership(_)) => Fate::Refused,
-        Some(Err(_)) | None => Fate::Unknown,
+    let outcome = match &response {
+        Some(Ok(())) => ObservedOutcome::Committed,
+        Some(Err(error)) if is_rejection(error) || matches!(error, Error::Membership(_)) => ObservedOutcome::Rejected,
+        Some(Err(_)) | None => ObservedOutcome::Unknown,
     };
-    let told = answer.map(|answer| answer.map_or_else(|error| error.to_string(), |()| "done".to_owned()));
+    let summary = response.map(|response| response.map_or_else(|error| error.to_string(), |()| "done".to_owned()));
     world
         .trace
-        .line("ops", format_args!("boot of {}: {told:?}", running.life.name));
-    end(world, number, "boot", fate);
-    world.conclude().await;
+        .record_line("ops", format_args!("boot of {}: {summary:?}", running.process.name));
+    record_outcome(world, number, "boot", outcome);
+    world.finish_database_replacement().await;
 }
 
-fn end(world: &World, number: u64, kind: &'static str, fate: Fate) {
-    world.trace.line("ops", format_args!("{kind} {number}: {fate:?}"));
-    world.history.loaded(number, fate);
-    if fate == Fate::Done {
+fn record_outcome(world: &World, number: u64, kind: &'static str, outcome: ObservedOutcome) {
+    world
+        .trace
+        .record_line("ops", format_args!("{kind} {number}: {outcome:?}"));
+    world.history.finish_load(number, outcome);
+    if outcome == ObservedOutcome::Committed {
         world.counts.add(kind);
     }
 }
 
-/// A copy of a node's database, with the one row of load `number`.
-fn marked(world: &World, running: &Running, number: u64, chance: &mut Chance) -> Option<Vec<u8>> {
-    let copy = match backup::now(&running.node, chance) {
+/// Returns a backup of the node's database, with the marker row for load `number` added.
+fn take_backup_with_marker(world: &World, running: &RunningNode, number: u64, rng: &mut SeededRng) -> Option<Vec<u8>> {
+    let copy = match backup::take_backup_inline(&running.node, rng) {
         Ok(copy) => copy,
         Err(error) => {
-            if running.life.is_alive() && !running.life.may_stop() && !running.files.is_full() {
-                world.fail(format!("a backup of {} failed: {error}", running.life.name));
+            if running.process.is_alive() && !running.process.may_stop() && !running.files.is_full() {
+                world.fail(format!("a backup of {} failed: {error}", running.process.name));
             }
             return None;
         }
     };
     let mark = || -> Result<Vec<u8>, String> {
-        let connection = backup::connect(&world.scratch, &copy)?;
+        let connection = backup::open_database_bytes(&world.scratch, &copy)?;
         let inserted = connection.execute("INSERT INTO loaded VALUES(?, 0)", [number.cast_signed()]);
         inserted.map_err(|error| error.to_string())?;
         let path = connection.path().unwrap_or_default().to_owned();
@@ -172,137 +178,141 @@ fn marked(world: &World, running: &Running, number: u64, chance: &mut Chance) ->
     let marked = mark();
     if let Err(problem) = &marked {
         world.fail(format!(
-            "a backup of {} cannot be written to: {problem}",
-            running.life.name
+            "could not write to a backup of {}: {problem}",
+            running.process.name
         ));
     }
     marked.ok()
 }
 
-fn key(number: u64, chance: &mut Chance) -> Option<Key> {
+fn maybe_idempotency_key(number: u64, rng: &mut SeededRng) -> Option<IdempotencyKey> {
     let key = ClientKey {
         key: format!("load {number}"),
         body_hash: number,
         ..ClientKey::default()
     };
-    chance.one_in(2).then_some(Key {
+    rng.one_in(2).then_some(IdempotencyKey {
         origin: Some(KeyOrigin::Client(key)),
     })
 }
 
-impl Cargo {
-    /// Gathers it on all nodes, and has it loaded.
-    async fn carry(&self, world: &World, chance: &mut Chance) -> Fate {
-        if !self.gather(world, chance).await {
-            return Fate::Refused;
+impl LoadData {
+    /// Stages the data on all nodes and loads it, sometimes with a crash or a retry.
+    async fn stage_and_load(&self, world: &World, rng: &mut SeededRng) -> ObservedOutcome {
+        if !self.stage_chunks(world, rng).await {
+            return ObservedOutcome::Rejected;
         }
-        if chance.one_in(3) {
-            let machine = chance.pick(&world.machines);
+        if rng.one_in(3) {
+            let machine = rng.pick(&world.machines);
             if let Some(running) = machine.running() {
-                let death = *chance.pick(&[Death::Kill, Death::PowerLoss]);
-                running.life.die_after(chance.below(60), death);
+                let crash = *rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]);
+                running.process.crash_after(rng.below(60), crash);
             }
         }
-        let first = self.load(world, chance).await;
-        let fate = first.unwrap_or(Fate::Refused);
+        let first = self.finish_load(world, rng).await;
+        let outcome = first.unwrap_or(ObservedOutcome::Rejected);
         if self.key.is_some()
-            && fate != Fate::Unknown
-            && chance.one_in(2)
-            && let Some(again) = self.load(world, chance).await
+            && outcome != ObservedOutcome::Unknown
+            && rng.one_in(2)
+            && let Some(retried) = self.finish_load(world, rng).await
         {
-            let is_other = ![fate, Fate::Unknown].contains(&again);
-            // Nothing was appended of a refusal before the log, and so it may come through now.
-            if is_other && (fate == Fate::Done || self.is_unfit) {
+            let differs = ![outcome, ObservedOutcome::Unknown].contains(&retried);
+            // A load that was rejected before it was appended to the log leaves no record of its key, so a retry of a
+            // valid load may succeed.
+            if differs && (outcome == ObservedOutcome::Committed || self.is_invalid) {
                 let number = self.number;
                 world.fail(format!(
-                    "load {number} ended as {fate:?}, and under the same key as {again:?}"
+                    "load {number} ended as {outcome:?}, but a retry with the same key ended as {retried:?}"
                 ));
             }
-            // What nobody took at first may have been taken now.
-            if again == Fate::Done || first.is_none() && again == Fate::Unknown {
-                return again;
+            // Report the retry's outcome if the retry committed. Also report that outcome if it is unknown and the
+            // first attempt never reached the log, because the retry may then have taken effect.
+            if retried == ObservedOutcome::Committed || first.is_none() && retried == ObservedOutcome::Unknown {
+                return retried;
             }
         }
-        fate
+        outcome
     }
 
-    /// Sends all pieces to whoever leads; false when that did not come to an end.
-    async fn gather(&self, world: &World, chance: &mut Chance) -> bool {
-        let least = self.bytes.len().div_ceil(PIECES_MAX);
-        let most = usize::try_from(chance.between(1_000, 60_000)).unwrap_or(least);
+    /// Sends all chunks to the current leader. Returns false if staging did not complete.
+    async fn stage_chunks(&self, world: &World, rng: &mut SeededRng) -> bool {
+        let chunk_bytes_min = self.bytes.len().div_ceil(CHUNKS_MAX);
+        let chunk_bytes = usize::try_from(rng.between(1_000, 60_000)).unwrap_or(chunk_bytes_min);
         let mut offset = 0;
         let mut attempts = 0;
         while offset < self.bytes.len() && attempts < ATTEMPTS_MAX {
-            let end = self.bytes.len().min(offset + most.max(least));
-            let chunk = Chunk {
-                load: self.load,
+            let end = self.bytes.len().min(offset + chunk_bytes.max(chunk_bytes_min));
+            let chunk = LoadChunk {
+                load_id: self.load_id,
                 offset: offset as u64,
                 bytes: self.bytes.slice(offset..end),
             };
-            let answer = self
-                .ask(world, async |running| {
-                    running.node.append_chunk(chunk.clone(), PATIENCE).await
+            let response = self
+                .call_leader(world, async |running| {
+                    running.node.append_chunk(chunk.clone(), REQUEST_TIMEOUT).await
                 })
                 .await;
-            match answer {
+            match response {
                 Some(Ok(reply)) if reply.error.is_none() => offset = end,
                 Some(Ok(_)) => return false,
                 Some(Err(_)) | None => {
                     attempts += 1;
-                    tokio::time::sleep(chance.millis(5, 200)).await;
+                    tokio::time::sleep(rng.millis(5, 200)).await;
                 }
             }
         }
         offset >= self.bytes.len()
     }
 
-    /// Ends it, as often as that is harmless, until it is certain what became of it.
-    /// `None` when nobody has taken it, for certain: that says nothing of an attempt before.
-    async fn load(&self, world: &World, chance: &mut Chance) -> Option<Fate> {
-        let loading = Loading {
-            load: self.load,
+    /// Sends the request that applies the staged data to the leader, and retries while that is safe. Returns `None` if
+    /// every attempt was rejected before it was appended to the log. `None` implies nothing about the outcome of an
+    /// earlier call with the same key.
+    async fn finish_load(&self, world: &World, rng: &mut SeededRng) -> Option<ObservedOutcome> {
+        let loading = LoadRequest {
+            load_id: self.load_id,
             bytes: self.bytes.len() as u64,
-            form: self.form,
+            form: self.format,
             key: self.key.clone(),
         };
         let mut is_certain = true;
         for _ in 0..ATTEMPTS_MAX {
-            let may_lie = world.machines.iter().any(|machine| machine.may_lie());
-            let answer = self
-                .ask(world, async |running| {
-                    running.node.load(loading.clone(), PATIENCE).await
+            let may_be_corrupt = world.machines.iter().any(|machine| machine.may_be_corrupt());
+            let response = self
+                .call_leader(world, async |running| {
+                    running.node.finish_load(loading.clone(), REQUEST_TIMEOUT).await
                 })
                 .await;
-            world
-                .trace
-                .line("ops", format_args!("load {}: {}", self.number, told(&answer)));
-            match answer {
-                Some(Ok(reply)) => return Some(self.fate(&reply, may_lie, is_certain)),
-                Some(Err(error)) if is_refusal(&error) => tokio::time::sleep(chance.millis(5, 200)).await,
-                Some(Err(_)) | None if self.key.is_none() => return Some(Fate::Unknown),
+            world.trace.record_line(
+                "ops",
+                format_args!("load {}: {}", self.number, describe_response(&response)),
+            );
+            match response {
+                Some(Ok(reply)) => return Some(self.outcome_from_reply(&reply, may_be_corrupt, is_certain)),
+                Some(Err(error)) if is_rejection(&error) => tokio::time::sleep(rng.millis(5, 200)).await,
+                Some(Err(_)) | None if self.key.is_none() => return Some(ObservedOutcome::Unknown),
                 Some(Err(_)) | None => {
                     is_certain = false;
-                    tokio::time::sleep(chance.millis(5, 200)).await;
+                    tokio::time::sleep(rng.millis(5, 200)).await;
                 }
             }
         }
-        (!is_certain).then_some(Fate::Unknown)
+        (!is_certain).then_some(ObservedOutcome::Unknown)
     }
 
-    fn fate(&self, reply: &WriteReply, may_lie: bool, is_certain: bool) -> Fate {
-        match problem(reply) {
-            None => Fate::Done,
-            // A damaged database may refuse what the others do not.
-            Some(_) if may_lie && !self.is_unfit => Fate::Unknown,
-            // Under a key, a failure is an answer about the attempts before it, too.
-            Some(_) if is_certain || self.key.is_some() => Fate::Refused,
-            Some(_) => Fate::Unknown,
+    fn outcome_from_reply(&self, reply: &WriteReply, may_be_corrupt: bool, is_certain: bool) -> ObservedOutcome {
+        match first_error(reply) {
+            None => ObservedOutcome::Committed,
+            // A corrupt node may reject a load that the other nodes accept.
+            Some(_) if may_be_corrupt && !self.is_invalid => ObservedOutcome::Unknown,
+            // With an idempotency key, this failure proves that the earlier attempts had no effect either.
+            Some(_) if is_certain || self.key.is_some() => ObservedOutcome::Rejected,
+            Some(_) => ObservedOutcome::Unknown,
         }
     }
 
-    /// Returns the answer of the leader; `None` if there is no leader, or no answer.
-    async fn ask<T>(&self, world: &World, question: impl AsyncFnOnce(Running) -> T) -> Option<T> {
+    /// Sends `request` to the leader. Returns `None` if there is no leader or no response.
+    async fn call_leader<T>(&self, world: &World, request: impl AsyncFnOnce(RunningNode) -> T) -> Option<T> {
         let (machine, running) = world.leader()?;
-        heard(world, machine, &running.clone(), question(running)).await
+        await_response(world, machine, &running.clone(), request(running)).await
     }
 }

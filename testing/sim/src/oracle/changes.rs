@@ -1,120 +1,120 @@
-//! Draws random changes of rows, in tables of every shape.
+//! Generates random INSERT, UPDATE and DELETE statements for every kind of table.
 
 use command::request::Statement;
 
 use crate::oracle::grammar::Grammar;
-use crate::oracle::model::{Column, Shape, Table};
+use crate::oracle::model::{ColumnModel, TableKind, TableModel};
 
 impl Grammar {
-    /// An INSERT, UPDATE or DELETE.
-    pub(super) fn change(&mut self) -> Statement {
-        let is_virtual = |table: &Table| matches!(table.shape, Shape::Search | Shape::Box);
-        if self.chance.one_in(6)
-            && let Some(table) = self.model.pick(&mut self.chance, is_virtual)
+    /// Generates an INSERT, UPDATE or DELETE.
+    pub(super) fn generate_dml(&mut self) -> Statement {
+        let is_virtual = |table: &TableModel| matches!(table.kind, TableKind::Fts | TableKind::Rtree);
+        if self.rng.one_in(6)
+            && let Some(table) = self.model.pick_table(&mut self.rng, is_virtual)
         {
-            return match table.shape {
-                Shape::Search => self.change_search(&table.name),
-                _ => self.change_box(&table.name),
+            return match table.kind {
+                TableKind::Fts => self.generate_fts_dml(&table.name),
+                _ => self.generate_rtree_dml(&table.name),
             };
         }
-        let Some(table) = self.model.pick(&mut self.chance, Table::is_writable) else {
+        let Some(table) = self.model.pick_table(&mut self.rng, TableModel::is_writable) else {
             return Statement::new("INSERT INTO audit(what) VALUES('nothing else')");
         };
-        if table.shape == Shape::WritableView {
-            self.note("view");
+        if table.kind == TableKind::WritableView {
+            self.record_kind("view");
         }
-        let sql = match self.chance.weighted(&[(9, 0), (3, 1), (5, 2), (2, 3), (3, 4)]) {
-            0 => self.insert(&table),
-            1 => self.insert_rows_of_others(&table),
-            2 => self.update(&table),
-            3 => self.delete(&table),
-            _ => self.upsert(&table),
+        let sql = match self.rng.weighted(&[(9, 0), (3, 1), (5, 2), (2, 3), (3, 4)]) {
+            0 => self.generate_insert(&table),
+            1 => self.generate_insert_select(&table),
+            2 => self.generate_update(&table),
+            3 => self.generate_delete(&table),
+            _ => self.generate_upsert(&table),
         };
         Statement::new(sql)
     }
 
-    fn conflict(&mut self, table: &Table) -> &'static str {
-        if table.shape == Shape::WritableView || !self.chance.one_in(3) {
+    fn conflict_clause(&mut self, table: &TableModel) -> &'static str {
+        if table.kind == TableKind::WritableView || !self.rng.one_in(3) {
             return "";
         }
-        self.note("conflict clause");
-        self.chance
+        self.record_kind("conflict clause");
+        self.rng
             .pick::<&str>(&["OR ROLLBACK ", "OR ABORT ", "OR FAIL ", "OR IGNORE ", "OR REPLACE "])
     }
 
-    fn insert(&mut self, table: &Table) -> String {
-        self.note("insert");
-        let conflict = self.conflict(table);
-        let sql = self.plain_insert(table, conflict);
-        sql + &self.returning(table)
+    fn generate_insert(&mut self, table: &TableModel) -> String {
+        self.record_kind("insert");
+        let conflict = self.conflict_clause(table);
+        let sql = self.generate_plain_insert(table, conflict);
+        sql + &self.returning_clause(table)
     }
 
-    /// `INSERT … VALUES …`, of one to three rows.
-    pub(super) fn plain_insert(&mut self, table: &Table, conflict: &str) -> String {
-        let mut columns = table.settable();
-        if table.has_id() && self.chance.one_in(4) {
+    /// Generates `INSERT … VALUES …` with one to three rows.
+    pub(super) fn generate_plain_insert(&mut self, table: &TableModel, conflict: &str) -> String {
+        let mut columns = table.settable_columns();
+        if table.has_id_column() && self.rng.one_in(4) {
             columns.insert(0, table.columns[0].clone());
         }
-        let rows = self.chance.between(1, 4);
-        let rows: Vec<String> = (0..rows).map(|_| self.row(table, &columns)).collect();
+        let rows = self.rng.between(1, 4);
+        let rows: Vec<String> = (0..rows).map(|_| self.row_values(table, &columns)).collect();
         format!(
             "INSERT {conflict}INTO {}({}) VALUES {}",
             table.name,
-            names(&columns),
+            join_column_names(&columns),
             rows.join(", ")
         )
     }
 
-    fn row(&mut self, table: &Table, columns: &[Column]) -> String {
-        let values: Vec<String> = columns.iter().map(|column| self.cell(table, column)).collect();
+    fn row_values(&mut self, table: &TableModel, columns: &[ColumnModel]) -> String {
+        let values: Vec<String> = columns.iter().map(|column| self.column_value(table, column)).collect();
         format!("({})", values.join(", "))
     }
 
-    fn cell(&mut self, table: &Table, column: &Column) -> String {
+    fn column_value(&mut self, table: &TableModel, column: &ColumnModel) -> String {
         let is_key = table.columns.iter().take(2).any(|key| key.name == column.name);
-        if column.name == "id" || table.shape == Shape::Keyed && is_key {
-            return self.chance.between(1, 60).to_string();
+        if column.name == "id" || table.kind == TableKind::WithoutRowid && is_key {
+            return self.rng.between(1, 60).to_string();
         }
         match &table.parent {
-            Some(parent) if column.name.starts_with('p') => match self.chance.below(8) {
-                0 => self.small().to_string(),
+            Some(parent) if column.name.starts_with('p') => match self.rng.below(8) {
+                0 => self.small_integer().to_string(),
                 1 => "NULL".to_owned(),
                 nth => format!("(SELECT id FROM {parent} ORDER BY id LIMIT 1 OFFSET {nth})"),
             },
-            _ => self.value(column.kind),
+            _ => self.generate_value(column.kind),
         }
     }
 
-    /// `INSERT … SELECT`, from another table, a recursion or JSON.
-    fn insert_rows_of_others(&mut self, table: &Table) -> String {
-        self.note("insert");
-        let columns = table.settable();
-        let conflict = self.conflict(table);
-        let conflict = if table.shape == Shape::Keyed {
+    /// Generates `INSERT … SELECT` from another table, a recursive CTE or JSON.
+    fn generate_insert_select(&mut self, table: &TableModel) -> String {
+        self.record_kind("insert");
+        let columns = table.settable_columns();
+        let conflict = self.conflict_clause(table);
+        let conflict = if table.kind == TableKind::WithoutRowid {
             "OR REPLACE "
         } else {
             conflict
         };
-        let head = format!("INSERT {conflict}INTO {}({})", table.name, names(&columns));
-        let small = self.small();
-        let (with, of, from) = match self.chance.below(3) {
+        let head = format!("INSERT {conflict}INTO {}({})", table.name, join_column_names(&columns));
+        let small = self.small_integer();
+        let (with, source_columns, from) = match self.rng.below(3) {
             0 => {
-                self.note("recursive cte");
+                self.record_kind("recursive cte");
                 let with =
                     format!("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {small}) ");
-                (with, vec![named("i")], "n".to_owned())
+                (with, vec![untyped_column("i")], "n".to_owned())
             }
             1 => {
-                self.note("json");
+                self.record_kind("json");
                 (
                     String::new(),
-                    vec![named("value"), named("key")],
+                    vec![untyped_column("value"), untyped_column("key")],
                     "json_each('[3, \"x\", 4.5]')".to_owned(),
                 )
             }
-            _ => match self.model.pick(&mut self.chance, Table::is_ordinary) {
+            _ => match self.model.pick_table(&mut self.rng, TableModel::is_ordinary) {
                 Some(other) => {
-                    self.note("cte");
+                    self.record_kind("cte");
                     let with = format!("WITH few AS (SELECT * FROM {} LIMIT {}) ", other.name, small % 7);
                     (with, other.columns, "few".to_owned())
                 }
@@ -124,38 +124,38 @@ impl Grammar {
         let values: Vec<String> = columns
             .iter()
             .map(|column| {
-                let is_key = column.name.starts_with('p') || table.shape == Shape::Keyed;
+                let is_key = column.name.starts_with('p') || table.kind == TableKind::WithoutRowid;
                 if is_key {
-                    self.cell(table, column)
+                    self.column_value(table, column)
                 } else {
-                    self.expression(&of, "", column.kind)
+                    self.generate_expression(&source_columns, "", column.kind)
                 }
             })
             .collect();
         format!(
             "{with}{head} SELECT {} FROM {from} LIMIT 12{}",
             values.join(", "),
-            self.returning(table)
+            self.returning_clause(table)
         )
     }
 
-    fn upsert(&mut self, table: &Table) -> String {
-        if !table.is_ordinary() || table.shape == Shape::Loose {
-            return self.insert(table);
+    fn generate_upsert(&mut self, table: &TableModel) -> String {
+        if !table.is_ordinary() || table.kind == TableKind::NoPrimaryKey {
+            return self.generate_insert(table);
         }
-        self.note("upsert");
-        let mut columns = table.settable();
-        let target = if table.has_id() {
+        self.record_kind("upsert");
+        let mut columns = table.settable_columns();
+        let target = if table.has_id_column() {
             columns.insert(0, table.columns[0].clone());
             "id".to_owned()
         } else {
-            names(&table.columns[..2])
+            join_column_names(&table.columns[..2])
         };
-        let row = self.row(table, &columns);
+        let row = self.row_values(table, &columns);
         let Some(set) = columns.last() else {
-            return self.insert(table);
+            return self.generate_insert(table);
         };
-        let action = match self.chance.below(4) {
+        let action = match self.rng.below(4) {
             0 => "NOTHING".to_owned(),
             1 => format!("UPDATE SET {0} = excluded.{0} WHERE {0} IS NOT excluded.{0}", set.name),
             _ => format!("UPDATE SET {0} = coalesce(excluded.{0}, {0})", set.name),
@@ -163,78 +163,87 @@ impl Grammar {
         format!(
             "INSERT INTO {}({}) VALUES {row} ON CONFLICT({target}) DO {action}{}",
             table.name,
-            names(&columns),
-            self.returning(table)
+            join_column_names(&columns),
+            self.returning_clause(table)
         )
     }
 
-    fn update(&mut self, table: &Table) -> String {
-        self.note("update");
-        let conflict = self.conflict(table);
-        let condition = self.condition(&table.columns, "");
-        if self.chance.one_in(6)
-            && let Some(other) = self.model.pick(&mut self.chance, Table::is_ordinary)
+    fn generate_update(&mut self, table: &TableModel) -> String {
+        self.record_kind("update");
+        let conflict = self.conflict_clause(table);
+        let condition = self.generate_condition(&table.columns, "");
+        if self.rng.one_in(6)
+            && let Some(other) = self.model.pick_table(&mut self.rng, TableModel::is_ordinary)
             && other.name != table.name
         {
-            self.note("cte");
-            let set = self.assignment(table, &other.columns, "few.");
+            self.record_kind("cte");
+            let set = self.generate_assignment(table, &other.columns, "few.");
             return format!(
                 "WITH few AS (SELECT * FROM {} LIMIT 3) UPDATE {conflict}{} SET {set} FROM few",
                 other.name, table.name
             );
         }
-        let set = self.assignment(table, &table.columns, "");
+        let set = self.generate_assignment(table, &table.columns, "");
         format!(
             "UPDATE {conflict}{} SET {set} WHERE {condition}{}",
             table.name,
-            self.returning(table)
+            self.returning_clause(table)
         )
     }
 
-    /// `column = value`, for a column of `table`.
-    pub(super) fn assignment(&mut self, table: &Table, of: &[Column], prefix: &str) -> String {
-        let columns = table.settable();
+    /// Generates `column = value` for a column of `table`.
+    pub(super) fn generate_assignment(
+        &mut self,
+        table: &TableModel,
+        source_columns: &[ColumnModel],
+        prefix: &str,
+    ) -> String {
+        let columns = table.settable_columns();
         if columns.is_empty() {
             return format!("{0} = {0}", table.columns[0].name);
         }
-        let column = self.chance.pick(&columns).clone();
+        let column = self.rng.pick(&columns).clone();
         let is_key = table.columns.iter().take(2).any(|key| key.name == column.name);
-        let value = if column.name.starts_with('p') || table.shape == Shape::Keyed && is_key {
-            self.cell(table, &column)
+        let value = if column.name.starts_with('p') || table.kind == TableKind::WithoutRowid && is_key {
+            self.column_value(table, &column)
         } else {
-            self.expression(of, prefix, column.kind)
+            self.generate_expression(source_columns, prefix, column.kind)
         };
         format!("{} = {value}", column.name)
     }
 
-    fn delete(&mut self, table: &Table) -> String {
-        self.note("delete");
-        let condition = self.condition(&table.columns, "");
-        format!("DELETE FROM {} WHERE {condition}{}", table.name, self.returning(table))
+    fn generate_delete(&mut self, table: &TableModel) -> String {
+        self.record_kind("delete");
+        let condition = self.generate_condition(&table.columns, "");
+        format!(
+            "DELETE FROM {} WHERE {condition}{}",
+            table.name,
+            self.returning_clause(table)
+        )
     }
 
-    fn returning(&mut self, table: &Table) -> String {
-        if !table.is_ordinary() || !self.chance.one_in(3) {
+    fn returning_clause(&mut self, table: &TableModel) -> String {
+        if !table.is_ordinary() || !self.rng.one_in(3) {
             return String::new();
         }
-        self.note("returning");
-        let column = self.chance.pick(&table.columns).clone();
-        match self.chance.below(3) {
+        self.record_kind("returning");
+        let column = self.rng.pick(&table.columns).clone();
+        match self.rng.below(3) {
             0 => " RETURNING *".to_owned(),
             1 => format!(" RETURNING {0}, typeof({0}) AS kind", column.name),
-            _ => format!(" RETURNING {}, {}", column.name, self.value(column.kind)),
+            _ => format!(" RETURNING {}, {}", column.name, self.generate_value(column.kind)),
         }
     }
 
-    fn change_search(&mut self, name: &str) -> Statement {
-        self.note("fts5");
-        let small = self.small();
+    fn generate_fts_dml(&mut self, name: &str) -> Statement {
+        self.record_kind("fts5");
+        let small = self.small_integer();
         let word = small % 8;
-        Statement::new(match self.chance.below(12) {
+        Statement::new(match self.rng.below(12) {
             0..4 => format!(
                 "INSERT INTO {name}(body, title) VALUES('word{word} and ' || {}, 'title {small}'), ('more {small}', {})",
-                self.value(crate::oracle::model::Type::Text),
-                self.value(crate::oracle::model::Type::Integer)
+                self.generate_value(crate::oracle::model::ColumnType::Text),
+                self.generate_value(crate::oracle::model::ColumnType::Integer)
             ),
             4 => format!("INSERT OR REPLACE INTO {name}(rowid, body) VALUES({small}, 'again word{word}')"),
             5 => format!(
@@ -250,10 +259,10 @@ impl Grammar {
         })
     }
 
-    fn change_box(&mut self, name: &str) -> Statement {
-        self.note("rtree");
-        let small = self.small();
-        Statement::new(match self.chance.below(7) {
+    fn generate_rtree_dml(&mut self, name: &str) -> Statement {
+        self.record_kind("rtree");
+        let small = self.small_integer();
+        Statement::new(match self.rng.below(7) {
             0..3 => format!(
                 "INSERT OR REPLACE INTO {name}(id, x0, x1, y0, y1) VALUES({small}, {small}, {small} + 3, random() % 50, 60)"
             ),
@@ -265,15 +274,15 @@ impl Grammar {
     }
 }
 
-fn names(columns: &[Column]) -> String {
+fn join_column_names(columns: &[ColumnModel]) -> String {
     let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
     names.join(", ")
 }
 
-fn named(name: &str) -> Column {
-    Column {
+fn untyped_column(name: &str) -> ColumnModel {
+    ColumnModel {
         name: name.to_owned(),
-        kind: crate::oracle::model::Type::Any,
+        kind: crate::oracle::model::ColumnType::Any,
         is_generated: false,
     }
 }

@@ -1,243 +1,251 @@
-//! Runs clients of the oracle: they send what the grammar makes, to any node, and record the answers.
+//! Runs the oracle workload: clients send generated SQL to any node and record the replies.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use command::entry::SettingsChange;
-use command::request::{ClientKey, Key, KeyOrigin, OutcomeKind, WriteReply};
+use command::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, WriteReply};
 use store::Error;
 
-use crate::chance::Chance;
-use crate::client::is_refusal;
-use crate::machine::Running;
+use crate::client::is_rejection;
+use crate::machine::RunningNode;
 use crate::network::MachineId;
-use crate::oracle::grammar::Draft;
-use crate::oracle::{Contents, Sight, ask};
+use crate::oracle::grammar::GeneratedRequest;
+use crate::oracle::{ContentSample, DatabaseContents, node_query};
+use crate::rng::SeededRng;
 use crate::world::World;
 
-/// Maximum time that a client waits for an answer.
-const PATIENCE: Duration = Duration::from_secs(4);
+/// Maximum time that a client waits for a response.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Attempts of one request before its client gives up.
+/// Maximum number of attempts per request.
 const ATTEMPTS_MAX: u64 = 12;
 
-/// A node's last entry, from its own table.
-const INDEX: &str = "SELECT idx FROM sqlite_quorlite";
+/// Reads a node's applied index from its system table.
+const APPLIED_INDEX_SQL: &str = "SELECT idx FROM sqlite_quorlite";
 
-/// A client.
-pub struct Client {
+/// A client of the oracle workload.
+pub struct OracleClient {
     world: Arc<World>,
-    chance: Chance,
+    rng: SeededRng,
     id: u64,
     sequence: u64,
     /// The machine where the client last found the leader.
-    favourite: MachineId,
-    /// Before its request of that number it has the cluster enforce foreign keys no more. Never the other way round: what SQLite
-    /// makes of rows without a parent depends on what else their transaction holds.
-    relaxes_at: Option<u64>,
+    leader_hint: MachineId,
+    /// The sequence number of the request before which this client disables foreign keys for the cluster. The client
+    /// never enables them again, because SQLite's handling of the resulting orphaned rows depends on what else is in
+    /// the transaction.
+    disable_foreign_keys_at: Option<u64>,
 }
 
 /// The result of one attempt to send a request.
-enum Attempt {
+enum AttemptResult {
     Done(WriteReply),
-    Refused,
+    Rejected,
     Unknown,
 }
 
-impl Client {
-    /// The client numbered `id`.
-    pub fn new(world: Arc<World>, id: u64) -> Client {
-        let chance = Chance::new(world.plan.seed, &format!("oracle's client {id}"));
-        let mut settings = Chance::new(world.plan.seed, "settings");
-        let relaxes = id == 1 && world.plan.foreign_keys && settings.one_in(2);
-        Client {
-            relaxes_at: relaxes.then(|| settings.between(10, 60)),
+impl OracleClient {
+    /// Creates client number `id`.
+    pub fn new(world: Arc<World>, id: u64) -> OracleClient {
+        let rng = SeededRng::new(world.plan.seed, &format!("oracle's client {id}"));
+        let mut settings = SeededRng::new(world.plan.seed, "settings");
+        let disables_foreign_keys = id == 1 && world.plan.foreign_keys && settings.one_in(2);
+        OracleClient {
+            disable_foreign_keys_at: disables_foreign_keys.then(|| settings.between(10, 60)),
             world,
-            chance,
+            rng,
             id,
             sequence: 0,
-            favourite: 0,
+            leader_hint: 0,
         }
     }
 
-    /// Works until the world is no longer chaotic.
+    /// Sends requests and samples node contents until the fault phase ends.
     pub async fn run(mut self) {
-        while self.world.is_chaotic() {
-            if self.chance.one_in(15) {
-                self.look();
+        while self.world.is_fault_phase() {
+            if self.rng.one_in(15) {
+                self.sample_random_node();
             } else {
-                if self.relaxes_at == Some(self.sequence + 1) {
-                    self.relax().await;
+                if self.disable_foreign_keys_at == Some(self.sequence + 1) {
+                    self.disable_foreign_keys().await;
                 }
-                self.send().await;
+                self.send_generated_request().await;
             }
-            let pause = self.chance.millis(1, self.world.plan.think_ms);
+            let pause = self.rng.millis(1, self.world.plan.think_time_max_ms);
             tokio::time::sleep(pause).await;
         }
     }
 
-    /// Sends one request until its outcome is certain, or nobody can know it; under a key now and then, and then again.
-    async fn send(&mut self) {
+    /// Sends one request with retries. Some requests carry an idempotency key, and some of those are sent twice.
+    async fn send_generated_request(&mut self) {
         self.sequence += 1;
-        let draft = self.world.oracle.grammar.lock().draft();
-        let key = self.chance.one_in(6).then(|| self.key());
-        let again = if key.is_some() && self.chance.one_in(3) { 2 } else { 1 };
-        for _ in 0..again {
-            let Some(reply) = self.attempts(&draft, key.as_ref()).await else {
+        let request = self.world.oracle.grammar.lock().generate();
+        let key = self.rng.one_in(6).then(|| self.make_idempotency_key());
+        let sends = if key.is_some() && self.rng.one_in(3) { 2 } else { 1 };
+        for _ in 0..sends {
+            let Some(reply) = self.send_with_retries(&request, key.as_ref()).await else {
                 continue;
             };
-            self.told(&draft, reply);
+            self.record_reply(&request, reply);
         }
         if key.is_some() {
             self.world.counts.add("requests with a key");
         }
     }
 
-    /// The answer does not matter: the log says whether it took effect.
-    async fn relax(&self) {
+    /// Disables foreign keys. The response is ignored, because the log shows whether the change took effect.
+    async fn disable_foreign_keys(&self) {
         let change = SettingsChange {
             foreign_keys: Some(false),
             ..SettingsChange::default()
         };
-        if let Some(Running { life, node, .. }) = self.world.machines[self.favourite].running() {
+        if let Some(RunningNode { process, node, .. }) = self.world.machines[self.leader_hint].running() {
             tokio::select! {
                 biased;
-                _ = life.died() => {}
-                _ = node.change_settings(change, PATIENCE) => {}
+                _ = process.crashed() => {}
+                _ = node.change_settings(change, REQUEST_TIMEOUT) => {}
             }
         }
     }
 
-    fn key(&self) -> Key {
+    fn make_idempotency_key(&self) -> IdempotencyKey {
         let key = ClientKey {
             key: format!("oracle {}-{}", self.id, self.sequence),
             body_hash: self.sequence,
             ..ClientKey::default()
         };
-        Key {
+        IdempotencyKey {
             origin: Some(KeyOrigin::Client(key)),
         }
     }
 
-    fn told(&mut self, draft: &Draft, reply: WriteReply) {
+    fn record_reply(&mut self, request: &GeneratedRequest, reply: WriteReply) {
         let counts = &self.world.counts;
         counts.add("acknowledged");
-        counts.add_many("statements", draft.statements.len() as u64);
-        for kind in &draft.kinds {
+        counts.add_many("statements", request.statements.len() as u64);
+        for kind in &request.kinds {
             counts.add(kind);
         }
-        let errors = errors(&reply);
+        let errors = reply_errors(&reply);
         counts.add_many("failed statements", errors.len() as u64);
-        self.world.oracle.grammar.lock().learn(draft, &errors);
-        let text: Vec<&str> = draft
+        self.world.oracle.grammar.lock().record_errors(request, &errors);
+        let text: Vec<&str> = request
             .statements
             .iter()
             .map(|statement| statement.sql.as_str())
             .collect();
         let line = format!("{text:?} at {}: {errors:?}", reply.index);
-        self.world.trace.line(&format!("c{}", self.id), line);
-        self.world.oracle.answer(draft.clone(), reply);
+        self.world.trace.record_line(&format!("c{}", self.id), line);
+        self.world.oracle.record_reply(request.clone(), reply);
     }
 
-    async fn attempts(&mut self, draft: &Draft, key: Option<&Key>) -> Option<WriteReply> {
+    async fn send_with_retries(
+        &mut self,
+        request: &GeneratedRequest,
+        key: Option<&IdempotencyKey>,
+    ) -> Option<WriteReply> {
         for attempt in 0..ATTEMPTS_MAX {
             let machine = if attempt == 0 {
-                self.favourite
+                self.leader_hint
             } else {
-                self.chance.index(self.world.machines.len())
+                self.rng.index(self.world.machines.len())
             };
-            match self.attempt(machine, draft, key).await {
-                Attempt::Done(reply) => return Some(reply),
-                Attempt::Refused => {
-                    let pause = self.chance.millis(5, 150);
+            match self.attempt_request(machine, request, key).await {
+                AttemptResult::Done(reply) => return Some(reply),
+                AttemptResult::Rejected => {
+                    let pause = self.rng.millis(5, 150);
                     tokio::time::sleep(pause).await;
                 }
-                Attempt::Unknown if key.is_none() => {
+                AttemptResult::Unknown if key.is_none() => {
                     self.world.counts.add("outcomes unknown");
                     return None;
                 }
-                Attempt::Unknown => {}
+                AttemptResult::Unknown => {}
             }
         }
         None
     }
 
-    async fn attempt(&mut self, machine: MachineId, draft: &Draft, key: Option<&Key>) -> Attempt {
-        let Some(Running { life, node, .. }) = self.world.machines[machine].running() else {
-            return Attempt::Refused;
+    async fn attempt_request(
+        &mut self,
+        machine: MachineId,
+        request: &GeneratedRequest,
+        key: Option<&IdempotencyKey>,
+    ) -> AttemptResult {
+        let Some(RunningNode { process, node, .. }) = self.world.machines[machine].running() else {
+            return AttemptResult::Rejected;
         };
-        self.world.machines[machine].moving().await;
-        let mut write = node.stamp(draft.statements.clone(), draft.kind, draft.is_atomic);
+        self.world.machines[machine].wait_unpaused().await;
+        let mut write = node.stamp(request.statements.clone(), request.kind, request.is_atomic);
         write.key = key.cloned();
         let result = tokio::select! {
             biased;
-            _ = life.died() => return Attempt::Unknown,
-            result = node.write(write, PATIENCE) => result,
+            _ = process.crashed() => return AttemptResult::Unknown,
+            result = node.write(write, REQUEST_TIMEOUT) => result,
         };
-        self.world.machines[machine].moving().await;
-        if !life.is_alive() {
-            return Attempt::Unknown;
+        self.world.machines[machine].wait_unpaused().await;
+        if !process.is_alive() {
+            return AttemptResult::Unknown;
         }
         match result {
             Ok(reply) => {
-                self.favourite = machine;
-                Attempt::Done(reply)
+                self.leader_hint = machine;
+                AttemptResult::Done(reply)
             }
             Err(Error::NotLeader { leader }) => {
                 if let Some(leader) = leader {
-                    self.favourite = self.world.machine_at(&leader.address).unwrap_or(self.favourite);
+                    self.leader_hint = self.world.machine_at(&leader.address).unwrap_or(self.leader_hint);
                 }
-                Attempt::Refused
+                AttemptResult::Rejected
             }
-            Err(error) if is_refusal(&error) => Attempt::Refused,
-            Err(_) => Attempt::Unknown,
+            Err(error) if is_rejection(&error) => AttemptResult::Rejected,
+            Err(_) => AttemptResult::Unknown,
         }
     }
 
-    /// Looks at everything that some node holds.
-    fn look(&mut self) {
-        let machine = self.chance.index(self.world.machines.len());
+    /// Records the full content of a random node.
+    fn sample_random_node(&mut self) {
+        let machine = self.rng.index(self.world.machines.len());
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };
-        // In quarantine a node has an empty database in the place of the damaged one, and serves no query.
+        // A quarantined node has an empty placeholder database and serves no queries.
         if running.node.check_quarantine().is_err() {
             return;
         }
-        match sight(&running) {
-            Ok(Some(sight)) if running.life.is_alive() => self.world.oracle.sight(sight),
-            Err(error) if running.life.is_alive() && !running.life.may_stop() => {
-                self.world
-                    .fail(format!("a look at {} failed: {error}", running.life.name));
+        match sample_contents(&running) {
+            Ok(Some(sample)) if running.process.is_alive() => self.world.oracle.record_sample(sample),
+            Err(error) if running.process.is_alive() && !running.process.may_stop() => {
+                self.world.fail(format!(
+                    "could not read the content of {}: {error}",
+                    running.process.name
+                ));
             }
             Ok(_) | Err(_) => {}
         }
     }
 }
 
-/// Returns everything that a node holds; `None` before its first entry.
-///
-/// # Errors
-///
-/// The answer of the node.
-pub fn sight(running: &Running) -> Result<Option<Sight>, String> {
-    // Nothing is applied between the queries: apply runs on this thread, and none of them waits.
-    let mut ask = |query: &str| ask::rows(&running.node, query);
-    let index = ask(INDEX)?;
-    let contents = Contents::of(&mut ask)?;
+/// Returns the node's full content, or `None` if it has not applied any entry.
+pub fn sample_contents(running: &RunningNode) -> Result<Option<ContentSample>, String> {
+    // All of these queries see the same state, because apply runs on this thread and the queries never yield.
+    let mut run_query = |query: &str| node_query::query_rows(&running.node, query);
+    let index = run_query(APPLIED_INDEX_SQL)?;
+    let contents = DatabaseContents::read(&mut run_query)?;
     let value = index.first().and_then(|row| row.cells.first()?.value.clone());
     let Some(command::request::Value::Integer(index)) = value else {
         return Ok(None);
     };
-    Ok(Some(Sight {
-        node: running.life.name.clone(),
+    Ok(Some(ContentSample {
+        node: running.process.name.clone(),
         index: index.cast_unsigned(),
         contents,
     }))
 }
 
 /// Returns all errors in the reply to a request.
-pub fn errors(reply: &WriteReply) -> Vec<String> {
+pub fn reply_errors(reply: &WriteReply) -> Vec<String> {
     let of_statements = reply.outcomes.iter().filter_map(|outcome| match &outcome.kind {
         Some(OutcomeKind::Error(text)) => Some(text.clone()),
         Some(OutcomeKind::Rows(rows)) => rows.error.clone(),

@@ -1,107 +1,112 @@
-//! Reads everything that a database holds, as SQL shows it: schema, settings, and the rows of every table, shadow
-//! tables included.
+//! Reads a database's full content through SQL: its schema, its settings, and the rows of every table, including shadow
+//! tables.
 //!
-//! Plain SELECTs, the same ones for the oracle and for a node; the content hash has no part in it.
+//! The same plain SELECTs run on the reference database and on a node, so the comparison is independent of the content
+//! hash.
 
 use command::request::Row;
 
-/// Answers a query; all queries of one comparison see one state.
-pub type Ask<'a> = &'a mut dyn FnMut(&str) -> Result<Vec<Row>, String>;
+/// A function that runs a query and returns its rows. All queries in one comparison must see the same database state.
+pub type QueryFn<'a> = &'a mut dyn FnMut(&str) -> Result<Vec<Row>, String>;
 
-/// The results of the queries that read a database, each with its query.
+/// The content of a database, as pairs of a query and its rows.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Contents(Vec<(String, Vec<Row>)>);
+pub struct DatabaseContents(Vec<(String, Vec<Row>)>);
 
-const SCHEMA: &str = "SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' \
+const SCHEMA_SQL: &str = "SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' \
                       AND tbl_name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' ORDER BY type, name";
-const TABLES: &str = "SELECT name, wr FROM pragma_table_list WHERE schema = 'main' AND type IN ('table', 'shadow', 'virtual') \
+const LIST_TABLES_SQL: &str = "SELECT name, wr FROM pragma_table_list WHERE schema = 'main' AND type IN ('table', 'shadow', 'virtual') \
                       AND name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' AND name NOT IN ('sqlite_schema') ORDER BY name";
-const SETTINGS: &[&str] = &["PRAGMA user_version", "PRAGMA application_id"];
+const SETTINGS_PRAGMAS: &[&str] = &["PRAGMA user_version", "PRAGMA application_id"];
 
-impl Contents {
-    /// Reads everything.
-    ///
-    /// # Errors
-    ///
-    /// The answer of a query.
-    pub fn of(ask: Ask<'_>) -> Result<Contents, String> {
-        let mut contents = Contents::default();
-        for sql in SETTINGS.iter().chain([&SCHEMA]) {
-            contents.take(ask, sql)?;
+impl DatabaseContents {
+    /// Reads the full content using `query`.
+    pub fn read(query: QueryFn<'_>) -> Result<DatabaseContents, String> {
+        let mut contents = DatabaseContents::default();
+        for sql in SETTINGS_PRAGMAS.iter().chain([&SCHEMA_SQL]) {
+            contents.add_query(query, sql)?;
         }
-        for table in ask(TABLES)? {
-            let table_name = text(&table, 0);
+        for table in query(LIST_TABLES_SQL)? {
+            let table_name = format_cell(&table, 0);
             let name = table_name.replace('"', "\"\"");
-            let sql = match text(&table, 1).as_str() {
-                // ANALYZE takes tables in an order that depends on how many there are, and we have some of our own.
+            let sql = match format_cell(&table, 1).as_str() {
+                // Sort the statistics tables by content. The order in which ANALYZE writes their rows depends on the
+                // number of tables, and Quorlite's system tables change that number.
                 _ if name == "sqlite_stat1" => "SELECT * FROM sqlite_stat1 ORDER BY 1, 2, 3".to_owned(),
                 _ if name == "sqlite_stat4" => "SELECT * FROM sqlite_stat4 ORDER BY 1, 2, 3, 4, 5, 6".to_owned(),
-                "1" => format!("SELECT * FROM \"{name}\" ORDER BY {}", key(ask, &table_name)?),
+                "1" => format!(
+                    "SELECT * FROM \"{name}\" ORDER BY {}",
+                    primary_key_order(query, &table_name)?
+                ),
                 _ => format!("SELECT rowid, * FROM \"{name}\" NOT INDEXED ORDER BY rowid"),
             };
-            contents.take(ask, &sql)?;
+            contents.add_query(query, &sql)?;
         }
         Ok(contents)
     }
 
-    fn take(&mut self, ask: Ask<'_>, sql: &str) -> Result<(), String> {
-        let rows = ask(sql).map_err(|error| format!("{sql}: {error}"))?;
+    fn add_query(&mut self, query: QueryFn<'_>, sql: &str) -> Result<(), String> {
+        let rows = query(sql).map_err(|error| format!("{sql}: {error}"))?;
         self.0.push((sql.to_owned(), rows));
         Ok(())
     }
 
-    /// The first difference from what is `right`, in words; `None` when there is none.
-    pub fn difference(&self, right: &Contents) -> Option<String> {
-        for place in 0..self.0.len().max(right.0.len()) {
-            let (here, there) = (self.0.get(place), right.0.get(place));
-            if here == there {
+    /// Describes the first difference from `expected`, or returns `None` if the contents are equal.
+    pub fn describe_difference(&self, expected: &DatabaseContents) -> Option<String> {
+        for position in 0..self.0.len().max(expected.0.len()) {
+            let (actual_query, expected_query) = (self.0.get(position), expected.0.get(position));
+            if actual_query == expected_query {
                 continue;
             }
-            let (Some((sql, rows)), Some((right_sql, right_rows))) = (here, there) else {
+            let (Some((sql, rows)), Some((expected_sql, expected_rows))) = (actual_query, expected_query) else {
                 return Some(format!(
-                    "{:?} where SQLite has {:?}",
-                    here.map(|it| &it.0),
-                    there.map(|it| &it.0)
+                    "the node's content includes the query {:?}, but plain SQLite's includes {:?}",
+                    actual_query.map(|it| &it.0),
+                    expected_query.map(|it| &it.0)
                 ));
             };
-            if sql != right_sql {
-                return Some(format!("`{sql}` where SQLite has `{right_sql}`"));
+            if sql != expected_sql {
+                return Some(format!(
+                    "the node's content includes the query `{sql}`, but plain SQLite's includes `{expected_sql}`"
+                ));
             }
-            let row = (0..).find(|row| rows.get(*row) != right_rows.get(*row))?;
-            let shown = |row: Option<&Row>| row.map_or("no row".to_owned(), shown);
+            let row = (0..).find(|row| rows.get(*row) != expected_rows.get(*row))?;
+            let describe = |row: Option<&Row>| row.map_or("no row".to_owned(), format_row);
             return Some(format!(
-                "`{sql}`, row {row} of {}: {} where SQLite has {}",
+                "`{sql}`, row {row} of {}: got {}, but plain SQLite returned {}",
                 rows.len(),
-                shown(rows.get(row)),
-                shown(right_rows.get(row))
+                describe(rows.get(row)),
+                describe(expected_rows.get(row))
             ));
         }
         None
     }
 }
 
-/// The terms that order a table WITHOUT ROWID by its key. NOT INDEXED does not: SQLite may scan any index that covers it,
-/// by what the connection last read of the statistics (seed 179559785819). Rows that differ in a key's own collation
-/// differ in BINARY.
-fn key(ask: Ask<'_>, table: &str) -> Result<String, String> {
+/// Returns the ORDER BY terms that sort a WITHOUT ROWID table by its primary key.
+///
+/// NOT INDEXED is not enough to fix the row order: SQLite may scan any covering index, depending on the statistics that
+/// the connection last read (found by seed 179559785819). Keys that differ under their declared collation also differ
+/// under BINARY, so the order is total.
+fn primary_key_order(query: QueryFn<'_>, table: &str) -> Result<String, String> {
     let literal = table.replace('\'', "''");
-    let columns = ask(&format!(
+    let columns = query(&format!(
         "SELECT name FROM pragma_table_info('{literal}') WHERE pk > 0 ORDER BY pk"
     ))?;
     let terms: Vec<String> = columns
         .iter()
-        .map(|column| format!("\"{}\" COLLATE BINARY", text(column, 0).replace('"', "\"\"")))
+        .map(|column| format!("\"{}\" COLLATE BINARY", format_cell(column, 0).replace('"', "\"\"")))
         .collect();
     Ok(terms.join(", "))
 }
 
-/// A row in a line.
-pub fn shown(row: &Row) -> String {
-    let cells: Vec<String> = (0..row.cells.len()).map(|column| text(row, column)).collect();
+/// Formats a row on one line.
+pub fn format_row(row: &Row) -> String {
+    let cells: Vec<String> = (0..row.cells.len()).map(|column| format_cell(row, column)).collect();
     format!("({})", cells.join(", "))
 }
 
-fn text(row: &Row, column: usize) -> String {
+fn format_cell(row: &Row, column: usize) -> String {
     use command::request::Value;
     match row.cells.get(column).and_then(|cell| cell.value.as_ref()) {
         None => "NULL".to_owned(),

@@ -1,159 +1,171 @@
-//! Draws random definitions: tables of every shape, indexes, triggers, views; changes to them, and their removal.
+//! Generates random DDL that creates, alters and drops tables, indexes, triggers and views.
 
 use command::request::Statement;
 
 use crate::oracle::grammar::Grammar;
-use crate::oracle::model::{Column, Shape, Table, Type};
+use crate::oracle::model::{ColumnModel, ColumnType, TableKind, TableModel};
 
-/// Triggers beyond which one goes: each may fire others.
+/// Maximum number of triggers. The limit is low because each trigger can fire others.
 const TRIGGERS_MAX: usize = 7;
-/// The same for indexes.
+/// Maximum number of indexes.
 const INDEXES_MAX: usize = 8;
 
 impl Grammar {
-    /// Defines, changes or drops something.
-    pub(super) fn define(&mut self, is_atomic: &mut bool) -> Vec<Statement> {
-        let ordinary = self.model.count(|table| table.is_ordinary());
+    /// Generates a CREATE, ALTER or DROP.
+    pub(super) fn generate_ddl(&mut self, is_atomic: &mut bool) -> Vec<Statement> {
+        let ordinary = self.model.count_tables(|table| table.is_ordinary());
         if ordinary < 4 {
             return vec![self.create_table()];
         }
-        if self.is_full() {
-            return vec![self.drop()];
+        if self.is_schema_full() {
+            return vec![self.drop_table_or_index()];
         }
         match self
-            .chance
+            .rng
             .weighted(&[(4, 0), (4, 1), (5, 2), (2, 3), (2, 4), (2, 5), (3, 6), (2, 7)])
         {
             0 => vec![self.create_table()],
             1 => vec![self.create_index()],
             2 => vec![self.create_trigger()],
             3 => self.create_view(is_atomic),
-            4 if self.has_modules => vec![self.create_search()],
-            5 if self.has_modules => vec![self.create_box()],
+            4 if self.has_virtual_tables => vec![self.create_fts_table()],
+            5 if self.has_virtual_tables => vec![self.create_rtree_table()],
             4 | 5 => vec![self.create_table()],
-            6 => vec![self.alter()],
-            _ => vec![self.drop()],
+            6 => vec![self.alter_table()],
+            _ => vec![self.drop_table_or_index()],
         }
     }
 
     fn create_table(&mut self) -> Statement {
-        self.note("create table");
-        let name = self.model.name("t");
-        let shape = *self
-            .chance
-            .pick(&[Shape::Rowid, Shape::Rowid, Shape::Keyed, Shape::Strict, Shape::Loose]);
+        self.record_kind("create table");
+        let name = self.model.new_name("t");
+        let shape = *self.rng.pick(&[
+            TableKind::Rowid,
+            TableKind::Rowid,
+            TableKind::WithoutRowid,
+            TableKind::Strict,
+            TableKind::NoPrimaryKey,
+        ]);
         let mut columns = Vec::new();
         let mut parts = Vec::new();
-        if matches!(shape, Shape::Rowid | Shape::Strict) {
-            let auto = if self.chance.one_in(3) { " AUTOINCREMENT" } else { "" };
+        if matches!(shape, TableKind::Rowid | TableKind::Strict) {
+            let auto = if self.rng.one_in(3) { " AUTOINCREMENT" } else { "" };
             parts.push(format!("id INTEGER PRIMARY KEY{auto}"));
-            columns.push(column("id", Type::Integer));
+            columns.push(make_column("id", ColumnType::Integer));
         }
-        for place in 0..self.chance.between(2, 5) {
-            let kind = *self.chance.pick(&[
-                Type::Integer,
-                Type::Integer,
-                Type::Text,
-                Type::Real,
-                Type::Blob,
-                Type::Any,
+        for position in 0..self.rng.between(2, 5) {
+            let kind = *self.rng.pick(&[
+                ColumnType::Integer,
+                ColumnType::Integer,
+                ColumnType::Text,
+                ColumnType::Real,
+                ColumnType::Blob,
+                ColumnType::Any,
             ]);
-            let name = self.model.name("c");
-            let is_key = shape == Shape::Keyed && place < 2;
+            let name = self.model.new_name("c");
+            let is_key = shape == TableKind::WithoutRowid && position < 2;
             parts.push(self.column_definition(&name, kind, shape, is_key));
-            columns.push(column(&name, kind));
+            columns.push(make_column(&name, kind));
         }
-        let parent = self.reference(shape, &mut parts, &mut columns);
-        if self.chance.one_in(2) {
-            self.note("generated column");
-            let name = self.model.name("g");
+        let parent = self.add_foreign_key(shape, &mut parts, &mut columns);
+        if self.rng.one_in(2) {
+            self.record_kind("generated column");
+            let name = self.model.new_name("g");
             let of = columns.last().map_or("1".to_owned(), |column| column.name.clone());
-            let kind = if shape == Shape::Strict { "TEXT" } else { "" };
-            let how = *self.chance.pick(&["STORED", "VIRTUAL"]);
+            let kind = if shape == TableKind::Strict { "TEXT" } else { "" };
+            let how = *self.rng.pick(&["STORED", "VIRTUAL"]);
             parts.push(format!("{name} {kind} AS (typeof({of}) || length({of})) {how}"));
-            columns.push(Column {
+            columns.push(ColumnModel {
                 is_generated: true,
-                ..column(&name, Type::Text)
+                ..make_column(&name, ColumnType::Text)
             });
         }
         let tail = match shape {
-            Shape::Keyed => {
-                self.note("without rowid");
+            TableKind::WithoutRowid => {
+                self.record_kind("without rowid");
                 parts.push(format!("PRIMARY KEY({}, {})", columns[0].name, columns[1].name));
                 " WITHOUT ROWID"
             }
-            Shape::Strict => {
-                self.note("strict");
+            TableKind::Strict => {
+                self.record_kind("strict");
                 " STRICT"
             }
             _ => "",
         };
         let sql = format!("CREATE TABLE {name}({}){tail}", parts.join(", "));
-        self.made(Table {
+        self.add_table(TableModel {
             name,
-            shape,
+            kind: shape,
             columns,
             parent,
         });
         Statement::new(sql)
     }
 
-    fn column_definition(&mut self, name: &str, kind: Type, shape: Shape, is_key: bool) -> String {
+    fn column_definition(&mut self, name: &str, kind: ColumnType, shape: TableKind, is_key: bool) -> String {
         let declared = match (kind, shape) {
-            (Type::Integer, _) => "INTEGER",
-            (Type::Text, Shape::Strict) => "TEXT",
-            (Type::Text, _) => *self.chance.pick(&["TEXT", "VARCHAR(20)", "datetime"]),
-            (Type::Real, _) => "REAL",
-            (Type::Blob, _) => "BLOB",
-            (Type::Any, Shape::Strict) => "ANY",
-            (Type::Any, _) => *self.chance.pick(&["", "NUMERIC", "boolean"]),
+            (ColumnType::Integer, _) => "INTEGER",
+            (ColumnType::Text, TableKind::Strict) => "TEXT",
+            (ColumnType::Text, _) => *self.rng.pick(&["TEXT", "VARCHAR(20)", "datetime"]),
+            (ColumnType::Real, _) => "REAL",
+            (ColumnType::Blob, _) => "BLOB",
+            (ColumnType::Any, TableKind::Strict) => "ANY",
+            (ColumnType::Any, _) => *self.rng.pick(&["", "NUMERIC", "boolean"]),
         };
         let mut definition = format!("{name} {declared}");
         if is_key {
             return definition;
         }
-        if self.chance.one_in(3) {
-            let value = self.constant(kind);
+        if self.rng.one_in(3) {
+            let value = self.default_value(kind);
             definition += &format!(" DEFAULT ({value})");
         }
-        match self.chance.below(16) {
+        match self.rng.below(16) {
             0 => definition += " UNIQUE",
             1 => definition += &format!(" CHECK({name} IS NULL OR length({name}) < 40)"),
-            2 if kind == Type::Text => definition += " COLLATE NOCASE",
+            2 if kind == ColumnType::Text => definition += " COLLATE NOCASE",
             3 => definition += " UNIQUE ON CONFLICT REPLACE",
             4 => {
                 definition += &format!(
                     " NOT NULL ON CONFLICT REPLACE DEFAULT {}",
-                    if kind == Type::Text { "'x'" } else { "7" }
+                    if kind == ColumnType::Text { "'x'" } else { "7" }
                 )
             }
             _ => {}
         }
-        if kind == Type::Blob && definition.contains("DEFAULT 7") {
+        if kind == ColumnType::Blob && definition.contains("DEFAULT 7") {
             definition = definition.replace("DEFAULT 7", "DEFAULT x'07'");
         }
         definition
     }
 
-    /// A value without a query in it, as a default must be.
-    fn constant(&mut self, kind: Type) -> String {
+    /// Generates a value without a subquery, as a column default requires.
+    fn default_value(&mut self, kind: ColumnType) -> String {
         loop {
-            let value = self.value(kind);
+            let value = self.generate_value(kind);
             if !value.contains("SELECT") {
                 return value;
             }
         }
     }
 
-    /// A column that names a row of another table.
-    fn reference(&mut self, shape: Shape, parts: &mut Vec<String>, columns: &mut Vec<Column>) -> Option<String> {
-        if shape == Shape::Keyed || !self.chance.one_in(2) {
+    /// Sometimes adds a foreign key column, and returns the name of its parent table.
+    fn add_foreign_key(
+        &mut self,
+        shape: TableKind,
+        parts: &mut Vec<String>,
+        columns: &mut Vec<ColumnModel>,
+    ) -> Option<String> {
+        if shape == TableKind::WithoutRowid || !self.rng.one_in(2) {
             return None;
         }
-        let parent = self.model.pick(&mut self.chance, |table| table.has_id())?.name;
-        self.note("foreign key");
-        let name = self.model.name("p");
-        let action = *self.chance.pick(&[
+        let parent = self
+            .model
+            .pick_table(&mut self.rng, |table| table.has_id_column())?
+            .name;
+        self.record_kind("foreign key");
+        let name = self.model.new_name("p");
+        let action = *self.rng.pick(&[
             "",
             " ON DELETE CASCADE",
             " ON DELETE SET NULL",
@@ -161,36 +173,36 @@ impl Grammar {
             " ON DELETE RESTRICT",
         ]);
         let deferred = *self
-            .chance
+            .rng
             .pick(&["", " DEFERRABLE INITIALLY DEFERRED", " DEFERRABLE INITIALLY DEFERRED"]);
         parts.push(format!("{name} INTEGER REFERENCES {parent}(id){action}{deferred}"));
-        columns.push(column(&name, Type::Integer));
+        columns.push(make_column(&name, ColumnType::Integer));
         Some(parent)
     }
 
     fn create_index(&mut self) -> Statement {
         if self.model.indexes.len() >= INDEXES_MAX {
-            return self.drop();
+            return self.drop_table_or_index();
         }
-        let Some(table) = self.model.pick(&mut self.chance, |table| table.is_ordinary()) else {
+        let Some(table) = self.model.pick_table(&mut self.rng, |table| table.is_ordinary()) else {
             return self.create_table();
         };
-        self.note("create index");
-        let name = self.model.name("i");
-        let unique = if self.chance.one_in(8) { "UNIQUE " } else { "" };
-        let one = self.chance.pick(&table.columns).name.clone();
-        let other = self.chance.pick(&table.columns).name.clone();
+        self.record_kind("create index");
+        let name = self.model.new_name("i");
+        let unique = if self.rng.one_in(8) { "UNIQUE " } else { "" };
+        let one = self.rng.pick(&table.columns).name.clone();
+        let other = self.rng.pick(&table.columns).name.clone();
         let mut sql = format!("CREATE {unique}INDEX {name} ON {}({one}", table.name);
-        if self.chance.one_in(3) {
-            self.note("expression index");
+        if self.rng.one_in(3) {
+            self.record_kind("expression index");
             sql += &format!(", length({other}) + 1, lower({one})");
         } else if one != other {
             sql += &format!(", {other} DESC");
         }
         sql += ")";
-        if self.chance.one_in(3) {
-            self.note("partial index");
-            sql += &format!(" WHERE {other} IS NOT NULL AND {one} > {}", self.small());
+        if self.rng.one_in(3) {
+            self.record_kind("partial index");
+            sql += &format!(" WHERE {other} IS NOT NULL AND {one} > {}", self.small_integer());
         }
         self.model.indexes.push(name.clone());
         self.created.push(name);
@@ -201,21 +213,21 @@ impl Grammar {
         if self.model.triggers.len() >= TRIGGERS_MAX {
             return self.drop_trigger();
         }
-        let Some(table) = self.model.pick(&mut self.chance, |table| table.is_ordinary()) else {
+        let Some(table) = self.model.pick_table(&mut self.rng, |table| table.is_ordinary()) else {
             return self.create_table();
         };
-        self.note("create trigger");
-        let name = self.model.name("tr");
-        let moment = *self.chance.pick(&["BEFORE", "AFTER"]);
-        let event = *self.chance.pick(&["INSERT", "UPDATE", "DELETE"]);
+        self.record_kind("create trigger");
+        let name = self.model.new_name("tr");
+        let timing = *self.rng.pick(&["BEFORE", "AFTER"]);
+        let event = *self.rng.pick(&["INSERT", "UPDATE", "DELETE"]);
         let prefix = if event == "DELETE" { "old." } else { "new." };
-        let mut sql = format!("CREATE TRIGGER {name} {moment} {event} ON {}", table.name);
-        if self.chance.one_in(2) {
-            sql += &format!(" WHEN {}", self.condition(&table.columns, prefix));
+        let mut sql = format!("CREATE TRIGGER {name} {timing} {event} ON {}", table.name);
+        if self.rng.one_in(2) {
+            sql += &format!(" WHEN {}", self.generate_condition(&table.columns, prefix));
         }
         sql += " BEGIN ";
-        for _ in 0..self.chance.between(1, 4) {
-            sql += &self.trigger_step(&name, &table, prefix);
+        for _ in 0..self.rng.between(1, 4) {
+            sql += &self.generate_trigger_step(&name, &table, prefix);
             sql += "; ";
         }
         sql += "END";
@@ -224,40 +236,40 @@ impl Grammar {
         Statement::new(sql)
     }
 
-    fn trigger_step(&mut self, name: &str, table: &Table, prefix: &str) -> String {
-        let other = self.model.pick(&mut self.chance, |other| {
-            other.is_ordinary() && other.name != table.name
-        });
-        let column = format!("{prefix}{}", self.chance.pick(&table.columns).name);
-        let small = self.small();
-        match (self.chance.below(7), other) {
+    fn generate_trigger_step(&mut self, name: &str, table: &TableModel, prefix: &str) -> String {
+        let other = self
+            .model
+            .pick_table(&mut self.rng, |other| other.is_ordinary() && other.name != table.name);
+        let column = format!("{prefix}{}", self.rng.pick(&table.columns).name);
+        let small = self.small_integer();
+        match (self.rng.below(7), other) {
             (0, _) => {
-                self.note("raise");
-                let how = *self.chance.pick(&["ROLLBACK, ", "ABORT, ", "FAIL, "]);
+                self.record_kind("raise");
+                let how = *self.rng.pick(&["ROLLBACK, ", "ABORT, ", "FAIL, "]);
                 format!("SELECT RAISE({how}'{name} says no') WHERE {column} = {small}")
             }
             (1, _) => {
-                self.note("raise");
+                self.record_kind("raise");
                 format!("SELECT RAISE(IGNORE) WHERE {column} = {small}")
             }
             (2, Some(other)) => {
-                let set = self.assignment(&other, &table.columns, prefix);
-                let condition = self.condition(&other.columns, "");
+                let set = self.generate_assignment(&other, &table.columns, prefix);
+                let condition = self.generate_condition(&other.columns, "");
                 format!("UPDATE {} SET {set} WHERE {condition}", other.name)
             }
             (3, Some(other)) => {
-                let key = self.chance.pick(&other.columns).name.clone();
+                let key = self.rng.pick(&other.columns).name.clone();
                 format!("DELETE FROM {} WHERE {key} = {column}", other.name)
             }
-            (4, Some(other)) if other.parent.is_none() => self.plain_insert(&other, "OR IGNORE "),
+            (4, Some(other)) if other.parent.is_none() => self.generate_plain_insert(&other, "OR IGNORE "),
             _ => {
-                self.note("counters");
-                self.note("now");
+                self.record_kind("counters");
+                self.record_kind("now");
                 format!(
                     "INSERT INTO audit(what, n, m, x) VALUES('{name} ' || quote({column}), {}, \
                      last_insert_rowid(), {})",
-                    self.changes(),
-                    self.total_changes()
+                    self.changes_expression(),
+                    self.total_changes_expression()
                 )
             }
         }
@@ -266,26 +278,26 @@ impl Grammar {
     fn create_view(&mut self, is_atomic: &mut bool) -> Vec<Statement> {
         let Some(table) = self
             .model
-            .pick(&mut self.chance, |table| table.is_ordinary() && table.parent.is_none())
+            .pick_table(&mut self.rng, |table| table.is_ordinary() && table.parent.is_none())
         else {
             return vec![self.create_table()];
         };
-        self.note("create view");
+        self.record_kind("create view");
         *is_atomic = true;
-        let name = self.model.name("v");
-        let columns: Vec<Column> = table.settable().into_iter().take(3).collect();
+        let name = self.model.new_name("v");
+        let columns: Vec<ColumnModel> = table.settable_columns().into_iter().take(3).collect();
         let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
-        let condition = self.condition(&table.columns, "");
+        let condition = self.generate_condition(&table.columns, "");
         let view = format!(
             "CREATE VIEW {name} AS SELECT {} FROM {} WHERE {condition}",
             names.join(", "),
             table.name
         );
         let mut statements = vec![Statement::new(view)];
-        let mut shape = Shape::View;
-        if self.chance.one_in(2) && !columns.is_empty() {
-            self.note("instead of");
-            shape = Shape::WritableView;
+        let mut shape = TableKind::View;
+        if self.rng.one_in(2) && !columns.is_empty() {
+            self.record_kind("instead of");
+            shape = TableKind::WritableView;
             let new: Vec<String> = names.iter().map(|name| format!("new.{name}")).collect();
             let first = names[0];
             let last = names[names.len() - 1];
@@ -311,70 +323,73 @@ impl Grammar {
                     format!("DELETE FROM {} WHERE {first} IS old.{first}", table.name),
                 ),
             ] {
-                let trigger = self.model.name("tv");
+                let trigger = self.model.new_name("tv");
                 statements.push(Statement::new(format!(
                     "CREATE TRIGGER {trigger} INSTEAD OF {event} ON {name} BEGIN {body}; END"
                 )));
             }
         }
-        self.made(Table {
+        self.add_table(TableModel {
             name,
-            shape,
+            kind: shape,
             columns,
             parent: None,
         });
         statements
     }
 
-    fn create_search(&mut self) -> Statement {
-        self.note("fts5");
-        let name = self.model.name("f");
-        let options = *self.chance.pick(&[
+    fn create_fts_table(&mut self) -> Statement {
+        self.record_kind("fts5");
+        let name = self.model.new_name("f");
+        let options = *self.rng.pick(&[
             "",
             ", prefix='2 3'",
             ", tokenize='porter'",
             ", detail=column",
             ", columnsize=0",
         ]);
-        let columns = vec![column("body", Type::Text), column("title", Type::Text)];
+        let columns = vec![
+            make_column("body", ColumnType::Text),
+            make_column("title", ColumnType::Text),
+        ];
         let sql = format!("CREATE VIRTUAL TABLE {name} USING fts5(body, title{options})");
-        self.made(Table {
+        self.add_table(TableModel {
             name,
-            shape: Shape::Search,
+            kind: TableKind::Fts,
             columns,
             parent: None,
         });
         Statement::new(sql)
     }
 
-    fn create_box(&mut self) -> Statement {
-        self.note("rtree");
-        let name = self.model.name("r");
-        let extra = *self.chance.pick(&["", ", +label TEXT"]);
+    fn create_rtree_table(&mut self) -> Statement {
+        self.record_kind("rtree");
+        let name = self.model.new_name("r");
+        let extra = *self.rng.pick(&["", ", +label TEXT"]);
         let sql = format!("CREATE VIRTUAL TABLE {name} USING rtree(id, x0, x1, y0, y1{extra})");
-        let columns = ["id", "x0", "x1", "y0", "y1"].map(|name| column(name, Type::Integer));
-        self.made(Table {
+        let columns = ["id", "x0", "x1", "y0", "y1"].map(|name| make_column(name, ColumnType::Integer));
+        self.add_table(TableModel {
             name,
-            shape: Shape::Box,
+            kind: TableKind::Rtree,
             columns: columns.to_vec(),
             parent: None,
         });
         Statement::new(sql)
     }
 
-    fn alter(&mut self) -> Statement {
-        let Some(table) = self.model.pick(&mut self.chance, |table| table.is_ordinary()) else {
+    fn alter_table(&mut self) -> Statement {
+        let Some(table) = self.model.pick_table(&mut self.rng, |table| table.is_ordinary()) else {
             return self.create_table();
         };
-        self.note("alter");
+        self.record_kind("alter");
         let last = table
             .columns
             .last()
             .map(|column| column.name.clone())
             .unwrap_or_default();
-        match self.chance.below(5) {
+        match self.rng.below(5) {
             0 => {
-                let name = self.model.name("t");
+                let name = self.model.new_name("t");
                 for it in &mut self.model.tables {
                     if it.name == table.name {
                         it.name.clone_from(&name);
@@ -386,7 +401,7 @@ impl Grammar {
                 Statement::new(format!("ALTER TABLE {} RENAME TO {name}", table.name))
             }
             1 if last != "id" => {
-                let name = self.model.name(if last.starts_with('p') { "p" } else { "c" });
+                let name = self.model.new_name(if last.starts_with('p') { "p" } else { "c" });
                 for it in self.model.tables.iter_mut().flat_map(|table| &mut table.columns) {
                     if it.name == last {
                         it.name.clone_from(&name);
@@ -405,51 +420,51 @@ impl Grammar {
                 Statement::new(sql)
             }
             _ => {
-                let name = self.model.name("c");
-                let kind = if table.shape == Shape::Strict { "INTEGER" } else { "" };
-                let default = *self.chance.pick(&["", " DEFAULT 5", " DEFAULT NULL"]);
+                let name = self.model.new_name("c");
+                let kind = if table.kind == TableKind::Strict { "INTEGER" } else { "" };
+                let default = *self.rng.pick(&["", " DEFAULT 5", " DEFAULT NULL"]);
                 if let Some(it) = self.model.tables.iter_mut().find(|it| it.name == table.name) {
-                    it.columns.push(column(&name, Type::Integer));
+                    it.columns.push(make_column(&name, ColumnType::Integer));
                 }
                 Statement::new(format!("ALTER TABLE {} ADD COLUMN {name} {kind}{default}", table.name))
             }
         }
     }
 
-    fn drop(&mut self) -> Statement {
-        self.note("drop");
-        let is_table = self.is_full() || self.chance.one_in(3);
+    fn drop_table_or_index(&mut self) -> Statement {
+        self.record_kind("drop");
+        let is_table = self.is_schema_full() || self.rng.one_in(3);
         if !is_table && !self.model.indexes.is_empty() {
-            let name = self.chance.pick(&self.model.indexes).clone();
-            self.model.forget(&name);
+            let name = self.rng.pick(&self.model.indexes).clone();
+            self.model.remove_object(&name);
             return Statement::new(format!("DROP INDEX IF EXISTS {name}"));
         }
-        let Some(table) = self.model.pick(&mut self.chance, |_| true) else {
+        let Some(table) = self.model.pick_table(&mut self.rng, |_| true) else {
             return self.create_table();
         };
-        self.model.forget(&table.name);
-        let what = match table.shape {
-            Shape::View | Shape::WritableView => "VIEW",
+        self.model.remove_object(&table.name);
+        let what = match table.kind {
+            TableKind::View | TableKind::WritableView => "VIEW",
             _ => "TABLE",
         };
         Statement::new(format!("DROP {what} IF EXISTS {}", table.name))
     }
 
     fn drop_trigger(&mut self) -> Statement {
-        self.note("drop");
-        let name = self.chance.pick(&self.model.triggers).clone();
-        self.model.forget(&name);
+        self.record_kind("drop");
+        let name = self.rng.pick(&self.model.triggers).clone();
+        self.model.remove_object(&name);
         Statement::new(format!("DROP TRIGGER IF EXISTS {name}"))
     }
 
-    fn made(&mut self, table: Table) {
+    fn add_table(&mut self, table: TableModel) {
         self.created.push(table.name.clone());
         self.model.tables.push(table);
     }
 }
 
-fn column(name: &str, kind: Type) -> Column {
-    Column {
+fn make_column(name: &str, kind: ColumnType) -> ColumnModel {
+    ColumnModel {
         name: name.to_owned(),
         kind,
         is_generated: false,

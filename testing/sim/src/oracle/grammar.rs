@@ -1,26 +1,28 @@
-//! Draws random requests over a schema that they make themselves.
+//! Generates random SQL requests against a schema that earlier requests created.
 //!
 //! ```text
-//!  request ─┬─ define: tables, views, indexes, triggers, FTS5, R-Tree; alter, drop     definitions
-//!           ├─ change: INSERT, UPDATE, DELETE, upsert, RETURNING, CTEs                 changes
-//!           ├─ ask: window functions, recursion, JSON, MATCH                           queries
-//!           └─ several of these, together or each for itself; what must fail           here
+//!  request ─┬─ DDL: tables, views, indexes, triggers, FTS5, R-Tree; ALTER, DROP     definitions
+//!           ├─ DML: INSERT, UPDATE, DELETE, upsert, RETURNING, CTEs                 changes
+//!           ├─ queries: window functions, recursion, JSON, MATCH                    queries
+//!           └─ atomic and non-atomic batches; statements that must fail             this module
 //! ```
 //!
-//! Most of it is valid; a tail is not, on purpose or because the model is behind.
+//! Most statements are valid. Some fail, either deliberately or because the schema model is out of date.
 
 use std::collections::BTreeSet;
 
-use command::request::{Kind, Parameter, Statement, Value};
+use command::request::{Parameter, RequestKind, Statement, Value};
 
-use crate::chance::Chance;
-use crate::oracle::model::{Model, Type};
+use crate::oracle::model::{ColumnType, SchemaModel};
+use crate::rng::SeededRng;
 
-/// Tables below which another is made before anything else, and beyond which one goes.
-const TABLES: std::ops::Range<usize> = 4..9;
+/// The target number of tables. While the schema has fewer ordinary tables than the start of this range, every request
+/// creates a table. Once the schema has four more tables and views than the end of the range, DDL requests drop one
+/// instead.
+const TABLE_COUNT_TARGET: std::ops::Range<usize> = 4..9;
 
-/// Kinds of statement that a run counts, each of which must come within some seeds.
-pub const KINDS: &[&str] = &[
+/// The statement kinds that are counted. A large enough range of seeds must cover all of them.
+pub const STATEMENT_KINDS: &[&str] = &[
     "alter",
     "atomic",
     "conflict clause",
@@ -33,7 +35,7 @@ pub const KINDS: &[&str] = &[
     "deferred foreign key",
     "delete",
     "drop",
-    "each for itself",
+    "non-atomic",
     "expression index",
     "failing",
     "foreign key",
@@ -54,7 +56,7 @@ pub const KINDS: &[&str] = &[
     "returning",
     "rtree",
     "setting",
-    "several in one text",
+    "multi-statement",
     "strict",
     "transaction",
     "update",
@@ -65,103 +67,108 @@ pub const KINDS: &[&str] = &[
     "without rowid",
 ];
 
-/// A request that nobody has sent yet.
+/// A generated request.
 #[derive(Clone, Debug)]
-pub struct Draft {
+pub struct GeneratedRequest {
     /// The statements of the request.
     pub statements: Vec<Statement>,
-    /// All succeed or fail together.
+    /// Whether the statements succeed or fail together.
     pub is_atomic: bool,
-    /// The kind of the request, which decides the rules that it follows.
-    pub kind: Kind,
+    /// Whether the request follows the rules of `/db/execute` or of `/db/request`.
+    pub kind: RequestKind,
     /// The kinds of statements in the request.
     pub kinds: BTreeSet<&'static str>,
-    /// Objects that exist if it succeeds.
+    /// The schema objects that the request creates if it succeeds.
     pub created: Vec<String>,
 }
 
-/// Draws requests, and tracks the schema that they make.
+/// Generates requests and tracks the schema that they create.
 pub struct Grammar {
-    pub(super) chance: Chance,
-    pub(super) model: Model,
-    /// A definition is being made: `changes()` within a trigger is another one (docs/reference/compatibility.md).
-    pub(super) is_defining: bool,
-    /// Virtual tables come.
-    pub(super) has_modules: bool,
-    /// Foreign keys are enforced. Then `total_changes()` does not come: the oracle runs DROP TABLE in a transaction, to see whether
-    /// it changes other tables, and SQLite counts otherwise there when the commit fails.
+    pub(super) rng: SeededRng,
+    pub(super) model: SchemaModel,
+    /// Set while generating DDL, because `changes()` behaves differently inside a trigger
+    /// (docs/reference/compatibility.md).
+    pub(super) is_generating_ddl: bool,
+    /// Whether this seed uses virtual tables.
+    pub(super) has_virtual_tables: bool,
+    /// Whether foreign keys are enforced. If so, `total_changes()` is never generated. With foreign keys, the oracle
+    /// wraps DROP TABLE in a transaction to detect changes to other tables, and that transaction alters
+    /// `total_changes()` if its commit fails.
     pub(super) foreign_keys: bool,
-    /// VACUUM comes; then `total_changes()` does not, which the oracle cannot keep right.
+    /// Whether this seed uses VACUUM. If so, `total_changes()` is never generated, because the oracle's emulation of
+    /// VACUUM increments that counter.
     pub(super) has_vacuum: bool,
-    /// `changes()` comes. The connection's own is disturbed by modules, and by DROP TABLE where foreign keys are enforced.
-    pub(super) has_changes: bool,
-    /// The kinds of statements in the request that is being made.
+    /// Whether this seed generates `changes()`. The function is left out if the seed uses virtual tables, foreign keys
+    /// or VACUUM, because their internal writes alter the connection's counter.
+    pub(super) uses_changes_function: bool,
+    /// The statement kinds in the request that is being generated.
     pub(super) kinds: BTreeSet<&'static str>,
     pub(super) created: Vec<String>,
 }
 
 impl Grammar {
-    /// The grammar of a seed.
-    pub fn new(mut chance: Chance, foreign_keys: bool) -> Grammar {
-        let has_modules = chance.one_in(2);
-        let has_vacuum = chance.one_in(2);
+    /// Creates a generator with a random subset of features.
+    pub fn new(mut rng: SeededRng, foreign_keys: bool) -> Grammar {
+        let has_virtual_tables = rng.one_in(2);
+        let has_vacuum = rng.one_in(2);
         Grammar {
-            has_modules,
+            has_virtual_tables,
             has_vacuum,
-            has_changes: !has_modules && !foreign_keys && !has_vacuum,
-            chance,
+            uses_changes_function: !has_virtual_tables && !foreign_keys && !has_vacuum,
+            rng,
             foreign_keys,
-            is_defining: false,
-            model: Model::default(),
+            is_generating_ddl: false,
+            model: SchemaModel::default(),
             kinds: BTreeSet::new(),
             created: Vec::new(),
         }
     }
 
-    /// Returns the statement that must run before all others: it creates a table that triggers write into.
-    pub fn prelude() -> Vec<Statement> {
+    /// Returns the setup SQL that must run before any generated request. It creates the `audit` table, which triggers
+    /// write to.
+    pub fn setup_statements() -> Vec<Statement> {
         vec![Statement::new(
             "CREATE TABLE IF NOT EXISTS audit(id INTEGER PRIMARY KEY AUTOINCREMENT, what, n, m, x, \
              at DEFAULT CURRENT_TIMESTAMP)",
         )]
     }
 
-    /// Something of this kind is in the request.
-    pub(super) fn note(&mut self, kind: &'static str) {
+    /// Records that the current request contains a statement of this kind.
+    pub(super) fn record_kind(&mut self, kind: &'static str) {
         self.kinds.insert(kind);
     }
 
-    /// Makes a request.
-    pub fn draft(&mut self) -> Draft {
+    /// Generates the next request.
+    pub fn generate(&mut self) -> GeneratedRequest {
         self.kinds.clear();
         self.created.clear();
-        let mut kind = if self.chance.one_in(2) {
-            Kind::Execute
+        let mut kind = if self.rng.one_in(2) {
+            RequestKind::Execute
         } else {
-            Kind::Request
+            RequestKind::Request
         };
-        let mut is_atomic = self.chance.one_in(2);
-        let statements = match self.choose() {
-            0 => vec![self.change()],
+        let mut is_atomic = self.rng.one_in(2);
+        let statements = match self.pick_request_type() {
+            0 => vec![self.generate_dml()],
             1 => {
-                kind = Kind::Request;
-                vec![self.query()]
+                kind = RequestKind::Request;
+                vec![self.generate_select()]
             }
-            2 => self.several(&mut is_atomic),
+            2 => self.generate_batch(&mut is_atomic),
             3 => {
-                self.is_defining = true;
-                let statements = self.define(&mut is_atomic);
-                self.is_defining = false;
+                self.is_generating_ddl = true;
+                let statements = self.generate_ddl(&mut is_atomic);
+                self.is_generating_ddl = false;
                 statements
             }
-            4 if self.chance.one_in(3) => vec![self.one_transaction()],
-            4 => vec![self.one_text()],
-            5 => vec![self.maintain()],
-            6 => self.fail(),
-            7 => self.defer(&mut is_atomic),
-            _ => vec![self.with_parameters()],
+            4 if self.rng.one_in(3) => vec![self.generate_transaction()],
+            4 => vec![self.generate_multi_statement()],
+            5 => vec![self.generate_maintenance_statement()],
+            6 => self.generate_failing_request(),
+            7 => self.insert_child_first(&mut is_atomic),
+            _ => vec![self.generate_parameterized_statement()],
         };
-        Draft {
+        GeneratedRequest {
             statements,
             is_atomic,
             kind,
@@ -170,12 +177,12 @@ impl Grammar {
         }
     }
 
-    fn choose(&mut self) -> u64 {
-        let ordinary = self.model.count(|table| table.is_ordinary());
-        if ordinary < TABLES.start {
+    fn pick_request_type(&mut self) -> u64 {
+        let ordinary = self.model.count_tables(|table| table.is_ordinary());
+        if ordinary < TABLE_COUNT_TARGET.start {
             return 3;
         }
-        self.chance.weighted(&[
+        self.rng.weighted(&[
             (44, 0),
             (10, 1),
             (18, 2),
@@ -188,106 +195,110 @@ impl Grammar {
         ])
     }
 
-    /// Something became of a request: its objects are not there if it failed, and its errors say what else is not.
-    pub fn learn(&mut self, draft: &Draft, errors: &[String]) {
+    /// Updates the schema model if `request` returned errors. Removes the objects that the request would have created,
+    /// and any objects that the errors report as missing.
+    pub fn record_errors(&mut self, request: &GeneratedRequest, errors: &[String]) {
         if errors.is_empty() {
             return;
         }
-        for name in &draft.created {
-            self.model.forget(name);
+        for name in &request.created {
+            self.model.remove_object(name);
         }
         for error in errors {
-            self.model.learn(error);
+            self.model.remove_missing_object(error);
         }
     }
 
-    /// There is room for no more tables.
-    pub(super) fn is_full(&self) -> bool {
-        self.model.tables.len() >= TABLES.end + 4
+    /// Returns whether the schema has reached its maximum number of tables.
+    pub(super) fn is_schema_full(&self) -> bool {
+        self.model.tables.len() >= TABLE_COUNT_TARGET.end + 4
     }
 
-    fn several(&mut self, is_atomic: &mut bool) -> Vec<Statement> {
-        self.note(if *is_atomic { "atomic" } else { "each for itself" });
-        let count = self.chance.between(2, 6);
+    fn generate_batch(&mut self, is_atomic: &mut bool) -> Vec<Statement> {
+        self.record_kind(if *is_atomic { "atomic" } else { "non-atomic" });
+        let count = self.rng.between(2, 6);
         let mut statements = Vec::new();
         for _ in 0..count {
-            statements.push(match self.chance.below(9) {
-                0 => self.query(),
-                1 => self.with_parameters(),
-                _ => self.change(),
+            statements.push(match self.rng.below(9) {
+                0 => self.generate_select(),
+                1 => self.generate_parameterized_statement(),
+                _ => self.generate_dml(),
             });
         }
-        if self.chance.one_in(5) {
-            let place = self.chance.index(statements.len());
-            statements[place] = self.failing();
+        if self.rng.one_in(5) {
+            let position = self.rng.index(statements.len());
+            statements[position] = self.generate_failing_statement();
         }
-        if self.chance.one_in(6) {
-            let place = self.chance.index(statements.len());
-            statements.insert(place, Statement::new(self.setting()));
+        if self.rng.one_in(6) {
+            let position = self.rng.index(statements.len());
+            statements.insert(position, Statement::new(self.generate_setting_pragma()));
         }
         statements
     }
 
-    /// A PRAGMA that changes what the statements behind it do. Rows without a parent do not come of it: what SQLite makes of
-    /// them later depends on what else its transaction holds. Nor do recursive triggers: plain SQLite has no budget that ends them.
-    fn setting(&mut self) -> String {
-        self.note("setting");
-        let on = *self.chance.pick(&["ON", "OFF"]);
+    /// Generates a PRAGMA that affects the statements after it.
+    ///
+    /// The PRAGMA never allows orphaned rows, because SQLite's later handling of such rows depends on what else is in
+    /// the transaction. It also never enables recursive triggers, because plain SQLite has no step budget to stop
+    /// infinite recursion.
+    fn generate_setting_pragma(&mut self) -> String {
+        self.record_kind("setting");
+        let on = *self.rng.pick(&["ON", "OFF"]);
         let name = *self
-            .chance
+            .rng
             .pick(&["case_sensitive_like", "ignore_check_constraints", "legacy_alter_table"]);
         format!("PRAGMA {name}={on}")
     }
 
-    /// BEGIN, statements, and an end.
-    fn one_transaction(&mut self) -> Statement {
-        self.note("transaction");
-        let count = self.chance.between(1, 4);
-        let texts: Vec<String> = (0..count).map(|_| self.change().sql).collect();
-        let end = *self.chance.pick(&["COMMIT", "COMMIT", "END", "ROLLBACK", "SELECT 1"]);
+    /// Generates one SQL string that starts with BEGIN, and commits, rolls back or leaves the transaction open.
+    fn generate_transaction(&mut self) -> Statement {
+        self.record_kind("transaction");
+        let count = self.rng.between(1, 4);
+        let texts: Vec<String> = (0..count).map(|_| self.generate_dml().sql).collect();
+        let end = *self.rng.pick(&["COMMIT", "COMMIT", "END", "ROLLBACK", "SELECT 1"]);
         Statement::new(format!("BEGIN; {}; {end}", texts.join("; ")))
     }
 
-    /// Several statements in one text.
-    fn one_text(&mut self) -> Statement {
-        self.note("several in one text");
-        let count = self.chance.between(2, 4);
-        let mut texts: Vec<String> = (0..count).map(|_| self.change().sql).collect();
-        if self.chance.one_in(5) {
+    /// Generates one SQL string with several statements.
+    fn generate_multi_statement(&mut self) -> Statement {
+        self.record_kind("multi-statement");
+        let count = self.rng.between(2, 4);
+        let mut texts: Vec<String> = (0..count).map(|_| self.generate_dml().sql).collect();
+        if self.rng.one_in(5) {
             texts.push("INSERT INTO nowhere VALUES(1)".to_owned());
         }
         let mut text = texts.join("; ");
-        text += *self.chance.pick(&["", ";", "; -- a remark"]);
+        text += *self.rng.pick(&["", ";", "; -- a remark"]);
         Statement::new(text)
     }
 
-    fn with_parameters(&mut self) -> Statement {
-        self.note("parameters");
+    fn generate_parameterized_statement(&mut self) -> Statement {
+        self.record_kind("parameters");
         let Some(table) = self
             .model
-            .pick(&mut self.chance, |table| table.is_ordinary() && table.parent.is_none())
+            .pick_table(&mut self.rng, |table| table.is_ordinary() && table.parent.is_none())
         else {
-            return self.query();
+            return self.generate_select();
         };
-        let columns = table.settable();
+        let columns = table.settable_columns();
         let Some(column) = columns.last() else {
-            return self.query();
+            return self.generate_select();
         };
         let key = table.columns[0].name.clone();
-        let sql = if self.chance.one_in(2) {
+        let sql = if self.rng.one_in(2) {
             format!("UPDATE {} SET {} = :v WHERE {key} > :k", table.name, column.name)
         } else {
             format!("UPDATE {} SET {} = ? WHERE {key} > ?", table.name, column.name)
         };
         let is_named = sql.contains(":v");
-        let value = self.bound(column.kind);
-        let key = Value::Integer(self.small().cast_signed());
+        let value = self.parameter_value(column.kind);
+        let key = Value::Integer(self.small_integer().cast_signed());
         let mut parameters = if is_named {
             vec![Parameter::named("k", key), Parameter::named("v", value)]
         } else {
             vec![Parameter::positional(value), Parameter::positional(key)]
         };
-        if self.chance.one_in(12) {
+        if self.rng.one_in(12) {
             parameters.pop();
         }
         Statement {
@@ -297,90 +308,93 @@ impl Grammar {
         }
     }
 
-    fn bound(&mut self, kind: Type) -> Value {
-        let small = self.small();
+    fn parameter_value(&mut self, kind: ColumnType) -> Value {
+        let small = self.small_integer();
         match kind {
-            Type::Integer => Value::Integer(small.cast_signed() - 3),
-            Type::Text => Value::Text(format!("bound{small}")),
-            Type::Real => Value::Real(small as f64 / 8.0),
-            Type::Blob => Value::Blob(vec![small as u8; 3].into()),
-            Type::Any => Value::Text(format!("any{small}")),
+            ColumnType::Integer => Value::Integer(small.cast_signed() - 3),
+            ColumnType::Text => Value::Text(format!("bound{small}")),
+            ColumnType::Real => Value::Real(small as f64 / 8.0),
+            ColumnType::Blob => Value::Blob(vec![small as u8; 3].into()),
+            ColumnType::Any => Value::Text(format!("any{small}")),
         }
     }
 
-    fn maintain(&mut self) -> Statement {
-        let small = self.small();
-        let table = self.model.pick(&mut self.chance, |table| table.is_ordinary());
+    fn generate_maintenance_statement(&mut self) -> Statement {
+        let small = self.small_integer();
+        let table = self.model.pick_table(&mut self.rng, |table| table.is_ordinary());
         let table = table.map_or("audit".to_owned(), |table| table.name);
-        match self.chance.below(12) {
+        match self.rng.below(12) {
             0 | 1 if self.has_vacuum => {
-                self.note("vacuum");
+                self.record_kind("vacuum");
                 Statement::new("VACUUM")
             }
             2 => {
-                self.note("maintenance");
+                self.record_kind("maintenance");
                 Statement::new("ANALYZE")
             }
             3 => {
-                self.note("maintenance");
+                self.record_kind("maintenance");
                 Statement::new(format!("REINDEX {table}"))
             }
             4 => {
-                self.note("pragma");
+                self.record_kind("pragma");
                 Statement::new(format!("PRAGMA user_version = {small}"))
             }
             5 => {
-                self.note("pragma");
+                self.record_kind("pragma");
                 Statement::new(format!("PRAGMA application_id = {small}"))
             }
             6 => {
-                self.note("pragma");
+                self.record_kind("pragma");
                 Statement::new(format!("PRAGMA table_info({table})"))
             }
             7 => {
-                self.note("pragma");
+                self.record_kind("pragma");
                 Statement::new(format!("PRAGMA foreign_key_list({table})"))
             }
-            8 => Statement::new(self.setting()),
-            9 if self.foreign_keys => self.drop_unenforced(),
+            8 => Statement::new(self.generate_setting_pragma()),
+            9 if self.foreign_keys => self.drop_with_foreign_keys_off(),
             _ => {
-                self.note("maintenance");
+                self.record_kind("maintenance");
                 Statement::new("DELETE FROM audit WHERE id < (SELECT max(id) FROM audit) - 40")
             }
         }
     }
 
-    /// Drops a table whose rows others may refer to, and then those.
-    fn drop_unenforced(&mut self) -> Statement {
-        self.note("setting");
-        let Some(parent) = self.model.pick(&mut self.chance, |table| table.has_id()) else {
-            return Statement::new(self.setting());
+    /// Drops a parent table and then its child tables, with foreign keys disabled.
+    fn drop_with_foreign_keys_off(&mut self) -> Statement {
+        self.record_kind("setting");
+        let Some(parent) = self.model.pick_table(&mut self.rng, |table| table.has_id_column()) else {
+            return Statement::new(self.generate_setting_pragma());
         };
-        let mut gone = vec![parent.name];
+        let mut dropped = vec![parent.name];
         while let Some(child) = self.model.tables.iter().find(|table| {
-            let refers = table.parent.as_ref().is_some_and(|parent| gone.contains(parent));
-            refers && !gone.contains(&table.name)
+            let refers = table.parent.as_ref().is_some_and(|parent| dropped.contains(parent));
+            refers && !dropped.contains(&table.name)
         }) {
-            gone.push(child.name.clone());
+            dropped.push(child.name.clone());
         }
-        let drops: Vec<String> = gone.iter().map(|name| format!("DROP TABLE IF EXISTS {name}")).collect();
-        for name in &gone {
-            self.model.forget(name);
+        let drops: Vec<String> = dropped
+            .iter()
+            .map(|name| format!("DROP TABLE IF EXISTS {name}"))
+            .collect();
+        for name in &dropped {
+            self.model.remove_object(name);
         }
         Statement::new(format!("PRAGMA foreign_keys=OFF; {}", drops.join("; ")))
     }
 
-    fn fail(&mut self) -> Vec<Statement> {
-        vec![self.failing()]
+    fn generate_failing_request(&mut self) -> Vec<Statement> {
+        vec![self.generate_failing_statement()]
     }
 
     /// Returns a statement that cannot succeed, for one of several reasons.
-    fn failing(&mut self) -> Statement {
-        self.note("failing");
-        let small = self.small();
-        let table = self.model.pick(&mut self.chance, |table| table.is_ordinary());
+    fn generate_failing_statement(&mut self) -> Statement {
+        self.record_kind("failing");
+        let small = self.small_integer();
+        let table = self.model.pick_table(&mut self.rng, |table| table.is_ordinary());
         let table = table.map_or("audit".to_owned(), |table| table.name);
-        Statement::new(match self.chance.below(12) {
+        Statement::new(match self.rng.below(12) {
             0 => "INSERT INTO nowhere VALUES(1)".to_owned(),
             1 => format!("UPDATE {table} SET no_column = {small}"),
             2 => "this is no statement".to_owned(),
@@ -396,32 +410,32 @@ impl Grammar {
         })
     }
 
-    /// A child before its parent, who may or may not come.
-    fn defer(&mut self, is_atomic: &mut bool) -> Vec<Statement> {
-        let parent = self.model.pick(&mut self.chance, |table| table.parent.is_some());
+    /// Inserts a child row before its parent row, and sometimes omits the parent.
+    fn insert_child_first(&mut self, is_atomic: &mut bool) -> Vec<Statement> {
+        let parent = self.model.pick_table(&mut self.rng, |table| table.parent.is_some());
         let Some(child) = parent else {
-            return vec![self.change()];
+            return vec![self.generate_dml()];
         };
-        self.note("deferred foreign key");
-        *is_atomic = !self.chance.one_in(3);
+        self.record_kind("deferred foreign key");
+        *is_atomic = !self.rng.one_in(3);
         let parent = child.parent.clone().unwrap_or_default();
         let column = child.columns.iter().find(|column| column.name.starts_with('p'));
         let column = column.map_or("p".to_owned(), |column| column.name.clone());
-        let id = 1000 + self.small();
+        let id = 1000 + self.small_integer();
         let mut statements = Vec::new();
-        if self.chance.one_in(2) {
+        if self.rng.one_in(2) {
             statements.push(Statement::new("PRAGMA defer_foreign_keys = ON"));
         }
         statements.push(Statement::new(format!(
             "INSERT INTO {}({column}) VALUES({id})",
             child.name
         )));
-        if self.chance.one_in(2) {
+        if self.rng.one_in(2) {
             statements.push(Statement::new(
                 "INSERT INTO audit(what) VALUES('between child and parent')",
             ));
         }
-        if !self.chance.one_in(3) {
+        if !self.rng.one_in(3) {
             statements.push(Statement::new(format!(
                 "INSERT OR IGNORE INTO {parent}(id) VALUES({id})"
             )));

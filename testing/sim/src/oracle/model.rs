@@ -1,13 +1,13 @@
-//! Tracks what the generator believes to be in the database: names, shapes and columns, so that most of what it says is
-//! valid.
+//! The generator's model of the schema, which lets it produce mostly valid SQL.
 //!
-//! It may be wrong, since nobody knows what became of a request whose node died. What turns out not to exist is forgotten.
+//! The model can be wrong, because a request has an unknown outcome if its node crashes. An object is removed from the
+//! model when an error shows that it does not exist.
 
-use crate::chance::Chance;
+use crate::rng::SeededRng;
 
 /// The type of the values in a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Type {
+pub enum ColumnType {
     /// Integers.
     Integer,
     /// Text.
@@ -16,138 +16,141 @@ pub enum Type {
     Real,
     /// Bytes.
     Blob,
-    /// Anything.
+    /// Values of any type.
     Any,
 }
 
 /// A column.
 #[derive(Clone, Debug)]
-pub struct Column {
+pub struct ColumnModel {
     /// The name in SQL.
     pub name: String,
     /// The type of the column's values.
-    pub kind: Type,
-    /// SQLite computes it.
+    pub kind: ColumnType,
+    /// Whether this is a generated column.
     pub is_generated: bool,
 }
 
 /// The kind of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shape {
+pub enum TableKind {
     /// With `id INTEGER PRIMARY KEY` as its first column.
     Rowid,
     /// WITHOUT ROWID, with a primary key of the first two columns.
-    Keyed,
+    WithoutRowid,
     /// STRICT, with `id INTEGER PRIMARY KEY` as its first column.
     Strict,
-    /// Nothing but columns.
-    Loose,
+    /// Without a primary key.
+    NoPrimaryKey,
     /// FTS5.
-    Search,
+    Fts,
     /// R-Tree.
-    Box,
+    Rtree,
     /// A view without triggers.
     View,
     /// A view with INSTEAD OF triggers.
     WritableView,
 }
 
-/// A table, or what stands for one.
+/// A table, virtual table or view.
 #[derive(Clone, Debug)]
-pub struct Table {
+pub struct TableModel {
     /// The name in SQL.
     pub name: String,
     /// The kind of the table.
-    pub shape: Shape,
+    pub kind: TableKind,
     /// The table's columns.
-    pub columns: Vec<Column>,
-    /// The first table that its foreign key names.
+    pub columns: Vec<ColumnModel>,
+    /// The parent table that this table's foreign key references, if it has one.
     pub parent: Option<String>,
 }
 
-/// Tables, views and modules, as the generator believes them to be.
+/// The schema objects that are assumed to exist.
 #[derive(Default)]
-pub struct Model {
+pub struct SchemaModel {
     /// Tables and views.
-    pub tables: Vec<Table>,
+    pub tables: Vec<TableModel>,
     /// Indexes.
     pub indexes: Vec<String>,
     /// Triggers.
     pub triggers: Vec<String>,
-    next: u64,
+    name_counter: u64,
 }
 
-impl Table {
-    /// SQLite's own, with rows that are stored.
+impl TableModel {
+    /// Returns whether this is an ordinary table, as opposed to a view or a virtual table.
     pub fn is_ordinary(&self) -> bool {
-        matches!(self.shape, Shape::Rowid | Shape::Keyed | Shape::Strict | Shape::Loose)
+        matches!(
+            self.kind,
+            TableKind::Rowid | TableKind::WithoutRowid | TableKind::Strict | TableKind::NoPrimaryKey
+        )
     }
 
     /// Returns whether the table's first column is its rowid.
-    pub fn has_id(&self) -> bool {
-        matches!(self.shape, Shape::Rowid | Shape::Strict)
+    pub fn has_id_column(&self) -> bool {
+        matches!(self.kind, TableKind::Rowid | TableKind::Strict)
     }
 
-    /// Rows may be put into it as into any table.
+    /// Returns whether generic INSERT, UPDATE and DELETE statements work on this table.
     pub fn is_writable(&self) -> bool {
-        self.is_ordinary() || self.shape == Shape::WritableView
+        self.is_ordinary() || self.kind == TableKind::WritableView
     }
 
-    /// The columns that a statement may set, without the first of those with an id.
-    pub fn settable(&self) -> Vec<Column> {
-        let skipped = usize::from(self.has_id());
+    /// Returns the columns that a statement can set, excluding the `id` column.
+    pub fn settable_columns(&self) -> Vec<ColumnModel> {
+        let skipped = usize::from(self.has_id_column());
         let columns = self.columns.iter().skip(skipped);
         columns.filter(|column| !column.is_generated).cloned().collect()
     }
 }
 
-impl Model {
-    /// A new name.
-    pub fn name(&mut self, prefix: &str) -> String {
-        self.next += 1;
-        format!("{prefix}{}", self.next)
+impl SchemaModel {
+    /// Returns a new unique name.
+    pub fn new_name(&mut self, prefix: &str) -> String {
+        self.name_counter += 1;
+        format!("{prefix}{}", self.name_counter)
     }
 
-    /// Some table of those that `is_fit`.
-    pub fn pick(&self, chance: &mut Chance, is_fit: impl Fn(&Table) -> bool) -> Option<Table> {
-        let fit: Vec<&Table> = self.tables.iter().filter(|table| is_fit(table)).collect();
-        (!fit.is_empty()).then(|| (*chance.pick(&fit)).clone())
+    /// Picks a random table that satisfies `predicate`.
+    pub fn pick_table(&self, rng: &mut SeededRng, predicate: impl Fn(&TableModel) -> bool) -> Option<TableModel> {
+        let matching: Vec<&TableModel> = self.tables.iter().filter(|table| predicate(table)).collect();
+        (!matching.is_empty()).then(|| (*rng.pick(&matching)).clone())
     }
 
-    /// Returns the number of tables that `is_fit` accepts.
-    pub fn count(&self, is_fit: impl Fn(&Table) -> bool) -> usize {
-        self.tables.iter().filter(|table| is_fit(table)).count()
+    /// Counts the tables that satisfy `predicate`.
+    pub fn count_tables(&self, predicate: impl Fn(&TableModel) -> bool) -> usize {
+        self.tables.iter().filter(|table| predicate(table)).count()
     }
 
-    /// An object is gone, or has never been; what rests on it goes too.
-    pub fn forget(&mut self, name: &str) {
+    /// Removes the table, index or trigger called `name`.
+    pub fn remove_object(&mut self, name: &str) {
         self.tables.retain(|table| table.name != name);
         self.indexes.retain(|index| index != name);
         self.triggers.retain(|trigger| trigger != name);
     }
 
-    /// A column is gone.
-    pub fn forget_column(&mut self, name: &str) {
+    /// Removes a column, and every table that has fewer than two columns left.
+    pub fn remove_column(&mut self, name: &str) {
         for table in &mut self.tables {
             table.columns.retain(|column| column.name != name);
         }
         self.tables.retain(|table| table.columns.len() > 1);
     }
 
-    /// Learns from an error's text what is not there.
-    pub fn learn(&mut self, error: &str) {
-        for (head, is_column) in [
+    /// Removes the table or column that `error` reports as missing.
+    pub fn remove_missing_object(&mut self, error: &str) {
+        for (prefix, is_column) in [
             ("no such table: ", false),
             ("no such column: ", true),
             ("has no column named ", true),
         ] {
-            if let Some((_, name)) = error.split_once(head) {
+            if let Some((_, name)) = error.split_once(prefix) {
                 let name = name.split([' ', ':']).next().unwrap_or_default();
                 let name = name.rsplit('.').next().unwrap_or_default();
                 if is_column {
-                    self.forget_column(name);
+                    self.remove_column(name);
                 } else {
-                    self.forget(name);
+                    self.remove_object(name);
                 }
             }
         }

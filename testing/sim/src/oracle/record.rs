@@ -1,155 +1,157 @@
-//! Records what the oracle knows of a run: the entries that nodes applied, what clients were told, and what nodes held.
+//! Records the oracle's input: the entries that nodes applied, the replies that clients received, and samples of node
+//! contents.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use command::entry::Action;
+use command::entry::CommandAction;
 use command::request::{WriteReply, WriteRequest};
 use parking_lot::Mutex;
 #[cfg(debug_assertions)]
-use store::apply::listen;
-use store::apply::{Body, Entry};
+use store::apply::set_batch_listener;
+use store::apply::{Entry, EntryBody};
 
-use crate::chance::Chance;
-use crate::counts::Counts;
-use crate::oracle::Contents;
-use crate::oracle::grammar::{Draft, Grammar};
+use crate::counts::EventCounts;
+use crate::oracle::DatabaseContents;
+use crate::oracle::grammar::{GeneratedRequest, Grammar};
+use crate::rng::SeededRng;
 
-/// The part of a world that is the oracle's.
+/// The oracle's state during a run.
 pub struct Oracle {
-    /// Makes requests.
+    /// The request generator.
     pub grammar: Mutex<Grammar>,
-    record: Arc<Mutex<Record>>,
+    recording: Arc<Mutex<Recording>>,
 }
 
 /// The record of a run, which is compared with plain SQLite at the end.
 #[derive(Default)]
-pub struct Record {
-    /// By log index.
-    pub entries: BTreeMap<u64, Fed>,
-    /// In the order in which clients heard them.
-    pub answers: Vec<Answer>,
-    /// In the order in which they were seen.
-    pub sights: Vec<Sight>,
-    /// Two nodes applied different entries at one index.
+pub struct Recording {
+    /// The applied entries, by log index.
+    pub entries: BTreeMap<u64, AppliedEntry>,
+    /// The replies, in the order in which clients received them.
+    pub replies: Vec<ReceivedReply>,
+    /// The content samples, in the order in which they were taken.
+    pub samples: Vec<ContentSample>,
+    /// Violations in which two nodes applied different entries at the same index.
     pub contradictions: Vec<String>,
     batches: u64,
-    batches_of_several: u64,
+    multi_entry_batches: u64,
 }
 
-/// An entry as the log gave it to apply.
+/// A log entry, as it was passed to a node's applier.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Fed {
+pub struct AppliedEntry {
     /// The entry's term.
     pub term: u64,
-    /// The write that it carries, if it carries one.
+    /// The entry's write, if any.
     pub write: Option<WriteRequest>,
-    /// From here on foreign keys are enforced, or not, if it changes that.
+    /// The new foreign key setting, if the entry changes it.
     pub foreign_keys: Option<bool>,
 }
 
-/// An answer that a client received.
-pub struct Answer {
+/// A reply that a client received.
+pub struct ReceivedReply {
     /// The request that the client had sent.
-    pub draft: Draft,
+    pub request: GeneratedRequest,
     /// The reply, with the index of its entry.
     pub reply: WriteReply,
 }
 
-/// The content that a node held after an entry.
-pub struct Sight {
-    /// The node.
+/// A node's full content at one log index.
+pub struct ContentSample {
+    /// The name of the node's process.
     pub node: String,
-    /// The last entry in it.
+    /// The index of the last applied entry.
     pub index: u64,
     /// The complete content.
-    pub contents: Contents,
+    pub contents: DatabaseContents,
 }
 
-/// Does nothing: a release build shows nobody what it applies, and has no oracle.
+/// Does nothing. Release builds have no apply hook, and cannot run the oracle.
 #[cfg(not(debug_assertions))]
-fn listen(_: impl FnMut(&[Entry]) + 'static) {}
+fn set_batch_listener(_: impl FnMut(&[Entry]) + 'static) {}
 
 impl Oracle {
-    /// An oracle that has seen nothing.
-    pub fn new(chance: Chance, foreign_keys: bool) -> Oracle {
+    /// Creates an oracle with an empty recording.
+    pub fn new(rng: SeededRng, foreign_keys: bool) -> Oracle {
         Oracle {
-            grammar: Mutex::new(Grammar::new(chance, foreign_keys)),
-            record: Arc::default(),
+            grammar: Mutex::new(Grammar::new(rng, foreign_keys)),
+            recording: Arc::default(),
         }
     }
 
-    /// Hears from now on what the nodes of this thread apply.
-    pub fn listen(&self) {
-        let record = self.record.clone();
-        listen(move |batch| record.lock().feed(batch));
+    /// Starts recording the entries that nodes apply on this thread.
+    pub fn start_recording(&self) {
+        let recording = self.recording.clone();
+        set_batch_listener(move |batch| recording.lock().record_batch(batch));
     }
 
-    /// A client was told something.
-    pub fn answer(&self, draft: Draft, reply: WriteReply) {
-        self.record.lock().answers.push(Answer { draft, reply });
+    /// Records a reply that a client received.
+    pub fn record_reply(&self, request: GeneratedRequest, reply: WriteReply) {
+        self.recording.lock().replies.push(ReceivedReply { request, reply });
     }
 
-    /// A node was seen.
-    pub fn sight(&self, sight: Sight) {
-        self.record.lock().sights.push(sight);
+    /// Records a sample of a node's content.
+    pub fn record_sample(&self, sample: ContentSample) {
+        self.recording.lock().samples.push(sample);
     }
 
-    /// Compares everything with plain SQLite; answers what differs, and counts.
-    pub fn check(&self, foreign_keys: bool, counts: &Counts) -> Vec<String> {
-        // A difference is searched for with an apply core of its own.
-        listen(|_| ());
-        let record = self.record.lock();
-        counts.add_many("entries", record.entries.len() as u64);
-        counts.add_many("batches", record.batches);
-        counts.add_many("batches of several", record.batches_of_several);
-        crate::oracle::verdict::check(&record, foreign_keys, counts)
+    /// Replays the recording on plain SQLite, and returns the mismatches.
+    pub fn check(&self, foreign_keys: bool, counts: &EventCounts) -> Vec<String> {
+        // Stop recording, because shrinking a failing case applies entries on this thread, and those must not be
+        // recorded.
+        set_batch_listener(|_| ());
+        let recording = self.recording.lock();
+        counts.add_many("entries", recording.entries.len() as u64);
+        counts.add_many("batches", recording.batches);
+        counts.add_many("multi-entry batches", recording.multi_entry_batches);
+        crate::oracle::compare::check_recording(&recording, foreign_keys, counts)
     }
 }
 
-impl Record {
-    fn feed(&mut self, batch: &[Entry]) {
+impl Recording {
+    fn record_batch(&mut self, batch: &[Entry]) {
         self.batches += 1;
-        self.batches_of_several += u64::from(batch.len() > 1);
+        self.multi_entry_batches += u64::from(batch.len() > 1);
         for entry in batch {
-            let fed = Fed {
+            let applied = AppliedEntry {
                 term: entry.position.term,
-                write: write_of(&entry.body),
-                foreign_keys: change_of(&entry.body),
+                write: write_request_of(&entry.body),
+                foreign_keys: foreign_keys_change(&entry.body),
             };
             let index = entry.position.index;
-            let known = self.entries.entry(index).or_insert_with(|| fed.clone());
-            if *known != fed {
+            let known = self.entries.entry(index).or_insert_with(|| applied.clone());
+            if *known != applied {
                 self.contradictions
-                    .push(format!("entry {index} was applied as {known:?} and as {fed:?}"));
+                    .push(format!("entry {index} was applied as {known:?} and as {applied:?}"));
             }
         }
     }
 }
 
-fn write_of(body: &Body) -> Option<WriteRequest> {
+fn write_request_of(body: &EntryBody) -> Option<WriteRequest> {
     match body {
-        Body::Blank | Body::Membership(_) => None,
-        Body::Command(command) => match &command.action {
-            Some(Action::Write(write)) => Some(write.clone()),
+        EntryBody::Blank | EntryBody::Membership(_) => None,
+        EntryBody::Command(command) => match &command.action {
+            Some(CommandAction::Write(write)) => Some(write.clone()),
             Some(
-                Action::Skip(_)
-                | Action::Settings(_)
-                | Action::Chunk(_)
-                | Action::Load(_)
-                | Action::Verify(_)
-                | Action::Change(_)
-                | Action::Transaction(_)
-                | Action::Abort(_),
+                CommandAction::Skip(_)
+                | CommandAction::Settings(_)
+                | CommandAction::Chunk(_)
+                | CommandAction::Load(_)
+                | CommandAction::Verify(_)
+                | CommandAction::ChangeSettings(_)
+                | CommandAction::Transaction(_)
+                | CommandAction::Abort(_),
             )
             | None => None,
         },
     }
 }
 
-fn change_of(body: &Body) -> Option<bool> {
-    let Body::Command(command) = body else { return None };
-    let Some(Action::Change(change)) = &command.action else {
+fn foreign_keys_change(body: &EntryBody) -> Option<bool> {
+    let EntryBody::Command(command) = body else { return None };
+    let Some(CommandAction::ChangeSettings(change)) = &command.action else {
         return None;
     };
     change.foreign_keys

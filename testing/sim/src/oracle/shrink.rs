@@ -1,85 +1,89 @@
-//! Shrinks a difference: removes entries as long as apply alone still differs from plain SQLite.
+//! Shrinks a failing test case. The entries are replayed on a standalone `Applier`, without a cluster, and entries are
+//! removed one group at a time as long as the result still differs from plain SQLite.
 //!
-//! What only a cluster shows does not come back here; then all entries are told. But for its batches and restarts: apply
-//! alone must come to the same whatever they are.
+//! A mismatch that occurs only in a cluster cannot be reproduced this way, and is reported with all entries. This
+//! module also checks that the applier reaches the same state regardless of batch boundaries and restarts (D3).
 
 use std::fmt::Write as _;
 use std::sync::Arc;
 
 use command::Position;
-use command::entry::{Action, Command};
-use command::request::{Kind, Value, WriteRequest};
-use sqlite::Options;
-use store::apply::{Applier, Body, Entry};
+use command::entry::{Command, CommandAction};
+use command::request::{RequestKind, Value, WriteRequest};
+use sqlite::DatabaseOptions;
+use store::apply::{Applier, Entry, EntryBody};
 
-use crate::oracle::contents::Contents;
-use crate::oracle::plain::{Plain, Ran};
-use crate::oracle::verdict;
+use crate::oracle::compare;
+use crate::oracle::contents::DatabaseContents;
+use crate::oracle::reference::{EntryResult, ReferenceDatabase};
 
-/// Runs of a list that may be spent.
-const RUNS_MAX: usize = 400;
+/// Maximum number of replays while shrinking.
+const REPLAYS_MAX: usize = 400;
 
-/// Entries in a transaction of apply's, in its two ways to be tried.
-const BATCHES: [usize; 2] = [1, 64];
+/// The batch sizes with which to try to reproduce a mismatch.
+const BATCH_SIZES: [usize; 2] = [1, 64];
 
-/// The way in which a log is applied to a database.
+/// How a log is fed to the applier.
 #[derive(Clone, Copy)]
-struct Manner {
-    /// Entries in a transaction.
-    batch: usize,
-    /// Each batch has a process of its own.
+struct ApplyMode {
+    /// Entries per transaction.
+    batch_size: usize,
+    /// Whether the applier restarts before each batch.
     restarts: bool,
 }
 
-/// The reference for all other ways: one process applies entry by entry. The others must come to the same result.
-const PLAINLY: Manner = Manner {
-    batch: 1,
+/// The baseline, which applies entries one by one without restarts.
+const BASELINE_MODE: ApplyMode = ApplyMode {
+    batch_size: 1,
     restarts: false,
 };
 
-/// Others.
-const MANNERS: [Manner; 2] = [
-    Manner {
-        batch: 24,
+/// The modes that must reach the same state as the baseline.
+const COMPARED_MODES: [ApplyMode; 2] = [
+    ApplyMode {
+        batch_size: 24,
         restarts: true,
     },
-    Manner {
-        batch: 64,
+    ApplyMode {
+        batch_size: 64,
         restarts: false,
     },
 ];
 
-/// Query for the counters and the effect in `sqlite_quorlite`. The effect covers all entries so far.
-const REMEMBERED: &str = "SELECT last_rowid, changes, total_changes, effect, clock_us FROM sqlite_quorlite";
+/// Reads the counters and the effect hash from `sqlite_quorlite`. The effect hash covers all entries so far.
+const APPLY_STATE_SQL: &str = "SELECT last_rowid, changes, total_changes, effect, clock_us FROM sqlite_quorlite";
 
-/// The entries as SQL text, as few as still show a difference.
-pub fn told(writes: &[WriteRequest], foreign_keys: bool) -> String {
-    for batch in BATCHES {
-        let differs = |writes: &[WriteRequest]| differs(writes, foreign_keys, batch);
-        if let Some((left, found)) = fewest(writes, differs) {
+/// Shrinks `writes` to a minimal list that still shows a mismatch, and formats it as SQL.
+pub fn shrink_and_format_report(writes: &[WriteRequest], foreign_keys: bool) -> String {
+    for batch in BATCH_SIZES {
+        let differs = |writes: &[WriteRequest]| find_mismatch(writes, foreign_keys, batch);
+        if let Some((left, mismatch)) = shrink_writes(writes, differs) {
             return format!(
-                "-- apply alone differs, in batches of {batch}: {}\n{}",
-                found.what,
-                script(&left, foreign_keys)
+                "-- also reproducible without a cluster, in batches of {batch} entries: {}\n{}",
+                mismatch.description,
+                format_script(&left, foreign_keys)
             );
         }
     }
-    format!("-- apply alone does not differ\n{}", script(writes, foreign_keys))
+    format!(
+        "-- not reproducible without a cluster\n{}",
+        format_script(writes, foreign_keys)
+    )
 }
 
-/// Reduces `writes` to as few as possible in which `search` still finds a difference, and returns them with that
-/// difference. Returns `None` if there is no difference.
-pub fn fewest(
+/// Shrinks `writes` by removing ever smaller runs of entries while `search` still finds a mismatch. Returns the
+/// remaining writes and their mismatch, or `None` if there is no mismatch to begin with.
+pub fn shrink_writes(
     writes: &[WriteRequest],
-    search: impl Fn(&[WriteRequest]) -> Option<Found>,
-) -> Option<(Vec<WriteRequest>, Found)> {
-    let mut found = search(writes)?;
-    let mut left = writes[..found.entries].to_vec();
+    search: impl Fn(&[WriteRequest]) -> Option<Mismatch>,
+) -> Option<(Vec<WriteRequest>, Mismatch)> {
+    let mut mismatch = search(writes)?;
+    let mut left = writes[..mismatch.entries].to_vec();
     let mut size = left.len().div_ceil(2);
     let mut runs = 0;
     while size > 0 {
         let mut start = 0;
-        while start < left.len() && runs < RUNS_MAX {
+        while start < left.len() && runs < REPLAYS_MAX {
             let mut fewer = left.clone();
             fewer.drain(start..(start + size).min(left.len()));
             runs += 1;
@@ -87,157 +91,161 @@ pub fn fewest(
                 Some(again) => {
                     fewer.truncate(again.entries);
                     left = fewer;
-                    found = again;
+                    mismatch = again;
                 }
                 None => start += size,
             }
         }
         size /= 2;
     }
-    Some((left, found))
+    Some((left, mismatch))
 }
 
-/// A difference, and after how many entries it showed.
-pub struct Found {
-    /// The number of entries.
+/// A mismatch between the applier and its reference.
+pub struct Mismatch {
+    /// Number of entries that were applied when the mismatch appeared.
     pub entries: usize,
-    /// In words.
-    pub what: String,
+    /// A description of the mismatch.
+    pub description: String,
 }
 
-/// Runs `writes` through apply and through plain SQLite.
-pub fn differs(writes: &[WriteRequest], foreign_keys: bool, batch: usize) -> Option<Found> {
-    run(writes, foreign_keys, batch).unwrap_or_else(|problem| {
-        Some(Found {
+/// Applies `writes` in batches of `batch` entries and also runs them on plain SQLite. Returns the first mismatch, if
+/// any.
+pub fn find_mismatch(writes: &[WriteRequest], foreign_keys: bool, batch: usize) -> Option<Mismatch> {
+    apply_and_compare(writes, foreign_keys, batch).unwrap_or_else(|error| {
+        Some(Mismatch {
             entries: writes.len(),
-            what: problem,
+            description: error,
         })
     })
 }
 
-fn run(writes: &[WriteRequest], foreign_keys: bool, batch: usize) -> Result<Option<Found>, String> {
-    let folder = crate::run::scratch().map_err(|error| error.to_string())?;
-    let path = folder.path().join("db");
-    let options = Options {
+fn apply_and_compare(writes: &[WriteRequest], foreign_keys: bool, batch: usize) -> Result<Option<Mismatch>, String> {
+    let dir = crate::run::create_scratch_dir().map_err(|error| error.to_string())?;
+    let path = dir.path().join("db");
+    let options = DatabaseOptions {
         foreign_keys,
-        ..Options::default()
+        ..DatabaseOptions::default()
     };
     let mut applier = Applier::open(&path, &options).map_err(|error| error.to_string())?;
-    let mut plain = Plain::new(foreign_keys)?;
+    let mut reference = ReferenceDatabase::new(foreign_keys)?;
     let mut done = 0;
     for writes in writes.chunks(batch) {
         let entries: Vec<Entry> = writes
             .iter()
             .zip(done + 1..)
-            .map(|(write, index)| entry(index, write))
+            .map(|(write, index)| make_entry(index, write))
             .collect();
         let replies = applier.apply(&entries).map_err(|error| error.to_string())?;
         for (write, reply) in writes.iter().zip(replies) {
             done += 1;
-            let Ran::Answered(right) = plain.run(write) else {
+            let EntryResult::Executed(expected) = reference.run(write) else {
                 continue;
             };
-            if let Some(what) = verdict::difference(&reply, &right) {
-                return Ok(Some(Found {
+            if let Some(description) = compare::describe_difference(&reply, &expected) {
+                return Ok(Some(Mismatch {
                     entries: usize::try_from(done).unwrap_or(usize::MAX),
-                    what: format!("entry {done} of these: {what}"),
+                    description: format!("entry {done} of this script: {description}"),
                 }));
             }
         }
         let reader = sqlite::open::open_reader(&path, &options).map_err(|error| error.to_string())?;
-        let contents = Contents::of(&mut |sql| crate::oracle::plain::ask(&reader, sql))?;
-        let right = Contents::of(&mut |sql| plain.ask(sql))?;
-        if let Some(what) = contents.difference(&right) {
-            return Ok(Some(Found {
+        let contents = DatabaseContents::read(&mut |sql| crate::oracle::reference::query(&reader, sql))?;
+        let expected = DatabaseContents::read(&mut |sql| reference.query(sql))?;
+        if let Some(description) = contents.describe_difference(&expected) {
+            return Ok(Some(Mismatch {
                 entries: usize::try_from(done).unwrap_or(usize::MAX),
-                what: format!("after entry {done} of these: {what}"),
+                description: format!("after entry {done} of this script: {description}"),
             }));
         }
     }
     Ok(None)
 }
 
-/// Whether what apply remembers besides the content depends on how the log came to it: entry by entry in one process, or
-/// in batches and in several. If so, the fewest entries that show it, in words.
-pub fn unsteady(writes: &[WriteRequest], foreign_keys: bool) -> Option<String> {
-    for manner in MANNERS {
-        let differs = |writes: &[WriteRequest], manner| {
-            let (right, here) = (
-                remembered(writes, foreign_keys, PLAINLY),
-                remembered(writes, foreign_keys, manner),
+/// Checks that the applier's internal state does not depend on batching or restarts. If the state differs, returns a
+/// report with a minimal list of entries.
+pub fn check_batch_independence(writes: &[WriteRequest], foreign_keys: bool) -> Option<String> {
+    for mode in COMPARED_MODES {
+        let differs = |writes: &[WriteRequest], mode| {
+            let (expected, actual) = (
+                read_state_after_apply(writes, foreign_keys, BASELINE_MODE),
+                read_state_after_apply(writes, foreign_keys, mode),
             );
-            (right != here).then(|| Found {
+            (expected != actual).then(|| Mismatch {
                 entries: writes.len(),
-                what: format!("{here:?} is remembered, and {right:?} entry by entry"),
+                description: format!(
+                    "the applier's state is {actual:?}, but is {expected:?} when the entries are applied one by one"
+                ),
             })
         };
-        let Some(found) = differs(writes, manner) else {
+        let Some(mismatch) = differs(writes, mode) else {
             continue;
         };
-        // With entries taken out, batches would begin elsewhere, and so would restarts.
-        let closer = if manner.restarts {
-            Manner { batch: 1, ..manner }
+        // Removing entries shifts the batch boundaries and the restarts, so restart before every entry while shrinking.
+        let shrink_mode = if mode.restarts {
+            ApplyMode { batch_size: 1, ..mode }
         } else {
-            manner
+            mode
         };
-        let (left, found) = fewest(writes, |writes| differs(writes, closer)).unwrap_or((writes.to_vec(), found));
+        let (left, mismatch) =
+            shrink_writes(writes, |writes| differs(writes, shrink_mode)).unwrap_or((writes.to_vec(), mismatch));
         return Some(format!(
-            "apply alone, in batches of {}{}: {}\n{}",
-            manner.batch,
-            if manner.restarts { ", with restarts" } else { "" },
-            found.what,
-            script(&left, foreign_keys)
+            "standalone applier, in batches of {}{}: {}\n{}",
+            mode.batch_size,
+            if mode.restarts { ", with restarts" } else { "" },
+            mismatch.description,
+            format_script(&left, foreign_keys)
         ));
     }
     None
 }
 
-/// [`REMEMBERED`] after all of `writes`, or why there is nothing.
-fn remembered(writes: &[WriteRequest], foreign_keys: bool, manner: Manner) -> Result<String, String> {
-    let folder = crate::run::scratch().map_err(|error| error.to_string())?;
-    let path = folder.path().join("db");
-    let options = Options {
+/// Applies `writes` and returns the result of [`APPLY_STATE_SQL`].
+fn read_state_after_apply(writes: &[WriteRequest], foreign_keys: bool, mode: ApplyMode) -> Result<String, String> {
+    let dir = crate::run::create_scratch_dir().map_err(|error| error.to_string())?;
+    let path = dir.path().join("db");
+    let options = DatabaseOptions {
         foreign_keys,
-        ..Options::default()
+        ..DatabaseOptions::default()
     };
     let open = || Applier::open(&path, &options).map_err(|error| error.to_string());
     let mut applier = open()?;
     let mut index = 0;
-    for writes in writes.chunks(manner.batch) {
-        if manner.restarts {
+    for writes in writes.chunks(mode.batch_size) {
+        if mode.restarts {
             drop(applier);
             applier = open()?;
         }
         let entries: Vec<Entry> = writes
             .iter()
             .zip(index + 1..)
-            .map(|(write, index)| entry(index, write))
+            .map(|(write, index)| make_entry(index, write))
             .collect();
         applier.apply(&entries).map_err(|error| error.to_string())?;
         index += entries.len() as u64;
     }
     let reader = sqlite::open::open_reader(&path, &options).map_err(|error| error.to_string())?;
-    let rows = crate::oracle::plain::ask(&reader, REMEMBERED)?;
-    Ok(rows.first().map(super::contents::shown).unwrap_or_default())
+    let rows = crate::oracle::reference::query(&reader, APPLY_STATE_SQL)?;
+    Ok(rows.first().map(super::contents::format_row).unwrap_or_default())
 }
 
-fn entry(index: u64, write: &WriteRequest) -> Entry {
+fn make_entry(index: u64, write: &WriteRequest) -> Entry {
     Entry {
         position: Position { term: 1, index },
-        body: Body::Command(Arc::new(Command::new(Some(Action::Write(write.clone()))))),
+        body: EntryBody::Command(Arc::new(Command::new(Some(CommandAction::Write(write.clone()))))),
     }
 }
 
-/// Entries as a text that SQLite's shell takes; what the shell cannot know stands in remarks.
-pub fn script(writes: &[WriteRequest], foreign_keys: bool) -> String {
+/// Formats entries as a script for the SQLite shell. Timestamps, seeds and parameters appear as comments.
+pub fn format_script(writes: &[WriteRequest], foreign_keys: bool) -> String {
     let mut text = format!("PRAGMA foreign_keys = {};\n", u8::from(foreign_keys));
     for (write, index) in writes.iter().zip(1..) {
         let is_atomic = write.atomic && write.statements.len() > 1;
         let kind = match write.kind() {
-            Kind::Execute => "execute",
-            Kind::Request => "request",
+            RequestKind::Execute => "execute",
+            RequestKind::Request => "request",
         };
-        // Writing to a string does not fail.
+        // Writing to a `String` cannot fail.
         let _ = writeln!(
             text,
             "-- entry {index}: {kind}, atomic {is_atomic}, clock_us {}, seed {}",
@@ -248,7 +256,7 @@ pub fn script(writes: &[WriteRequest], foreign_keys: bool) -> String {
         }
         for statement in &write.statements {
             for parameter in &statement.parameters {
-                let value = parameter.value.as_ref().map_or("NULL".to_owned(), literal);
+                let value = parameter.value.as_ref().map_or("NULL".to_owned(), sql_literal);
                 let _ = writeln!(text, "-- parameter {}: {value}", parameter.name);
             }
             let _ = writeln!(text, "{};", statement.sql);
@@ -260,7 +268,7 @@ pub fn script(writes: &[WriteRequest], foreign_keys: bool) -> String {
     text
 }
 
-fn literal(value: &Value) -> String {
+fn sql_literal(value: &Value) -> String {
     match value {
         Value::Integer(value) => value.to_string(),
         Value::Real(value) => format!("{value:?}"),

@@ -1,23 +1,26 @@
-//! Tests that what the next release sends is read by this one, which must not have known it.
+//! Tests that the current release can read what the simulated next release sends.
 
-use cluster::message::{Ask, Describe, Request};
+use cluster::message::{DescribeRequest, PeerRequest, PeerRequestKind};
 use prost::Message as _;
 
 use super::*;
 
 #[test]
-fn a_request_of_the_next_release_is_read_without_what_is_new() {
-    let sent = Request::frame(7, Ask::Describe(Describe {}));
-    let received = frame(Channel::Service, true, &sent);
-    assert_eq!(received.len(), sent.len() + REQUEST_VERSION.len() + UNKNOWN_FIELD.len());
-    let expected = Request {
+fn next_release_request_decodes_without_its_unknown_field() {
+    let sent = PeerRequest::encode_frame(7, PeerRequestKind::Describe(DescribeRequest {}));
+    let received = as_next_release_frame(Channel::Service, true, &sent);
+    assert_eq!(
+        received.len(),
+        sent.len() + NEXT_REQUEST_VERSION.len() + UNKNOWN_FIELD.len()
+    );
+    let expected = PeerRequest {
         version: 2,
-        ..Request::decode(sent).unwrap()
+        ..PeerRequest::decode(sent).unwrap()
     };
-    assert_eq!(Request::decode(received).unwrap(), expected);
+    assert_eq!(PeerRequest::decode(received).unwrap(), expected);
 }
 
 #[test]
-fn neighbours_find_a_common_version() {
-    greet([Release::This, Release::Next], Channel::Append).unwrap();
+fn adjacent_releases_negotiate_a_common_version() {
+    negotiate_version([Release::Current, Release::Next], Channel::Append).unwrap();
 }

@@ -1,5 +1,7 @@
-//! Compares what processes report of their databases with what the simulator has done to them: an alarm and a
-//! quarantine must have a reason, and a damaged database may be passed on.
+//! Checks each node's health reports against the faults that were injected.
+//!
+//! Every alarm and quarantine must have a cause, so a false positive fails the run. This module also tracks how
+//! corruption spreads when a corrupt leader sends its database to a follower.
 
 use std::ffi::OsString;
 use std::slice;
@@ -8,200 +10,219 @@ use std::time::Duration;
 
 use store::health::DatabaseHealth;
 use store::member::NodeId;
-use store::node::status::Status;
+use store::node::status::NodeStatus;
 
 use super::World;
-use crate::damage;
+use crate::corruption;
 use crate::machine::Machine;
 use crate::network::MachineId;
 
-/// For so many looks a machine that led counts as where a database may have come from.
-const LED_LOOKS: u64 = 10;
+/// The number of polls for which a former leader still counts as a possible sender of a follower's new database.
+const RECENT_LEADER_POLLS: u64 = 10;
 
-/// Maximum time between the end of all damage and an alarm. The node that raises the alarm may have been paused or cut
-/// off.
-const ALARM_MAX: Duration = Duration::from_secs(10);
+/// Maximum time after the last corruption was repaired during which an alarm is still legitimate. An alarm can be late
+/// because the node that raises it may have been paused or partitioned.
+const ALARM_DELAY_MAX: Duration = Duration::from_secs(10);
 
-/// The state of a machine at the last look.
+/// The state of a machine at the last poll.
 #[derive(Default)]
-pub(super) struct Seen {
+pub(super) struct ObservedState {
     /// The name of the machine's process.
-    life: String,
-    /// The machine's node, and the generation of that node's database.
+    process: String,
+    /// The ID of the machine's node, and the generation of that node's database.
     generation: Option<(NodeId, OsString)>,
     alarms: u64,
     quarantines: u64,
-    reseeds: u64,
+    resyncs: u64,
     /// The index of the last verification.
-    verified: u64,
-    /// Looks until it no longer counts as one that led.
-    led: u64,
+    verified_index: u64,
+    /// Remaining polls for which the machine counts as a recent leader.
+    leader_polls_left: u64,
 }
 
 impl World {
-    /// Looks at what all processes say of their databases: alarms and quarantines must have a reason.
-    pub(super) fn inspect(&self) {
+    /// Polls the health of all nodes, updates the corruption tracking, and fails on unexplained alarms and quarantines.
+    pub(super) fn inspect_nodes(&self) {
         let running = self.machines.iter().filter_map(|it| Some((it, it.running()?)));
-        let looks: Vec<_> = running
+        let statuses: Vec<_> = running
             .map(|(machine, running)| {
                 (
                     machine,
                     running.node.status(),
                     running.node.is_leader(),
-                    running.life.name.clone(),
+                    running.process.name.clone(),
                 )
             })
             .collect();
-        // Who led between two looks, and is down already, is still followed.
-        let leads = |machine: &Machine| {
-            looks.iter().any(|(other, status, leads, _)| {
+        // A node that became leader and crashed between two polls is still reported by its followers.
+        let is_leader = |machine: &Machine| {
+            statuses.iter().any(|(other, status, is_leader, _)| {
                 let follows = status.leader.as_ref().is_some_and(|leader| leader.name == machine.name);
-                follows || *leads && other.id == machine.id
+                follows || *is_leader && other.id == machine.id
             })
         };
         let sources: Vec<MachineId> = self
             .machines
             .iter()
-            .filter(|machine| self.has_led(machine.id, leads(machine)))
+            .filter(|machine| self.track_recent_leader(machine.id, is_leader(machine)))
             .map(|machine| machine.id)
             .collect();
-        for (machine, status, ..) in &looks {
-            self.trace_source(machine, status, &sources);
+        for (machine, status, ..) in &statuses {
+            self.track_corruption_spread(machine, status, &sources);
         }
-        for (machine, status, ..) in &looks {
-            if status.soundness.quarantine.is_some() && !machine.is_wrong() && machine.uncover_damage() {
-                self.counts.add("damage uncovered");
+        for (machine, status, ..) in &statuses {
+            if status.health.quarantine.is_some() && !machine.is_suspect() && machine.rediscover_corruption() {
+                self.counts.add("corruption rediscovered");
             }
         }
-        if self.machines.iter().any(Machine::may_become_wrong) {
-            self.note_damage();
+        if self.machines.iter().any(Machine::may_become_suspect) {
+            self.record_corruption();
         }
-        for (machine, status, _, life) in &looks {
-            self.judge(machine, status, life);
+        for (machine, status, _, process) in &statuses {
+            self.check_health(machine, status, process);
         }
-        for (machine, status, ..) in &looks {
-            let mut sound = looks
+        for (machine, status, ..) in &statuses {
+            let mut healthy = statuses
                 .iter()
-                .filter(|(other, ..)| other.id != machine.id && !other.is_wrong());
-            machine.settle(status, sound.next().map(|(_, status, ..)| status));
+                .filter(|(other, ..)| other.id != machine.id && !other.is_suspect());
+            machine.clear_if_repaired(status, healthy.next().map(|(_, status, ..)| status));
         }
     }
 
-    /// Returns whether the machine leads, or did so recently; `leads` is its current state. Only a leader sends its
-    /// database.
-    fn has_led(&self, machine: MachineId, leads: bool) -> bool {
-        let mut seen = self.seen.lock();
-        let seen = seen.entry(machine).or_default();
-        seen.led = if leads { LED_LOOKS } else { seen.led.saturating_sub(1) };
-        seen.led > 0
+    /// Updates the machine's recent-leader countdown, and returns whether the machine is the leader (`is_leader`) or
+    /// recently was. Only a leader sends its database to other nodes.
+    fn track_recent_leader(&self, machine: MachineId, is_leader: bool) -> bool {
+        let mut observed = self.observed.lock();
+        let observed = observed.entry(machine).or_default();
+        observed.leader_polls_left = if is_leader {
+            RECENT_LEADER_POLLS
+        } else {
+            observed.leader_polls_left.saturating_sub(1)
+        };
+        observed.leader_polls_left > 0
     }
 
-    /// Another database took the place of a machine's: it may have come from one whose own is wrong.
-    fn trace_source(&self, machine: &Machine, status: &Status, sources: &[MachineId]) {
-        let generation = damage::generation(status).map(|generation| (status.peer.id, generation));
-        let mut all = self.seen.lock();
-        let seen = all.entry(machine.id).or_default();
-        let is_same_node = seen.generation.as_ref().is_some_and(|(id, _)| *id == status.peer.id);
-        let is_new = is_same_node && seen.generation != generation;
-        seen.generation = generation;
+    /// Marks a machine's database as suspect if it was just replaced and may have come from a suspect leader.
+    fn track_corruption_spread(&self, machine: &Machine, status: &NodeStatus, sources: &[MachineId]) {
+        let generation = corruption::active_generation(status).map(|generation| (status.peer.id, generation));
+        let mut all = self.observed.lock();
+        let observed = all.entry(machine.id).or_default();
+        let is_same_node = observed
+            .generation
+            .as_ref()
+            .is_some_and(|(id, _)| *id == status.peer.id);
+        let is_new = is_same_node && observed.generation != generation;
+        observed.generation = generation;
         drop(all);
         let mut others = self.machines.iter().filter(|other| other.id != machine.id);
-        if is_new && let Some(source) = others.find(|other| other.is_wrong() && sources.contains(&other.id)) {
-            self.counts.add("damage passed on");
-            self.trace
-                .line(&machine.name, format_args!("may have the damage of {}", source.name));
-            machine.inherit_damage(source, status);
-            if self.machines.iter().all(Machine::is_wrong) {
-                self.counts.add("damage passed on to all");
-                self.is_passed_on.store(true, Ordering::Relaxed);
+        if is_new && let Some(source) = others.find(|other| other.is_suspect() && sources.contains(&other.id)) {
+            self.counts.add("corruption propagated");
+            self.trace.record_line(
+                &machine.name,
+                format_args!("may have inherited corruption from {}", source.name),
+            );
+            machine.inherit_corruption(source, status);
+            if self.machines.iter().all(Machine::is_suspect) {
+                self.counts.add("corruption propagated to all nodes");
+                self.is_all_corrupt.store(true, Ordering::Relaxed);
             }
         }
     }
 
-    /// An operator with a backup to compare with: where no majority says who is right, whoever is wrong is to be re-seeded.
-    pub(super) fn decide(&self) {
+    /// Resolves a consistency check in which no hash has a majority, by resyncing the suspect nodes. A real operator
+    /// would identify those nodes by comparing them with a backup.
+    pub(super) fn resolve_hash_tie(&self) {
         let running = self.machines.iter().filter_map(|it| Some((it, it.running()?.node)));
         let running: Vec<_> = running.collect();
-        let is_tie = |status: &Status| {
-            let alarm = status.soundness.last_alarm.as_ref();
-            alarm.is_some_and(|alarm| alarm.contains("no majority says which is right"))
+        let is_tie = |status: &NodeStatus| {
+            let alarm = status.health.last_alarm.as_ref();
+            alarm.is_some_and(|alarm| alarm.contains("differs between nodes and there is no majority"))
         };
         if !running.iter().any(|(_, node)| is_tie(&node.status())) {
             return;
         }
-        // Where nobody has the right one, any will do.
-        let has_right = running.iter().any(|(machine, _)| !machine.is_wrong());
+        // If no node has correct data, keep the leader's.
+        let has_healthy = running.iter().any(|(machine, _)| !machine.is_suspect());
         for (machine, node) in &running {
-            let is_wrong = if has_right {
-                machine.is_wrong()
+            let needs_resync = if has_healthy {
+                machine.is_suspect()
             } else {
                 !node.is_leader()
             };
-            if is_wrong && node.check_quarantine().is_ok() && node.distrust().is_ok() {
-                self.counts.add("re-seeded by an operator");
+            if needs_resync && node.check_quarantine().is_ok() && node.request_resync().is_ok() {
+                self.counts.add("resynced by an operator");
             }
         }
     }
 
-    /// Replicas differ by the simulator's own doing, or did so of late.
-    fn may_alarm(&self) -> bool {
-        let damaged_at = self.damaged_at.load(Ordering::Relaxed);
-        let since = Duration::from_micros(self.trace.now_us() - damaged_at);
-        self.is_passed_on.load(Ordering::Relaxed) || damaged_at > 0 && since < ALARM_MAX
+    /// Returns whether an alarm is currently legitimate, because an injected fault makes the replicas differ or
+    /// recently did.
+    fn is_alarm_expected(&self) -> bool {
+        let corrupted_at = self.last_corruption_us.load(Ordering::Relaxed);
+        let since = Duration::from_micros(self.trace.now_us() - corrupted_at);
+        self.is_all_corrupt.load(Ordering::Relaxed) || corrupted_at > 0 && since < ALARM_DELAY_MAX
     }
 
-    /// Each of the latest `count` alarms must have a reason.
-    fn judge_alarms(&self, soundness: &DatabaseHealth, count: u64, life: &str) {
-        if !self.plan.is_mended || self.may_alarm() {
+    /// Fails the run unless each of the latest `count` alarms is explained by an injected fault.
+    fn check_alarms(&self, health: &DatabaseHealth, count: u64, process: &str) {
+        if !self.plan.has_all_safeguards || self.is_alarm_expected() {
             return;
         }
-        let latest = soundness.last_alarm.iter().chain(soundness.earlier_alarms.iter().rev());
+        let latest = health.last_alarm.iter().chain(health.earlier_alarms.iter().rev());
         let latest: Vec<&String> = latest.take(usize::try_from(count).unwrap_or(usize::MAX)).collect();
         if latest.len() as u64 != count {
-            self.fail(format!("{life} raised {count} alarms at once"));
+            self.fail(format!(
+                "{process} raised {count} alarms between two polls, more than its alarm history retains"
+            ));
         }
         for alarm in latest
             .into_iter()
             .rev()
-            .filter(|alarm| self.upkeep.excuse(&self.machines, alarm).is_none())
+            .filter(|alarm| self.maintenance.explain_quarantine(&self.machines, alarm).is_none())
         {
-            self.fail(format!("{life} raised an alarm without a reason: {alarm}"));
+            self.fail(format!("{process} raised an unexplained alarm: {alarm}"));
         }
     }
 
-    fn judge(&self, machine: &Machine, status: &Status, life: &str) {
-        let soundness = &status.soundness;
-        let mut all = self.seen.lock();
-        let seen = all.entry(machine.id).or_default();
-        if seen.life != life {
-            (seen.alarms, seen.quarantines, seen.reseeds) = (0, 0, 0);
-            life.clone_into(&mut seen.life);
+    fn check_health(&self, machine: &Machine, status: &NodeStatus, process: &str) {
+        let health = &status.health;
+        let mut all = self.observed.lock();
+        let observed = all.entry(machine.id).or_default();
+        if observed.process != process {
+            (observed.alarms, observed.quarantines, observed.resyncs) = (0, 0, 0);
+            process.clone_into(&mut observed.process);
         }
-        if status.held.is_some() && !self.poison.explains(machine.cuts()) {
-            self.fail(format!("{life} holds an entry without a reason: {:?}", status.waiting));
+        if status.blocked_entry.is_some() && !self.poison.explains_blocked_entry(machine.io_crashes()) {
+            self.fail(format!(
+                "{process} is blocked on an entry without an injected cause: {:?}",
+                status.apply_wait_reason
+            ));
         }
-        self.judge_alarms(soundness, soundness.alarms - seen.alarms, life);
-        seen.alarms = soundness.alarms;
-        if soundness.quarantines > seen.quarantines {
-            let reason = &soundness.last_quarantine;
+        self.check_alarms(health, health.alarms - observed.alarms, process);
+        observed.alarms = health.alarms;
+        if health.quarantines > observed.quarantines {
+            let reason = &health.last_quarantine;
             self.counts.add("quarantines");
             self.trace
-                .line(&machine.name, format_args!("is in quarantine: {reason}"));
-            if let Some(met) = self.upkeep.excuse(slice::from_ref(machine), reason) {
-                self.counts.add(met);
-            } else if !machine.is_wrong() && !self.is_passed_on.load(Ordering::Relaxed) {
-                self.fail(format!("{life} is in quarantine without a reason: {reason}"));
+                .record_line(&machine.name, format_args!("is in quarantine: {reason}"));
+            if let Some(cause) = self.maintenance.explain_quarantine(slice::from_ref(machine), reason) {
+                self.counts.add(cause);
+            } else if !machine.is_suspect() && !self.is_all_corrupt.load(Ordering::Relaxed) {
+                self.fail(format!(
+                    "{process} is in quarantine without an injected cause: {reason}"
+                ));
             }
         }
-        let reseeds = soundness.reseeds.saturating_sub(seen.reseeds);
-        self.counts.add_many("re-seedings", reseeds);
-        if reseeds > 0 && machine.mend_wal() {
-            // Others may still tell of it.
-            self.note_damage();
+        let resyncs = health.resyncs.saturating_sub(observed.resyncs);
+        self.counts.add_many("resyncs", resyncs);
+        if resyncs > 0 && machine.clear_wal_corruption() {
+            // Other nodes may still raise alarms about the corruption.
+            self.record_corruption();
         }
-        let verified = soundness.content.map_or(0, |mark| mark.index);
+        let verified = health.content.map_or(0, |mark| mark.index);
         self.counts
-            .add_many("verifications", u64::from(verified > seen.verified));
-        (seen.quarantines, seen.reseeds, seen.verified) = (soundness.quarantines, soundness.reseeds, verified);
+            .add_many("verifications", u64::from(verified > observed.verified_index));
+        (observed.quarantines, observed.resyncs, observed.verified_index) =
+            (health.quarantines, health.resyncs, verified);
     }
 }

@@ -1,47 +1,51 @@
-//! Checks what time writes are given: their leader's, whatever clocks were wrong before.
+//! Checks that write timestamps follow the leader's clock after the faults end, despite earlier clock errors.
 
 use std::time::Duration;
 
-use command::request::{Kind, OutcomeKind, Statement, Value, WriteReply};
+use command::request::{OutcomeKind, RequestKind, Statement, Value, WriteReply};
 use store::environment::Clock;
 use tokio::time::sleep;
 
-use super::{LOOK_MS, World};
+use super::{POLL_INTERVAL_MS, World};
 
-/// Milliseconds by which a write's time may be ahead of its leader's clock. The write before it had another leader.
-const AHEAD_MAX_MS: i64 = 1_000;
+/// How far a write's timestamp may be ahead of the leader's clock, in milliseconds. Some slack is needed because the
+/// previous write may have been stamped by a different leader, whose clock was ahead.
+const TIMESTAMP_AHEAD_MAX_MS: i64 = 1_000;
 
-/// Maximum time for the write.
-const WRITE_MAX: Duration = Duration::from_secs(5);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
-const TIME: &str = "SELECT CAST(unixepoch('subsec') * 1000 AS INTEGER)";
+const CURRENT_TIME_MS_SQL: &str = "SELECT CAST(unixepoch('subsec') * 1000 AS INTEGER)";
 
 impl World {
-    /// Asks a write for its time, once there is a leader.
-    pub(super) async fn check_time(&self) {
+    /// Waits for a leader, sends a write that selects the current time, and checks that time against the leader's
+    /// clock.
+    pub(super) async fn check_write_timestamp(&self) {
         loop {
             if let Some((machine, leader)) = self.leader() {
                 let clock = &self.machines[machine].clock;
-                let write = leader.node.stamp(vec![Statement::new(TIME)], Kind::Request, true);
-                // One that finds nobody behind its leader waits, and is given another time then.
+                let write = leader
+                    .node
+                    .stamp(vec![Statement::new(CURRENT_TIME_MS_SQL)], RequestKind::Request, true);
+                // A write that has to wait for a quorum gets a new timestamp, so accept any time during the call.
                 let before = clock.now_us() / 1000;
-                let reply = leader.node.write(write, WRITE_MAX).await;
+                let reply = leader.node.write(write, WRITE_TIMEOUT).await;
                 let after = clock.now_us() / 1000;
-                if let Some(time) = reply.ok().as_ref().and_then(time_of) {
-                    if !(before - 1..=after + AHEAD_MAX_MS).contains(&time) {
+                if let Some(time) = reply.ok().as_ref().and_then(parse_time_ms) {
+                    if !(before - 1..=after + TIMESTAMP_AHEAD_MAX_MS).contains(&time) {
                         self.fail(format!(
-                            "a write has the time {time}, while its leader's clock went from {before} to {after}"
+                            "a write has timestamp {time}, but the leader's clock read {before} before the write \
+                             and {after} after it (Unix time in milliseconds)"
                         ));
                     }
                     return;
                 }
             }
-            sleep(Duration::from_millis(LOOK_MS)).await;
+            sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
         }
     }
 }
 
-fn time_of(reply: &WriteReply) -> Option<i64> {
+fn parse_time_ms(reply: &WriteReply) -> Option<i64> {
     let Some(OutcomeKind::Rows(rows)) = &reply.outcomes.first()?.kind else {
         return None;
     };

@@ -144,19 +144,19 @@ async fn errors(client: &RqliteClient) -> Outcome {
     };
     assert!(error.to_string().contains("no such table: nowhere"), "{error}");
     let Err(error) = client.exec("INSERT INTO t(id) VALUES(10)").await else {
-        panic!("a row came twice")
+        panic!("a duplicate row was inserted")
     };
     assert!(error.to_string().contains("UNIQUE constraint failed: t.id"), "{error}");
     Ok(())
 }
 
-/// Has the leader killed with -9; returns once the other two have a new one.
+/// Makes the runner kill the leader with SIGKILL. Returns when the other two nodes have elected a new one.
 fn kill_leader() -> Outcome {
     println!("kill leader");
     stdout().flush()?;
-    let mut answer = String::new();
-    stdin().read_line(&mut answer)?;
-    assert_eq!(answer.trim(), "killed");
+    let mut response = String::new();
+    stdin().read_line(&mut response)?;
+    assert_eq!(response.trim(), "killed");
     Ok(())
 }
 
@@ -165,7 +165,7 @@ async fn failover(hosts: &[&str]) -> Outcome {
         .exec("INSERT INTO t(id, name) VALUES(20, 'before')")
         .await?;
     kill_leader()?;
-    // A client of its own: on a pooled connection that broke, rqlite-rs fails instead of going to the next host.
+    // Use a new client: when a pooled connection breaks, rqlite-rs fails instead of trying the next host.
     let client = client(hosts)?;
     client.exec("INSERT INTO t(id, name) VALUES(21, 'after')").await?;
     let rows = client.fetch("SELECT name FROM t WHERE id >= 20 ORDER BY id").await?;
@@ -176,10 +176,10 @@ async fn failover(hosts: &[&str]) -> Outcome {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Outcome {
-    let lone = std::env::var("QUORLITE_ONE")?;
+    let single_node = std::env::var("QUORLITE_ONE")?;
     let three = std::env::var("QUORLITE_THREE")?;
     let three: Vec<&str> = three.split(',').collect();
-    for (host, size) in [(lone.as_str(), 1), (three[1], 3)] {
+    for (host, size) in [(single_node.as_str(), 1), (three[1], 3)] {
         let client = client(&[host])?;
         values(&client).await?;
         batches(&client).await?;

@@ -1,10 +1,11 @@
-//! Which clusters were there at the same time.
+//! Tests detection of clusters that archived concurrently.
 
 use crate::archive::ClusterSpan;
 
 const MINUTE_US: i64 = 60_000_000;
 
-fn span(cluster: u64, since: i64, until: i64) -> ClusterSpan {
+/// Returns the archiving period of `cluster`. `since` and `until` are in minutes since the Unix epoch.
+fn make_span(cluster: u64, since: i64, until: i64) -> ClusterSpan {
     ClusterSpan {
         cluster,
         since_us: since * MINUTE_US,
@@ -13,17 +14,17 @@ fn span(cluster: u64, since: i64, until: i64) -> ClusterSpan {
 }
 
 #[test]
-fn clusters_overlap_that_ran_beside_each_other_and_not_one_after_the_other() {
-    let first = span(1, 0, 1000);
+fn concurrent_clusters_overlap_and_successive_clusters_do_not() {
+    let first = make_span(1, 0, 1000);
     for (other, overlaps) in [
-        (span(2, 500, 900), true),
-        (span(2, 500, 2000), true),
-        (span(2, 1020, 2000), false),
-        // Their clocks differ.
-        (span(2, 995, 2000), false),
-        // It began a moment ago.
-        (span(2, 999, 999), false),
-        (span(1, 0, 900), false),
+        (make_span(2, 500, 900), true),
+        (make_span(2, 500, 2000), true),
+        (make_span(2, 1020, 2000), false),
+        // The overlap is within the allowed clock skew.
+        (make_span(2, 995, 2000), false),
+        // The second cluster has only just started.
+        (make_span(2, 999, 999), false),
+        (make_span(1, 0, 900), false),
     ] {
         assert_eq!(first.overlaps(&other), overlaps, "{other:?}");
         assert_eq!(other.overlaps(&first), overlaps, "{other:?}");

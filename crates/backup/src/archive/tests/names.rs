@@ -1,29 +1,29 @@
-//! Tests that names are read back, and stand in the order of entries.
+//! Tests that object names round-trip and sort in log order.
 
-use crate::archive::{ArchivedCopy, Part, after};
+use crate::archive::{BaseBackup, LogSegment, listing_offset_after};
 
 #[test]
-fn names_are_read_back_and_those_of_others_are_not() {
-    let copy = ArchivedCopy {
+fn names_round_trip_and_unrelated_names_are_rejected() {
+    let base = BaseBackup {
         cluster: 0x00c0_ffee,
         index: 100,
         time_us: 1_798_230_000_000_001,
     };
     assert_eq!(
-        copy.name(),
+        base.name(),
         "0000000000c0ffee-00000000000000000100-20261225T202000000001.gz"
     );
-    assert_eq!(ArchivedCopy::parse(&copy.name()), Some(copy));
-    let part = Part {
+    assert_eq!(BaseBackup::parse(&base.name()), Some(base));
+    let segment = LogSegment {
         last: 230,
         first: 101,
         time_us: 0,
     };
     assert_eq!(
-        part.name(),
+        segment.name(),
         "00000000000000000230-00000000000000000101-19700101T000000000000.gz"
     );
-    assert_eq!(Part::parse(&part.name()), Some(part));
+    assert_eq!(LogSegment::parse(&segment.name()), Some(segment));
     for name in [
         "",
         "main.sqlite",
@@ -32,19 +32,23 @@ fn names_are_read_back_and_those_of_others_are_not() {
         "1-2-19700101T000000000000-4.gz",
         "x-2-19700101T000000000000.gz",
     ] {
-        assert_eq!(Part::parse(name), None, "{name}");
+        assert_eq!(LogSegment::parse(name), None, "{name}");
     }
 }
 
 #[test]
-fn what_ends_after_an_entry_comes_after_its_mark() {
-    let part = |last| {
-        Part {
+fn listing_offset_sorts_between_segments() {
+    let segment = |last| {
+        LogSegment {
             last,
             first: 1,
             time_us: 7,
         }
         .name()
     };
-    assert!(part(99) < after(99) && after(99) < part(100) && part(100) < part(1000));
+    assert!(
+        segment(99) < listing_offset_after(99)
+            && listing_offset_after(99) < segment(100)
+            && segment(100) < segment(1000)
+    );
 }

@@ -1,8 +1,8 @@
-//! Files with keys.
+//! Tests parsing and reloading of credentials files.
 
-use crate::config::{BucketAccess, Key, key_in};
+use crate::config::{BucketAccess, S3Credentials, parse_profile};
 
-const FILE: &str = "
+const AWS_CREDENTIALS_TEXT: &str = "
 # mine
 [default]
 aws_access_key_id = one
@@ -17,24 +17,27 @@ aws_access_key_id = six
 ";
 
 #[test]
-fn a_profile_has_its_own_key() {
+fn each_profile_has_its_own_credentials() {
     let key = |id: &str, secret: &str, token: &str| {
-        Some(Key {
+        Some(S3Credentials {
             id: id.to_owned(),
             secret: secret.to_owned(),
             token: token.to_owned(),
         })
     };
-    assert_eq!(key_in(FILE, "default"), key("one", "two=2", ""));
-    assert_eq!(key_in(FILE, "work"), key("three", "four", "five"));
-    assert_eq!(key_in(FILE, "half"), None);
-    assert_eq!(key_in(FILE, "nobody"), None);
+    assert_eq!(parse_profile(AWS_CREDENTIALS_TEXT, "default"), key("one", "two=2", ""));
+    assert_eq!(
+        parse_profile(AWS_CREDENTIALS_TEXT, "work"),
+        key("three", "four", "five")
+    );
+    assert_eq!(parse_profile(AWS_CREDENTIALS_TEXT, "half"), None);
+    assert_eq!(parse_profile(AWS_CREDENTIALS_TEXT, "nobody"), None);
 }
 
 #[test]
-fn a_file_that_was_renewed_is_read_again_once_it_can_be() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("credentials");
+fn changed_credentials_file_is_reloaded_only_when_valid() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("credentials");
     let mut written = std::time::SystemTime::now();
     let mut write = |text: &str| {
         std::fs::write(&path, text).unwrap();
@@ -42,12 +45,12 @@ fn a_file_that_was_renewed_is_read_again_once_it_can_be() {
         let file = std::fs::File::options().write(true).open(&path).unwrap();
         file.set_modified(written).unwrap();
     };
-    write(FILE);
+    write(AWS_CREDENTIALS_TEXT);
     let read = |path: &std::path::Path| {
-        let key = key_in(&std::fs::read_to_string(path).unwrap(), "work");
+        let key = parse_profile(&std::fs::read_to_string(path).unwrap(), "work");
         key.map(|key| key.id).ok_or_else(|| "no key".to_owned())
     };
-    let access = BucketAccess::by_file(path.clone(), read).unwrap();
+    let access = BucketAccess::from_file(path.clone(), read).unwrap();
     assert_eq!(access.current(), "three");
     for (text, expected) in [
         ("[work]\naws_access_key_id = seven\n", "three"),

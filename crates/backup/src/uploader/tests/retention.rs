@@ -1,55 +1,62 @@
-//! Which backups stay.
+//! Tests the retention policy for timestamped backups.
 
 use chrono::{DateTime, Utc};
 
-use crate::storage::Listed;
-use crate::uploader::{Keep, Timekeeper, ages_us, date, dated, days_us};
+use crate::storage::ListedObject;
+use crate::uploader::{ClockSource, Retention, ages_us, days_to_us, parse_timestamp, timestamped_name};
 
-fn at(text: &str) -> DateTime<Utc> {
+fn parse_utc(text: &str) -> DateTime<Utc> {
     text.parse().unwrap()
 }
 
-/// A backup of that day in January 2026, which was put there so many days after 1970.
-fn made(day: u32, put: u64) -> Listed {
-    Listed {
-        put_us: days_us(put),
+/// Returns a listed backup with two independent times. The timestamp in its name is January `day`, 2026, and its
+/// modification time is `stored_day` days after the Unix epoch.
+fn make_backup(day: u32, stored_day: u64) -> ListedObject {
+    ListedObject {
+        modified_us: days_to_us(stored_day),
         name: format!("202601{day:02}000000_db.sqlite"),
     }
 }
 
-/// Which days of January go, after the backup of the last one in `found` was made.
-fn surplus(found: &[Listed], last: Option<u64>, days: Option<u64>, by: Timekeeper) -> Vec<u32> {
+/// Applies the retention policy as if the last backup in `found` had just been uploaded. Returns the day of the month
+/// from the name of each expired backup.
+fn select_expired_backup_days(
+    found: &[ListedObject],
+    last: Option<u64>,
+    days: Option<u64>,
+    clock: ClockSource,
+) -> Vec<u32> {
     let mut listed = found.to_vec();
     for name in ["20260101000000_other.sqlite", "2026010100000x_db.sqlite", "db.sqlite"] {
         listed.insert(
             0,
-            Listed {
-                put_us: 0,
+            ListedObject {
+                modified_us: 0,
                 name: name.to_owned(),
             },
         );
     }
-    let gone = Keep { last, days }.surplus("db.sqlite", listed, &found.last().unwrap().name, by);
-    gone.iter().map(|name| name[6..8].parse().unwrap()).collect()
+    let expired = Retention { last, days }.select_expired("db.sqlite", listed, &found.last().unwrap().name, clock);
+    expired.iter().map(|name| name[6..8].parse().unwrap()).collect()
 }
 
 #[test]
-fn a_name_has_the_date_before_it() {
-    let name = dated("main.sqlite", at("2026-07-31T23:59:59Z"));
+fn timestamped_name_round_trips_and_other_names_are_rejected() {
+    let name = timestamped_name("main.sqlite", parse_utc("2026-07-31T23:59:59Z"));
     assert_eq!(name, "20260731235959_main.sqlite");
     assert_eq!(
-        date("main.sqlite", &name).unwrap().and_utc(),
-        at("2026-07-31T23:59:59Z")
+        parse_timestamp("main.sqlite", &name).unwrap().and_utc(),
+        parse_utc("2026-07-31T23:59:59Z")
     );
-    assert_eq!(date("sqlite", &name), None);
-    assert_eq!(date("main.sqlite", "main.sqlite"), None);
-    assert_eq!(date("é", "2026073123595é_é"), None);
+    assert_eq!(parse_timestamp("sqlite", &name), None);
+    assert_eq!(parse_timestamp("main.sqlite", "main.sqlite"), None);
+    assert_eq!(parse_timestamp("é", "2026073123595é_é"), None);
 }
 
 #[test]
-fn either_rule_keeps_and_the_latest_always_stays() {
-    let found = [1, 3, 4, 5].map(|day| made(day, day.into()));
-    for (last, days, gone) in [
+fn either_rule_retains_a_backup_and_the_latest_never_expires() {
+    let found = [1, 3, 4, 5].map(|day| make_backup(day, day.into()));
+    for (last, days, expired) in [
         (None, None, &[][..]),
         (Some(3), None, &[1]),
         (Some(4), None, &[]),
@@ -60,55 +67,89 @@ fn either_rule_keeps_and_the_latest_always_stays() {
         (Some(1), Some(3), &[1]),
     ] {
         assert_eq!(
-            surplus(&found, last, days, Timekeeper::Bucket),
-            gone,
+            select_expired_backup_days(&found, last, days, ClockSource::Bucket),
+            expired,
             "{last:?} {days:?}"
         );
     }
 }
 
 #[test]
-fn names_of_a_wrong_clock_change_nothing_where_the_bucket_tells_the_time() {
-    // That of the 30th was made before that of the 3rd.
-    let found = [made(1, 1), made(30, 2), made(3, 3)];
-    assert_eq!(surplus(&found, Some(1), None, Timekeeper::Bucket), [1, 30]);
-    assert_eq!(surplus(&found, None, Some(1), Timekeeper::Bucket), [1]);
-    // The clock is ahead now.
-    let found = [made(1, 1), made(2, 2), made(30, 3)];
-    assert_eq!(surplus(&found, None, Some(1), Timekeeper::Bucket), [1]);
+fn bucket_clock_overrides_timestamps_in_names() {
+    // The backup dated January 30 in its name was stored before the backup dated January 3.
+    let found = [make_backup(1, 1), make_backup(30, 2), make_backup(3, 3)];
+    assert_eq!(
+        select_expired_backup_days(&found, Some(1), None, ClockSource::Bucket),
+        [1, 30]
+    );
+    assert_eq!(
+        select_expired_backup_days(&found, None, Some(1), ClockSource::Bucket),
+        [1]
+    );
+    // The leader's clock is currently ahead.
+    let found = [make_backup(1, 1), make_backup(2, 2), make_backup(30, 3)];
+    assert_eq!(
+        select_expired_backup_days(&found, None, Some(1), ClockSource::Bucket),
+        [1]
+    );
 }
 
 #[test]
-fn a_folder_whose_clock_is_wrong_keeps_what_was_made_and_its_history() {
-    // It is ahead now: all others seem old.
-    let found = [made(1, 1), made(2, 2), made(30, 400)];
-    assert_eq!(surplus(&found, None, Some(7), Timekeeper::Machine), [0; 0]);
-    // A bucket's clock means it.
-    assert_eq!(surplus(&found, None, Some(7), Timekeeper::Bucket), [1, 2]);
-    // It is right again: what was just made stays, beside the one of the future.
-    let found = [made(1, 1), made(2, 2), made(30, 400), made(3, 3)];
-    assert_eq!(surplus(&found, Some(1), None, Timekeeper::Machine), [1, 2]);
-    assert_eq!(surplus(&found, None, Some(7), Timekeeper::Machine), [0; 0]);
-    // Time has passed behind the step: now the first ones are old.
-    let found = [made(1, 1), made(2, 400), made(3, 404), made(4, 408)];
-    assert_eq!(surplus(&found, None, Some(7), Timekeeper::Machine), [1, 2]);
+fn clock_jump_does_not_expire_backups_in_a_directory() {
+    // The clock is currently ahead, so all other backups appear old.
+    let found = [make_backup(1, 1), make_backup(2, 2), make_backup(30, 400)];
+    assert_eq!(
+        select_expired_backup_days(&found, None, Some(7), ClockSource::Machine),
+        [0; 0]
+    );
+    // A bucket's clock is trusted, so the gap is real.
+    assert_eq!(
+        select_expired_backup_days(&found, None, Some(7), ClockSource::Bucket),
+        [1, 2]
+    );
+    // The clock has been corrected. Both the new backup and the future-dated backup are kept.
+    let found = [
+        make_backup(1, 1),
+        make_backup(2, 2),
+        make_backup(30, 400),
+        make_backup(3, 3),
+    ];
+    assert_eq!(
+        select_expired_backup_days(&found, Some(1), None, ClockSource::Machine),
+        [1, 2]
+    );
+    assert_eq!(
+        select_expired_backup_days(&found, None, Some(7), ClockSource::Machine),
+        [0; 0]
+    );
+    // Enough time has passed since the clock jump for the first backups to expire.
+    let found = [
+        make_backup(1, 1),
+        make_backup(2, 400),
+        make_backup(3, 404),
+        make_backup(4, 408),
+    ];
+    assert_eq!(
+        select_expired_backup_days(&found, None, Some(7), ClockSource::Machine),
+        [1, 2]
+    );
 }
 
 #[test]
-fn what_the_bucket_does_not_list_yet_says_nothing_of_the_others() {
-    let found = vec![made(1, 1), made(2, 2)];
-    let keep = Keep {
+fn nothing_expires_until_the_new_backup_is_listed() {
+    let found = vec![make_backup(1, 1), make_backup(2, 2)];
+    let keep = Retention {
         last: Some(1),
         days: None,
     };
     assert!(
-        keep.surplus("db.sqlite", found, "20260103000000_db.sqlite", Timekeeper::Bucket)
+        keep.select_expired("db.sqlite", found, "20260103000000_db.sqlite", ClockSource::Bucket)
             .is_empty()
     );
 }
 
 #[test]
-fn ages_count_no_steps_of_a_clock() {
+fn ages_ignore_clock_jumps() {
     assert_eq!(ages_us(&[1, 3, 100, 4, 6], 10), [4, 2, 2, 2, 0]);
     assert!(ages_us(&[], 10).is_empty());
 }

@@ -1,81 +1,81 @@
-//! A real node that makes backups, into a bucket that works or does not.
+//! Tests automatic backups from a real node to a test bucket with fault injection.
 
 use std::time::Duration;
 
-use command::request::{Kind, Statement};
+use command::request::{RequestKind, Statement};
 use futures_util::{StreamExt, stream};
 use service::Service;
-use service::testing::{LoneNode, PATIENCE, options};
+use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 
 use crate::config::AutoBackup;
 use crate::testing::{Fault, Object, StoppableTask, TestBucket};
-use crate::uploader::{Uploader, while_leading};
+use crate::uploader::{Uploader, fail_if_leadership_lost};
 
-/// Interval between two checks of a condition.
-const PACE: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-struct World {
-    node: LoneNode,
+struct Fixture {
+    node: SingleNode,
     bucket: TestBucket,
 }
 
-impl World {
+impl Fixture {
     async fn new() -> Self {
         Self {
-            node: LoneNode::start(Service::new(options())).await,
+            node: SingleNode::start(Service::new(test_options())).await,
             bucket: TestBucket::start().await,
         }
     }
 
-    async fn write(&self, sql: &str) {
+    async fn execute_write(&self, sql: &str) {
         let node = &self.node.node;
-        let write = node.stamp(vec![Statement::new(sql)], Kind::Execute, true);
-        let reply = node.write(write, PATIENCE).await.unwrap();
+        let write = node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
+        let reply = node.write(write, TEST_TIMEOUT).await.unwrap();
         assert!(reply.error.is_none(), "{reply:?}");
     }
 
-    fn start(&self, members: &str) -> StoppableTask {
+    fn start_uploader(&self, fields: &str) -> StoppableTask {
         let file = tempfile::NamedTempFile::new().unwrap();
         let text = format!(
-            r#"{{"type": "s3", "interval": "10ms", "timeout": "1s", {members} "sub": {}}}"#,
-            self.bucket.sub("db/main.sqlite")
+            r#"{{"type": "s3", "interval": "10ms", "timeout": "1s", {fields} "sub": {}}}"#,
+            self.bucket.s3_sub_config("db/main.sqlite")
         );
         std::fs::write(file.path(), text).unwrap();
         let uploader = Uploader::new(AutoBackup::read(file.path()).unwrap(), self.node.service.clone());
         StoppableTask::start(|stop| uploader.run(stop))
     }
 
-    fn count(&self, name: &str) -> u64 {
+    fn read_counter(&self, name: &str) -> u64 {
         let all = self.node.service.counters().uploader.all();
         all.into_iter().find(|(known, _)| *known == name).unwrap().1
     }
 
-    /// Waits until a counter has grown by two since now: a whole look has passed then.
-    async fn until_more(&self, name: &str) {
-        let before = self.count(name);
-        self.until(|| self.count(name) > before + 1).await;
+    /// Waits until the counter `name` has increased twice, which guarantees that the uploader has run one complete
+    /// check for changes.
+    async fn wait_for_tick(&self, name: &str) {
+        let before = self.read_counter(name);
+        self.wait_until(|| self.read_counter(name) > before + 1).await;
     }
 
-    async fn until(&self, holds: impl Fn() -> bool) {
-        let mut pace = tokio::time::interval(PACE);
-        let waited = tokio::time::timeout(PATIENCE, async {
-            while !holds() {
-                pace.tick().await;
+    async fn wait_until(&self, condition: impl Fn() -> bool) {
+        let mut ticks = tokio::time::interval(POLL_INTERVAL);
+        let waited = tokio::time::timeout(TEST_TIMEOUT, async {
+            while !condition() {
+                ticks.tick().await;
             }
         });
         let uploader = self.node.service.counters().uploader.all();
         waited
             .await
-            .unwrap_or_else(|_| panic!("{uploader:?} {:?}", self.node.service.auto_backup().read()));
+            .unwrap_or_else(|_| panic!("{uploader:?} {:?}", self.node.service.auto_backup().current_state()));
     }
 
-    fn object(&self) -> Option<Object> {
+    fn stored_backup(&self) -> Option<Object> {
         self.bucket.object("db/main.sqlite")
     }
 }
 
-/// A backup that a cluster has made whose id is 1.
-fn of_another_cluster() -> Object {
+/// Returns a backup from another cluster, whose ID is 1.
+fn make_foreign_backup() -> Object {
     Object {
         bytes: b"another database".to_vec(),
         metadata: vec![
@@ -86,201 +86,227 @@ fn of_another_cluster() -> Object {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_content_is_sent_once_whoever_has_sent_it() {
-    let world = World::new().await;
-    let running = world.start(r#""no_compress": true,"#);
-    world.until_more("num_uploads_skipped").await;
-    assert!(world.object().is_none(), "an empty database takes no backup's place");
+async fn unchanged_content_is_uploaded_once_across_restarts() {
+    let fixture = Fixture::new().await;
+    let running = fixture.start_uploader(r#""no_compress": true,"#);
+    fixture.wait_for_tick("num_uploads_skipped").await;
+    assert!(
+        fixture.stored_backup().is_none(),
+        "a blank database must not be backed up"
+    );
 
-    world.write("CREATE TABLE t(v)").await;
-    world.until(|| world.object().is_some()).await;
-    world.until_more("num_uploads_skipped").await;
-    assert!(world.object().unwrap().bytes.starts_with(b"SQLite format 3\0"));
-    assert_eq!(world.count("num_uploads_ok"), 1);
-    let told = world.node.service.auto_backup().read().unwrap();
-    assert_eq!(told.last.unwrap().index, world.node.node.applied());
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    fixture.wait_until(|| fixture.stored_backup().is_some()).await;
+    fixture.wait_for_tick("num_uploads_skipped").await;
+    assert!(fixture.stored_backup().unwrap().bytes.starts_with(b"SQLite format 3\0"));
+    assert_eq!(fixture.read_counter("num_uploads_ok"), 1);
+    let status = fixture.node.service.auto_backup().current_state().unwrap();
+    assert_eq!(status.last.unwrap().index, fixture.node.node.applied());
     running.stop().await;
 
-    // As after a restart, or on the next leader: the bucket says that it has this content, also after entries without effect.
-    let running = world.start(r#""no_compress": true,"#);
-    world.until_more("num_uploads_skipped_id").await;
-    world.node.node.verify(PATIENCE).await.unwrap();
-    world.until_more("num_uploads_skipped_id").await;
-    assert_eq!(world.count("num_uploads_ok"), 1);
+    // Simulate a restart or failover. The stored backup still counts as up to date, even after log entries that do not
+    // change the content.
+    let running = fixture.start_uploader(r#""no_compress": true,"#);
+    fixture.wait_for_tick("num_uploads_skipped_id").await;
+    fixture.node.node.verify(TEST_TIMEOUT).await.unwrap();
+    fixture.wait_for_tick("num_uploads_skipped_id").await;
+    assert_eq!(fixture.read_counter("num_uploads_ok"), 1);
 
-    world.write("INSERT INTO t VALUES(1)").await;
-    world.until(|| world.count("num_uploads_ok") == 2).await;
+    fixture.execute_write("INSERT INTO t VALUES(1)").await;
+    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 2).await;
     running.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_plain_backup_does_not_do_once_there_is_a_key() {
-    let world = World::new().await;
-    world.write("CREATE TABLE t(v)").await;
-    let running = world.start("");
-    world.until(|| world.count("num_uploads_ok") == 1).await;
+async fn enabling_encryption_replaces_an_unencrypted_backup() {
+    let fixture = Fixture::new().await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    let running = fixture.start_uploader("");
+    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
     running.stop().await;
     let keys = tempfile::tempdir().unwrap();
     let key = keys.path().join("backup.key");
     crate::encryption::create_key_file(&key).unwrap();
-    let member = format!(r#""key_file": "{}","#, key.display());
-    let running = world.start(&member);
-    world.until(|| world.count("num_uploads_ok") == 2).await;
-    assert!(world.object().unwrap().bytes.starts_with(b"age-encryption.org/v1\n"));
+    let field = format!(r#""key_file": "{}","#, key.display());
+    let running = fixture.start_uploader(&field);
+    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 2).await;
+    assert!(
+        fixture
+            .stored_backup()
+            .unwrap()
+            .bytes
+            .starts_with(b"age-encryption.org/v1\n")
+    );
     running.stop().await;
-    let running = world.start(&member);
-    world.until_more("num_uploads_skipped_id").await;
-    assert_eq!(world.count("num_uploads_ok"), 2);
+    let running = fixture.start_uploader(&field);
+    fixture.wait_for_tick("num_uploads_skipped_id").await;
+    assert_eq!(fixture.read_counter("num_uploads_ok"), 2);
     running.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_that_rqlite_made_is_not_taken_for_this_content() {
-    let world = World::new().await;
-    world.write("CREATE TABLE t(v)").await;
-    let index = world.node.node.applied().to_string();
-    let of_rqlite = Object {
+async fn rqlite_backup_with_the_same_index_is_replaced() {
+    let fixture = Fixture::new().await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    let index = fixture.node.node.applied().to_string();
+    let rqlite_backup = Object {
         bytes: b"another database".to_vec(),
         metadata: vec![("x-amz-meta-x-rqlite-auto-backup-id".to_owned(), index)],
     };
-    world.bucket.put("db/main.sqlite", of_rqlite);
-    let running = world.start("");
-    world.until(|| world.count("num_uploads_ok") == 1).await;
-    assert!(world.object().unwrap().bytes.starts_with(&[0x1f, 0x8b]));
+    fixture.bucket.put("db/main.sqlite", rqlite_backup);
+    let running = fixture.start_uploader("");
+    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
+    assert!(fixture.stored_backup().unwrap().bytes.starts_with(&[0x1f, 0x8b]));
     running.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_cluster_with_the_same_place_is_told() {
-    let world = World::new().await;
-    world.write("CREATE TABLE t(v)").await;
-    let running = world.start(r#""timestamp": true, "keep_last": 1,"#);
-    // Also the removal of old ones has passed then.
-    world.until_more("num_uploads_skipped").await;
+async fn backup_from_another_running_cluster_is_reported_and_suspends_retention() {
+    let fixture = Fixture::new().await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    let running = fixture.start_uploader(r#""timestamp": true, "keep_last": 1,"#);
+    // The uploader starts its next check only after it has deleted expired backups, so this also waits for the
+    // deletion.
+    fixture.wait_for_tick("num_uploads_skipped").await;
     let name = "db/99990101000000_main.sqlite";
-    world.bucket.put(name, of_another_cluster());
-    let error = || world.node.service.auto_backup().read().unwrap().error;
+    fixture.bucket.put(name, make_foreign_backup());
+    let error = || fixture.node.service.auto_backup().current_state().unwrap().error;
     assert_eq!(error(), None);
-    world.write("INSERT INTO t VALUES(1)").await;
-    world.until(|| world.count("num_uploads_ok") == 2).await;
-    world
-        .until(|| error().is_some_and(|error| error.contains("a name of its own")))
+    fixture.execute_write("INSERT INTO t VALUES(1)").await;
+    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 2).await;
+    fixture
+        .wait_until(|| error().is_some_and(|error| error.contains("a different backup name")))
         .await;
     running.stop().await;
-    // Whose the surplus would be is not known.
-    assert_eq!(world.count("num_removed"), 0);
+    // Retention is suspended, because the backups could belong to either cluster.
+    assert_eq!(fixture.read_counter("num_removed"), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_bucket_that_fails_keeps_what_it_has_and_gets_the_next_backup_later() {
-    let world = World::new().await;
-    world.write("CREATE TABLE t(v)").await;
-    let running = world.start(r#""no_compress": true,"#);
-    world.until(|| world.object().is_some()).await;
-    let mut before = world.object();
-    for (fault, told) in [
+async fn failed_upload_keeps_the_previous_backup_and_is_retried() {
+    let fixture = Fixture::new().await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    let running = fixture.start_uploader(r#""no_compress": true,"#);
+    fixture.wait_until(|| fixture.stored_backup().is_some()).await;
+    let mut before = fixture.stored_backup();
+    for (fault, expected) in [
         (Fault::Status(500), "Broken: as the test wants it"),
         (Fault::Status(403), "access denied"),
-        (Fault::Silence, "timed out"),
-        (Fault::Cut, "main.sqlite"),
+        (Fault::Hang, "timed out"),
+        (Fault::Disconnect, "main.sqlite"),
     ] {
-        // Beyond the first part: the fault comes in the middle.
-        world.bucket.fail(Some(fault), 1);
-        let failed = world.count("num_uploads_fail");
-        world.write("INSERT INTO t VALUES(randomblob(20000000))").await;
-        world.until(|| world.count("num_uploads_fail") > failed).await;
-        let error = || world.node.service.auto_backup().read().unwrap().error;
-        world.until(|| error().is_some_and(|error| error.contains(told))).await;
-        assert!(world.object() == before, "{fault:?}");
-        world.bucket.fail(None, 0);
-        world.until(|| world.object() != before && error().is_none()).await;
-        assert!(world.object().unwrap().bytes.len() > 20_000_000);
-        before = world.object();
-        world.write("DELETE FROM t").await;
-        world.until(|| world.object() != before).await;
-        before = world.object();
+        // Let the first part succeed, so that the fault hits in the middle of the upload.
+        fixture.bucket.fail_uploads(Some(fault), 1);
+        let failed = fixture.read_counter("num_uploads_fail");
+        fixture
+            .execute_write("INSERT INTO t VALUES(randomblob(20000000))")
+            .await;
+        fixture
+            .wait_until(|| fixture.read_counter("num_uploads_fail") > failed)
+            .await;
+        let error = || fixture.node.service.auto_backup().current_state().unwrap().error;
+        fixture
+            .wait_until(|| error().is_some_and(|error| error.contains(expected)))
+            .await;
+        assert!(fixture.stored_backup() == before, "{fault:?}");
+        fixture.bucket.fail_uploads(None, 0);
+        fixture
+            .wait_until(|| fixture.stored_backup() != before && error().is_none())
+            .await;
+        assert!(fixture.stored_backup().unwrap().bytes.len() > 20_000_000);
+        before = fixture.stored_backup();
+        fixture.execute_write("DELETE FROM t").await;
+        fixture.wait_until(|| fixture.stored_backup() != before).await;
+        before = fixture.stored_backup();
     }
     running.stop().await;
-    assert_eq!(world.bucket.unfinished(), 0);
+    assert_eq!(fixture.bucket.incomplete_uploads(), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn dated_backups_stay_as_long_as_they_are_to() {
-    let world = World::new().await;
+async fn timestamped_backups_follow_the_retention_policy() {
+    let fixture = Fixture::new().await;
     for name in [
         "20200101000000_main.sqlite",
         "20200102000000_main.sqlite",
         "20200101000000_mine",
     ] {
-        world.bucket.put(&format!("db/{name}"), Object::default());
+        fixture.bucket.put(&format!("db/{name}"), Object::default());
     }
-    world.write("CREATE TABLE t(v)").await;
-    let running = world.start(r#""timestamp": true, "keep_last": 2, "vacuum": true,"#);
-    world.until(|| world.count("num_removed") == 1).await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    let running = fixture.start_uploader(r#""timestamp": true, "keep_last": 2, "vacuum": true,"#);
+    fixture.wait_until(|| fixture.read_counter("num_removed") == 1).await;
     running.stop().await;
-    let names = world.bucket.names();
+    let names = fixture.bucket.object_names();
     assert_eq!(names[..2], ["db/20200101000000_mine", "db/20200102000000_main.sqlite"]);
     assert!(names.len() == 3 && names[2].ends_with("_main.sqlite"), "{names:?}");
 
-    let running = world.start(r#""timestamp": true,"#);
-    world.until_more("num_uploads_skipped_id").await;
+    let running = fixture.start_uploader(r#""timestamp": true,"#);
+    fixture.wait_for_tick("num_uploads_skipped_id").await;
     running.stop().await;
-    assert_eq!(world.bucket.names(), names);
+    assert_eq!(fixture.bucket.object_names(), names);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn old_backups_of_another_cluster_stay() {
-    let world = World::new().await;
-    let theirs = ["db/20200101000000_main.sqlite", "db/20200102000000_main.sqlite"];
-    for name in theirs {
-        world.bucket.put(name, of_another_cluster());
+async fn retention_keeps_backups_of_other_clusters() {
+    let fixture = Fixture::new().await;
+    let foreign = ["db/20200101000000_main.sqlite", "db/20200102000000_main.sqlite"];
+    for name in foreign {
+        fixture.bucket.put(name, make_foreign_backup());
     }
-    world.write("CREATE TABLE t(v)").await;
-    let running = world.start(r#""timestamp": true, "keep_last": 1,"#);
-    world.until_more("num_uploads_skipped").await;
-    assert_eq!(world.count("num_removed"), 0);
-    // The name has the second in it.
-    let first = world.bucket.names().pop().unwrap();
-    while world.bucket.names().last() == Some(&first) {
-        let made = world.count("num_uploads_ok");
-        world.write("INSERT INTO t VALUES(1)").await;
-        world.until(|| world.count("num_uploads_ok") > made).await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    let running = fixture.start_uploader(r#""timestamp": true, "keep_last": 1,"#);
+    fixture.wait_for_tick("num_uploads_skipped").await;
+    assert_eq!(fixture.read_counter("num_removed"), 0);
+    // The timestamps in backup names have a resolution of one second, so keep writing until a new name appears.
+    let first = fixture.bucket.object_names().pop().unwrap();
+    while fixture.bucket.object_names().last() == Some(&first) {
+        let uploads = fixture.read_counter("num_uploads_ok");
+        fixture.execute_write("INSERT INTO t VALUES(1)").await;
+        fixture
+            .wait_until(|| fixture.read_counter("num_uploads_ok") > uploads)
+            .await;
     }
-    world.until(|| world.count("num_removed") == 1).await;
+    fixture.wait_until(|| fixture.read_counter("num_removed") == 1).await;
     running.stop().await;
-    let names = world.bucket.names();
-    assert!(names[..2] == theirs && names.len() == 3, "{names:?}");
+    let names = fixture.bucket.object_names();
+    assert!(names[..2] == foreign && names.len() == 3, "{names:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_under_way_is_given_up_when_the_node_stops() {
-    let world = World::new().await;
-    world.write("CREATE TABLE t AS SELECT randomblob(30000000)").await;
-    world.bucket.fail(Some(Fault::Silence), 1);
-    let running = world.start(r#""no_compress": true,"#);
-    world.until(|| world.bucket.begun() == 1).await;
+async fn shutdown_aborts_a_backup_in_progress() {
+    let fixture = Fixture::new().await;
+    fixture
+        .execute_write("CREATE TABLE t AS SELECT randomblob(30000000)")
+        .await;
+    fixture.bucket.fail_uploads(Some(Fault::Hang), 1);
+    let running = fixture.start_uploader(r#""no_compress": true,"#);
+    fixture.wait_until(|| fixture.bucket.uploads_started() == 1).await;
     running.stop().await;
-    assert_eq!((world.bucket.unfinished(), world.object()), (0, None));
+    assert_eq!(
+        (fixture.bucket.incomplete_uploads(), fixture.stored_backup()),
+        (0, None)
+    );
 }
 
 #[tokio::test]
-async fn who_leads_no_more_puts_nothing_there() {
-    for leads in [true, false] {
+async fn upload_fails_after_losing_leadership() {
+    for is_leader in [true, false] {
         let body = Box::pin(stream::iter([Ok("whole".into())]));
-        let sent: Vec<_> = while_leading(body, move || leads).collect().await;
+        let sent: Vec<_> = fail_if_leadership_lost(body, move || is_leader).collect().await;
         assert!(sent[0].is_ok());
-        assert_eq!(sent.get(1).is_some_and(Result::is_err), !leads);
+        assert_eq!(sent.get(1).is_some_and(Result::is_err), !is_leader);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_first_backup_does_not_destroy_that_of_a_lost_cluster() {
-    let world = World::new().await;
-    world.bucket.put("db/main.sqlite", of_another_cluster());
-    world.write("CREATE TABLE migrations(v)").await;
-    let running = world.start("");
-    world.until(|| world.count("num_uploads_ok") == 1).await;
+async fn first_backup_preserves_the_backup_of_a_lost_cluster() {
+    let fixture = Fixture::new().await;
+    fixture.bucket.put("db/main.sqlite", make_foreign_backup());
+    fixture.execute_write("CREATE TABLE migrations(v)").await;
+    let running = fixture.start_uploader("");
+    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
     running.stop().await;
-    let kept = world.bucket.object("db/main.sqlite.replaced-7").unwrap();
-    assert_eq!(kept.bytes, of_another_cluster().bytes);
+    let kept = fixture.bucket.object("db/main.sqlite.replaced-7").unwrap();
+    assert_eq!(kept.bytes, make_foreign_backup().bytes);
 }

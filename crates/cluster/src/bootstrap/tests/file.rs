@@ -1,42 +1,45 @@
-//! The promise file: kept, and refused with the way out when it is damaged.
+//! Tests reading and writing the reservation file, and the error for a corrupt file.
 
 use std::fs;
 
-use crate::bootstrap::{self, PromiseRecord};
-use crate::message::Attempt;
-use crate::tests::peer;
+use crate::bootstrap::{self, ReservationRecord};
+use crate::message::BootstrapAttempt;
+use crate::tests::make_peer;
 
 #[test]
-fn what_was_written_is_read() {
+fn reservation_file_round_trips() {
     let dir = tempfile::tempdir().unwrap();
-    let path = bootstrap::path(dir.path());
-    assert_eq!(bootstrap::read(&path).unwrap(), PromiseRecord::default());
-    let voters = vec![(&peer(3, "n1", "a:1")).into(), (&peer(9, "n2", "b:1")).into()];
-    let record = PromiseRecord {
-        round: 4,
-        promise: Some(Attempt {
+    let path = bootstrap::reservation_path(dir.path());
+    assert_eq!(
+        bootstrap::read_reservation(&path).unwrap(),
+        ReservationRecord::default()
+    );
+    let voters = vec![(&make_peer(3, "n1", "a:1")).into(), (&make_peer(9, "n2", "b:1")).into()];
+    let record = ReservationRecord {
+        last_attempt_number: 4,
+        reservation: Some(BootstrapAttempt {
             coordinator: 3,
-            round: 7,
+            number: 7,
             voters,
             secret: None,
         }),
         joining: false,
     };
-    bootstrap::write(&path, &record).unwrap();
-    assert_eq!(bootstrap::read(&path).unwrap(), record);
+    bootstrap::write_reservation(&path, &record).unwrap();
+    assert_eq!(bootstrap::read_reservation(&path).unwrap(), record);
 }
 
 #[test]
-fn a_damaged_file_is_named_with_the_way_out() {
+fn corrupt_file_error_includes_path_and_hint() {
     let dir = tempfile::tempdir().unwrap();
-    let path = bootstrap::path(dir.path());
-    bootstrap::write(&path, &PromiseRecord::default()).unwrap();
+    let path = bootstrap::reservation_path(dir.path());
+    bootstrap::write_reservation(&path, &ReservationRecord::default()).unwrap();
     let mut bytes = fs::read(&path).unwrap();
     bytes.pop();
     fs::write(&path, &bytes).unwrap();
-    let error = bootstrap::read(&path).unwrap_err().to_string();
+    let error = bootstrap::read_reservation(&path).unwrap_err().to_string();
     assert!(
-        error.contains("promise is damaged") && error.contains("delete the file"),
+        error.contains("reservation is corrupt") && error.contains("delete the file"),
         "{error}"
     );
 }

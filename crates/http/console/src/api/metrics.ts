@@ -1,9 +1,9 @@
-// Reads Prometheus' text form.
+// Parses the Prometheus text exposition format.
 
-/** Each sample by its name and labels, as they stand in the text: `quorlite_reads_total{level="weak"}`. */
+/** Sample values, keyed by name and labels exactly as they appear in the text, e.g. `quorlite_reads_total{level="weak"}`. */
 export type Metrics = Map<string, number>;
 
-export function parse(text: string): Metrics {
+export function parseMetrics(text: string): Metrics {
   const metrics: Metrics = new Map();
   for (const line of text.split("\n")) {
     const end = line.lastIndexOf(" ");
@@ -12,36 +12,36 @@ export function parse(text: string): Metrics {
   return metrics;
 }
 
-/** The samples of one family: what stands between the braces, and the value. */
-export function* family(metrics: Metrics, name: string): Generator<[string, number]> {
+/** Yields the labels (the text between the braces) and the value of each sample in a metric family. */
+export function* familySamples(metrics: Metrics, name: string): Generator<[string, number]> {
   for (const [key, value] of metrics) {
     if (key === name) yield ["", value];
     else if (key.startsWith(`${name}{`)) yield [key.slice(name.length + 1, -1), value];
   }
 }
 
-/** The value of one label. */
-export const label = (labels: string, name: string): string => new RegExp(`(?:^|,)${name}="((?:[^"\\\\]|\\\\.)*)"`).exec(labels)?.[1] ?? "";
+/** Extracts one label's value from a label list such as `level="weak",le="0.1"`. */
+export const labelValue = (labels: string, name: string): string => new RegExp(`(?:^|,)${name}="((?:[^"\\\\]|\\\\.)*)"`).exec(labels)?.[1] ?? "";
 
 /**
- * The duration below which `part` of the observations between two samples lie, in seconds.
- * NaN without any. Between two bounds it is taken to grow evenly.
+ * Estimates a quantile, in seconds, of the histogram observations recorded between two scrapes. Like Prometheus's
+ * `histogram_quantile`, it interpolates linearly within a bucket. Returns NaN if there were no observations.
  */
-export function quantile(part: number, before: Metrics, after: Metrics, name: string, labels: string): number {
+export function quantile(fraction: number, before: Metrics, after: Metrics, name: string, labels: string): number {
   const buckets: [number, number][] = [];
-  for (const [found, value] of family(after, `${name}_bucket`)) {
-    if (!found.includes(labels)) continue;
-    const bound = label(found, "le");
-    const grown = value - (before.get(`${name}_bucket{${found}}`) ?? 0);
-    buckets.push([bound === "+Inf" ? Infinity : Number(bound), grown]);
+  for (const [bucketLabels, value] of familySamples(after, `${name}_bucket`)) {
+    if (!bucketLabels.includes(labels)) continue;
+    const bound = labelValue(bucketLabels, "le");
+    const increase = value - (before.get(`${name}_bucket{${bucketLabels}}`) ?? 0);
+    buckets.push([bound === "+Inf" ? Infinity : Number(bound), increase]);
   }
   buckets.sort((a, b) => a[0] - b[0]);
-  const all = buckets.at(-1)?.[1] ?? 0;
-  if (all <= 0) return NaN;
-  let [low, below] = [0, 0];
-  for (const [bound, upTo] of buckets) {
-    if (upTo >= all * part) return bound === Infinity ? low : low + ((bound - low) * (all * part - below)) / Math.max(1, upTo - below);
-    [low, below] = [bound, upTo];
+  const total = buckets.at(-1)?.[1] ?? 0;
+  if (total <= 0) return NaN;
+  let [lowerBound, countBelow] = [0, 0];
+  for (const [bound, cumulative] of buckets) {
+    if (cumulative >= total * fraction) return bound === Infinity ? lowerBound : lowerBound + ((bound - lowerBound) * (total * fraction - countBelow)) / Math.max(1, cumulative - countBelow);
+    [lowerBound, countBelow] = [bound, cumulative];
   }
-  return low;
+  return lowerBound;
 }

@@ -1,8 +1,8 @@
-// Asks the node that served this page.
+// HTTP client for the node that served this page.
 
 import { signal } from "@preact/signals";
 
-/** Another name and password than the browser's; kept in this tab's memory alone. */
+/** Credentials that override the browser's Basic auth credentials. They are kept only in this tab's memory. */
 export interface Credentials {
   name: string;
   password: string;
@@ -10,8 +10,8 @@ export interface Credentials {
 
 export const credentials = signal<Credentials | null>(null);
 
-/** An answer that is no success. Its message is the server's own text. */
-export class Refused extends Error {
+/** A non-2xx response. The message is the response body, or a default text if the body is empty. */
+export class HttpError extends Error {
   constructor(
     readonly status: number,
     text: string,
@@ -20,75 +20,76 @@ export class Refused extends Error {
   }
 }
 
-/** No answer came: the node is down, or the way to it is cut. */
-export class Unanswered extends Error {}
+/** No response was received, because the node is down or the network failed. */
+export class NetworkError extends Error {}
 
-export interface Request {
+export interface RequestOptions {
   method?: "GET" | "POST" | "DELETE";
   headers?: Record<string, string>;
   body?: BodyInit;
   signal?: AbortSignal;
-  /** Whether it is sent even if the page is left. */
+  /** Lets the request outlive the page. */
   keepalive?: boolean;
 }
 
-const WORDS: Record<number, string> = {
-  401: "You may not do this.",
-  404: "This node has no such function.",
-  503: "The node has too much to do, or no leader.",
+const DEFAULT_MESSAGES: Record<number, string> = {
+  401: "Permission denied.",
+  404: "This node does not support this operation.",
+  503: "The node is overloaded or has no leader.",
 };
 
-/** The headers that say who asks; without another name the browser adds its own. */
-export function authorization(): Record<string, string> {
-  const other = credentials.value;
-  if (!other) return {};
-  const utf8 = new TextEncoder().encode(`${other.name}:${other.password}`);
+/** Returns the Authorization header for the override credentials. Without an override, the browser adds its own header. */
+export function authHeaders(): Record<string, string> {
+  const override = credentials.value;
+  if (!override) return {};
+  const utf8 = new TextEncoder().encode(`${override.name}:${override.password}`);
   return { authorization: `Basic ${btoa(String.fromCharCode(...utf8))}` };
 }
 
-/** Sends a request. Throws [`Refused`] for any status but 2xx, [`Unanswered`] without one. */
-export async function ask(path: string, request: Request = {}): Promise<Response> {
+/** Sends a request. Throws `HttpError` for a non-2xx status, and `NetworkError` if there is no response. */
+export async function sendRequest(path: string, request: RequestOptions = {}): Promise<Response> {
   let response: Response;
   try {
     response = await fetch(path, {
       ...request,
-      // With it a permission that is missing does not open the browser's own dialog: this page asks, and says what for.
-      headers: { "x-quorlite-console": "1", ...authorization(), ...request.headers },
+      // With this header, a missing permission does not open the browser's login dialog. The console prompts for credentials
+      // instead, and names the required permission.
+      headers: { "x-quorlite-console": "1", ...authHeaders(), ...request.headers },
       credentials: credentials.value ? "omit" : "same-origin",
       cache: "no-store",
     });
   } catch (error) {
     if (request.signal?.aborted) throw error;
-    throw new Unanswered("The node does not answer.");
+    throw new NetworkError("The node is unreachable.");
   }
   if (response.ok) return response;
   const text = (await response.text().catch(() => "")).trim();
-  throw new Refused(response.status, text || WORDS[response.status] || `The node answered ${response.status}.`);
+  throw new HttpError(response.status, text || DEFAULT_MESSAGES[response.status] || `The node returned HTTP ${response.status}.`);
 }
 
-export async function json<T>(path: string, request?: Request): Promise<T> {
-  return (await ask(path, request)).json() as Promise<T>;
+export async function fetchJson<T>(path: string, request?: RequestOptions): Promise<T> {
+  return (await sendRequest(path, request)).json() as Promise<T>;
 }
 
-/** The lines of an endless answer, as they come. */
-export async function* lines(response: Response): AsyncGenerator<string> {
+/** Yields the lines of a streaming response as they arrive. */
+export async function* readLines(response: Response): AsyncGenerator<string> {
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   for (let rest = ""; reader; ) {
     const { value = "", done } = await reader.read();
     const parts = (rest + value).split("\n");
-    // The last line of a short answer has no end.
+    // The last line may have no trailing newline.
     rest = done ? "" : (parts.pop() ?? "");
     yield* parts.filter((line) => line !== "");
     if (done) return;
   }
 }
 
-/** The command that sends the same request from a terminal. */
-export function curl(path: string, request: { method?: string; type?: string; body?: string } = {}): string {
-  const quoted = (text: string) => `'${text.replaceAll("'", `'\\''`)}'`;
-  const words = ["curl"];
-  if (request.method) words.push("-X", request.method);
-  if (request.type) words.push("-H", quoted(`Content-Type: ${request.type}`));
-  if (request.body !== undefined) words.push("--data-binary", quoted(request.body));
-  return [...words, quoted(new URL(path, location.href).href)].join(" ");
+/** Returns the equivalent curl command for a request. */
+export function curlCommand(path: string, request: { method?: string; type?: string; body?: string } = {}): string {
+  const shellQuote = (text: string) => `'${text.replaceAll("'", `'\\''`)}'`;
+  const args = ["curl"];
+  if (request.method) args.push("-X", request.method);
+  if (request.type) args.push("-H", shellQuote(`Content-Type: ${request.type}`));
+  if (request.body !== undefined) args.push("--data-binary", shellQuote(request.body));
+  return [...args, shellQuote(new URL(path, location.href).href)].join(" ");
 }

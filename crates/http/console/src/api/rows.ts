@@ -1,11 +1,11 @@
-// Reads results while they arrive: rows are there before the answer is whole.
+// Streaming parser for query responses, so that rows can be displayed before the response is complete.
 //
-// The text is `{"results":[{"columns":[…],"types":[…],"values":[[row],[row],…],…},…]}`. Rows are cut out of it and parsed
-// a chunk at a time; what is left is the frame, which is parsed at the end.
+// A response has the form `{"results":[{"columns":[…],"types":[…],"values":[[row],[row],…],…},…]}`. The parser extracts the
+// rows and parses them one chunk at a time. The remaining text, called the envelope, is parsed at the end.
 
 /**
- * A value of SQLite. Integers that JavaScript's numbers cannot hold are `bigint`; a BLOB is its bytes. The API writes columns
- * that are declared so as `boolean`.
+ * A SQLite value. Integers outside JavaScript's safe range are `bigint`, and BLOBs are byte arrays. The API returns a
+ * `boolean` for columns that are declared BOOLEAN.
  */
 export type Cell = null | boolean | number | bigint | string | Uint8Array;
 
@@ -14,133 +14,135 @@ export interface Columns {
   types: string[];
 }
 
-/** What a statement answered, but for its rows. */
-export interface Outcome extends Partial<Columns> {
+/** The result of one statement, without its rows. */
+export interface StatementResult extends Partial<Columns> {
   error?: string;
   time?: number;
   rows_affected?: number;
   last_insert_id?: number;
-  /** The statement had no effect that lasts, and why. */
+  /** Set if the statement had no lasting effect, and explains why. */
   warning?: string;
 }
 
-export interface Frame {
-  results: Outcome[];
+export interface Envelope {
+  results: StatementResult[];
   error?: string;
   code?: string;
   time?: number;
 }
 
-/** Called with the rows of result `index` that have arrived since the last call; false ends the reading. */
-export type TakeRows = (index: number, head: Columns, rows: Cell[][]) => boolean;
+/** Receives the rows of result `index` that have arrived since the last call. Returns false to stop reading. */
+export type RowsCallback = (index: number, header: Columns, rows: Cell[][]) => boolean;
 
 const QUOTE = 34;
 const BACKSLASH = 92;
-const OPEN = 91;
-const CLOSE = 93;
+const OPEN_ARRAY = 91;
+const CLOSE_ARRAY = 93;
 const OPEN_OBJECT = 123;
 const CLOSE_OBJECT = 125;
 
-/** Depth of the elements of `results`, of their members' elements, and of what is inside a row. */
-const ELEMENT = 3;
-const VALUES = 4;
-const ROW = 5;
+/** JSON nesting depths of a result object, of its `values` array, and of a row. */
+const RESULT_DEPTH = 3;
+const VALUES_DEPTH = 4;
+const ROW_DEPTH = 5;
 
 export class ResultReader {
   #depth = 0;
-  #inText = false;
+  #inString = false;
   #escaped = false;
   #inValues = false;
   #index = -1;
-  #frame = "";
-  /** Rows of the current result that are whole, and the start of the next. */
+  #envelope = "";
+  /** Undelivered rows of the current result, possibly followed by an incomplete row. */
   #rows = "";
-  #head: Columns | null = null;
-  /** Characters of rows so far. */
+  #header: Columns | null = null;
+  /** Total length of the rows delivered so far, in characters. */
   size = 0;
 
-  constructor(readonly take: TakeRows) {}
+  constructor(readonly onRows: RowsCallback) {}
 
-  /** Reads more of the text. False when nobody wants more. */
+  /** Parses the next chunk of the response. Returns false if the callback wants to stop reading. */
   push(text: string): boolean {
-    // What is from `start` on belongs to the frame, or to a row.
+    // The text from `start` onward has not been appended to the envelope or the row buffer yet.
     let start = 0;
-    // Where the last whole row ends.
-    let whole = 0;
-    const keep = (end: number) => {
+    // Offset in the row buffer of the end of the last complete row.
+    let completeEnd = 0;
+    const bufferUpTo = (end: number) => {
       const part = text.slice(start, end);
       if (this.#inValues) this.#rows += part;
-      else this.#frame += part;
+      else this.#envelope += part;
       start = end;
     };
-    for (let at = 0; at < text.length; at++) {
-      const code = text.charCodeAt(at);
-      if (this.#inText) {
+    for (let i = 0; i < text.length; i++) {
+      const code = text.charCodeAt(i);
+      if (this.#inString) {
         if (this.#escaped) this.#escaped = false;
         else if (code === BACKSLASH) this.#escaped = true;
-        else if (code === QUOTE) this.#inText = false;
+        else if (code === QUOTE) this.#inString = false;
         continue;
       }
-      if (code === QUOTE) this.#inText = true;
-      else if (code === OPEN || code === OPEN_OBJECT) {
+      if (code === QUOTE) this.#inString = true;
+      else if (code === OPEN_ARRAY || code === OPEN_OBJECT) {
         this.#depth++;
-        if (this.#depth === ELEMENT && code === OPEN_OBJECT) this.#index++;
-        if (this.#depth === ROW && !this.#inValues) {
-          keep(at);
-          this.#begin();
+        if (this.#depth === RESULT_DEPTH && code === OPEN_OBJECT) this.#index++;
+        if (this.#depth === ROW_DEPTH && !this.#inValues) {
+          bufferUpTo(i);
+          this.#beginValues();
         }
-      } else if (code === CLOSE || code === CLOSE_OBJECT) {
+      } else if (code === CLOSE_ARRAY || code === CLOSE_OBJECT) {
         this.#depth--;
         if (!this.#inValues) continue;
-        if (this.#depth === VALUES) {
-          keep(at + 1);
-          whole = this.#rows.length;
-        } else if (this.#depth < VALUES) {
-          // The end of `values`: the bracket is the frame's.
-          if (!this.#deliver(whole)) return false;
+        if (this.#depth === VALUES_DEPTH) {
+          bufferUpTo(i + 1);
+          completeEnd = this.#rows.length;
+        } else if (this.#depth < VALUES_DEPTH) {
+          // End of `values`. The closing bracket belongs to the envelope.
+          if (!this.#deliverRows(completeEnd)) return false;
           this.#rows = "";
-          whole = 0;
+          completeEnd = 0;
           this.#inValues = false;
-          start = at;
+          start = i;
         }
       }
     }
-    keep(text.length);
-    return !this.#inValues || this.#deliver(whole);
+    bufferUpTo(text.length);
+    return !this.#inValues || this.#deliverRows(completeEnd);
   }
 
-  #begin(): void {
-    const results = (JSON.parse(`${this.#frame}]}]}`) as Frame).results;
+  #beginValues(): void {
+    // The envelope ends just inside `values`. Closing the open brackets makes it valid JSON, which gives us the columns.
+    const results = (JSON.parse(`${this.#envelope}]}]}`) as Envelope).results;
     const { columns = [], types = [] } = results[this.#index] ?? {};
-    this.#head = { columns, types };
+    this.#header = { columns, types };
     this.#inValues = true;
     this.#rows = "";
   }
 
-  #deliver(whole: number): boolean {
-    if (whole === 0 || !this.#head) return true;
-    const text = this.#rows.slice(0, whole);
-    this.#rows = this.#rows.slice(whole);
+  #deliverRows(completeEnd: number): boolean {
+    if (completeEnd === 0 || !this.#header) return true;
+    const text = this.#rows.slice(0, completeEnd);
+    this.#rows = this.#rows.slice(completeEnd);
     this.size += text.length;
-    // Between two rows there is a comma, which may have come first.
-    return this.take(this.#index, this.#head, parseRows(text.startsWith(",") ? text.slice(1) : text));
+    // The chunk may start with the comma that separates it from the previous row.
+    return this.onRows(this.#index, this.#header, parseRows(text.startsWith(",") ? text.slice(1) : text));
   }
 
-  /** The answer without its rows. */
-  finish(): Frame {
-    return JSON.parse(this.#frame) as Frame;
+  /** Returns the response without its rows. */
+  finish(): Envelope {
+    return JSON.parse(this.#envelope) as Envelope;
   }
 }
 
-const TEXT_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
+const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
 
 const isLongInteger = (token: string): boolean => /^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token));
 
-/** Parses rows with commas between them. */
+/** Parses a comma-separated list of rows. */
 export function parseRows(text: string): Cell[][] {
-  // Beyond 2^53 a number would be rounded, and an edit would then hit another row.
+  // JSON.parse rounds integers above 2^53, and an edit would then update the wrong row. Wrap long integers in an object, so
+  // that they can be converted to `bigint` below.
   const exact = /\d{16}/.test(text)
-    ? text.replace(TEXT_OR_NUMBER, (token) => (isLongInteger(token) ? `{"integer":"${token}"}` : token))
+    ? text.replace(STRING_OR_NUMBER, (token) => (isLongInteger(token) ? `{"integer":"${token}"}` : token))
     : text;
   const rows = JSON.parse(`[${exact}]`) as unknown[][];
   for (const row of rows) {

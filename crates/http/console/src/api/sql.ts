@@ -1,16 +1,16 @@
-// Runs SQL on the node: reads whose rows come as they arrive, and writes.
+// Executes SQL statements on the node, and streams the result rows.
 
-import { ask, type Request } from "./request";
-import { type Cell, type Frame, ResultReader, type TakeRows } from "./rows";
+import { sendRequest, type RequestOptions } from "./request";
+import { type Cell, type Envelope, ResultReader, type RowsCallback } from "./rows";
 
-/** A number as somebody wrote it: `5.0` stays a REAL. */
-export class WrittenNumber {
+/** A number that keeps the notation the user typed, so that `5.0` is bound as a REAL and not as an INTEGER. */
+export class NumberLiteral {
   constructor(readonly text: string) {}
 }
 
-export type Value = Cell | WrittenNumber;
+export type Value = Cell | NumberLiteral;
 
-/** SQL, and its parameters by place or by name. */
+/** A SQL statement with positional or named parameters. */
 export interface Statement {
   sql: string;
   values?: Value[];
@@ -21,13 +21,13 @@ export const LEVELS = ["weak", "linearizable", "strong", "none"] as const;
 export type Level = (typeof LEVELS)[number];
 
 function encodeValue(value: Value): string {
-  if (value instanceof WrittenNumber) return value.text;
+  if (value instanceof NumberLiteral) return value.text;
   if (typeof value === "bigint") return value.toString();
   return value instanceof Uint8Array ? `[${value.join()}]` : JSON.stringify(value);
 }
 
-/** The body of a request. */
-export function encode(statements: Statement[]): string {
+/** Encodes statements as a JSON request body. */
+export function encodeStatements(statements: Statement[]): string {
   const encoded = statements.map(({ sql, values = [], named = {} }) => {
     const members = Object.entries(named).map(([name, value]) => `${JSON.stringify(name)}:${encodeValue(value)}`);
     const parameters = [...values.map(encodeValue), ...(members.length ? [`{${members.join()}}`] : [])];
@@ -36,37 +36,37 @@ export function encode(statements: Statement[]): string {
   return `[${encoded.join()}]`;
 }
 
-/** What is known once the answer is whole. */
-export interface Answer extends Frame {
-  /** The address of the node that did the work, where it was not this one. */
+/** A complete response, without its rows. */
+export interface SqlResponse extends Envelope {
+  /** The address of the node that executed the request, if it was forwarded. */
   servedBy: string | null;
   /** The log index of a write. */
   index: number;
-  /** `take` had enough, and the read was ended. */
-  isCut: boolean;
+  /** The row callback stopped the read early. */
+  isTruncated: boolean;
 }
 
-/** For `Idempotency-Key`: a write that is sent again under its key runs once. */
-export const newKey = (): string => crypto.getRandomValues(new Uint32Array(4)).join("-");
+/** Generates an `Idempotency-Key`. A write that is retried with the same key is applied only once. */
+export const newIdempotencyKey = (): string => crypto.getRandomValues(new Uint32Array(4)).join("-");
 
 const JSON_TYPE = { "content-type": "application/json" };
 
-/** Sends statements to `path`, and shows rows to `take` while they arrive. */
-export async function run(path: string, statements: Statement[], take: TakeRows, request: Request = {}): Promise<Answer> {
-  const response = await ask(path, { method: "POST", body: encode(statements), ...request, headers: { ...JSON_TYPE, ...request.headers } });
-  const reader = new ResultReader(take);
+/** Sends statements to `path`, and passes rows to `onRows` as they arrive. */
+export async function sendStatements(path: string, statements: Statement[], onRows: RowsCallback, request: RequestOptions = {}): Promise<SqlResponse> {
+  const response = await sendRequest(path, { method: "POST", body: encodeStatements(statements), ...request, headers: { ...JSON_TYPE, ...request.headers } });
+  const reader = new ResultReader(onRows);
   const decoder = new TextDecoder();
   const body = response.body?.getReader();
-  const head = { servedBy: response.headers.get("x-rqlite-served-by"), index: Number(response.headers.get("x-quorlite-index") ?? 0) };
+  const metadata = { servedBy: response.headers.get("x-rqlite-served-by"), index: Number(response.headers.get("x-quorlite-index") ?? 0) };
   while (body) {
     const { done, value } = await body.read();
     if (done) break;
     if (reader.push(decoder.decode(value, { stream: true }))) continue;
-    // Nobody reads on: the server ends the read when the connection goes.
+    // Closing the connection makes the server cancel the read.
     await body.cancel();
-    return { results: [], ...head, isCut: true };
+    return { results: [], ...metadata, isTruncated: true };
   }
-  return { ...reader.finish(), ...head, isCut: false };
+  return { ...reader.finish(), ...metadata, isTruncated: false };
 }
 
 export interface Rows {
@@ -74,11 +74,11 @@ export interface Rows {
   rows: Cell[][];
 }
 
-/** Reads what is known to be small: all results, whole. Throws what went wrong with any of them. */
-export async function read(statements: Statement[], query = "", request?: Request): Promise<Rows[]> {
-  const all: Cell[][][] = statements.map(() => []);
-  const answer = await run(`/db/query?blob_array&stored_dates${query}`, statements, (index, _, rows) => Boolean(all[index]?.push(...rows)), request);
-  const error = answer.error ?? answer.results.find((result) => result.error)?.error;
+/** Runs queries with small results and returns all their rows. Throws if any query fails. */
+export async function queryRows(statements: Statement[], query = "", request?: RequestOptions): Promise<Rows[]> {
+  const rowsByResult: Cell[][][] = statements.map(() => []);
+  const response = await sendStatements(`/db/query?blob_array&stored_dates${query}`, statements, (index, _, rows) => Boolean(rowsByResult[index]?.push(...rows)), request);
+  const error = response.error ?? response.results.find((result) => result.error)?.error;
   if (error) throw new Error(error);
-  return answer.results.map((result, index) => ({ columns: result.columns ?? [], rows: all[index] ?? [] }));
+  return response.results.map((result, index) => ({ columns: result.columns ?? [], rows: rowsByResult[index] ?? [] }));
 }

@@ -1,106 +1,106 @@
-// The backup page: could I get it back? Copies go out here, and come in.
+// The Backup page: the status of automatic backups, downloads and restores.
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import { isLeader, may, members, metrics, offlineSince, status } from "../cluster/watch";
-import { durationSeconds } from "../cluster/judge";
+import { isLeader, hasPermission, members, metrics, offlineSince, status } from "../cluster/state";
+import { parseDurationSeconds } from "../cluster/health";
 import { readSchema, schema } from "../data/schema";
-import { bytes, clock, count, counted, lasting } from "../format";
-import { copy, say } from "../ui/copy";
-import { question } from "../ui/dialog";
-import { Past } from "./past";
-import { type Kind, kindOf, type Progress, send, target } from "./upload";
+import { formatBytes, formatTime, formatCount, pluralize, formatDuration } from "../format";
+import { copyToClipboard, showToast } from "../ui/copy";
+import { confirmation } from "../ui/dialog";
+import { PointInTimeRecovery } from "./recovery";
+import { type FileKind, detectFileKind, type Progress, uploadFile, uploadPath } from "./upload";
 
-/** What `/status` tells of automatic backups. */
+/** The `auto_backups` section of `/status`. */
 interface AutoBackups {
   upload_destination?: string;
   upload_interval?: string;
   last_upload_time?: string;
   last_index?: string;
   last_error?: string;
-  /** On the leader, where it keeps an archive. */
-  archive?: { whole_until: string | null; last_error: string | null };
+  /** Present on the leader if log archiving is enabled. */
+  archive?: { recoverable_until: string | null; last_error: string | null };
 }
 
-/** A backup that is as old as so many intervals is late. */
-const LATE_INTERVALS = 3;
+/** A backup is overdue when it is older than this many upload intervals. */
+const OVERDUE_INTERVALS = 3;
 
-interface Said {
-  level: "" | "watch";
+interface BackupSummary {
+  level: "" | "warn";
   title: string;
   text: string;
 }
 
-function judge(auto: AutoBackups | undefined): Said {
-  const taken = status.value?.last_backup_time;
+function summarizeBackups(auto: AutoBackups | undefined): BackupSummary {
+  const lastDownload = status.value?.last_backup_time;
   if (!auto) {
-    const last = taken ? ` The last copy left this node at ${clock(Date.parse(taken))}.` : "";
-    return { level: "", title: "No automatic backups.", text: `Start each node with -auto-backup FILE, and the leader uploads the database by itself; with "continuous": true in that file, any moment can be restored. Or have cron run the command below.${last}` };
+    const last = lastDownload ? ` The last backup was taken from this node at ${formatTime(Date.parse(lastDownload))}.` : "";
+    return { level: "", title: "Automatic backups are disabled.", text: `Start each node with -auto-backup FILE, and the leader will upload backups automatically. Set "continuous": true in that file to enable point-in-time recovery. Alternatively, run the command below from cron.${last}` };
   }
   const interval = auto.upload_interval ?? "";
-  const every = `Every ${lasting(durationSeconds(interval))} to ${auto.upload_destination}, by the leader.`;
+  const schedule = `The leader uploads a backup to ${auto.upload_destination} every ${formatDuration(parseDurationSeconds(interval))}.`;
   const { archive } = auto;
-  if (archive?.last_error) return { level: "watch", title: `The archive is behind${archive.whole_until ? `: it ends at ${clock(Date.parse(archive.whole_until))}` : ""}.`, text: `${archive.last_error}. ${every}` };
-  if (archive?.whole_until) {
-    const behind = (Date.now() - Date.parse(archive.whole_until)) / 1000;
-    return { level: "", title: "Any moment can be restored.", text: `Up to ${lasting(behind)} ago: the leader sends each write to ${auto.upload_destination}.` };
+  if (archive?.last_error) return { level: "warn", title: `The log archive is behind${archive.recoverable_until ? `: it ends at ${formatTime(Date.parse(archive.recoverable_until))}` : ""}.`, text: `${archive.last_error}. ${schedule}` };
+  if (archive?.recoverable_until) {
+    const lagSeconds = (Date.now() - Date.parse(archive.recoverable_until)) / 1000;
+    return { level: "", title: "Point-in-time recovery is available.", text: `You can restore to any time up to ${formatDuration(lagSeconds)} ago. The leader archives every write to ${auto.upload_destination}.` };
   }
-  const at = Date.parse(auto.last_upload_time ?? "");
-  if (auto.last_error) return { level: "watch", title: `The last backup failed${at > 0 ? `; there is one from ${clock(at)}` : ""}.`, text: `${auto.last_error}. ${every}` };
-  // Before the first upload the time is in year 1.
-  if (!(at > 0)) return { level: isLeader.value ? "watch" : "", title: isLeader.value ? "Not backed up yet." : "The leader makes the backups.", text: every };
-  const age = (Date.now() - at) / 1000;
-  const since = (status.value?.store.raft?.applied_index ?? 0) - Number(auto.last_index ?? 0);
-  const isLate = since > 0 && age > durationSeconds(interval) * LATE_INTERVALS;
-  const written = since > 0 ? `${counted(since, "entry", "entries")} have been written since.` : "Nothing has been written since.";
-  return { level: isLate ? "watch" : "", title: `Backed up ${lasting(age)} ago.`, text: `${every} ${written}` };
+  const uploadedAt = Date.parse(auto.last_upload_time ?? "");
+  if (auto.last_error) return { level: "warn", title: `The last backup failed${uploadedAt > 0 ? `; the last successful backup was at ${formatTime(uploadedAt)}` : ""}.`, text: `${auto.last_error}. ${schedule}` };
+  // Before the first upload, the server reports a time in year 1.
+  if (!(uploadedAt > 0)) return { level: isLeader.value ? "warn" : "", title: isLeader.value ? "No backup has been taken yet." : "Backups are taken by the leader.", text: schedule };
+  const age = (Date.now() - uploadedAt) / 1000;
+  const newEntries = (status.value?.store.raft?.applied_index ?? 0) - Number(auto.last_index ?? 0);
+  const isOverdue = newEntries > 0 && age > parseDurationSeconds(interval) * OVERDUE_INTERVALS;
+  const written = newEntries > 0 ? `${pluralize(newEntries, "log entry has", "log entries have")} been written since the last backup.` : "Nothing has been written since the last backup.";
+  return { level: isOverdue ? "warn" : "", title: `Backed up ${formatDuration(age)} ago.`, text: `${schedule} ${written}` };
 }
 
-type Form = "file" | "vacuum" | "delete" | "sql";
+type Format = "file" | "vacuum" | "delete" | "sql";
 
-const FORMS: { form: Form; name: string; query: string }[] = [
-  { form: "file", name: "SQLite file", query: "" },
-  { form: "vacuum", name: "SQLite file without free pages", query: "vacuum" },
-  { form: "delete", name: "SQLite file in journal mode DELETE", query: "fmt=delete" },
-  { form: "sql", name: "SQL text", query: "fmt=sql" },
+const FORMATS: { format: Format; name: string; query: string }[] = [
+  { format: "file", name: "SQLite file", query: "" },
+  { format: "vacuum", name: "SQLite file, vacuumed", query: "vacuum" },
+  { format: "delete", name: "SQLite file in DELETE journal mode", query: "fmt=delete" },
+  { format: "sql", name: "SQL text", query: "fmt=sql" },
 ];
 
 function Download() {
-  const [form, setForm] = useState<Form>("file");
-  const [options, setOptions] = useState({ gzip: false, here: false });
+  const [format, setFormat] = useState<Format>("file");
+  const [options, setOptions] = useState({ gzip: false, local: false });
   const [tables, setTables] = useState<string[]>([]);
   const size = (metrics.value?.get("quorlite_database_bytes") ?? 0) + (metrics.value?.get("quorlite_wal_bytes") ?? 0);
-  const about: Record<Form, string> = {
-    file: size ? `${bytes(size)}, as it is on disk` : "as it is on disk",
-    vacuum: "smaller; needs room for a second copy on the node",
-    delete: "opens from a read-only folder too",
-    sql: "all tables, or those that you choose",
+  const descriptions: Record<Format, string> = {
+    file: size ? `${formatBytes(size)}, as stored on disk` : "as stored on disk",
+    vacuum: "smaller; needs disk space for a second copy on the node",
+    delete: "can be opened from a read-only directory",
+    sql: "all or selected tables",
   };
   const query = [
-    FORMS.find((one) => one.form === form)?.query,
+    FORMATS.find((option) => option.format === format)?.query,
     options.gzip && "compress",
-    options.here && "noleader",
-    form === "sql" && tables.length > 0 && `tables=${tables.map(encodeURIComponent).join()}`,
+    options.local && "noleader",
+    format === "sql" && tables.length > 0 && `tables=${tables.map(encodeURIComponent).join()}`,
   ].filter(Boolean);
-  const file = `backup.${form === "sql" ? "sql" : "sqlite3"}${options.gzip ? ".gz" : ""}`;
+  const file = `backup.${format === "sql" ? "sql" : "sqlite3"}${options.gzip ? ".gz" : ""}`;
   const href = `/db/backup${query.length ? `?${query.join("&")}` : ""}`;
   return (
     <section>
       <h2>Download</h2>
-      {FORMS.map(({ form: one, name }) => (
+      {FORMATS.map(({ format: option, name }) => (
         <label class="choice">
-          <input type="radio" name="form" checked={one === form} onChange={() => setForm(one)} />
+          <input type="radio" name="form" checked={option === format} onChange={() => setFormat(option)} />
           <b>{name}</b>
-          <span>{about[one]}</span>
+          <span>{descriptions[option]}</span>
         </label>
       ))}
-      {form === "sql" && (
+      {format === "sql" && (
         <fieldset class="tables">
           <legend>Only these tables</legend>
           {(schema.value?.tables ?? [])
             .filter((table) => table.type === "table")
             .map(({ name }) => (
               <label>
-                <input type="checkbox" checked={tables.includes(name)} onChange={(event) => setTables(event.currentTarget.checked ? [...tables, name] : tables.filter((one) => one !== name))} /> {name}
+                <input type="checkbox" checked={tables.includes(name)} onChange={(event) => setTables(event.currentTarget.checked ? [...tables, name] : tables.filter((option) => option !== name))} /> {name}
               </label>
             ))}
         </fieldset>
@@ -108,12 +108,12 @@ function Download() {
       <label class="choice">
         <input type="checkbox" checked={options.gzip} onChange={(event) => setOptions({ ...options, gzip: event.currentTarget.checked })} />
         <b>gzip</b>
-        <span>unpack it before you load it again</span>
+        <span>decompress the file before you restore it</span>
       </label>
       <label class="choice">
-        <input type="checkbox" checked={options.here} onChange={(event) => setOptions({ ...options, here: event.currentTarget.checked })} />
-        <b>What this node has</b>
-        <span>without asking the leader; may lack the latest writes</span>
+        <input type="checkbox" checked={options.local} onChange={(event) => setOptions({ ...options, local: event.currentTarget.checked })} />
+        <b>From this node</b>
+        <span>bypasses the leader; may be missing the latest writes</span>
       </label>
       <p>
         <a class="button" href={href} download={file}>
@@ -126,47 +126,47 @@ function Download() {
 
 interface Upload {
   file: File;
-  kind: Kind;
-  began: number;
+  kind: FileKind;
+  startedAt: number;
   progress: Progress;
 }
 
-function Progressing({ upload, cancel }: { upload: Upload; cancel: () => void }) {
-  const { file, kind, began, progress } = upload;
-  const elapsed = (Date.now() - began) / 1000;
-  const left = progress.sent > 0 ? (elapsed * (progress.total - progress.sent)) / progress.sent : 0;
+function UploadProgress({ upload, cancel }: { upload: Upload; cancel: () => void }) {
+  const { file, kind, startedAt, progress } = upload;
+  const elapsed = (Date.now() - startedAt) / 1000;
+  const secondsLeft = progress.sent > 0 ? (elapsed * (progress.total - progress.sent)) / progress.sent : 0;
   return (
     <div class="upload" role="status">
       <p>
         <b>{file.name}</b> <span class="soft">{kind}</span>
       </p>
-      <progress max={progress.total || 1} value={progress.sent} aria-label="Sent" />
+      <progress max={progress.total || 1} value={progress.sent} aria-label="Upload progress" />
       <p class="num soft">
-        {progress.isSent ? `All ${bytes(progress.total)} are there. The cluster checks them.` : `${bytes(progress.sent)} of ${bytes(progress.total)}, about ${lasting(left)} left`}
+        {progress.isSent ? `Uploaded ${formatBytes(progress.total)}. Validating…` : `${formatBytes(progress.sent)} of ${formatBytes(progress.total)}, about ${formatDuration(secondsLeft)} left`}
         {!progress.isSent && <button onClick={cancel}>Cancel</button>}
       </p>
     </div>
   );
 }
 
-function Replace() {
+function Restore() {
   const [upload, setUpload] = useState<Upload | null>(null);
   const [error, setError] = useState("");
-  const [isOver, setOver] = useState(false);
-  const field = useRef<HTMLInputElement>(null);
+  const [isDraggedOver, setDraggedOver] = useState(false);
+  const fileInput = useRef<HTMLInputElement>(null);
   const controller = useRef<AbortController | null>(null);
-  const nodes = members.value.length;
-  const start = async (file: File, kind: Kind) => {
-    const began = Date.now();
+  const nodeCount = members.value.length;
+  const start = async (file: File, kind: FileKind) => {
+    const startedAt = Date.now();
     controller.current = new AbortController();
-    const told = (progress: Progress) => setUpload({ file, kind, began, progress });
-    told({ sent: 0, total: file.size, isSent: false });
+    const onProgress = (progress: Progress) => setUpload({ file, kind, startedAt, progress });
+    onProgress({ sent: 0, total: file.size, isSent: false });
     try {
-      await send(file, kind, target(kind, nodes), told, controller.current.signal);
-      say(kind === "SQL text" ? `${file.name} has been run.` : `${file.name} is the database now.`);
+      await uploadFile(file, kind, uploadPath(kind, nodeCount), onProgress, controller.current.signal);
+      showToast(kind === "SQL text" ? `Executed ${file.name}.` : `Restored the database from ${file.name}.`);
       location.hash = "data";
-    } catch (problem) {
-      setError((problem as Error).message);
+    } catch (cause) {
+      setError((cause as Error).message);
     }
     setUpload(null);
   };
@@ -174,49 +174,49 @@ function Replace() {
     setError("");
     if (!file) return;
     try {
-      const kind = await kindOf(file);
-      const all = nodes === 1 ? "this node" : nodes ? `all ${nodes} nodes` : "all nodes";
-      question.value = {
-        title: kind === "SQL text" ? `Run ${file.name}?` : `Replace the database by ${file.name}?`,
+      const kind = await detectFileKind(file);
+      const scope = nodeCount === 1 ? "this node" : nodeCount ? `all ${nodeCount} nodes` : "all nodes";
+      confirmation.value = {
+        title: kind === "SQL text" ? `Run ${file.name}?` : `Replace the database with ${file.name}?`,
         lines: [
-          kind === "SQL text" ? `It runs as one unit on ${all}. Tables of the same name must not be there.` : `What is in the database now is gone, on ${all}.`,
+          kind === "SQL text" ? `The script runs atomically on ${scope}. The tables that it creates must not exist yet.` : `All current data will be overwritten on ${scope}.`,
           <>
             <a href="/db/backup" download="before.sqlite3">
-              Download what is there now
+              Download a backup of the current data
             </a>{" "}
             first.
           </>,
         ],
-        request: { method: "POST", path: target(kind, nodes), body: `@${file.name}` },
-        word: kind === "SQL text" ? "Run it" : "Replace",
+        request: { method: "POST", path: uploadPath(kind, nodeCount), body: `@${file.name}` },
+        confirmLabel: kind === "SQL text" ? "Run script" : "Replace",
         kind: "danger",
         permission: "load",
         run: async () => void start(file, kind),
       };
-    } catch (problem) {
-      setError((problem as Error).message);
+    } catch (cause) {
+      setError((cause as Error).message);
     }
   };
   const drop = (event: DragEvent) => {
     event.preventDefault();
-    setOver(false);
+    setDraggedOver(false);
     void choose(event.dataTransfer?.files[0]);
   };
   return (
     <section>
-      <h2>Replace the database</h2>
+      <h2>Restore from a file</h2>
       {upload ? (
-        <Progressing upload={upload} cancel={() => controller.current?.abort()} />
+        <UploadProgress upload={upload} cancel={() => controller.current?.abort()} />
       ) : (
-        <div class={`upload drop ${isOver ? "over" : ""}`} onDragOver={(event) => (event.preventDefault(), setOver(true))} onDragLeave={() => setOver(false)} onDrop={drop}>
+        <div class={`upload drop ${isDraggedOver ? "over" : ""}`} onDragOver={(event) => (event.preventDefault(), setDraggedOver(true))} onDragLeave={() => setDraggedOver(false)} onDrop={drop}>
           <p>
             <span class="soft">Drop a SQLite file or SQL text here.</span>
-            <button class="plain" onClick={() => field.current?.click()}>
+            <button class="plain" onClick={() => fileInput.current?.click()}>
               Choose a file…
             </button>
           </p>
           <input
-            ref={field}
+            ref={fileInput}
             type="file"
             hidden
             aria-label="File to load"
@@ -232,34 +232,34 @@ function Replace() {
           {error}
         </p>
       )}
-      <p class="soft">Until all of it is there and checked, nothing changes. Then it replaces the database on {nodes === 1 ? "this node" : nodes ? `all ${count(nodes)} nodes at once` : "all nodes at once"}.</p>
+      <p class="soft">Nothing changes until the file is fully uploaded and validated. It then replaces the database on {nodeCount === 1 ? "this node" : nodeCount ? `all ${formatCount(nodeCount)} nodes` : "all nodes"}.</p>
     </section>
   );
 }
 
-export function Backup() {
+export function BackupPage() {
   useEffect(() => void readSchema(), []);
-  const said = judge(status.value?.auto_backups as AutoBackups | undefined);
+  const summary = summarizeBackups(status.value?.auto_backups as AutoBackups | undefined);
   const example = `curl --fail -o backup.sqlite3 ${location.origin}/db/backup`;
   return (
     <section class="page backup">
-      <div class={`say ${said.level}`}>
+      <div class={`headline ${summary.level}`}>
         <div role="status">
-          <h1>{status.value ? said.title : "Backup"}</h1>
-          <p>{status.value && said.text}</p>
+          <h1>{status.value ? summary.title : "Backup"}</h1>
+          <p>{status.value && summary.text}</p>
           {status.value && !status.value.auto_backups && (
             <p class="command">
               <code>{example}</code>
-              <button onClick={() => copy(example)}>Copy</button>
+              <button onClick={() => copyToClipboard(example)}>Copy</button>
             </p>
           )}
         </div>
       </div>
-      {!offlineSince.value && status.value?.auto_backups && may("backup") && <Past />}
+      {!offlineSince.value && status.value?.auto_backups && hasPermission("backup") && <PointInTimeRecovery />}
       {!offlineSince.value && (
         <div class="pair">
-          {may("backup") ? <Download /> : <p class="soft">You may not download backups: that needs the permission backup.</p>}
-          {may("load") ? <Replace /> : <p class="soft">You may not replace the database: that needs the permission load.</p>}
+          {hasPermission("backup") ? <Download /> : <p class="soft">Downloading backups requires the backup permission.</p>}
+          {hasPermission("load") ? <Restore /> : <p class="soft">Restoring the database requires the load permission.</p>}
         </div>
       )}
     </section>

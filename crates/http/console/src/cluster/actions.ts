@@ -1,128 +1,128 @@
-// What can be done to the cluster: each is asked first, says what will happen, and shows its request.
+// Cluster operations. Each one opens a confirmation dialog that explains its effect and shows the HTTP request.
 
-import { ask } from "../api/request";
-import { count } from "../format";
-import { say } from "../ui/copy";
-import { type Question, question } from "../ui/dialog";
-import { head, here, leader, lookAgain, type Member, members } from "./watch";
+import { sendRequest } from "../api/request";
+import { formatCount } from "../format";
+import { showToast } from "../ui/copy";
+import { type Confirmation, confirmation } from "../ui/dialog";
+import { latestIndex, localId, leader, refreshNodes, type Member, members } from "./state";
 
 const JSON_TYPE = "application/json";
 
-/** Asks, then sends the request as it was shown. */
-function confirm(asked: Omit<Question, "run"> & { request: NonNullable<Question["request"]> }, done: string): void {
-  const { method, path, type, body } = asked.request;
+/** Opens a confirmation dialog, and then sends exactly the request that the dialog showed. */
+function confirmAndSend(options: Omit<Confirmation, "run"> & { request: NonNullable<Confirmation["request"]> }, successMessage: string): void {
+  const { method, path, type, body } = options.request;
   const run = async () => {
-    await ask(path, { method: method as "POST" | "DELETE", headers: type ? { "content-type": type } : {}, body });
-    say(done);
-    await lookAgain();
+    await sendRequest(path, { method: method as "POST" | "DELETE", headers: type ? { "content-type": type } : {}, body });
+    showToast(successMessage);
+    await refreshNodes();
   };
-  question.value = { ...asked, run };
+  confirmation.value = { ...options, run };
 }
 
-export function lead({ id }: Member): void {
-  confirm(
+export function transferLeadership({ id }: Member): void {
+  confirmAndSend(
     {
       title: `Make ${id} the leader?`,
-      lines: [`Writes wait until ${id} leads, about a second. None is lost.`, "Reads of level none are not touched."],
+      lines: [`Writes pause for about a second, until ${id} takes over. No writes are lost.`, "Reads at level none are not affected."],
       request: { method: "POST", path: "/leader?wait", type: JSON_TYPE, body: JSON.stringify({ id }) },
-      word: "Hand over",
+      confirmLabel: "Transfer leadership",
       kind: "main",
       permission: "leader-ops",
     },
-    `${id} leads.`,
+    `${id} is now the leader.`,
   );
 }
 
-/** What is left when a voter goes. */
-function after(removed: Member): string {
-  if (!removed.voter) return "It is a read replica: no vote is lost.";
+/** Describes the cluster's fault tolerance after a node is removed. */
+function describeRemoval(removed: Member): string {
+  if (!removed.voter) return "This node is a read replica, so the quorum is not affected.";
   const voters = members.value.filter((member) => member.voter && member.id !== removed.id);
   const up = voters.filter((member) => member.reachable).length;
-  const majority = Math.floor(voters.length / 2) + 1;
-  if (voters.length === 0) return "It is the only voter: nobody could write any more.";
-  if (up < majority) return `${up} of the ${voters.length} voters that remain are up: nobody could write any more.`;
-  if (voters.length === 1) return "1 voter remains: if it fails, all stops.";
-  const spare = up - majority;
-  const left = `${voters.length} voters remain`;
-  return spare === 0 ? `${left}, and ${voters.length === 2 ? "both" : "all that are up"} must be up for writes to go on.` : `${left}, and ${spare} of them may fail.`;
+  const quorum = Math.floor(voters.length / 2) + 1;
+  if (voters.length === 0) return "This node is the only voter. The cluster would no longer accept writes.";
+  if (up < quorum) return `Only ${up} of the ${voters.length} remaining voters are up. The cluster would lose its quorum and no longer accept writes.`;
+  if (voters.length === 1) return "1 voter will remain. If it fails, the cluster is unavailable.";
+  const tolerated = up - quorum;
+  const remaining = `${voters.length} voters will remain`;
+  return tolerated === 0 ? `${remaining}, and ${voters.length === 2 ? "both" : "all reachable voters"} must stay up to accept writes.` : `${remaining}, and ${tolerated} of them can fail without losing the quorum.`;
 }
 
-export function remove(member: Member): void {
+export function removeNode(member: Member): void {
   const { id } = member;
-  confirm(
+  confirmAndSend(
     {
       title: `Remove ${id} from the cluster?`,
-      lines: [after(member), `${id} can come back only by joining again.`],
+      lines: [describeRemoval(member), `${id} will have to join again to return to the cluster.`],
       request: { method: "DELETE", path: "/remove", type: JSON_TYPE, body: JSON.stringify({ id }) },
-      word: `Remove ${id}`,
+      confirmLabel: `Remove ${id}`,
       kind: "danger",
       permission: "remove",
     },
-    `${id} is removed.`,
+    `Removed ${id}.`,
   );
 }
 
-export function compare(): void {
-  confirm(
+export function checkConsistency(): void {
+  confirmAndSend(
     {
-      title: "Compare all replicas?",
+      title: "Check all replicas for consistency?",
       lines: [
-        "Each node reads its whole database, at low priority. Writes go on.",
-        "A node that differs from the majority goes into quarantine and gets a new copy by itself.",
+        "Each node reads its entire database at low priority. Writes are not blocked.",
+        "A node that diverges from the majority is quarantined and resyncs automatically.",
       ],
       request: { method: "POST", path: "/quorlite/verify" },
-      word: "Compare",
+      confirmLabel: "Run check",
       kind: "main",
       permission: "snapshot",
     },
-    "The replicas are being compared.",
+    "Consistency check started.",
   );
 }
 
-export function snapshot(): void {
-  confirm(
+export function takeSnapshot(): void {
+  confirmAndSend(
     {
-      title: `Snapshot ${here.value}?`,
+      title: `Take a snapshot on ${localId.value}?`,
       lines: [
-        `${here.value} drops the log before index ${count(head.value)}, less a tail for slow nodes.`,
-        "A node that is further behind than that needs a full copy.",
+        `${localId.value} truncates its log up to index ${formatCount(latestIndex.value)}, but keeps some trailing entries for slow followers.`,
+        "A follower that is further behind has to download a full snapshot.",
       ],
       request: { method: "POST", path: "/snapshot" },
-      word: "Snapshot",
+      confirmLabel: "Take snapshot",
       kind: "main",
       permission: "snapshot",
     },
-    `${here.value} has made a snapshot.`,
+    `Snapshot taken on ${localId.value}.`,
   );
 }
 
-export function skip(index: number): void {
-  confirm(
+export function skipEntry(index: number): void {
+  confirmAndSend(
     {
-      title: `Skip entry ${count(index)}?`,
+      title: `Skip entry ${formatCount(index)}?`,
       lines: [
-        "It is stopped and undone on every node, and has no effect. Whoever waits for it is told so.",
-        "A node that has finished it already goes into quarantine and gets a new copy by itself.",
+        "The entry is canceled and rolled back on every node. A client that is waiting for it receives an error.",
+        "A node that has already applied the entry is quarantined and resyncs automatically.",
       ],
       request: { method: "POST", path: `/quorlite/skip?index=${index}` },
-      word: "Skip it",
+      confirmLabel: "Skip entry",
       kind: "danger",
       permission: "load",
     },
-    `Entry ${count(index)} is skipped.`,
+    `Skipped entry ${formatCount(index)}.`,
   );
 }
 
-export function reseed(): void {
-  confirm(
+export function resyncNode(): void {
+  confirmAndSend(
     {
-      title: `Give ${here.value} a new copy of the database?`,
-      lines: [`${here.value} serves nothing until it has ${leader.value}'s database.`, "Use it when this node's data is known to be wrong."],
-      request: { method: "POST", path: "/quorlite/reseed" },
-      word: "Get a new copy",
+      title: `Resync ${localId.value}?`,
+      lines: [`${localId.value} stops serving requests until it has downloaded the database from ${leader.value}.`, "Use this if you know that this node's data is corrupt or has diverged."],
+      request: { method: "POST", path: "/quorlite/resync" },
+      confirmLabel: "Resync",
       kind: "danger",
       permission: "load",
     },
-    `${here.value} gets a new copy.`,
+    `${localId.value} is resyncing.`,
   );
 }

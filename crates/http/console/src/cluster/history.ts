@@ -1,7 +1,7 @@
-// Reads what the node has kept of the last 15 minutes, so that the charts are there when the page opens.
+// Loads the node's metrics history for the last 15 minutes, so that the charts are filled when the page opens.
 
 import type { Metrics } from "../api/metrics";
-import { json } from "../api/request";
+import { fetchJson } from "../api/request";
 
 interface Sample {
   raft_is_leader: boolean;
@@ -22,24 +22,24 @@ interface History {
   samples: Sample[];
 }
 
-/** A sample under the names that /metrics has. `at` counts seconds. */
-function metrics(sample: Sample, bounds: number[], at: number): Metrics {
-  const { execute_duration_buckets: buckets, follower_lag_entries: lag, resident_memory_bytes: memory, raft_is_leader, ...same } = sample;
-  const found: Metrics = new Map(Object.entries(same).map(([name, value]) => [`quorlite_${name}`, value]));
-  found.set("at", at).set("process_resident_memory_bytes", memory).set("quorlite_raft_is_leader", Number(raft_is_leader));
-  for (const [follower, entries] of lag) found.set(`quorlite_raft_follower_lag_entries{follower="${follower}"}`, entries);
-  let all = 0;
+/** Converts a history sample to the metric names that /metrics uses. `at` is the sample's Unix time in seconds. */
+function toMetrics(sample: Sample, bounds: number[], at: number): Metrics {
+  const { execute_duration_buckets: buckets, follower_lag_entries: lag, resident_memory_bytes: memory, raft_is_leader, ...rest } = sample;
+  const metrics: Metrics = new Map(Object.entries(rest).map(([name, value]) => [`quorlite_${name}`, value]));
+  metrics.set("at", at).set("process_resident_memory_bytes", memory).set("quorlite_raft_is_leader", Number(raft_is_leader));
+  for (const [follower, entries] of lag) metrics.set(`quorlite_raft_follower_lag_entries{follower="${follower}"}`, entries);
+  let cumulative = 0;
   buckets.forEach((count, i) => {
-    all += count;
+    cumulative += count;
     const bound = bounds[i];
-    found.set(`quorlite_request_duration_seconds_bucket{operation="execute",le="${bound === undefined ? "+Inf" : bound / 1e6}"}`, all);
+    metrics.set(`quorlite_request_duration_seconds_bucket{operation="execute",le="${bound === undefined ? "+Inf" : bound / 1e6}"}`, cumulative);
   });
-  return found;
+  return metrics;
 }
 
-/** The samples as if this page had taken them, the oldest first. */
+/** Returns the history as if this page had scraped it from /metrics, oldest sample first. */
 export async function readHistory(): Promise<Metrics[]> {
-  const { step_s, bounds_us, samples } = await json<History>("/quorlite/history");
+  const { step_s, bounds_us, samples } = await fetchJson<History>("/quorlite/history");
   const end = Date.now() / 1000;
-  return samples.map((sample, i) => metrics(sample, bounds_us, end - (samples.length - 1 - i) * step_s));
+  return samples.map((sample, i) => toMetrics(sample, bounds_us, end - (samples.length - 1 - i) * step_s));
 }

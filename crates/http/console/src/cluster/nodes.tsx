@@ -1,112 +1,112 @@
-// Draws the nodes where they stand in the log: the right edge is its end, each tenfold distance from it is a step to the left.
+// The node table. Each row plots the node's replication lag on a logarithmic scale, with the end of the log at the right edge.
 
-import { count, lasting, seconds } from "../format";
+import { formatCount, formatDuration, formatLatency } from "../format";
 import { Dots, MenuButton } from "../ui/menu";
-import { lead, remove, reseed } from "./actions";
-import { LATE } from "./judge";
-import { behind, head, here, leader, may, type Member, members, offlineSince, status, timeLeft, troubles } from "./watch";
+import { transferLeadership, removeNode, resyncNode } from "./actions";
+import { LAG_THRESHOLD_ENTRIES } from "./health";
+import { lagOf, latestIndex, localId, leader, hasPermission, type Member, members, offlineSince, status, catchUpSeconds, nodeProblems } from "./state";
 
-/** Steps of ten that the log's line has. */
-const STEPS = 5.2;
+/** The number of orders of magnitude that the lag scale covers. */
+const SCALE_DECADES = 5.2;
 
-/** A few entries are always under way: up to ten count as none. */
-const FEW = 10;
+/** A few entries are always in flight, so a lag of up to 10 entries is plotted as zero. */
+const IN_FLIGHT_ENTRIES = 10;
 
-const place = (entries: number): string =>
-  `calc((100% - 7px) * ${Math.max(0, 1 - Math.log10(Math.max(1, entries / FEW)) / STEPS).toFixed(4)})`;
+const lagPosition = (entries: number): string =>
+  `calc((100% - 7px) * ${Math.max(0, 1 - Math.log10(Math.max(1, entries / IN_FLIGHT_ENTRIES)) / SCALE_DECADES).toFixed(4)})`;
 
-export const consoleOf = (member: Member, page = ""): string => `${member.api_addr ?? ""}/console/${page}`;
+export const consoleUrl = (member: Member, consoleLink = ""): string => `${member.api_addr ?? ""}/console/${consoleLink}`;
 
-/** `node1:4001` */
-const address = (member: Member): string => (member.api_addr ?? "").replace(/^https?:\/\//, "");
+/** Returns the node's HTTP address without the scheme, e.g. `node1:4001`. */
+const displayAddress = (member: Member): string => (member.api_addr ?? "").replace(/^https?:\/\//, "");
 
-function kind(member: Member): string {
-  if (!member.reachable) return "lost";
-  if (member.quarantine) return "held";
+function statusClass(member: Member): string {
+  if (!member.reachable) return "unreachable";
+  if (member.quarantine) return "quarantined";
   if (member.leader) return "leader";
   return member.voter || member.catching_up ? "" : "replica";
 }
 
-function Track({ member, lag }: { member: Member; lag: number | undefined }) {
-  const of = kind(member);
+function LagTrack({ member, lag }: { member: Member; lag: number | undefined }) {
+  const statusName = statusClass(member);
   return (
     <div class="track" role="cell">
-      {(lag ?? 0) > FEW && <i class={`gap ${of === "lost" ? "lost" : ""}`} style={{ left: place(lag ?? 0) }} />}
-      <i class={`dot ${of} ${lag === undefined ? "unknown" : ""}`} style={{ left: place(lag ?? 0) }} />
+      {(lag ?? 0) > IN_FLIGHT_ENTRIES && <i class={`gap ${statusName === "unreachable" ? "unreachable" : ""}`} style={{ left: lagPosition(lag ?? 0) }} />}
+      <i class={`dot ${statusName} ${lag === undefined ? "unknown" : ""}`} style={{ left: lagPosition(lag ?? 0) }} />
     </div>
   );
 }
 
 function Role({ member }: { member: Member }) {
-  if (!member.reachable) return <span class="state">does not answer</span>;
-  if (member.quarantine) return <span class="state">in quarantine</span>;
+  if (!member.reachable) return <span class="state">unreachable</span>;
+  if (member.quarantine) return <span class="state">quarantined</span>;
   if (member.leader) return <>leader</>;
-  if (member.id === here.value && status.value?.store.raft?.state === "Candidate") return <>asks for votes</>;
-  return <>{member.catching_up ? "joins as a voter" : member.voter ? "voter" : "read replica"}</>;
+  if (member.id === localId.value && status.value?.store.raft?.state === "Candidate") return <>candidate</>;
+  return <>{member.catching_up ? "joining as voter" : member.voter ? "voter" : "read replica"}</>;
 }
 
-/** What is wrong with a node, since when, and what to do. */
-function why(member: Member): string {
-  const trouble = troubles.get(member.id);
-  if (!trouble) return "";
-  const since = `since ${new Date(trouble.since).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hour12: false })}`;
+/** Explains a node's problem, when it started, and how to fix it. */
+function describeProblem(member: Member): string {
+  const problem = nodeProblems.get(member.id);
+  if (!problem) return "";
+  const since = `since ${new Date(problem.since).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hour12: false })}`;
   if (member.quarantine) {
-    return `${member.quarantine.replace(/\.$/, "")}, ${since}. It ${member.voter ? "votes, but" : ""} serves no reads until it has a new copy. If this happens again, check its disk and memory.`;
+    return `${member.quarantine.replace(/\.$/, "")}, ${since}. The node ${member.voter ? "still votes, but " : ""}serves no reads until it has resynced. If this happens again, check its disk and memory.`;
   }
-  const cause = /refused/i.test(member.error ?? "") ? "Connection refused" : "No answer";
-  return `${cause} ${since}. Start it again and it catches up by itself.${leader.value ? " Remove it only if its machine is gone." : ""}`;
+  const cause = /refused/i.test(member.error ?? "") ? "Connection refused" : "No response";
+  return `${cause} ${since}. Restart the node, and it will catch up automatically.${leader.value ? " Remove it only if the machine is permanently lost." : ""}`;
 }
 
-function actions(member: Member) {
-  const page = member.reachable && member.id !== here.value ? [{ name: "Open its console", href: consoleOf(member) }] : [];
-  const canLead = member.voter && member.reachable && !member.quarantine && !member.leader && leader.value && may("leader-ops");
+function nodeActions(member: Member) {
+  const consoleLink = member.reachable && member.id !== localId.value ? [{ name: "Open console", href: consoleUrl(member) }] : [];
+  const canLead = member.voter && member.reachable && !member.quarantine && !member.leader && leader.value && hasPermission("leader-ops");
   return [
-    ...page,
-    ...(canLead ? [{ name: "Make it the leader…", run: () => lead(member) }] : []),
-    ...(member.id === here.value && !member.leader && may("load") ? [{ name: "Get a new copy…", red: true, run: reseed }] : []),
-    ...(may("remove") && leader.value ? [{ name: "Remove it…", red: true, run: () => remove(member) }] : []),
+    ...consoleLink,
+    ...(canLead ? [{ name: "Make leader…", run: () => transferLeadership(member) }] : []),
+    ...(member.id === localId.value && !member.leader && hasPermission("load") ? [{ name: "Resync…", red: true, run: resyncNode }] : []),
+    ...(hasPermission("remove") && leader.value ? [{ name: "Remove…", red: true, run: () => removeNode(member) }] : []),
   ];
 }
 
-function Node({ member, line }: { member: Member; line: number }) {
-  const lag = behind(member);
-  const isLate = (lag ?? 0) > LATE;
-  const left = isLate ? timeLeft(member.id) : undefined;
-  const level = !member.reachable ? "broken" : member.quarantine ? "watch" : "";
-  const reason = why(member);
-  const possible = offlineSince.value ? [] : actions(member);
+function NodeRow({ member, gridRow }: { member: Member; gridRow: number }) {
+  const lag = lagOf(member);
+  const isLagging = (lag ?? 0) > LAG_THRESHOLD_ENTRIES;
+  const secondsLeft = isLagging ? catchUpSeconds(member.id) : undefined;
+  const level = !member.reachable ? "critical" : member.quarantine ? "warn" : "";
+  const reason = describeProblem(member);
+  const menuItems = offlineSince.value ? [] : nodeActions(member);
   return (
-    <div class={`node ${level} ${(lag ?? 0) > FEW ? "" : "even"}`} role="row" style={{ gridRow: line }}>
+    <div class={`node ${level} ${(lag ?? 0) > IN_FLIGHT_ENTRIES ? "" : "caught-up"}`} role="row" style={{ gridRow }}>
       <b class="name" role="cell">
         {member.id}
-        {member.id === here.value && <span class="faint"> this node</span>}
+        {member.id === localId.value && <span class="faint"> this node</span>}
       </b>
       <span role="cell" class={`role ${member.leader ? "leader" : ""}`}>
         <Role member={member} />
       </span>
       <span class="address" role="cell">
-        {member.api_addr ? <a href={consoleOf(member)}>{address(member)}</a> : <span class="faint">–</span>}
+        {member.api_addr ? <a href={consoleUrl(member)}>{displayAddress(member)}</a> : <span class="faint">–</span>}
       </span>
-      <Track member={member} lag={lag} />
+      <LagTrack member={member} lag={lag} />
       <span role="cell" class="behind num">
-        {left !== undefined && <span class="soft">{lasting(left)} left</span>}
-        {(lag ?? 0) >= 100 ? count(lag ?? 0) : <span class="faint">{lag === undefined ? "not known" : "up to date"}</span>}
+        {secondsLeft !== undefined && <span class="soft">{formatDuration(secondsLeft)} left</span>}
+        {(lag ?? 0) >= 100 ? formatCount(lag ?? 0) : <span class="faint">{lag === undefined ? "unknown" : "up to date"}</span>}
       </span>
       <span role="cell" class="time num">
-        {member.id !== here.value && member.time !== undefined ? seconds(member.time) : "–"}
+        {member.id !== localId.value && member.time !== undefined ? formatLatency(member.time) : "–"}
       </span>
       <span role="cell" class="version num">
         {member.version.replace(/^v/, "") || "–"}
       </span>
       <span role="cell" class="more-cell">
-        {possible.length > 0 && (
-          <MenuButton label={`What to do with ${member.id}`} class="icon" actions={() => possible}>
+        {menuItems.length > 0 && (
+          <MenuButton label={`Actions for ${member.id}`} class="icon" actions={() => menuItems}>
             <Dots />
           </MenuButton>
         )}
       </span>
       {reason && (
-        <p class="why" role="cell">
+        <p class="reason" role="cell">
           {reason}
         </p>
       )}
@@ -120,11 +120,11 @@ const SCALE: [number, string][] = [
   [100, "100"],
 ];
 
-export function Nodes() {
+export function NodeTable() {
   const purged = status.value?.store.raft?.purged_index ?? 0;
-  const kept = head.value - purged;
-  // Before anything is purged nobody needs a full copy; a mark close to another would hide it.
-  const isMarked = purged > 0 && kept > 20_000;
+  const retainedEntries = latestIndex.value - purged;
+  // Until the log is truncated, no follower needs a snapshot. The label is also omitted if it would overlap a scale label.
+  const showsSnapshotLabel = purged > 0 && retainedEntries > 20_000;
   return (
     <div class="nodes" role="table" aria-label="Nodes">
       <div class="head" role="row" style={{ gridRow: 1 }}>
@@ -132,34 +132,34 @@ export function Nodes() {
         <span role="columnheader">Role</span>
         <span role="columnheader">Console</span>
         <div class="track scale" role="columnheader">
-          {isMarked && (
-            <span class="old" style={{ right: `calc(100% - ${place(kept)} + 8px)` }}>
-              needs a full copy
+          {showsSnapshotLabel && (
+            <span class="old" style={{ right: `calc(100% - ${lagPosition(retainedEntries)} + 8px)` }}>
+              needs a snapshot
             </span>
           )}
           {SCALE.map(([entries, text]) => (
-            <span style={{ left: place(entries) }}>{text}</span>
+            <span style={{ left: lagPosition(entries) }}>{text}</span>
           ))}
           <span class="last">entries behind</span>
         </div>
         <span role="columnheader" class="num">
-          Behind
+          Lag
         </span>
         <span role="columnheader" class="num">
-          Answers in
+          Latency
         </span>
         <span role="columnheader" class="num">
           Version
         </span>
         <span role="columnheader">
-          <span class="unseen">Actions</span>
+          <span class="sr-only">Actions</span>
         </span>
       </div>
       <i class="log" aria-hidden="true" style={{ gridRow: `1 / ${members.value.length + 2}` }}>
-        {purged > 0 && <i style={{ width: place(kept) }} />}
+        {purged > 0 && <i style={{ width: lagPosition(retainedEntries) }} />}
       </i>
       {members.value.map((member, i) => (
-        <Node key={member.id} member={member} line={i + 2} />
+        <NodeRow key={member.id} member={member} gridRow={i + 2} />
       ))}
     </div>
   );

@@ -1,45 +1,45 @@
-// The home page: is the cluster well, and what is to be done?
+// The Cluster page, which is also the home page: the health headline, the node table and the charts.
 
 import { useState } from "preact/hooks";
 import { Chart } from "../ui/chart";
-import { copy } from "../ui/copy";
-import { count, lasting } from "../format";
-import { compare, skip, snapshot } from "./actions";
-import { durationSeconds, judge, type Sentence } from "./judge";
-import { consoleOf, Nodes } from "./nodes";
-import { type Point, stages } from "./points";
+import { copyToClipboard } from "../ui/copy";
+import { formatCount, formatDuration } from "../format";
+import { checkConsistency, skipEntry, takeSnapshot } from "./actions";
+import { parseDurationSeconds, assessHealth, type HealthSummary } from "./health";
+import { consoleUrl, NodeTable } from "./nodes";
+import { type Point, averageStages } from "./points";
 import {
-  behind, here, isHidden, isLeader, leader, may, members, metrics, metricsBefore, offlineSince, points, status, timeLeft,
-} from "./watch";
+  lagOf, localId, isStatusDenied, isLeader, leader, hasPermission, members, metrics, earlierMetrics, offlineSince, points, status, catchUpSeconds,
+} from "./state";
 
-export function sentence(): Sentence {
-  const now = metrics.value;
-  const free = now?.get("quorlite_disk_free_bytes");
-  return judge({
-    here: here.value,
+export function currentHealth(): HealthSummary {
+  const latest = metrics.value;
+  const free = latest?.get("quorlite_disk_free_bytes");
+  return assessHealth({
+    localId: localId.value,
     leader: leader.value,
     members: members.value,
     status: status.value,
     offlineSince: offlineSince.value,
-    isHidden: isHidden.value,
-    disk: free === undefined ? null : { free, watermark: now?.get("quorlite_disk_watermark_bytes") ?? 0 },
-    behind,
-    timeLeft,
+    isStatusDenied: isStatusDenied.value,
+    disk: free === undefined ? null : { free, watermark: latest?.get("quorlite_disk_watermark_bytes") ?? 0 },
+    lagOf,
+    catchUpSeconds,
   });
 }
 
-/** Links to the consoles of the nodes that answered last, at the same page. */
-export function Elsewhere() {
-  const others = members.value.filter((member) => member.id !== here.value && member.reachable && member.api_addr);
+/** Links to the current page in the consoles of the other nodes that were reachable at the last poll. */
+export function OtherConsoles() {
+  const others = members.value.filter((member) => member.id !== localId.value && member.reachable && member.api_addr);
   if (others.length === 0) return null;
   return (
     <>
       {" "}
-      Try the console of another node:{" "}
+      Try another node's console:{" "}
       {others.map((member, i) => (
         <>
           {i > 0 && ", "}
-          <a href={consoleOf(member, location.hash)}>{member.id}</a>
+          <a href={consoleUrl(member, location.hash)}>{member.id}</a>
         </>
       ))}
       .
@@ -47,40 +47,40 @@ export function Elsewhere() {
   );
 }
 
-function Say() {
-  const said = sentence();
+function Headline() {
+  const health = currentHealth();
   const isOpen = status.value?.store.open && !offlineSince.value;
-  const join = `quorlited -node-id n2 -join ${status.value?.store.addr} data2`;
-  const isAlone = members.value.length === 1 && !said.level;
+  const joinCommand = `quorlited -node-id n2 -join ${status.value?.store.addr} data2`;
+  const isSingleNode = members.value.length === 1 && !health.level;
   return (
-    <div class={`say ${said.level} ${status.value ? "" : "late"}`}>
+    <div class={`headline ${health.level} ${status.value ? "" : "delayed"}`}>
       <div role="status">
-        <h1>{said.title}</h1>
+        <h1>{health.title}</h1>
         <p>
-          {said.text}
-          {said.elsewhere && <Elsewhere />}
+          {health.text}
+          {health.showOtherConsoles && <OtherConsoles />}
         </p>
-        {isAlone && (
+        {isSingleNode && (
           <p class="command">
-            <code>{join}</code>
-            <button onClick={() => copy(join)}>Copy</button>
+            <code>{joinCommand}</code>
+            <button onClick={() => copyToClipboard(joinCommand)}>Copy</button>
           </p>
         )}
       </div>
       {isOpen && (
-        <div class="do">
-          {said.stuck !== undefined && may("load") && (
-            <button class="plain red" onClick={() => skip(said.stuck ?? 0)}>
-              Skip it…
+        <div class="actions">
+          {health.stuckIndex !== undefined && hasPermission("load") && (
+            <button class="plain red" onClick={() => skipEntry(health.stuckIndex ?? 0)}>
+              Skip entry…
             </button>
           )}
-          {may("snapshot") && (
+          {hasPermission("snapshot") && (
             <>
-              <button class="plain" onClick={compare}>
-                Compare replicas…
+              <button class="plain" onClick={checkConsistency}>
+                Check consistency…
               </button>
-              <button class="plain" onClick={snapshot}>
-                Snapshot {here.value}…
+              <button class="plain" onClick={takeSnapshot}>
+                Take snapshot…
               </button>
             </>
           )}
@@ -90,79 +90,79 @@ function Say() {
   );
 }
 
-const milliseconds = (value: number): string => (value < 10 ? value.toFixed(1) : count(value));
+const formatMs = (value: number): string => (value < 10 ? value.toFixed(1) : formatCount(value));
 
-/** One unit for a chart of bytes, by its largest value. */
-function scaled(most: number): { unit: string; format: (value: number) => string } {
-  const [unit, size] = most >= 1e9 ? ["GB", 1e9] : ["MB", 1e6];
-  return { unit: unit as string, format: (value) => (value / (size as number)).toFixed(most / (size as number) < 100 ? (unit === "GB" ? 2 : 1) : 0) };
+/** Picks one unit, MB or GB, for a whole chart, based on its largest value. */
+function byteUnit(maxBytes: number): { unit: string; format: (value: number) => string } {
+  const [unit, size] = maxBytes >= 1e9 ? ["GB", 1e9] : ["MB", 1e6];
+  return { unit: unit as string, format: (value) => (value / (size as number)).toFixed(maxBytes / (size as number) < 100 ? (unit === "GB" ? 2 : 1) : 0) };
 }
 
 function Charts() {
   const all = points.value;
-  const of = (value: (point: Point) => number) => all.map(value);
-  const most = (...values: ((point: Point) => number)[]) => Math.max(0, ...all.flatMap((point) => values.map((value) => value(point))).filter((value) => value > 0));
+  const series = (value: (point: Point) => number) => all.map(value);
+  const maxOf = (...values: ((point: Point) => number)[]) => Math.max(0, ...all.flatMap((point) => values.map((value) => value(point))).filter((value) => value > 0));
   const followers = [...new Set(all.flatMap((point) => Object.keys(point.lag)))].sort();
-  const disk = scaled(most((point) => point.database, (point) => point.log));
-  const memory = scaled(most((point) => point.memory));
-  const chief = members.value.find((member) => member.leader);
-  const elsewhere = isLeader.value ? null : chief ? (
+  const disk = byteUnit(maxOf((point) => point.database, (point) => point.log));
+  const memory = byteUnit(maxOf((point) => point.memory));
+  const leaderNode = members.value.find((member) => member.leader);
+  const leaderOnlyNote = isLeader.value ? null : leaderNode ? (
     <>
-      Measured on <a href={consoleOf(chief)}>the leader</a>
+      Measured on <a href={consoleUrl(leaderNode)}>the leader</a>
     </>
   ) : (
     "Measured on the leader"
   );
   return (
     <div class="charts">
-      <Chart title="Writes" unit="/s" lines={[{ points: of((point) => point.writes) }]} least={10} />
-      <Chart title="Reads" unit="/s" lines={[{ points: of((point) => point.reads) }]} least={10} />
+      <Chart title="Writes" unit="/s" lines={[{ points: series((point) => point.writes) }]} minScale={10} />
+      <Chart title="Reads" unit="/s" lines={[{ points: series((point) => point.reads) }]} minScale={10} />
       <Chart
         title="Write latency"
         unit="ms"
         lines={[
-          { name: "p50", points: of((point) => point.p50) },
-          { name: "p99", points: of((point) => point.p99) },
+          { name: "p50", points: series((point) => point.p50) },
+          { name: "p99", points: series((point) => point.p99) },
         ]}
-        format={milliseconds}
-        least={5}
-        instead={elsewhere}
+        format={formatMs}
+        minScale={5}
+        placeholder={leaderOnlyNote}
       />
       <Chart
         title="Replication lag"
         unit="entries"
-        lines={(followers.length ? followers : [""]).map((name) => ({ name: name || here.value, points: of((point) => point.lag[name] ?? NaN) }))}
-        least={100}
+        lines={(followers.length ? followers : [""]).map((name) => ({ name: name || localId.value, points: series((point) => point.lag[name] ?? NaN) }))}
+        minScale={100}
       />
       <Chart
         title="Disk"
         unit={disk.unit}
         lines={[
-          { name: "log", points: of((point) => point.log) },
-          { name: "database", points: of((point) => point.database) },
+          { name: "log", points: series((point) => point.log) },
+          { name: "database", points: series((point) => point.database) },
         ]}
         format={disk.format}
-        least={1e6}
+        minScale={1e6}
       />
-      <Chart title="Memory" unit={memory.unit} lines={[{ points: of((point) => point.memory) }]} format={memory.format} least={1e6} />
+      <Chart title="Memory" unit={memory.unit} lines={[{ points: series((point) => point.memory) }]} format={memory.format} minScale={1e6} />
     </div>
   );
 }
 
-function Stages() {
-  const [before, now] = [metricsBefore.value, metrics.value];
-  // Followers see a part of a write only.
-  const found = isLeader.value && before && now && before !== now ? stages(before, now) : [];
-  const all = found.reduce((sum, stage) => sum + stage.ms, 0);
-  if (all === 0) return null;
-  const text = (ms: number) => (ms < 10 ? ms.toFixed(2) : count(ms));
+function WriteStages() {
+  const [before, latest] = [earlierMetrics.value, metrics.value];
+  // Only the leader measures all stages of a write.
+  const averages = isLeader.value && before && latest && before !== latest ? averageStages(before, latest) : [];
+  const totalMs = averages.reduce((sum, stage) => sum + stage.ms, 0);
+  if (totalMs === 0) return null;
+  const formatStageMs = (ms: number) => (ms < 10 ? ms.toFixed(2) : formatCount(ms));
   return (
     <div class="stages">
-      <h2>An average write takes {text(all)} ms</h2>
+      <h2>An average write takes {formatStageMs(totalMs)} ms</h2>
       <ol>
-        {found.map((stage, i) => (
-          <li class={`s${i} ${stage.ms < all * 0.08 ? "small" : ""}`} style={{ flex: `${stage.ms / all} 0 0` }} title={`${text(stage.ms)} ms ${stage.name}`}>
-            <b>{text(stage.ms)}</b> {stage.name}
+        {averages.map((stage, i) => (
+          <li class={`s${i} ${stage.ms < totalMs * 0.08 ? "small" : ""}`} style={{ flex: `${stage.ms / totalMs} 0 0` }} title={`${formatStageMs(stage.ms)} ms ${stage.name}`}>
+            <b>{formatStageMs(stage.ms)}</b> {stage.name}
           </li>
         ))}
       </ol>
@@ -180,8 +180,8 @@ const SECTIONS: [string, (tree: Record<string, unknown>) => unknown][] = [
   ["System", (tree) => ({ ...(tree.os as object), ...(tree.runtime as object), ...(tree.build as object), ...(tree.node as object) })],
 ];
 
-/** Names and values of a part of the status, one level after another. */
-function Values({ tree }: { tree: unknown }) {
+/** Shows a section of the status as a flat list of dotted names and values. */
+function StatusList({ tree }: { tree: unknown }) {
   const rows: [string, string][] = [];
   const add = (path: string, value: unknown) => {
     if (value !== null && typeof value === "object" && !Array.isArray(value)) {
@@ -203,26 +203,26 @@ function Values({ tree }: { tree: unknown }) {
   );
 }
 
-function More() {
+function StatusDetails() {
   const [open, setOpen] = useState("");
   const tree = status.value;
   if (!tree) return null;
   const text = JSON.stringify(tree, null, 2);
-  const chosen = SECTIONS.find(([name]) => name === open);
+  const section = SECTIONS.find(([name]) => name === open);
   return (
     <section class="more">
       <p>
-        <span class="faint">More about {here.value}</span>
+        <span class="faint">Details for {localId.value}</span>
         {[...SECTIONS.map(([name]) => name), "Status as JSON"].map((name) => (
           <button class="link" aria-expanded={open === name} onClick={() => setOpen(open === name ? "" : name)}>
             {name}
           </button>
         ))}
       </p>
-      {chosen && <Values tree={chosen[1](tree)} />}
+      {section && <StatusList tree={section[1](tree)} />}
       {open === "Status as JSON" && (
         <>
-          <button class="plain" onClick={() => copy(text)}>
+          <button class="plain" onClick={() => copyToClipboard(text)}>
             Copy
           </button>
           <pre tabIndex={0}>{text}</pre>
@@ -232,24 +232,24 @@ function More() {
   );
 }
 
-export function Cluster() {
-  const now = status.value;
-  const raft = now?.store.raft;
+export function ClusterPage() {
+  const current = status.value;
+  const raft = current?.store.raft;
   return (
-    <section class={`page cluster ${offlineSince.value ? "past" : ""}`}>
-      <Say />
-      {now?.store.open && (
+    <section class={`page cluster ${offlineSince.value ? "stale" : ""}`}>
+      <Headline />
+      {current?.store.open && (
         <>
-          <Nodes />
+          <NodeTable />
           <div class="part">
-            <h2>{here.value}</h2>
+            <h2>{localId.value}</h2>
             <span class="soft">
-              up {lasting(durationSeconds(now.node.uptime))} · HTTP {now.cluster?.api_addr} · Raft {now.store.addr} · term {raft?.term}
+              up {formatDuration(parseDurationSeconds(current.node.uptime))} · HTTP {current.cluster?.api_addr} · Raft {current.store.addr} · term {raft?.term}
             </span>
           </div>
           <Charts />
-          <Stages />
-          <More />
+          <WriteStages />
+          <StatusDetails />
         </>
       )}
     </section>

@@ -1,14 +1,14 @@
-// Turns samples of /metrics into what the charts show: a point each 3 seconds, for 15 minutes.
+// Converts /metrics scrapes to chart data: one point every 3 seconds, for 15 minutes.
 
-import { family, label, type Metrics, quantile } from "../api/metrics";
+import { familySamples, labelValue, type Metrics, quantile } from "../api/metrics";
 
 export const STEP_S = 3;
-export const POINTS = 300;
+export const POINTS_MAX = 300;
 
-/** Steps over which latencies are taken together. */
-const LATENCY_STEPS = 5;
+/** Latency quantiles are computed over a window of this many steps. */
+const LATENCY_WINDOW_STEPS = 5;
 
-/** NaN: not measured. */
+/** The values of all charts at one time. NaN means that a value was not measured. */
 export interface Point {
   writes: number;
   reads: number;
@@ -20,34 +20,35 @@ export interface Point {
   memory: number;
 }
 
-const sum = (metrics: Metrics, name: string): number => [...family(metrics, name)].reduce((all, [, value]) => all + value, 0);
+const sum = (metrics: Metrics, name: string): number => [...familySamples(metrics, name)].reduce((all, [, value]) => all + value, 0);
 
-/** What is known after the last of `samples`. Each tells as `at` when it was taken, in seconds. */
-export function point(samples: Metrics[]): Point {
+/** Computes the point for the last of `samples`. Each sample stores its Unix time in seconds under the key `at`. */
+export function computePoint(samples: Metrics[]): Point {
   const now = samples.at(-1);
   const before = samples.at(-2);
-  const earlier = samples.at(-1 - LATENCY_STEPS) ?? samples[0];
-  const nothing = { writes: NaN, reads: NaN, p50: NaN, p99: NaN, lag: {}, log: NaN, database: NaN, memory: NaN };
-  if (!now) return nothing;
-  const at = (metrics?: Metrics) => metrics?.get("at") ?? 0;
-  // The page's first sample follows the node's last one at once, which tells no rate: then that of the step before stands.
-  const [to, from] = before && at(now) - at(before) < STEP_S / 2 ? [before, samples.at(-3)] : [now, before];
-  // A counter that went back belongs to a new process.
+  const earlier = samples.at(-1 - LATENCY_WINDOW_STEPS) ?? samples[0];
+  const empty = { writes: NaN, reads: NaN, p50: NaN, p99: NaN, lag: {}, log: NaN, database: NaN, memory: NaN };
+  if (!now) return empty;
+  const timeOf = (metrics?: Metrics) => metrics?.get("at") ?? 0;
+  // The page's first scrape can immediately follow the last sample in the node's history. That interval is too short for a
+  // meaningful rate, so use the previous interval instead.
+  const [to, from] = before && timeOf(now) - timeOf(before) < STEP_S / 2 ? [before, samples.at(-3)] : [now, before];
+  // A counter that decreased was reset by a restart.
   const rate = (name: string) => {
-    const grown = from ? sum(to, name) - sum(from, name) : NaN;
-    return grown < 0 ? NaN : grown / (at(to) - at(from));
+    const increase = from ? sum(to, name) - sum(from, name) : NaN;
+    return increase < 0 ? NaN : increase / (timeOf(to) - timeOf(from));
   };
-  const latency = (part: number) =>
-    earlier && earlier !== now ? quantile(part, earlier, now, "quorlite_request_duration_seconds", 'operation="execute"') * 1000 : NaN;
-  const leads = now.get("quorlite_raft_is_leader") === 1;
-  const own = (now.get("quorlite_raft_committed_index") ?? NaN) - (now.get("quorlite_raft_applied_index") ?? NaN);
-  const followers = [...family(now, "quorlite_raft_follower_lag_entries")];
+  const latency = (fraction: number) =>
+    earlier && earlier !== now ? quantile(fraction, earlier, now, "quorlite_request_duration_seconds", 'operation="execute"') * 1000 : NaN;
+  const isLeader = now.get("quorlite_raft_is_leader") === 1;
+  const applyLag = (now.get("quorlite_raft_committed_index") ?? NaN) - (now.get("quorlite_raft_applied_index") ?? NaN);
+  const followers = [...familySamples(now, "quorlite_raft_follower_lag_entries")];
   return {
     writes: rate("quorlite_applied_entries_total"),
     reads: rate("quorlite_reads_total"),
-    p50: leads ? latency(0.5) : NaN,
-    p99: leads ? latency(0.99) : NaN,
-    lag: leads ? Object.fromEntries(followers.map(([labels, value]) => [label(labels, "follower"), value])) : { "": own },
+    p50: isLeader ? latency(0.5) : NaN,
+    p99: isLeader ? latency(0.99) : NaN,
+    lag: isLeader ? Object.fromEntries(followers.map(([labels, value]) => [labelValue(labels, "follower"), value])) : { "": applyLag },
     log: now.get("quorlite_log_bytes") ?? NaN,
     database: (now.get("quorlite_database_bytes") ?? NaN) + (now.get("quorlite_wal_bytes") ?? 0),
     memory: now.get("process_resident_memory_bytes") ?? NaN,
@@ -60,20 +61,20 @@ export interface Stage {
 }
 
 const STAGES: [string, string][] = [
-  ["queue", "to wait its turn"],
-  ["flush", "to reach this disk"],
-  ["replicate", "to reach a majority"],
-  ["apply", "to run the SQL"],
-  ["reply", "to answer"],
+  ["queue", "queue"],
+  ["flush", "local fsync"],
+  ["replicate", "replication to a quorum"],
+  ["apply", "SQL execution"],
+  ["reply", "response"],
 ];
 
-/** How long the stages of a write took on average between two samples, in the order in which they come. */
-export function stages(before: Metrics, now: Metrics): Stage[] {
+/** Returns the average duration of each write stage between two scrapes, in pipeline order. */
+export function averageStages(before: Metrics, now: Metrics): Stage[] {
   const name = "quorlite_write_stage_duration_seconds";
-  return STAGES.flatMap(([stage, words]) => {
+  return STAGES.flatMap(([stage, description]) => {
     const labels = `{stage="${stage}"}`;
-    const grown = (what: string) => (now.get(`${name}_${what}${labels}`) ?? 0) - (before.get(`${name}_${what}${labels}`) ?? 0);
-    const [total, times] = [grown("sum"), grown("count")];
-    return times > 0 ? [{ name: words, ms: (total / times) * 1000 }] : [];
+    const increase = (suffix: string) => (now.get(`${name}_${suffix}${labels}`) ?? 0) - (before.get(`${name}_${suffix}${labels}`) ?? 0);
+    const [total, count] = [increase("sum"), increase("count")];
+    return count > 0 ? [{ name: description, ms: (total / count) * 1000 }] : [];
   });
 }

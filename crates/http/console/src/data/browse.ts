@@ -1,18 +1,18 @@
-// Reads a table a page at a time. Pages go by key, never by OFFSET: the last one is as quick as the first.
+// Reads a table one page at a time. It uses keyset pagination instead of OFFSET, so the last page is as fast as the first.
 
 import { signal } from "@preact/signals";
 import type { Cell } from "../api/rows";
-import { type Level, read, type Value } from "../api/sql";
-import { isNumber, literal, name } from "../ui/cell";
-import { keyOf, type Table } from "./schema";
+import { type Level, queryRows, type Value } from "../api/sql";
+import { isNumber, sqlLiteral, quoteIdentifier } from "../ui/cell";
+import { primaryKeyColumns, type Table } from "./schema";
 
-export const PAGE = 200;
+export const PAGE_ROWS = 200;
 
-/** Rows by table; null where counting took too long. */
-export const counts = signal<Record<string, number | null>>({});
+/** Row counts by table name. A count is null if counting timed out. */
+export const rowCounts = signal<Record<string, number | null>>({});
 
 export interface Row {
-  /** What it is known by: its primary key, or rowid. */
+  /** The row's primary key or rowid. */
   key: Cell[];
   cells: Cell[];
 }
@@ -23,56 +23,59 @@ export interface Page {
   hasOlder: boolean;
 }
 
-/** From which key on, and to which side; null for the newest. */
-export type From = { key: Cell[]; towards: "older" | "newer" } | null;
+/** The key where a page starts, and the direction to read in. Null selects the newest rows. */
+export type PageCursor = { key: Cell[]; direction: "older" | "newer" } | null;
 
-/** A name of the rowid that no column hides. */
-const rowid = (table: Table): string => ["rowid", "_rowid_", "oid"].find((one) => table.columns.every((column) => column.name.toLowerCase() !== one)) ?? "rowid";
+/** Returns an alias for the rowid that no column shadows. */
+const rowidAlias = (table: Table): string => ["rowid", "_rowid_", "oid"].find((candidate) => table.columns.every((column) => column.name.toLowerCase() !== candidate)) ?? "rowid";
 
-/** The columns that tell rows apart, in SQL; none for views and virtual tables, which are read only. */
-export function identity(table: Table): string[] {
+/** Returns the quoted columns that uniquely identify a row. Views and virtual tables have none, and are read-only here. */
+export function rowKeyColumns(table: Table): string[] {
   if (table.type !== "table") return [];
-  const key = keyOf(table);
-  const columns = key.map((column) => table.columns.find((one) => one.name === column));
+  const key = primaryKeyColumns(table);
+  const columns = key.map((column) => table.columns.find((candidate) => candidate.name === column));
   const isInteger = columns.length === 1 && columns[0]?.type === "integer";
-  // Other primary keys may hold NULL, unless they say that they do not.
-  const isSure = isInteger || table.withoutRowid || (key.length > 0 && columns.every((column) => column?.notNull));
-  return isSure ? key.map(name) : [rowid(table)];
+  // SQLite allows NULL in any other primary key, unless its columns are declared NOT NULL.
+  const isKeyNotNull = isInteger || table.withoutRowid || (key.length > 0 && columns.every((column) => column?.notNull));
+  return isKeyNotNull ? key.map(quoteIdentifier) : [rowidAlias(table)];
 }
 
-/** A value's place in a statement. Text that looks like a BLOB's literal stands in the SQL, else it would become one. */
-export function place(value: Value, values: Value[]): string {
-  if (typeof value === "string" && /^x'([0-9a-f]{2})*'$/i.test(value)) return literal(value);
+/**
+ * Appends a value to `values` and returns its placeholder. A string that looks like a BLOB literal is inlined instead, because
+ * the API would bind it as a BLOB.
+ */
+export function bindValue(value: Value, values: Value[]): string {
+  if (typeof value === "string" && /^x'([0-9a-f]{2})*'$/i.test(value)) return sqlLiteral(value);
   values.push(value);
   return "?";
 }
 
-export async function readPage(table: Table, filter: string, from: From, level: Level): Promise<Page> {
-  const key = identity(table);
-  // What is computed has no declared type: the API writes columns declared as dates in a form of its own, and a row is known
-  // by what is stored.
-  const columns = table.columns.map((column) => `+${name(column.name)}`);
-  const isUp = from?.towards === "newer";
+export async function readPage(table: Table, filter: string, cursor: PageCursor, level: Level): Promise<Page> {
+  const key = rowKeyColumns(table);
+  // The unary plus turns a column into an expression, which has no declared type. Otherwise the API would reformat date
+  // columns, and we need the stored values to identify a row.
+  const columns = table.columns.map((column) => `+${quoteIdentifier(column.name)}`);
+  const isAscending = cursor?.direction === "newer";
   const values: Value[] = [];
-  const wanted = filter.trim() ? [`(${filter}\n)`] : [];
-  const list = (words: string[]) => (words.length === 1 ? words[0] : `(${words.join(", ")})`);
-  if (from && key.length) wanted.push(`${list(key)} ${isUp ? ">" : "<"} ${list(from.key.map((value) => place(value, values)))}`);
-  const order = key.length ? ` ORDER BY ${key.map((column) => `${column} ${isUp ? "ASC" : "DESC"}`).join(", ")}` : "";
-  const where = wanted.length ? ` WHERE ${wanted.join(" AND ")}` : "";
-  const sql = `SELECT ${[...key.map((column) => `+${column}`), ...columns].join(", ")} FROM ${name(table.name)}${where}${order} LIMIT ${PAGE + 1}`;
-  const [found] = await read([{ sql, values }], `&level=${level}`);
-  const rows = (found?.rows ?? []).map((cells) => ({ key: cells.slice(0, key.length), cells: cells.slice(key.length) }));
-  const isMore = rows.length > PAGE;
-  const shown = rows.slice(0, PAGE);
-  if (isUp) shown.reverse();
-  return { rows: shown, hasNewer: isUp ? isMore : from !== null, hasOlder: key.length > 0 && (isUp || isMore) };
+  const conditions = filter.trim() ? [`(${filter}\n)`] : [];
+  const rowValue = (terms: string[]) => (terms.length === 1 ? terms[0] : `(${terms.join(", ")})`);
+  if (cursor && key.length) conditions.push(`${rowValue(key)} ${isAscending ? ">" : "<"} ${rowValue(cursor.key.map((value) => bindValue(value, values)))}`);
+  const order = key.length ? ` ORDER BY ${key.map((column) => `${column} ${isAscending ? "ASC" : "DESC"}`).join(", ")}` : "";
+  const where = conditions.length ? ` WHERE ${conditions.join(" AND ")}` : "";
+  const sql = `SELECT ${[...key.map((column) => `+${column}`), ...columns].join(", ")} FROM ${quoteIdentifier(table.name)}${where}${order} LIMIT ${PAGE_ROWS + 1}`;
+  const [result] = await queryRows([{ sql, values }], `&level=${level}`);
+  const rows = (result?.rows ?? []).map((cells) => ({ key: cells.slice(0, key.length), cells: cells.slice(key.length) }));
+  const hasMore = rows.length > PAGE_ROWS;
+  const pageRows = rows.slice(0, PAGE_ROWS);
+  if (isAscending) pageRows.reverse();
+  return { rows: pageRows, hasNewer: isAscending ? hasMore : cursor !== null, hasOlder: key.length > 0 && (isAscending || hasMore) };
 }
 
-/** How many rows there are; null when counting takes longer than `limit`. */
-export async function countRows(table: Table, filter = "", limit = ""): Promise<number | null> {
+/** Counts the rows that match `filter`. Returns null if the query fails or exceeds `timeout`. */
+export async function countRows(table: Table, filter = "", timeout = ""): Promise<number | null> {
   const where = filter.trim() ? ` WHERE (${filter}\n)` : "";
-  const query = `&level=none${limit && `&db_timeout=${limit}`}`;
-  const found = await read([{ sql: `SELECT count(*) FROM ${name(table.name)}${where}` }], query).catch(() => []);
-  const n = found[0]?.rows[0]?.[0] ?? null;
+  const query = `&level=none${timeout && `&db_timeout=${timeout}`}`;
+  const results = await queryRows([{ sql: `SELECT count(*) FROM ${quoteIdentifier(table.name)}${where}` }], query).catch(() => []);
+  const n = results[0]?.rows[0]?.[0] ?? null;
   return isNumber(n) ? Number(n) : null;
 }

@@ -1,105 +1,108 @@
-// Keeps what was changed in tables until it is written, all of it in one request.
+// Buffers row edits in the browser until the user saves them, and then sends them in one request.
 
 import { signal } from "@preact/signals";
 import type { Cell } from "../api/rows";
-import { newKey, run, type Statement, type Value, WrittenNumber } from "../api/sql";
-import { literal, name, text } from "../ui/cell";
-import { identity, place, type Row } from "./browse";
+import { newIdempotencyKey, sendStatements, type Statement, type Value, NumberLiteral } from "../api/sql";
+import { sqlLiteral, quoteIdentifier, cellText } from "../ui/cell";
+import { rowKeyColumns, bindValue, type Row } from "./browse";
 import type { Table } from "./schema";
 
 export interface Edit {
   table: Table;
-  /** As it was read. */
+  /** The row as it was read, before any edits. */
   row: Row;
-  /** New values by column. */
+  /** New values by column index. */
   changes: Map<number, Value>;
-  isRemoved: boolean;
+  isDeleted: boolean;
 }
 
-/** By table and key. */
+/** Unsaved edits, keyed by table name and row key. */
 export const edits = signal<ReadonlyMap<string, Edit>>(new Map());
 
-export const idOf = (table: Table, row: Row): string => JSON.stringify([table.name, ...row.key.map((cell) => `${typeof cell} ${text(cell)}`)]);
-export const editOf = (table: Table, row: Row): Edit | undefined => edits.value.get(idOf(table, row));
-export const editsOf = (table: Table): Edit[] => [...edits.value.values()].filter((edit) => edit.table.name === table.name);
+export const editId = (table: Table, row: Row): string => JSON.stringify([table.name, ...row.key.map((cell) => `${typeof cell} ${cellText(cell)}`)]);
+export const findEdit = (table: Table, row: Row): Edit | undefined => edits.value.get(editId(table, row));
+export const editsForTable = (table: Table): Edit[] => [...edits.value.values()].filter((edit) => edit.table.name === table.name);
 
-function put(edit: Edit): void {
+function storeEdit(edit: Edit): void {
   const all = new Map(edits.value);
-  const id = idOf(edit.table, edit.row);
-  if (edit.isRemoved || edit.changes.size > 0) all.set(id, edit);
+  const id = editId(edit.table, edit.row);
+  if (edit.isDeleted || edit.changes.size > 0) all.set(id, edit);
   else all.delete(id);
   edits.value = all;
 }
 
-const shown = (value: Value): string => (value instanceof WrittenNumber ? value.text : literal(value));
+const toLiteral = (value: Value): string => (value instanceof NumberLiteral ? value.text : sqlLiteral(value));
 
-export function change(table: Table, row: Row, column: number, value: Value): void {
-  const known = editOf(table, row);
-  const changes = new Map(known?.changes);
-  if (shown(value) === literal(row.cells[column] ?? null)) changes.delete(column);
+export function editCell(table: Table, row: Row, column: number, value: Value): void {
+  const existing = findEdit(table, row);
+  const changes = new Map(existing?.changes);
+  if (toLiteral(value) === sqlLiteral(row.cells[column] ?? null)) changes.delete(column);
   else changes.set(column, value);
-  put({ table, row, changes, isRemoved: false });
+  storeEdit({ table, row, changes, isDeleted: false });
 }
 
-export function toggleRemoved(table: Table, row: Row): void {
-  put({ table, row, changes: new Map(), isRemoved: !editOf(table, row)?.isRemoved });
+export function toggleDeleted(table: Table, row: Row): void {
+  storeEdit({ table, row, changes: new Map(), isDeleted: !findEdit(table, row)?.isDeleted });
 }
 
-export function discard(done: Edit[]): void {
+export function discardEdits(discarded: Edit[]): void {
   const all = new Map(edits.value);
-  for (const edit of done) all.delete(idOf(edit.table, edit.row));
+  for (const edit of discarded) all.delete(editId(edit.table, edit.row));
   edits.value = all;
 }
 
-/** What is shown of a cell: its new value, or what was read. */
-export function current(table: Table, row: Row, column: number): Cell {
-  const edited = editOf(table, row)?.changes;
+/** Returns a cell's edited value if there is one, and otherwise its original value. */
+export function currentValue(table: Table, row: Row, column: number): Cell {
+  const edited = findEdit(table, row)?.changes;
   if (!edited?.has(column)) return row.cells[column] ?? null;
   const value = edited.get(column) ?? null;
-  return value instanceof WrittenNumber ? Number(value.text) : value;
+  return value instanceof NumberLiteral ? Number(value.text) : value;
 }
 
-/** The statement of an edit. It also compares what was there: a row that somebody has changed meanwhile is left as it is. */
-export function statement({ table, row, changes, isRemoved }: Edit, write: (value: Value, values: Value[]) => string = place): Statement {
+/**
+ * Builds the UPDATE or DELETE for an edit. This is optimistic locking: the WHERE clause also compares the original values, so
+ * the statement has no effect if another client has changed them.
+ */
+export function editStatement({ table, row, changes, isDeleted }: Edit, renderValue: (value: Value, values: Value[]) => string = bindValue): Statement {
   const values: Value[] = [];
-  const column = (i: number) => name(table.columns[i]?.name ?? "");
-  const set = [...changes].map(([i, value]) => `${column(i)} = ${write(value, values)}`);
-  const key = identity(table);
-  const known = key.map((part, i) => `${part} = ${write(row.key[i] ?? null, values)}`);
-  // A rowid may belong to another row after VACUUM, so all of the row is compared; also before it is deleted.
-  const isWhole = isRemoved || !table.columns.some((one) => one.key > 0) || key.some((part) => /^(_?rowid_?|oid)$/.test(part));
-  const compared = isWhole ? table.columns.map((_, i) => i) : [...changes.keys()];
-  const same = compared.filter((i) => !key.includes(column(i))).map((i) => `${column(i)} IS ${write(row.cells[i] ?? null, values)}`);
-  const where = [...known, ...same].join(" AND ");
-  const sql = isRemoved ? `DELETE FROM ${name(table.name)} WHERE ${where}` : `UPDATE ${name(table.name)} SET ${set.join(", ")} WHERE ${where}`;
+  const column = (i: number) => quoteIdentifier(table.columns[i]?.name ?? "");
+  const assignments = [...changes].map(([i, value]) => `${column(i)} = ${renderValue(value, values)}`);
+  const key = rowKeyColumns(table);
+  const keyConditions = key.map((part, i) => `${part} = ${renderValue(row.key[i] ?? null, values)}`);
+  // VACUUM can reassign rowids, so compare every column if the row is identified by its rowid. Do the same for a DELETE.
+  const comparesAllColumns = isDeleted || !table.columns.some((candidate) => candidate.key > 0) || key.some((part) => /^(_?rowid_?|oid)$/.test(part));
+  const compared = comparesAllColumns ? table.columns.map((_, i) => i) : [...changes.keys()];
+  const unchangedConditions = compared.filter((i) => !key.includes(column(i))).map((i) => `${column(i)} IS ${renderValue(row.cells[i] ?? null, values)}`);
+  const where = [...keyConditions, ...unchangedConditions].join(" AND ");
+  const sql = isDeleted ? `DELETE FROM ${quoteIdentifier(table.name)} WHERE ${where}` : `UPDATE ${quoteIdentifier(table.name)} SET ${assignments.join(", ")} WHERE ${where}`;
   return { sql, values };
 }
 
-/** The same for people, with its values in it. */
-export const preview = (edit: Edit): string => statement(edit, shown).sql;
+/** Returns an edit's SQL with the values inlined, for display. */
+export const previewSql = (edit: Edit): string => editStatement(edit, toLiteral).sql;
 
-export interface Written {
+export interface SaveResult {
   index: number;
-  done: number;
-  /** Those whose rows somebody else had changed. */
-  left: Edit[];
+  savedCount: number;
+  /** Edits that were not applied, because another client had changed the row. */
+  conflicts: Edit[];
 }
 
-/** A key for each set of edits: asked again, they run once. */
-let sent: { text: string; key: string } = { text: "", key: "" };
+/** The last batch of edits and its idempotency key. Retrying the same batch reuses the key, so it is applied only once. */
+let lastBatch: { text: string; key: string } = { text: "", key: "" };
 
-export async function write(all: Edit[]): Promise<Written> {
-  const statements = all.map((edit) => statement(edit));
-  const text = all.map(preview).join(";");
-  if (sent.text !== text) sent = { text, key: newKey() };
-  const answer = await run("/db/execute", statements, () => true, { headers: { "idempotency-key": sent.key } });
-  if (answer.code === "outcome_unknown") throw new Error("It is not known whether this was written. Write it again: it will not run twice.");
-  const error = answer.error ?? answer.results.find((result) => result.error)?.error;
-  sent = { text: "", key: "" };
-  if (error) throw new Error(`${error}\nNothing was written.`);
-  const left = all.filter((_, i) => !answer.results[i]?.rows_affected);
-  discard(all);
-  return { index: answer.index, done: all.length - left.length, left };
+export async function saveEdits(batch: Edit[]): Promise<SaveResult> {
+  const statements = batch.map((edit) => editStatement(edit));
+  const text = batch.map(previewSql).join(";");
+  if (lastBatch.text !== text) lastBatch = { text, key: newIdempotencyKey() };
+  const response = await sendStatements("/db/execute", statements, () => true, { headers: { "idempotency-key": lastBatch.key } });
+  if (response.code === "outcome_unknown") throw new Error("The outcome of this write is unknown. It is safe to save again: the changes will not be applied twice.");
+  const error = response.error ?? response.results.find((result) => result.error)?.error;
+  lastBatch = { text: "", key: "" };
+  if (error) throw new Error(`${error}\nNo changes were saved.`);
+  const conflicts = batch.filter((_, i) => !response.results[i]?.rows_affected);
+  discardEdits(batch);
+  return { index: response.index, savedCount: batch.length - conflicts.length, conflicts };
 }
 
 addEventListener("beforeunload", (event) => {

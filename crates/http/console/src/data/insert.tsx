@@ -1,40 +1,40 @@
-// Adds a row: a field for each column; what is left empty gets the column's default.
+// The dialog for inserting a row. It has one field per column, and an empty field uses the column's default.
 
 import { useRef, useState } from "preact/hooks";
-import { newKey, run, type Value } from "../api/sql";
-import { count } from "../format";
-import { value } from "../query/parameters";
-import { name } from "../ui/cell";
-import { say } from "../ui/copy";
+import { newIdempotencyKey, sendStatements, type Value } from "../api/sql";
+import { formatCount } from "../format";
+import { parseValue } from "../query/parameters";
+import { quoteIdentifier } from "../ui/cell";
+import { showToast } from "../ui/copy";
 import { Dialog } from "../ui/dialog";
-import { place } from "./browse";
+import { bindValue } from "./browse";
 import type { Column, Table } from "./schema";
 
-const hint = (column: Column): string => (column.default !== null ? column.default : column.key && column.type === "integer" ? "the next" : column.notNull ? "" : "NULL");
+const placeholderFor = (column: Column): string => (column.default !== null ? column.default : column.key && column.type === "integer" ? "auto" : column.notNull ? "" : "NULL");
 
-export function Insert({ table, close }: { table: Table; close: (done: boolean) => void }) {
-  const [typed, type] = useState<Record<string, string>>({});
+export function InsertDialog({ table, close }: { table: Table; close: (inserted: boolean) => void }) {
+  const [inputs, setInputs] = useState<Record<string, string>>({});
   const [error, setError] = useState("");
-  const key = useRef(newKey());
+  const key = useRef(newIdempotencyKey());
   const columns = table.columns.filter((column) => !column.generated);
   const insert = async () => {
-    const given = columns.filter((column) => typed[column.name]);
+    const filled = columns.filter((column) => inputs[column.name]);
     const values: Value[] = [];
-    const places = given.map((column) => {
-      const text = typed[column.name] ?? "";
-      return place(/char|clob|text/.test(column.type) ? text : value(text), values);
+    const placeholders = filled.map((column) => {
+      const text = inputs[column.name] ?? "";
+      return bindValue(/char|clob|text/.test(column.type) ? text : parseValue(text), values);
     });
-    const what = given.length ? `(${given.map((column) => name(column.name)).join(", ")}) VALUES (${places.join(", ")})` : "DEFAULT VALUES";
+    const clause = filled.length ? `(${filled.map((column) => quoteIdentifier(column.name)).join(", ")}) VALUES (${placeholders.join(", ")})` : "DEFAULT VALUES";
     try {
-      // The key makes another click harmless when the outcome of the first is not known.
-      const answer = await run("/db/execute", [{ sql: `INSERT INTO ${name(table.name)} ${what}`, values }], () => true, { headers: { "idempotency-key": key.current } });
-      if (answer.code !== "outcome_unknown") key.current = newKey();
-      const problem = answer.error ?? answer.results[0]?.error;
-      if (problem) throw new Error(problem);
-      say(`1 row inserted, at index ${count(answer.index)}.`);
+      // The idempotency key makes it safe to click again if the outcome of the first attempt is unknown.
+      const response = await sendStatements("/db/execute", [{ sql: `INSERT INTO ${quoteIdentifier(table.name)} ${clause}`, values }], () => true, { headers: { "idempotency-key": key.current } });
+      if (response.code !== "outcome_unknown") key.current = newIdempotencyKey();
+      const failure = response.error ?? response.results[0]?.error;
+      if (failure) throw new Error(failure);
+      showToast(`1 row inserted at log index ${formatCount(response.index)}.`);
       close(true);
-    } catch (problem) {
-      setError((problem as Error).message);
+    } catch (cause) {
+      setError((cause as Error).message);
     }
   };
   return (
@@ -48,13 +48,13 @@ export function Insert({ table, close }: { table: Table; close: (done: boolean) 
               <span class="faint">{column.type}</span>
               <input
                 autofocus={i === 0}
-                value={typed[column.name] ?? ""}
-                placeholder={hint(column)}
+                value={inputs[column.name] ?? ""}
+                placeholder={placeholderFor(column)}
                 autocomplete="off"
                 spellcheck={false}
                 onInput={(event) => {
-                  type({ ...typed, [column.name]: event.currentTarget.value });
-                  key.current = newKey();
+                  setInputs({ ...inputs, [column.name]: event.currentTarget.value });
+                  key.current = newIdempotencyKey();
                 }}
               />
             </label>

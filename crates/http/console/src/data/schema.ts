@@ -1,17 +1,17 @@
-// Reads what the database holds: tables, columns, keys, indexes, triggers.
+// Loads the database schema: tables, columns, keys, indexes and triggers.
 
 import { signal } from "@preact/signals";
-import { type Level, read, type Rows } from "../api/sql";
+import { type Level, queryRows, type Rows } from "../api/sql";
 
 export interface Column {
   name: string;
-  /** As it was declared, in small letters. */
+  /** The declared type, in lower case. */
   type: string;
   notNull: boolean;
   default: string | null;
-  /** Its place in the primary key, from 1; 0 when it is not in it. */
+  /** The 1-based position in the primary key, or 0 if the column is not part of it. */
   key: number;
-  /** It is computed, and cannot be written. */
+  /** Generated columns cannot be written. */
   generated: boolean;
 }
 
@@ -19,7 +19,7 @@ export interface ForeignKey {
   id: number;
   from: string[];
   table: string;
-  /** The columns that it refers to; those of the primary key when it does not name any. */
+  /** The referenced columns. They default to the parent table's primary key. */
   to: string[];
 }
 
@@ -27,8 +27,8 @@ export interface Index {
   name: string;
   columns: string[];
   unique: boolean;
-  /** Made by CREATE INDEX, and not by a constraint: it can be dropped. */
-  isOwn: boolean;
+  /** Created by CREATE INDEX rather than by a constraint, so it can be dropped. */
+  isExplicit: boolean;
 }
 
 export interface Table {
@@ -47,7 +47,7 @@ export interface Schema {
 }
 
 export const schema = signal<Schema | null>(null);
-/** Why it could not be read. */
+/** The error from the last attempt to load the schema. */
 export const schemaError = signal("");
 
 const QUERIES = [
@@ -63,46 +63,46 @@ const QUERIES = [
 
 const text = (value: unknown): string => (value === null || value === undefined ? "" : String(value));
 
-function assemble([tables, columns, foreign, indexes, triggers]: Rows[]): Schema {
-  const found = new Map<string, Table>();
+function buildSchema([tables, columns, foreign, indexes, triggers]: Rows[]): Schema {
+  const tablesByName = new Map<string, Table>();
   for (const [name, type, withoutRowid, sql] of tables?.rows ?? []) {
-    const made = { name: text(name), type: text(type) as Table["type"], withoutRowid: withoutRowid === 1, sql: text(sql) };
-    found.set(made.name, { ...made, columns: [], foreignKeys: [], indexes: [], triggers: [] });
+    const table = { name: text(name), type: text(type) as Table["type"], withoutRowid: withoutRowid === 1, sql: text(sql) };
+    tablesByName.set(table.name, { ...table, columns: [], foreignKeys: [], indexes: [], triggers: [] });
   }
   for (const [table, name, type, notNull, value, key, hidden] of columns?.rows ?? []) {
-    // Hidden columns of virtual tables are 1, computed ones 2 and 3.
+    // `hidden` is 1 for hidden columns of virtual tables, and 2 or 3 for generated columns.
     if (hidden === 1) continue;
     const column = { name: text(name), type: text(type).toLowerCase(), notNull: notNull === 1, key: Number(key), generated: hidden !== 0 };
-    found.get(text(table))?.columns.push({ ...column, default: value === null ? null : text(value) });
+    tablesByName.get(text(table))?.columns.push({ ...column, default: value === null ? null : text(value) });
   }
   for (const [table, id, from, to, column] of foreign?.rows ?? []) {
-    const keys = found.get(text(table))?.foreignKeys ?? [];
-    const key = keys.find((known) => known.id === id) ?? { id: Number(id), from: [], table: text(to), to: [] };
+    const keys = tablesByName.get(text(table))?.foreignKeys ?? [];
+    const key = keys.find((candidate) => candidate.id === id) ?? { id: Number(id), from: [], table: text(to), to: [] };
     if (!keys.includes(key)) keys.push(key);
     key.from.push(text(from));
     if (column !== null) key.to.push(text(column));
   }
   for (const [table, name, unique, origin, column] of indexes?.rows ?? []) {
-    const known = found.get(text(table))?.indexes ?? [];
-    const index = known.find((one) => one.name === name) ?? { name: text(name), unique: unique === 1, isOwn: origin === "c", columns: [] };
-    if (!known.includes(index)) known.push(index);
+    const tableIndexes = tablesByName.get(text(table))?.indexes ?? [];
+    const index = tableIndexes.find((candidate) => candidate.name === name) ?? { name: text(name), unique: unique === 1, isExplicit: origin === "c", columns: [] };
+    if (!tableIndexes.includes(index)) tableIndexes.push(index);
     index.columns.push(column === null ? "(expression)" : text(column));
   }
-  for (const [table, name, sql] of triggers?.rows ?? []) found.get(text(table))?.triggers.push({ name: text(name), sql: text(sql) });
-  for (const table of found.values()) {
-    for (const key of table.foreignKeys) if (key.to.length === 0) key.to = keyOf(found.get(key.table));
+  for (const [table, name, sql] of triggers?.rows ?? []) tablesByName.get(text(table))?.triggers.push({ name: text(name), sql: text(sql) });
+  for (const table of tablesByName.values()) {
+    for (const key of table.foreignKeys) if (key.to.length === 0) key.to = primaryKeyColumns(tablesByName.get(key.table));
   }
-  return { tables: [...found.values()] };
+  return { tables: [...tablesByName.values()] };
 }
 
-/** The columns of a table's primary key, in its order. */
-export const keyOf = (table: Table | undefined): string[] =>
+/** Returns the columns of a table's primary key, in key order. */
+export const primaryKeyColumns = (table: Table | undefined): string[] =>
   (table?.columns ?? []).filter((column) => column.key > 0).sort((a, b) => a.key - b.key).map((column) => column.name);
 
-/** Reads it again, as it is on this node if there is no leader. */
+/** Reloads the schema. If that fails, e.g. because there is no leader, it falls back to a local read at level `none`. */
 export async function readSchema(level: Level = "weak"): Promise<void> {
   try {
-    schema.value = assemble(await read(QUERIES, `&level=${level}`));
+    schema.value = buildSchema(await queryRows(QUERIES, `&level=${level}`));
     schemaError.value = "";
   } catch (error) {
     if (level !== "none") return readSchema("none");
@@ -110,5 +110,5 @@ export async function readSchema(level: Level = "weak"): Promise<void> {
   }
 }
 
-/** Statements after which the schema is another. */
+/** Whether a statement that starts with this keyword changes the schema. */
 export const changesSchema = (verb: string): boolean => ["CREATE", "DROP", "ALTER"].includes(verb);

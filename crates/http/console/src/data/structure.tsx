@@ -1,86 +1,86 @@
-// Shows how a table is made, and which tables it belongs with.
+// Shows a table's columns, indexes, triggers and foreign key relationships.
 
 import { useState } from "preact/hooks";
-import { copy } from "../ui/copy";
+import { copyToClipboard } from "../ui/copy";
 import { type ForeignKey, schema, type Table } from "./schema";
 
-export const link = (table: string, filter = ""): string => `#data/${encodeURIComponent(table)}${filter && `/${encodeURIComponent(filter)}`}`;
+export const tableUrl = (table: string, filter = ""): string => `#data/${encodeURIComponent(table)}${filter && `/${encodeURIComponent(filter)}`}`;
 
-interface Neighbour {
+interface RelatedTable {
   table: string;
-  /** The column that refers, on either side. */
+  /** The foreign key columns, in whichever table is the child. */
   on: string;
 }
 
-/** So many fit beside each other; more are a list. */
-const SIDE = 2;
+/** The diagram fits this many tables side by side. With more tables, a list is shown instead. */
+const DIAGRAM_COLUMNS_MAX = 2;
 
-const WIDTH = 104;
-const PLACES = [8, 175];
+const BOX_WIDTH = 104;
+const BOX_OFFSETS = [8, 175];
 
-/** A neighbour above or below, and its line to the table in the middle. */
-function Box({ at, isAbove, neighbour, isLone }: { at: number; isAbove: boolean; neighbour: Neighbour; isLone: boolean }) {
-  const left = isLone ? 92 : (PLACES[at] ?? 0);
-  const middle = left + WIDTH / 2 + 0.5;
-  const to = isLone ? middle : at === 0 ? 116.5 : 171.5;
+/** Draws a related table above or below the selected table, and the line that connects them. */
+function RelatedBox({ slot, isAbove, related, isCentered }: { slot: number; isAbove: boolean; related: RelatedTable; isCentered: boolean }) {
+  const left = isCentered ? 92 : (BOX_OFFSETS[slot] ?? 0);
+  const middle = left + BOX_WIDTH / 2 + 0.5;
+  const to = isCentered ? middle : slot === 0 ? 116.5 : 171.5;
   const [edge, bend, end] = isAbove ? [30, 51, 70] : [141, 117, 100];
-  const isRight = at === 1 && !isLone;
-  const short = (text: string) => (text.length > 14 ? `${text.slice(0, 13)}…` : text);
+  const isRight = slot === 1 && !isCentered;
+  const truncate = (text: string) => (text.length > 14 ? `${text.slice(0, 13)}…` : text);
   return (
-    <a href={link(neighbour.table)}>
+    <a href={tableUrl(related.table)}>
       <path d={`M${middle} ${edge}V${bend}H${to}V${end}`} />
       <circle cx={isAbove ? middle : to} cy={isAbove ? 30.5 : 100.5} r="3" />
-      <rect x={left + 0.5} y={isAbove ? 0.5 : 141.5} width={WIDTH} height="26" rx="3" />
-      <text x={left + WIDTH / 2} y={isAbove ? 18 : 159} text-anchor="middle">
-        {short(neighbour.table)}
+      <rect x={left + 0.5} y={isAbove ? 0.5 : 141.5} width={BOX_WIDTH} height="26" rx="3" />
+      <text x={left + BOX_WIDTH / 2} y={isAbove ? 18 : 159} text-anchor="middle">
+        {truncate(related.table)}
       </text>
       <text class="on" x={isRight ? middle - 4 : middle + 4} y={isAbove ? 46 : 134} text-anchor={isRight ? "end" : "start"}>
-        {short(neighbour.on)}
+        {truncate(related.on)}
       </text>
     </a>
   );
 }
 
 function Relations({ table }: { table: Table }) {
-  const above = table.foreignKeys.map((key) => ({ table: key.table, on: key.from.join(", ") }));
-  const refers = (key: ForeignKey) => key.table.toLowerCase() === table.name.toLowerCase();
-  const below = (schema.value?.tables ?? []).flatMap((other) =>
-    other === table ? [] : other.foreignKeys.filter(refers).map((key) => ({ table: other.name, on: key.from.join(", ") })),
+  const parents = table.foreignKeys.map((key) => ({ table: key.table, on: key.from.join(", ") }));
+  const referencesTable = (key: ForeignKey) => key.table.toLowerCase() === table.name.toLowerCase();
+  const children = (schema.value?.tables ?? []).flatMap((other) =>
+    other === table ? [] : other.foreignKeys.filter(referencesTable).map((key) => ({ table: other.name, on: key.from.join(", ") })),
   );
-  if (above.length + below.length === 0) return <p class="soft first">None.</p>;
-  if (above.length > SIDE || below.length > SIDE) {
+  if (parents.length + children.length === 0) return <p class="soft first">None.</p>;
+  if (parents.length > DIAGRAM_COLUMNS_MAX || children.length > DIAGRAM_COLUMNS_MAX) {
     return (
       <ul class="columns two">
-        {above.map((one) => (
+        {parents.map((item) => (
           <li>
-            <b>{one.on}</b>
+            <b>{item.on}</b>
             <span>
-              → <a href={link(one.table)}>{one.table}</a>
+              → <a href={tableUrl(item.table)}>{item.table}</a>
             </span>
           </li>
         ))}
-        {below.map((one) => (
+        {children.map((item) => (
           <li>
             <b>
-              <a href={link(one.table)}>{one.table}</a>
+              <a href={tableUrl(item.table)}>{item.table}</a>
             </b>
-            <span>{one.on} → this table</span>
+            <span>{item.on} → this table</span>
           </li>
         ))}
       </ul>
     );
   }
-  const [top, height] = [above.length ? 0 : 62, (below.length ? 168 : 98) - (above.length ? 0 : 62)];
+  const [top, height] = [parents.length ? 0 : 62, (children.length ? 168 : 98) - (parents.length ? 0 : 62)];
   return (
-    <svg class="relations" viewBox={`0 ${top} 288 ${height}`} role="group" aria-label={`Tables beside ${table.name}`}>
-      {above.map((one, i) => (
-        <Box at={i} isAbove neighbour={one} isLone={above.length === 1} />
+    <svg class="relations" viewBox={`0 ${top} 288 ${height}`} role="group" aria-label={`Tables related to ${table.name}`}>
+      {parents.map((item, i) => (
+        <RelatedBox slot={i} isAbove related={item} isCentered={parents.length === 1} />
       ))}
-      {below.map((one, i) => (
-        <Box at={i} isAbove={false} neighbour={one} isLone={below.length === 1} />
+      {children.map((item, i) => (
+        <RelatedBox slot={i} isAbove={false} related={item} isCentered={children.length === 1} />
       ))}
       <g class="here">
-        <rect x="92.5" y="70.5" width={WIDTH} height="26" rx="3" />
+        <rect x="92.5" y="70.5" width={BOX_WIDTH} height="26" rx="3" />
         <text x="144" y="88" text-anchor="middle">
           {table.name.length > 14 ? `${table.name.slice(0, 13)}…` : table.name}
         </text>
@@ -90,23 +90,23 @@ function Relations({ table }: { table: Table }) {
 }
 
 export function Structure({ table }: { table: Table }) {
-  const [isShown, show] = useState(false);
-  const about = (name: string) => {
-    const column = table.columns.find((one) => one.name === name);
-    const key = table.foreignKeys.find((one) => one.from.includes(name));
-    const isUnique = table.indexes.some((index) => index.unique && !index.isOwn && index.columns.length === 1 && index.columns[0] === name && !column?.key);
-    const facts = [
+  const [isShown, setShown] = useState(false);
+  const describeColumn = (name: string) => {
+    const column = table.columns.find((item) => item.name === name);
+    const key = table.foreignKeys.find((item) => item.from.includes(name));
+    const isUnique = table.indexes.some((index) => index.unique && !index.isExplicit && index.columns.length === 1 && index.columns[0] === name && !column?.key);
+    const constraints = [
       column?.key && "primary key",
       column?.notNull && !column.key && "not null",
       isUnique && "unique",
-      column?.generated && "computed",
+      column?.generated && "generated",
       column?.default && `default ${column.default}`,
     ];
-    return [...facts.filter(Boolean), key && `→ ${key.table}`].filter(Boolean).join(", ");
+    return [...constraints.filter(Boolean), key && `→ ${key.table}`].filter(Boolean).join(", ");
   };
-  const own = table.indexes.filter((index) => index.isOwn);
+  const explicitIndexes = table.indexes.filter((index) => index.isExplicit);
   return (
-    <aside class="structure" aria-label={`How ${table.name} is made`} tabIndex={0}>
+    <aside class="structure" aria-label={`Structure of ${table.name}`} tabIndex={0}>
       <h2>Foreign keys</h2>
       <Relations table={table} />
       <h2>Columns</h2>
@@ -115,13 +115,13 @@ export function Structure({ table }: { table: Table }) {
           <li>
             <b title={column.name}>{column.name}</b>
             <span>{column.type}</span>
-            <span title={about(column.name)}>{about(column.name)}</span>
+            <span title={describeColumn(column.name)}>{describeColumn(column.name)}</span>
           </li>
         ))}
       </ul>
-      {own.length > 0 && <h2>Indexes</h2>}
+      {explicitIndexes.length > 0 && <h2>Indexes</h2>}
       <ul class="columns two">
-        {own.map((index) => (
+        {explicitIndexes.map((index) => (
           <li>
             <b title={index.name}>{index.name}</b>
             <span>
@@ -141,14 +141,14 @@ export function Structure({ table }: { table: Table }) {
         ))}
       </ul>
       <p>
-        <button class="link" aria-expanded={isShown} onClick={() => show(!isShown)}>
+        <button class="link" aria-expanded={isShown} onClick={() => setShown(!isShown)}>
           CREATE {table.type === "view" ? "VIEW" : "TABLE"}
         </button>
       </p>
       {isShown && (
         <>
           <pre class="create">{table.sql}</pre>
-          <button class="plain" onClick={() => copy(table.sql)}>
+          <button class="plain" onClick={() => copyToClipboard(table.sql)}>
             Copy
           </button>
         </>

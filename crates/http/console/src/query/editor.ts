@@ -1,4 +1,4 @@
-// The SQL editor: CodeMirror in a shadow root, since the page's policy allows its styles only there.
+// The SQL editor. CodeMirror runs in a shadow root, because the Content Security Policy blocks its styles anywhere else.
 
 import { autocompletion, closeBrackets, closeBracketsKeymap, completionKeymap } from "@codemirror/autocomplete";
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
@@ -12,27 +12,27 @@ import { tags } from "@lezer/highlight";
 
 export interface Editor {
   text: () => string;
-  /** What is selected; both ends are the cursor when nothing is. */
+  /** Returns the selected range. If nothing is selected, both ends are the cursor position. */
   selection: () => { from: number; to: number };
-  write: (text: string) => void;
+  setText: (text: string) => void;
   focus: () => void;
-  /** Tables and their columns, for completion. */
-  know: (schema: SQLNamespace) => void;
-  /** Marks the line that failed; 0 for none. */
-  blame: (line: number) => void;
-  end: () => void;
+  /** Sets the tables and columns for autocompletion. */
+  setSchema: (schema: SQLNamespace) => void;
+  /** Highlights the line of a failed statement. Pass 0 to clear the highlight. */
+  markErrorLine: (line: number) => void;
+  destroy: () => void;
 }
 
 export interface EditorOptions {
   text: string;
-  /** Where statements are, for the bars beside their lines. */
+  /** Finds the statement boundaries, for the gutter markers. */
   statements: (text: string) => { from: number; to: number }[];
-  changed: (text: string, cursor: number) => void;
-  /** Keys of the page, in CodeMirror's notation. */
+  onChange: (text: string, cursor: number) => void;
+  /** Additional key bindings, in CodeMirror's notation. */
   keys: Record<string, () => boolean>;
 }
 
-const colours = HighlightStyle.define([
+const highlightStyle = HighlightStyle.define([
   { tag: tags.keyword, fontWeight: "700" },
   { tag: [tags.string, tags.number, tags.bool, tags.null], color: "var(--text)" },
   { tag: tags.comment, color: "var(--ink-3)", fontStyle: "italic" },
@@ -63,34 +63,34 @@ const theme = EditorView.theme({
   ".cm-completionDetail": { marginLeft: "auto", paddingLeft: "16px", color: "var(--ink-2)", fontStyle: "normal", fontFamily: "var(--sans)" },
 });
 
-class Bar extends GutterMarker {
+class StatementMarker extends GutterMarker {
   constructor(override elementClass: string) {
     super();
   }
 }
-const bars = { statement: new Bar("statement"), current: new Bar("statement current") };
+const MARKERS = { statement: new StatementMarker("statement"), current: new StatementMarker("statement current") };
 
-/** The bar beside each statement's lines; that of the cursor's is dark. */
-function bar(state: EditorState, statements: EditorOptions["statements"]): RangeSet<GutterMarker> {
-  const found = statements(state.doc.toString());
+/** Marks the lines of each statement in the gutter, and highlights the statement at the cursor. */
+function statementMarkers(state: EditorState, statements: EditorOptions["statements"]): RangeSet<GutterMarker> {
+  const ranges = statements(state.doc.toString());
   const cursor = state.selection.main.head;
-  const current = found.find((part) => cursor <= part.to + 1) ?? found.at(-1);
+  const current = ranges.find((part) => cursor <= part.to + 1) ?? ranges.at(-1);
   const marks = [];
   let last = 0;
-  for (const part of found) {
+  for (const part of ranges) {
     const [first, end] = [state.doc.lineAt(part.from).number, state.doc.lineAt(part.to).number];
-    for (let line = Math.max(first, last + 1); line <= end; line++) marks.push((part === current ? bars.current : bars.statement).range(state.doc.line(line).from));
+    for (let line = Math.max(first, last + 1); line <= end; line++) marks.push((part === current ? MARKERS.current : MARKERS.statement).range(state.doc.line(line).from));
     last = end;
   }
   return RangeSet.of(marks);
 }
 
-const blame = StateEffect.define<number>();
-const blamed = StateField.define<DecorationSet>({
+const setErrorLine = StateEffect.define<number>();
+const errorLineField = StateField.define<DecorationSet>({
   create: () => Decoration.none,
   update(marks, transaction) {
     for (const effect of transaction.effects) {
-      if (!effect.is(blame)) continue;
+      if (!effect.is(setErrorLine)) continue;
       const { doc } = transaction.state;
       return effect.value > 0 && effect.value <= doc.lines ? Decoration.set([Decoration.line({ class: "cm-failed" }).range(doc.line(effect.value).from)]) : Decoration.none;
     }
@@ -100,29 +100,29 @@ const blamed = StateField.define<DecorationSet>({
 });
 
 /**
- * Types over a selection. Left to itself the browser would keep the selected text's look in a style attribute, which the
- * page's policy refuses.
+ * Handles typing over a selection. By default, the browser would preserve the selected text's formatting in a style attribute,
+ * which violates the Content Security Policy.
  */
-const typeOver = EditorView.domEventHandlers({
+const replaceSelectionOnInput = EditorView.domEventHandlers({
   beforeinput(event, view) {
     const { from, to } = view.state.selection.main;
     const text = event.data;
     if (event.inputType !== "insertText" || text === null || from === to || view.composing) return false;
     event.preventDefault();
     const insert = () => view.state.update(view.state.replaceSelection(text), { userEvent: "input.type", scrollIntoView: true });
-    const isTaken = view.state.facet(EditorView.inputHandler).some((handler) => handler(view, from, to, text, insert));
-    if (!isTaken) view.dispatch(insert());
+    const isHandled = view.state.facet(EditorView.inputHandler).some((handler) => handler(view, from, to, text, insert));
+    if (!isHandled) view.dispatch(insert());
     return true;
   },
 });
 
-export function mount(into: HTMLElement, options: EditorOptions): Editor {
-  const root = into.shadowRoot ?? into.attachShadow({ mode: "open" });
+export function mountEditor(host: HTMLElement, options: EditorOptions): Editor {
+  const root = host.shadowRoot ?? host.attachShadow({ mode: "open" });
   const language = new Compartment();
-  const speak = (schema: SQLNamespace) => sql({ dialect: SQLite, schema, upperCaseKeywords: true });
+  const sqlLanguage = (schema: SQLNamespace) => sql({ dialect: SQLite, schema, upperCaseKeywords: true });
   const statements = StateField.define<RangeSet<GutterMarker>>({
-    create: (state) => bar(state, options.statements),
-    update: (marks, transaction) => (transaction.docChanged || transaction.selection ? bar(transaction.state, options.statements) : marks),
+    create: (state) => statementMarkers(state, options.statements),
+    update: (marks, transaction) => (transaction.docChanged || transaction.selection ? statementMarkers(transaction.state, options.statements) : marks),
     provide: (field) => gutterLineClass.from(field),
   });
   const view = new EditorView({
@@ -134,25 +134,25 @@ export function mount(into: HTMLElement, options: EditorOptions): Editor {
         Prec.highest(keymap.of(Object.entries(options.keys).map(([key, run]) => ({ key, run })))),
         lineNumbers(),
         statements,
-        blamed,
+        errorLineField,
         history(),
         drawSelection(),
         highlightSpecialChars(),
         bracketMatching(),
         closeBrackets(),
         autocompletion({ icons: false }),
-        language.of(speak({})),
-        syntaxHighlighting(colours),
+        language.of(sqlLanguage({})),
+        syntaxHighlighting(highlightStyle),
         theme,
-        typeOver,
-        // On a phone there is no room to scroll sideways.
+        replaceSelectionOnInput,
+        // Wrap lines on phones, where horizontal scrolling is impractical.
         matchMedia("(max-width: 760px)").matches ? EditorView.lineWrapping : [],
         placeholder("SELECT …"),
-        // Tab is not among them: it leaves the editor.
+        // Tab is deliberately unbound, so that it moves the focus out of the editor.
         keymap.of([...closeBracketsKeymap, ...completionKeymap, ...defaultKeymap, ...historyKeymap]),
         EditorView.contentAttributes.of({ "aria-label": "SQL", tabindex: "0", autocapitalize: "off", spellcheck: "false" }),
         EditorView.updateListener.of((update) => {
-          if (update.docChanged || update.selectionSet) options.changed(update.state.doc.toString(), update.state.selection.main.head);
+          if (update.docChanged || update.selectionSet) options.onChange(update.state.doc.toString(), update.state.selection.main.head);
         }),
       ],
     }),
@@ -160,10 +160,10 @@ export function mount(into: HTMLElement, options: EditorOptions): Editor {
   return {
     text: () => view.state.doc.toString(),
     selection: () => view.state.selection.main,
-    write: (text) => view.dispatch({ changes: { from: 0, to: view.state.doc.length, insert: text }, selection: { anchor: text.length } }),
+    setText: (text) => view.dispatch({ changes: { from: 0, to: view.state.doc.length, insert: text }, selection: { anchor: text.length } }),
     focus: () => view.focus(),
-    know: (schema) => view.dispatch({ effects: language.reconfigure(speak(schema)) }),
-    blame: (line) => view.dispatch({ effects: blame.of(line) }),
-    end: () => view.destroy(),
+    setSchema: (schema) => view.dispatch({ effects: language.reconfigure(sqlLanguage(schema)) }),
+    markErrorLine: (line) => view.dispatch({ effects: setErrorLine.of(line) }),
+    destroy: () => view.destroy(),
   };
 }

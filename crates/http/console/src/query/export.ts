@@ -1,66 +1,66 @@
-// Writes rows for other programs: CSV, JSON, and Markdown for people's notes.
+// Exports rows as CSV, JSON or Markdown.
 
 import type { Cell } from "../api/rows";
-import { type Level, run, type Statement } from "../api/sql";
-import { short, text } from "../ui/cell";
-import { save, say } from "../ui/copy";
-import { counted } from "../format";
+import { type Level, sendStatements, type Statement } from "../api/sql";
+import { cellPreview, cellText } from "../ui/cell";
+import { saveFile, showToast } from "../ui/copy";
+import { pluralize } from "../format";
 
 export type Format = "csv" | "json" | "markdown";
 
-/** Rows that are written at a time. */
-const CHUNK = 10_000;
+/** The number of rows that are formatted at a time. */
+const CHUNK_ROWS = 10_000;
 
-const quoted = (value: string): string => (/[",\r\n]/.test(value) ? `"${value.replaceAll('"', '""')}"` : value);
+const csvField = (value: string): string => (/[",\r\n]/.test(value) ? `"${value.replaceAll('"', '""')}"` : value);
 
-/** A number that JavaScript cannot hold stays as it is. */
-function json(cell: Cell): string {
+/** Encodes a value as JSON, keeping all digits of large integers. */
+function jsonValue(cell: Cell): string {
   if (typeof cell === "bigint") return cell.toString();
-  return JSON.stringify(cell instanceof Uint8Array ? text(cell) : cell);
+  return JSON.stringify(cell instanceof Uint8Array ? cellText(cell) : cell);
 }
 
-const head: Record<Format, (columns: string[]) => string> = {
-  csv: (columns) => `${columns.map(quoted).join()}\r\n`,
+const HEADERS: Record<Format, (columns: string[]) => string> = {
+  csv: (columns) => `${columns.map(csvField).join()}\r\n`,
   json: () => "[\n",
   markdown: (columns) => `| ${columns.join(" | ")} |\n|${columns.map(() => " --- |").join("")}\n`,
 };
 
-function line(format: Format, columns: string[], row: Cell[], isFirst: boolean): string {
-  if (format === "csv") return `${row.map((cell) => quoted(text(cell))).join()}\r\n`;
-  if (format === "markdown") return `| ${row.map((cell) => short(cell).replaceAll("|", "\\|")).join(" | ")} |\n`;
-  return `${isFirst ? "" : ",\n"}{${row.map((cell, i) => `${JSON.stringify(columns[i])}:${json(cell)}`).join()}}`;
+function formatRow(format: Format, columns: string[], row: Cell[], isFirst: boolean): string {
+  if (format === "csv") return `${row.map((cell) => csvField(cellText(cell))).join()}\r\n`;
+  if (format === "markdown") return `| ${row.map((cell) => cellPreview(cell).replaceAll("|", "\\|")).join(" | ")} |\n`;
+  return `${isFirst ? "" : ",\n"}{${row.map((cell, i) => `${JSON.stringify(columns[i])}:${jsonValue(cell)}`).join()}}`;
 }
 
-const end = (format: Format): string => (format === "json" ? "\n]\n" : "");
+const footer = (format: Format): string => (format === "json" ? "\n]\n" : "");
 
-export function write(format: Format, columns: string[], rows: Cell[][]): string {
-  return head[format](columns) + rows.map((row, i) => line(format, columns, row, i === 0)).join("") + end(format);
+export function formatRows(format: Format, columns: string[], rows: Cell[][]): string {
+  return HEADERS[format](columns) + rows.map((row, i) => formatRow(format, columns, row, i === 0)).join("") + footer(format);
 }
 
-const TYPES = { csv: "text/csv", json: "application/json", markdown: "text/markdown" };
+const MIME_TYPES = { csv: "text/csv", json: "application/json", markdown: "text/markdown" };
 
-/** Saves what is there, or runs the read again and takes all of it. */
-export async function download(format: "csv" | "json", result: { columns: string[]; rows: Cell[][]; state: string; statement: Statement; level: Level }): Promise<void> {
+/** Saves a result as a file. If the result was truncated, the query runs again to fetch all rows. */
+export async function downloadResult(format: "csv" | "json", result: { columns: string[]; rows: Cell[][]; state: string; statement: Statement; level: Level }): Promise<void> {
   let { columns } = result;
   const parts: string[] = [];
   let written = 0;
   const add = (rows: Cell[][]) => {
-    for (let from = 0; from < rows.length; from += CHUNK) {
-      parts.push(rows.slice(from, from + CHUNK).map((row) => line(format, columns, row, written++ === 0)).join(""));
+    for (let from = 0; from < rows.length; from += CHUNK_ROWS) {
+      parts.push(rows.slice(from, from + CHUNK_ROWS).map((row) => formatRow(format, columns, row, written++ === 0)).join(""));
     }
     return true;
   };
-  if (result.state === "cut") {
-    say("All rows are being fetched…");
-    const answer = await run(`/db/query?blob_array&stored_dates&level=${result.level}`, [result.statement], (_, found, rows) => {
-      ({ columns } = found);
+  if (result.state === "truncated") {
+    showToast("Fetching all rows…");
+    const response = await sendStatements(`/db/query?blob_array&stored_dates&level=${result.level}`, [result.statement], (_, header, rows) => {
+      ({ columns } = header);
       return add(rows);
     });
-    const error = answer.error ?? answer.results[0]?.error;
-    if (error) return say(`Nothing was saved: ${error}`);
+    const error = response.error ?? response.results[0]?.error;
+    if (error) return showToast(`Download failed: ${error}`);
   } else {
     add(result.rows);
   }
-  save([head[format](columns), ...parts, end(format)], `result.${format}`, TYPES[format]);
-  say(`${counted(written, "row")} saved.`);
+  saveFile([HEADERS[format](columns), ...parts, footer(format)], `result.${format}`, MIME_TYPES[format]);
+  showToast(`${pluralize(written, "row")} saved.`);
 }

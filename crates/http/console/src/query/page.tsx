@@ -1,75 +1,75 @@
-// The query page: write SQL, run it, see what it answers.
+// The Query page: the SQL editor, its sidebar and the results.
 
 import { signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { json, ask } from "../api/request";
+import { fetchJson, sendRequest } from "../api/request";
 import { type Level, LEVELS } from "../api/sql";
-import { isLeaderless, may, me, offlineSince } from "../cluster/watch";
+import { isLeaderless, hasPermission, currentUser, offlineSince } from "../cluster/state";
 import { readSchema, schema } from "../data/schema";
-import { lasting } from "../format";
+import { formatDuration } from "../format";
 import type { Editor } from "./editor";
-import { bind, fields, kind } from "./parameters";
+import { bindParameters, parameterNames, inferredType } from "./parameters";
 import { Results } from "./result";
-import { end, LOST, results, runAll, running, type Settings, transaction } from "./run";
-import { at, isRead, type Part, split } from "./statements";
+import { endTransaction, FAILED_TRANSACTION, results, runAll, running, type Settings, transaction } from "./run";
+import { statementAt, isRead, type ParsedStatement, splitStatements } from "./statements";
 
 const HISTORY_MAX = 100;
 
-function kept<T>(name: string, otherwise: T): T {
+function loadStored<T>(name: string, fallback: T): T {
   try {
-    return (JSON.parse(localStorage.getItem(name) ?? "null") as T | null) ?? otherwise;
+    return (JSON.parse(localStorage.getItem(name) ?? "null") as T | null) ?? fallback;
   } catch {
-    return otherwise;
+    return fallback;
   }
 }
-const keep = (name: string, value: unknown): void => localStorage.setItem(name, JSON.stringify(value));
+const store = (name: string, value: unknown): void => localStorage.setItem(name, JSON.stringify(value));
 
-const text = signal(kept("query.text", ""));
+const text = signal(loadStored("query.text", ""));
 const cursor = signal(0);
-const typed = signal<Record<string, string>>({});
-const history = signal<string[]>(kept("query.history", []));
-const settings = signal<Settings>({ level: "weak", freshness: "", strict: false, ...kept<Partial<Settings>>("query.settings", {}) });
+const parameterInputs = signal<Record<string, string>>({});
+const history = signal<string[]>(loadStored("query.history", []));
+const settings = signal<Settings>({ level: "weak", freshness: "", strict: false, ...loadStored<Partial<Settings>>("query.settings", {}) });
 
-/** The editor, once it is there. */
+/** Null until the editor bundle has loaded. */
 let editor: Editor | null = null;
 
-/** Puts a text into the editor, from another page or the history. */
-export function open(sql: string): void {
+/** Opens the Query page with `sql` in the editor. */
+export function openInEditor(sql: string): void {
   text.value = sql;
-  editor?.write(sql);
+  editor?.setText(sql);
   location.hash = "query";
 }
 
-/** What Run sends: the selected text, else the statement at the cursor. */
-function chosen(): Part[] {
+/** Returns the statements that Run executes: the selection, or else the statement at the cursor. */
+function statementsToRun(): ParsedStatement[] {
   const selected = editor?.selection();
   if (selected && selected.from !== selected.to) {
     const lines = text.value.slice(0, selected.from).split("\n").length - 1;
-    return split(text.value.slice(selected.from, selected.to)).map((part) => ({ ...part, line: part.line + lines }));
+    return splitStatements(text.value.slice(selected.from, selected.to)).map((part) => ({ ...part, line: part.line + lines }));
   }
-  const part = at(split(text.value), cursor.value);
+  const part = statementAt(splitStatements(text.value), cursor.value);
   return part ? [part] : [];
 }
 
-function run(parts: Part[]): boolean {
+function run(parts: ParsedStatement[]): boolean {
   if (parts.length === 0 || offlineSince.value) return true;
-  editor?.blame(0);
-  const whole = text.value.trim();
-  history.value = [whole, ...history.value.filter((known) => known !== whole)].slice(0, HISTORY_MAX);
-  keep("query.history", history.value);
-  const bound = parts.map((part) => ({ part, statement: bind(part, typed.value) }));
-  void runAll(bound, settings.value).then(() => editor?.blame(results.value.find((result) => result.state === "failed")?.part.line ?? 0));
+  editor?.markErrorLine(0);
+  const script = text.value.trim();
+  history.value = [script, ...history.value.filter((entry) => entry !== script)].slice(0, HISTORY_MAX);
+  store("query.history", history.value);
+  const bound = parts.map((part) => ({ part, statement: bindParameters(part, parameterInputs.value) }));
+  void runAll(bound, settings.value).then(() => editor?.markErrorLine(results.value.find((result) => result.state === "failed")?.part.line ?? 0));
   return true;
 }
 
-/** In an empty editor: the last text; again, the one before. */
-function recall(): boolean {
-  const now = text.value;
-  const place = now === "" ? 0 : history.value.indexOf(now) + 1;
-  if ((now !== "" && place === 0) || now.includes("\n")) return false;
-  const before = history.value[place];
-  if (before === undefined || (now !== "" && cursor.value !== now.length)) return false;
-  editor?.write(before);
+/** Handles the up arrow like a shell: in an empty editor it recalls the last query, and each further press goes back one more. */
+function recallHistory(): boolean {
+  const content = text.value;
+  const position = content === "" ? 0 : history.value.indexOf(content) + 1;
+  if ((content !== "" && position === 0) || content.includes("\n")) return false;
+  const previous = history.value[position];
+  if (previous === undefined || (content !== "" && cursor.value !== content.length)) return false;
+  editor?.setText(previous);
   return true;
 }
 
@@ -77,34 +77,34 @@ function EditorBox() {
   const box = useRef<HTMLDivElement>(null);
   const [error, setError] = useState("");
   useEffect(() => {
-    let isGone = false;
+    let isUnmounted = false;
     import("./editor.js").then(
-      ({ mount }: typeof import("./editor")) => {
-        if (isGone || !box.current) return;
-        editor = mount(box.current, {
+      ({ mountEditor }: typeof import("./editor")) => {
+        if (isUnmounted || !box.current) return;
+        editor = mountEditor(box.current, {
           text: text.value,
-          statements: split,
-          changed: (now, place) => {
-            text.value = now;
-            cursor.value = place;
-            keep("query.text", now);
+          statements: splitStatements,
+          onChange: (content, position) => {
+            text.value = content;
+            cursor.value = position;
+            store("query.text", content);
           },
-          keys: { "Mod-Enter": () => run(chosen()), "Mod-Shift-Enter": () => run(split(text.value)), ArrowUp: recall },
+          keys: { "Mod-Enter": () => run(statementsToRun()), "Mod-Shift-Enter": () => run(splitStatements(text.value)), ArrowUp: recallHistory },
         });
         cursor.value = 0;
-        know();
+        updateCompletions();
         editor.focus();
       },
-      () => setError("The editor could not be loaded. Load this page again."),
+      () => setError("Could not load the editor. Reload the page."),
     );
     return () => {
-      isGone = true;
-      editor?.end();
+      isUnmounted = true;
+      editor?.destroy();
       editor = null;
     };
   }, []);
-  const know = () => editor?.know(Object.fromEntries((schema.value?.tables ?? []).map((table) => [table.name, table.columns.map(({ name, type }) => ({ label: name, detail: type }))])));
-  useEffect(know, [schema.value]);
+  const updateCompletions = () => editor?.setSchema(Object.fromEntries((schema.value?.tables ?? []).map((table) => [table.name, table.columns.map(({ name, type }) => ({ label: name, detail: type }))])));
+  useEffect(updateCompletions, [schema.value]);
   return (
     <div class="editor" ref={box}>
       {error}
@@ -112,12 +112,12 @@ function EditorBox() {
   );
 }
 
-/** The tables that the text uses, or all of them. */
+/** Lists the tables that the editor's SQL mentions, or all tables if it mentions none. */
 function Tables() {
   const tables = schema.value?.tables ?? [];
-  const words = new Set(split(text.value).flatMap((part) => [...part.words]));
+  const words = new Set(splitStatements(text.value).flatMap((part) => [...part.words]));
   const used = tables.filter((table) => words.has(table.name.toLowerCase()));
-  if (tables.length === 0) return <p class="soft late">{schema.value ? "No tables yet." : "Reading…"}</p>;
+  if (tables.length === 0) return <p class="soft delayed">{schema.value ? "No tables yet." : "Loading…"}</p>;
   return (
     <>
       {(used.length ? used : tables).map((table) => (
@@ -145,17 +145,17 @@ function Tables() {
 }
 
 function History() {
-  if (history.value.length === 0) return <p class="soft">What you run is kept here, in this browser.</p>;
+  if (history.value.length === 0) return <p class="soft">Queries that you run appear here. The history is stored in this browser.</p>;
   const clear = () => {
     history.value = [];
-    keep("query.history", []);
+    store("query.history", []);
   };
   return (
     <>
       <ul class="history">
         {history.value.map((sql) => (
           <li>
-            <button title={sql} onClick={() => (editor?.write(sql), editor?.focus())}>
+            <button title={sql} onClick={() => (editor?.setText(sql), editor?.focus())}>
               {sql.replace(/\s+/g, " ").slice(0, 80)}
             </button>
           </li>
@@ -168,31 +168,31 @@ function History() {
   );
 }
 
-interface Running {
+interface RunningQuery {
   id: number;
   sql: string;
   age: number;
   client: string | null;
 }
 
-const reads = signal<Running[]>([]);
+const runningQueries = signal<RunningQuery[]>([]);
 
-function lookAtReads(): void {
-  if (document.hidden || offlineSince.value || !may("leader-ops")) return;
-  json<{ queries: Running[] }>("/quorlite/queries").then(({ queries }) => (reads.value = queries), () => {});
+function pollRunningQueries(): void {
+  if (document.hidden || offlineSince.value || !hasPermission("leader-ops")) return;
+  fetchJson<{ queries: RunningQuery[] }>("/quorlite/queries").then(({ queries }) => (runningQueries.value = queries), () => {});
 }
 
-function Reads() {
-  if (!may("leader-ops")) return <p class="soft">You may not see what others run: that needs the permission leader-ops.</p>;
-  if (reads.value.length === 0) return <p class="soft">No read runs on this node.</p>;
-  const end = (id: number) => ask(`/quorlite/queries?id=${id}`, { method: "DELETE" }).then(lookAtReads, lookAtReads);
+function RunningQueries() {
+  if (!hasPermission("leader-ops")) return <p class="soft">Viewing running queries requires the leader-ops permission.</p>;
+  if (runningQueries.value.length === 0) return <p class="soft">No queries are running on this node.</p>;
+  const cancel = (id: number) => sendRequest(`/quorlite/queries?id=${id}`, { method: "DELETE" }).then(pollRunningQueries, pollRunningQueries);
   return (
     <ul class="reads">
-      {reads.value.map(({ id, sql, age, client }) => (
+      {runningQueries.value.map(({ id, sql, age, client }) => (
         <li>
           <code title={sql}>{sql.replace(/\s+/g, " ").slice(0, 60)}</code>
           <span>
-            {lasting(age)}, {client ?? "another node"} <button onClick={() => end(id)}>End it</button>
+            {formatDuration(age)}, {client ?? "another node"} <button onClick={() => cancel(id)}>Cancel</button>
           </span>
         </li>
       ))}
@@ -200,76 +200,76 @@ function Reads() {
   );
 }
 
-const TABS = { Tables, History, Running: Reads };
+const TABS = { Tables, History, Running: RunningQueries };
 
-function Beside() {
+function Sidebar() {
   const [open, setOpen] = useState<keyof typeof TABS>("Tables");
   useEffect(() => {
-    lookAtReads();
-    const timer = setInterval(lookAtReads, 3000);
+    pollRunningQueries();
+    const timer = setInterval(pollRunningQueries, 3000);
     return () => clearInterval(timer);
   }, []);
   const Tab = TABS[open];
   return (
-    <aside class="beside" aria-label="Help for this text">
+    <aside class="sidebar" aria-label="Query tools">
       <div class="tabs">
         {(Object.keys(TABS) as (keyof typeof TABS)[]).map((name) => (
           <button aria-pressed={open === name} onClick={() => setOpen(name)}>
-            {name} {name === "Running" && reads.value.length > 0 && <em>{reads.value.length}</em>}
+            {name} {name === "Running" && runningQueries.value.length > 0 && <em>{runningQueries.value.length}</em>}
           </button>
         ))}
       </div>
-      <div class="beside-body" tabIndex={0} role="group" aria-label={open}>
+      <div class="sidebar-body" tabIndex={0} role="group" aria-label={open}>
         <Tab />
       </div>
     </aside>
   );
 }
 
-function Parameters({ parts }: { parts: Part[] }) {
-  const names = [...new Set(parts.flatMap(fields))];
+function Parameters({ parts }: { parts: ParsedStatement[] }) {
+  const names = [...new Set(parts.flatMap(parameterNames))];
   return (
     <>
       {names.map((name) => (
         <label class="parameter">
           <code>{name}</code>
           <input
-            value={typed.value[name] ?? ""}
+            value={parameterInputs.value[name] ?? ""}
             size={12}
             aria-label={`Value of ${name}`}
             autocomplete="off"
             spellcheck={false}
-            onInput={(event) => (typed.value = { ...typed.value, [name]: event.currentTarget.value })}
-            onKeyDown={(event) => event.key === "Enter" && run(chosen())}
+            onInput={(event) => (parameterInputs.value = { ...parameterInputs.value, [name]: event.currentTarget.value })}
+            onKeyDown={(event) => event.key === "Enter" && run(statementsToRun())}
           />
-          <span class="faint">{kind(typed.value[name] ?? "")}</span>
+          <span class="faint">{inferredType(parameterInputs.value[name] ?? "")}</span>
         </label>
       ))}
     </>
   );
 }
 
-function Level() {
-  const now = settings.value;
+function LevelPicker() {
+  const current = settings.value;
   const set = (change: Partial<Settings>) => {
-    settings.value = { ...now, ...change };
-    keep("query.settings", settings.value);
+    settings.value = { ...current, ...change };
+    store("query.settings", settings.value);
   };
   return (
     <>
-      {now.level === "none" && (
+      {current.level === "none" && (
         <>
           <label class="pick">
-            not older than <input size={4} placeholder="5s" value={now.freshness} onChange={(event) => set({ freshness: event.currentTarget.value })} />
+            Freshness <input size={4} placeholder="5s" value={current.freshness} onChange={(event) => set({ freshness: event.currentTarget.value })} />
           </label>
           <label class="pick">
-            <input type="checkbox" checked={now.strict} disabled={!now.freshness} onChange={(event) => set({ strict: event.currentTarget.checked })} /> strict
+            <input type="checkbox" checked={current.strict} disabled={!current.freshness} onChange={(event) => set({ strict: event.currentTarget.checked })} /> strict
           </label>
         </>
       )}
       <label class="pick">
-        Read level{" "}
-        <select value={now.level} onChange={(event) => set({ level: event.currentTarget.value as Level })}>
+        Read consistency{" "}
+        <select value={current.level} onChange={(event) => set({ level: event.currentTarget.value as Level })}>
           {LEVELS.map((level) => (
             <option>{level}</option>
           ))}
@@ -279,26 +279,26 @@ function Level() {
   );
 }
 
-/** The editor has these keys too; what it has taken is done. */
-function keys(event: KeyboardEvent): void {
+/** Handles the run shortcuts outside the editor. Events that the editor has already handled are ignored. */
+function onRunShortcut(event: KeyboardEvent): void {
   if (event.defaultPrevented || event.key !== "Enter" || !(event.ctrlKey || event.metaKey)) return;
   event.preventDefault();
-  run(event.shiftKey ? split(text.value) : chosen());
+  run(event.shiftKey ? splitStatements(text.value) : statementsToRun());
 }
 
-export function Query() {
+export function QueryPage() {
   useEffect(() => void readSchema(), []);
-  const all = split(text.value);
-  // The cursor's signal is read here, so that the fields follow it.
-  const part = at(all, cursor.value);
-  const waits = isLeaderless.value && part !== undefined && !isRead(part);
-  const canWrite = may("execute");
+  const all = splitStatements(text.value);
+  // Reading the cursor signal here re-renders the parameter inputs when the cursor moves.
+  const part = statementAt(all, cursor.value);
+  const needsLeader = isLeaderless.value && part !== undefined && !isRead(part);
+  const canWrite = hasPermission("execute");
   return (
-    <section class="page query" onKeyDown={keys}>
-      <h1 class="unseen">Query</h1>
+    <section class="page query" onKeyDown={onRunShortcut}>
+      <h1 class="sr-only">Query</h1>
       <div class="write-area">
         <EditorBox />
-        <Beside />
+        <Sidebar />
       </div>
       <div class="run">
         {running.value ? (
@@ -306,7 +306,7 @@ export function Query() {
             Stop
           </button>
         ) : (
-          <button class="main" disabled={!part || waits || offlineSince.value !== null} onClick={() => run(chosen())}>
+          <button class="main" disabled={!part || needsLeader || offlineSince.value !== null} onClick={() => run(statementsToRun())}>
             Run <kbd>Ctrl ↵</kbd>
           </button>
         )}
@@ -317,23 +317,23 @@ export function Query() {
         )}
         {transaction.value && (
           <>
-            <span>{transaction.value === LOST ? "The transaction has failed, and nothing of it was written." : "A transaction is open."}</span>
-            <button disabled={running.value !== null} onClick={() => end("COMMIT")}>
+            <span>{transaction.value === FAILED_TRANSACTION ? "The transaction failed. None of its changes were committed." : "A transaction is open."}</span>
+            <button disabled={running.value !== null} onClick={() => endTransaction("COMMIT")}>
               Commit
             </button>
-            <button disabled={running.value !== null} onClick={() => end("ROLLBACK")}>
+            <button disabled={running.value !== null} onClick={() => endTransaction("ROLLBACK")}>
               Roll back
             </button>
           </>
         )}
         <Parameters parts={part ? [part] : []} />
-        {waits && <span class="soft">Writes wait for a leader.</span>}
-        {isLeaderless.value && !waits && settings.value.level !== "none" && (
-          <button onClick={() => (settings.value = { ...settings.value, level: "none" })}>Read at level none: it needs no leader</button>
+        {needsLeader && <span class="soft">Writes are unavailable until a leader is elected.</span>}
+        {isLeaderless.value && !needsLeader && settings.value.level !== "none" && (
+          <button onClick={() => (settings.value = { ...settings.value, level: "none" })}>Switch to level none to read without a leader</button>
         )}
-        {!canWrite && <span class="soft">{me.value.user || "You"} may read, not write.</span>}
+        {!canWrite && <span class="soft">{currentUser.value.user ? `${currentUser.value.user} has` : "You have"} read-only access.</span>}
         <span class="grow" />
-        <Level />
+        <LevelPicker />
       </div>
       <Results settings={settings.value} />
     </section>

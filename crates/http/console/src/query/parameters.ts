@@ -1,35 +1,35 @@
-// Gives the parameters of a text their values: what is typed says by its form what it is.
+// Binds user input to statement parameters, and infers each value's type from its syntax.
 
-import { WrittenNumber, type Statement, type Value } from "../api/sql";
-import type { Part } from "./statements";
+import { NumberLiteral, type Statement, type Value } from "../api/sql";
+import type { ParsedStatement } from "./statements";
 
-/** `null`, `12`, `1.5`, `x'00ff'`; anything else is text, and so is what stands in quotes. */
-export function value(typed: string): Value {
-  if (/^null$/i.test(typed.trim())) return null;
-  if (/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(typed.trim())) return new WrittenNumber(json(typed.trim()));
-  const blob = /^x'((?:[0-9a-f]{2})*)'$/i.exec(typed.trim());
+/** Parses `null`, `12`, `1.5` or `x'00ff'`. Any other input is text, and quotes force text: `'12'`. */
+export function parseValue(input: string): Value {
+  if (/^null$/i.test(input.trim())) return null;
+  if (/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(input.trim())) return new NumberLiteral(toJsonNumber(input.trim()));
+  const blob = /^x'((?:[0-9a-f]{2})*)'$/i.exec(input.trim());
   if (blob) return Uint8Array.from(blob[1]?.match(/../g) ?? [], (byte) => parseInt(byte, 16));
-  const quoted = /^'(.*)'$/s.exec(typed);
-  return quoted ? (quoted[1] ?? "").replaceAll("''", "'") : typed;
+  const quoted = /^'(.*)'$/s.exec(input);
+  return quoted ? (quoted[1] ?? "").replaceAll("''", "'") : input;
 }
 
-/** JSON's numbers have no `+`, and digits on both sides of the point. */
-const json = (number: string): string =>
+/** Converts a number to JSON syntax, which allows no leading `+` or zeros, and requires digits on both sides of the point. */
+const toJsonNumber = (number: string): string =>
   number.replace(/^\+/, "").replace(/^(-?)0+(?=\d)/, "$1").replace(/^(-?)\./, "$10.").replace(/\.(?=e|$)/i, ".0");
 
-/** The word for it beside the field. */
-export function kind(typed: string): string {
-  const of = value(typed);
-  if (of === null) return "NULL";
-  return of instanceof WrittenNumber ? "number" : of instanceof Uint8Array ? "blob" : "text";
+/** Returns the name of the inferred type, which is shown next to the input. */
+export function inferredType(input: string): string {
+  const parsed = parseValue(input);
+  if (parsed === null) return "NULL";
+  return parsed instanceof NumberLiteral ? "number" : parsed instanceof Uint8Array ? "blob" : "text";
 }
 
-/** What a field is known by: each `?` by its place. */
-export const fields = (part: Part): string[] => part.parameters.map((name, i) => (name === "?" ? `?${i + 1}` : name));
+/** Returns the input name for each parameter. An anonymous `?` is named after its position, e.g. `?2`. */
+export const parameterNames = (part: ParsedStatement): string[] => part.parameters.map((name, i) => (name === "?" ? `?${i + 1}` : name));
 
-export function bind(part: Part, typed: Record<string, string>): Statement {
-  const given = fields(part).map((field) => value(typed[field] ?? ""));
-  const isByName = part.parameters.length > 0 && part.parameters.every((name) => !name.startsWith("?"));
-  if (!isByName) return { sql: part.sql, values: given };
-  return { sql: part.sql, named: Object.fromEntries(part.parameters.map((name, i) => [name.slice(1), given[i] ?? null])) };
+export function bindParameters(part: ParsedStatement, inputs: Record<string, string>): Statement {
+  const values = parameterNames(part).map((field) => parseValue(inputs[field] ?? ""));
+  const areAllNamed = part.parameters.length > 0 && part.parameters.every((name) => !name.startsWith("?"));
+  if (!areAllNamed) return { sql: part.sql, values };
+  return { sql: part.sql, named: Object.fromEntries(part.parameters.map((name, i) => [name.slice(1), values[i] ?? null])) };
 }

@@ -1,17 +1,17 @@
-// Shows what statements answered: as rows, as bars, and how SQLite reads.
+// Shows statement results as a table, a bar chart or a query plan.
 
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { curl } from "../api/request";
-import { encode, read } from "../api/sql";
-import { here, leader } from "../cluster/watch";
-import { count, counted, seconds } from "../format";
-import { isNumber, short, text } from "../ui/cell";
-import { copy } from "../ui/copy";
+import { curlCommand } from "../api/request";
+import { encodeStatements, queryRows } from "../api/sql";
+import { localId, leader } from "../cluster/state";
+import { formatCount, pluralize, formatLatency } from "../format";
+import { isNumber, cellPreview, cellText } from "../ui/cell";
+import { copyToClipboard } from "../ui/copy";
 import { Dialog } from "../ui/dialog";
 import { MenuButton } from "../ui/menu";
-import { Rows } from "../ui/rows";
-import { download, write } from "./export";
-import { message, origin, parameters, type Result, results, running, type Settings, transaction, unwatch, watch, watching } from "./run";
+import { GridView } from "../ui/rows";
+import { downloadResult, formatRows } from "./export";
+import { message, describeOrigin, queryString, type Result, results, running, type Settings, transaction, stopWatching, startWatching, watching } from "./run";
 import { isRead } from "./statements";
 
 type View = "rows" | "chart" | "plan";
@@ -22,57 +22,57 @@ const VIEWS: [View, string][] = [
   ["plan", "Plan"],
 ];
 
-function tab(result: Result): string {
+function tabLabel(result: Result): string {
   if (result.state === "failed") return "failed";
-  if (result.columns.length === 0) return result.state === "running" ? "runs" : result.affected === undefined ? "done" : `${counted(result.affected, "row")} changed`;
-  return `${result.state === "cut" ? "first " : ""}${counted(result.count, "row")}`;
+  if (result.columns.length === 0) return result.state === "running" ? "running" : result.affected === undefined ? "done" : `${pluralize(result.affected, "row")} changed`;
+  return `${result.state === "truncated" ? "first " : ""}${pluralize(result.count, "row")}`;
 }
 
 export function Results({ settings }: { settings: Settings }) {
-  const [chosen, choose] = useState(0);
+  const [selectedIndex, setSelectedIndex] = useState(0);
   const [view, setView] = useState<View>("rows");
   const all = results.value;
-  // A new run begins with its last result, or the one that failed.
-  const run = all[0]?.rows;
-  useEffect(() => choose(Math.max(0, all.length - 1)), [run]);
+  // After a new run, select the last result, or the failed result if there is one.
+  const runIdentity = all[0]?.rows;
+  useEffect(() => setSelectedIndex(Math.max(0, all.length - 1)), [runIdentity]);
   const failed = all.findIndex((result) => result.state === "failed");
-  useEffect(() => void (failed >= 0 && choose(failed)), [failed]);
-  const result = all[chosen] ?? all.at(-1);
-  if (!result) return <div class="result empty soft late">{running.value ? "Reading…" : "Write a statement and run it. What it answers appears here."}</div>;
+  useEffect(() => void (failed >= 0 && setSelectedIndex(failed)), [failed]);
+  const result = all[selectedIndex] ?? all.at(-1);
+  if (!result) return <div class="result empty soft delayed">{running.value ? "Running…" : "Run a statement to see its results here."}</div>;
   return (
     <section class="result" aria-label="Results">
       <div class="tabs">
-        {all.map((one, i) => (
-          <button aria-pressed={one === result} class={one.state === "failed" ? "failed" : ""} onClick={() => choose(i)}>
-            Line {one.part.line} <span>{tab(one)}</span>
+        {all.map((item, i) => (
+          <button aria-pressed={item === result} class={item.state === "failed" ? "failed" : ""} onClick={() => setSelectedIndex(i)}>
+            Line {item.part.line} <span>{tabLabel(item)}</span>
           </button>
         ))}
         <span class="grow" />
         {isRead(result.part) && all.length === 1 && !transaction.value && (result.state === "done" || watching.value) && (
-          <button aria-pressed={watching.value !== null} title="Read again whenever the result changes" onClick={() => (watching.value ? unwatch() : void watch(settings))}>
+          <button aria-pressed={watching.value !== null} title="Refresh the result whenever it changes" onClick={() => (watching.value ? stopWatching() : void startWatching(settings))}>
             Watch
           </button>
         )}
         {isRead(result.part) &&
-          VIEWS.map(([name, word]) => (
+          VIEWS.map(([name, label]) => (
             <button aria-pressed={view === name} onClick={() => setView(name)}>
-              {word}
+              {label}
             </button>
           ))}
       </div>
       <Message />
       <Body result={result} view={isRead(result.part) ? view : "rows"} />
-      <Foot result={result} settings={settings} />
+      <Footer result={result} settings={settings} />
     </section>
   );
 }
 
 function Message() {
-  const said = message.value;
+  const current = message.value;
   return (
-    said && (
-      <p class="trouble" role="status">
-        {said.text} {said.again && <button onClick={said.again}>Ask again</button>}
+    current && (
+      <p class="banner" role="status">
+        {current.text} {current.retry && <button onClick={current.retry}>Retry</button>}
       </p>
     )
   );
@@ -91,11 +91,11 @@ function Body({ result, view }: { result: Result; view: View }) {
   }
   if (view === "plan") return <Plan result={result} />;
   if (result.columns.length === 0) {
-    const done = result.affected === undefined ? "Done." : `${counted(result.affected, "row")} changed${result.index ? `, at index ${count(result.index)}` : ""}.`;
-    const last = result.part.verb === "INSERT" && result.lastId ? ` The last row is ${result.lastId}.` : "";
+    const done = result.affected === undefined ? "Done." : `${pluralize(result.affected, "row")} changed${result.index ? ` at log index ${formatCount(result.index)}` : ""}.`;
+    const last = result.part.verb === "INSERT" && result.lastId ? ` Last insert ID: ${result.lastId}.` : "";
     return (
       <div class="result-body empty">
-        <p>{result.state === "running" ? "Runs…" : done + last}</p>
+        <p>{result.state === "running" ? "Running…" : done + last}</p>
         {result.warning && (
           <p class="warning" role="status">
             {result.warning}
@@ -104,22 +104,22 @@ function Body({ result, view }: { result: Result; view: View }) {
       </div>
     );
   }
-  if (view === "chart") return <Bars result={result} />;
+  if (view === "chart") return <BarChart result={result} />;
   const options = {
     columns: result.columns,
     value: (row: number, column: number) => result.rows[row]?.[column] ?? null,
     sortable: true,
     label: `Rows of line ${result.part.line}`,
-    open: (row: number, column: number) => setOpen(text(result.rows[row]?.[column] ?? null)),
+    open: (row: number, column: number) => setOpen(cellText(result.rows[row]?.[column] ?? null)),
   };
   return (
     <>
-      <Rows of={result.rows} rows={result.count} options={options} />
+      <GridView source={result.rows} rows={result.count} options={options} />
       {open !== null && (
-        <Dialog label="The whole value" class="value" onClose={() => setOpen(null)}>
+        <Dialog label="Full value" class="value" onClose={() => setOpen(null)}>
           <pre tabIndex={0}>{open}</pre>
           <form onSubmit={(event) => (event.preventDefault(), setOpen(null))}>
-            <button type="button" class="plain" onClick={() => copy(open)}>
+            <button type="button" class="plain" onClick={() => copyToClipboard(open)}>
               Copy
             </button>
             <button class="plain" autofocus>
@@ -132,113 +132,113 @@ function Body({ result, view }: { result: Result; view: View }) {
   );
 }
 
-/** Bars that a person can compare. */
+/** The chart becomes unreadable with more bars than this. */
 const BARS_MAX = 40;
 
-function Bars({ result }: { result: Result }) {
+function BarChart({ result }: { result: Result }) {
   const { columns, rows } = result;
   const numeric = columns.map((_, i) => rows.length > 0 && rows.slice(0, 100).every((row) => row[i] === null || isNumber(row[i] ?? null)));
   const [bars, setBars] = useState(Math.max(0, numeric.lastIndexOf(true)));
   const [names, setNames] = useState(Math.max(0, numeric.indexOf(false)));
-  if (!numeric.includes(true)) return <div class="result-body empty">No column holds numbers only.</div>;
+  if (!numeric.includes(true)) return <div class="result-body empty">A chart requires a numeric column.</div>;
   const shown = rows.slice(0, BARS_MAX);
-  const most = Math.max(...shown.map((row) => Math.abs(Number(row[bars] ?? 0))), Number.MIN_VALUE);
-  const pick = (label: string, value: number, set: (value: number) => void, only: (i: number) => boolean) => (
+  const maxValue = Math.max(...shown.map((row) => Math.abs(Number(row[bars] ?? 0))), Number.MIN_VALUE);
+  const pick = (label: string, value: number, set: (value: number) => void, isEligible: (i: number) => boolean) => (
     <label class="pick">
       {label}{" "}
       <select value={value} onChange={(event) => set(Number(event.currentTarget.value))}>
-        {columns.map((name, i) => only(i) && <option value={i}>{name}</option>)}
+        {columns.map((name, i) => isEligible(i) && <option value={i}>{name}</option>)}
       </select>
     </label>
   );
   return (
     <div class="result-body bars" tabIndex={0} role="group" aria-label="Chart">
       <p>
-        {pick("Bars of", bars, setBars, (i) => numeric[i] === true)} {pick("for each", names, setNames, () => true)}
-        {rows.length > BARS_MAX && <span class="soft"> The first {BARS_MAX} rows.</span>}
+        {pick("Values", bars, setBars, (i) => numeric[i] === true)} {pick("Labels", names, setNames, () => true)}
+        {rows.length > BARS_MAX && <span class="soft"> Showing the first {BARS_MAX} rows.</span>}
       </p>
       {shown.map((row) => (
         <div>
-          <span>{short(row[names] ?? null)}</span>
-          <i style={{ width: `${(Math.abs(Number(row[bars] ?? 0)) / most) * 62}%` }} />
-          <b>{short(row[bars] ?? null)}</b>
+          <span>{cellPreview(row[names] ?? null)}</span>
+          <i style={{ width: `${(Math.abs(Number(row[bars] ?? 0)) / maxValue) * 62}%` }} />
+          <b>{cellPreview(row[bars] ?? null)}</b>
         </div>
       ))}
     </div>
   );
 }
 
-interface Step {
+interface PlanStep {
   depth: number;
   text: string;
 }
 
-/** What a step means for somebody who wonders why it takes long. */
-function meaning({ text }: Step): string {
-  if (/^SCAN (?!CONSTANT)/.test(text)) return /USING (COVERING )?INDEX/.test(text) ? "reads a whole index" : "reads the whole table";
-  if (/^USE TEMP B-TREE FOR (GROUP|ORDER|DISTINCT)/.test(text)) return "sorts";
-  return /AUTOMATIC/.test(text) ? "makes an index for this query alone" : "";
+/** Explains the query plan steps that commonly make a query slow. */
+function explainStep({ text }: PlanStep): string {
+  if (/^SCAN (?!CONSTANT)/.test(text)) return /USING (COVERING )?INDEX/.test(text) ? "full index scan" : "full table scan";
+  if (/^USE TEMP B-TREE FOR (GROUP|ORDER|DISTINCT)/.test(text)) return "temporary sort";
+  return /AUTOMATIC/.test(text) ? "builds a temporary index" : "";
 }
 
 function Plan({ result }: { result: Result }) {
-  const [steps, setSteps] = useState<Step[] | string | null>(null);
+  const [steps, setSteps] = useState<PlanStep[] | string | null>(null);
   useEffect(() => {
     setSteps(null);
     const explained = { ...result.statement, sql: `EXPLAIN QUERY PLAN ${result.part.sql}` };
-    read([explained], "&level=none").then(
+    queryRows([explained], "&level=none").then(
       ([plan]) => {
         const depths = new Map<unknown, number>([[0, -1]]);
-        const found = (plan?.rows ?? []).map(([id, parent, , detail]) => {
+        const planSteps = (plan?.rows ?? []).map(([id, parent, , detail]) => {
           const depth = (depths.get(parent) ?? -1) + 1;
           depths.set(id, depth);
           return { depth, text: String(detail) };
         });
-        setSteps(found);
+        setSteps(planSteps);
       },
       (error: Error) => setSteps(error.message),
     );
   }, [result.statement]);
-  const scans = useMemo(() => Array.isArray(steps) && steps.some((step) => meaning(step) === "reads the whole table"), [steps]);
-  if (steps === null) return <div class="result-body empty soft late">Reading…</div>;
+  const scans = useMemo(() => Array.isArray(steps) && steps.some((step) => explainStep(step) === "full table scan"), [steps]);
+  if (steps === null) return <div class="result-body empty soft delayed">Loading…</div>;
   if (typeof steps === "string") return <div class="result-body"><p class="error" role="alert">{steps}</p></div>;
   return (
     <div class="result-body" tabIndex={0} role="group" aria-label="Plan">
       <ol class="plan">
         {steps.map((step) => (
-          <li class={meaning(step) === "reads the whole table" ? "watch" : ""} style={{ marginLeft: `${step.depth * 24}px` }}>
+          <li class={explainStep(step) === "full table scan" ? "warn" : ""} style={{ marginLeft: `${step.depth * 24}px` }}>
             <code>{step.text}</code>
-            <span>{meaning(step)}</span>
+            <span>{explainStep(step)}</span>
           </li>
         ))}
       </ol>
-      {scans && <p class="hint">SCAN reads every row of the table. An index on the columns that WHERE compares may spare that.</p>}
+      {scans && <p class="hint">SCAN reads every row of the table. An index on the columns in the WHERE clause may avoid this.</p>}
     </div>
   );
 }
 
-function Foot({ result, settings }: { result: Result; settings: Settings }) {
+function Footer({ result, settings }: { result: Result; settings: Settings }) {
   const { columns, rows, state } = result;
-  const path = isRead(result.part) ? `/db/query${parameters(settings)}` : "/db/request";
-  const request = { type: "application/json", body: encode([result.statement]) };
-  const copied = (format: "csv" | "json" | "markdown") => () => copy(write(format, columns, rows), `${counted(rows.length, "row")} copied.`);
+  const path = isRead(result.part) ? `/db/query${queryString(settings)}` : "/db/request";
+  const request = { type: "application/json", body: encodeStatements([result.statement]) };
+  const copyAs = (format: "csv" | "json" | "markdown") => () => copyToClipboard(formatRows(format, columns, rows), `${pluralize(rows.length, "row")} copied.`);
   return (
     <div class="foot">
       <span role="status">
-        {state === "running" && "Reading… "}
-        {columns.length > 0 && `${state === "cut" ? "First " : ""}${counted(result.count, "row")} in `}
-        {seconds(result.seconds)}
+        {state === "running" && "Running… "}
+        {columns.length > 0 && `${state === "truncated" ? "First " : ""}${pluralize(result.count, "row")} in `}
+        {formatLatency(result.seconds)}
       </span>
-      <span>{state === "failed" ? "" : origin(result, here.value, leader.value)}</span>
-      {state === "cut" && <span>There are more: Download gets them all.</span>}
+      <span>{state === "failed" ? "" : describeOrigin(result, localId.value, leader.value)}</span>
+      {state === "truncated" && <span>Result truncated. Use Download to get all rows.</span>}
       <span class="grow" />
       {columns.length > 0 && state !== "running" && (
         <>
           <MenuButton
             label="Copy these rows"
             actions={() => [
-              { name: "Copy as CSV", run: copied("csv") },
-              { name: "Copy as JSON", run: copied("json") },
-              { name: "Copy as Markdown", run: copied("markdown") },
+              { name: "Copy as CSV", run: copyAs("csv") },
+              { name: "Copy as JSON", run: copyAs("json") },
+              { name: "Copy as Markdown", run: copyAs("markdown") },
             ]}
           >
             Copy…
@@ -246,15 +246,15 @@ function Foot({ result, settings }: { result: Result; settings: Settings }) {
           <MenuButton
             label="Download all rows"
             actions={() => [
-              { name: "Download CSV", run: () => void download("csv", result) },
-              { name: "Download JSON", run: () => void download("json", result) },
+              { name: "Download CSV", run: () => void downloadResult("csv", result) },
+              { name: "Download JSON", run: () => void downloadResult("json", result) },
             ]}
           >
             Download…
           </MenuButton>
         </>
       )}
-      <button onClick={() => copy(curl(path, request), "Copied as a curl command.")}>Request as curl</button>
+      <button onClick={() => copyToClipboard(curlCommand(path, request), "Copied as a curl command.")}>Copy as curl</button>
     </div>
   );
 }

@@ -1,31 +1,34 @@
-// Runs statements of the editor and keeps what they answered.
+// Executes the editor's statements and stores their results.
+//
+// Reads are sent one at a time. A batch that contains a write is sent as one atomic request with an idempotency key. A BEGIN
+// without a matching COMMIT or ROLLBACK opens an interactive transaction, and later statements run inside it.
 
 import { signal } from "@preact/signals";
-import { ask, json, lines, Refused, Unanswered } from "../api/request";
+import { sendRequest, fetchJson, readLines, HttpError, NetworkError } from "../api/request";
 import type { Cell } from "../api/rows";
-import { type Answer, encode, type Level, newKey, run, type Statement } from "../api/sql";
-import { isLeader } from "../cluster/watch";
+import { type SqlResponse, encodeStatements, type Level, newIdempotencyKey, sendStatements, type Statement } from "../api/sql";
+import { isLeader } from "../cluster/state";
 import { changesSchema, readSchema } from "../data/schema";
-import { isRead, type Part } from "./statements";
+import { isRead, type ParsedStatement } from "./statements";
 
-/** A read is cut off after so many rows, or characters of them. */
+/** A read is truncated when it reaches this many rows, or approximately this many bytes. */
 const ROWS_MAX = 100_000;
 const SIZE_MAX = 64 * 1024 * 1024;
 
-/** How long the page waits before it asks a busy node again, and how often. */
-const BUSY_MS = 1000;
-const BUSY_TRIES = 5;
+/** Retry delay and maximum number of attempts for reads that fail with 503. */
+const RETRY_DELAY_MS = 1000;
+const ATTEMPTS_MAX = 5;
 
 export interface Result {
-  part: Part;
+  part: ParsedStatement;
   statement: Statement;
-  state: "running" | "done" | "cut" | "failed";
+  state: "running" | "done" | "truncated" | "failed";
   columns: string[];
   rows: Cell[][];
-  /** How many of them there are: changes while they arrive. */
+  /** The number of rows received so far. */
   count: number;
   error: string;
-  /** Seconds, as this page measured them. */
+  /** Elapsed time, measured in the browser. */
   seconds: number;
   affected?: number;
   warning: string;
@@ -37,232 +40,236 @@ export interface Result {
 
 export interface Settings {
   level: Level;
-  /** `5s`; for level none. */
+  /** Maximum staleness for reads at level `none`, e.g. `5s`. */
   freshness: string;
   strict: boolean;
 }
 
 export const results = signal<Result[]>([]);
-/** Ends what runs. */
+/** Cancels the current run. Null if nothing is running. */
 export const running = signal<AbortController | null>(null);
-/** What the page waits for, or says of the whole run. */
-export const message = signal<{ text: string; again?: () => void } | null>(null);
+/** A status message about the whole run, with an optional retry action. */
+export const message = signal<{ text: string; retry?: () => void } | null>(null);
 
-/** The token of the open transaction, in which every statement runs. */
+/** The token of the open transaction. While it is set, every statement runs in that transaction. */
 export const transaction = signal<string | null>(null);
 
-/** Stands for the token after a BEGIN or a transaction has failed: what follows belongs to it, and must not run by itself. */
-export const LOST = "lost";
+/**
+ * Replaces the token after BEGIN or the transaction has failed. Later statements were meant to be part of the transaction, so
+ * they must not run in autocommit mode.
+ */
+export const FAILED_TRANSACTION = "failed";
 
-const inTransaction = (): Record<string, string> => ({ "x-quorlite-transaction": transaction.value ?? "" });
+const transactionHeaders = (): Record<string, string> => ({ "x-quorlite-transaction": transaction.value ?? "" });
 
-// Nobody could end it any more, and others would wait for it.
+// Roll back when the user leaves the page. The token would be lost, and the open transaction would block other writers.
 addEventListener("pagehide", () => {
-  if (transaction.value) ask("/db/transaction/rollback", { method: "POST", headers: inTransaction(), keepalive: true }).catch(() => {});
+  if (transaction.value) sendRequest("/db/transaction/rollback", { method: "POST", headers: transactionHeaders(), keepalive: true }).catch(() => {});
   transaction.value = null;
 });
 
 /** The query string for reads with these settings. */
-export function parameters({ level, freshness, strict }: Settings): string {
-  const fresh = level === "none" && freshness ? `&freshness=${encodeURIComponent(freshness)}${strict ? "&freshness_strict" : ""}` : "";
-  return `?level=${level}${fresh}&blob_array&stored_dates&timings`;
+export function queryString({ level, freshness, strict }: Settings): string {
+  const freshnessQuery = level === "none" && freshness ? `&freshness=${encodeURIComponent(freshness)}${strict ? "&freshness_strict" : ""}` : "";
+  return `?level=${level}${freshnessQuery}&blob_array&stored_dates&timings`;
 }
 
-/** Those of the latest run. They change while answers arrive; what is shown are copies, with the same rows. */
+/** The results of the latest run, which are mutated as responses arrive. The UI renders shallow copies of them. */
 let latest: Result[] = [];
 const redraw = (): void => void (results.value = latest.map((result) => ({ ...result })));
 
-function begin(part: Part, statement: Statement, level: Level): Result {
+function newResult(part: ParsedStatement, statement: Statement, level: Level): Result {
   return { part, statement, state: "running", columns: [], rows: [], count: 0, error: "", warning: "", seconds: 0, index: 0, servedBy: null, level };
 }
 
-/** Takes the rows of `all` as they come; draws at most once a frame. */
-function taker(all: Result[], began: number, limit: boolean) {
+/** Returns a callback that appends streamed rows to `all`, and re-renders at most once per animation frame. */
+function rowCollector(all: Result[], startedAt: number, isLimited: boolean) {
   let size = 0;
-  let planned = false;
-  return (index: number, head: { columns: string[] }, rows: Cell[][]): boolean => {
+  let isRedrawScheduled = false;
+  return (index: number, header: { columns: string[] }, rows: Cell[][]): boolean => {
     const result = all[index];
     if (!result) return true;
-    result.columns = head.columns;
-    const room = limit ? ROWS_MAX - result.rows.length : Infinity;
-    for (const row of rows.length > room ? rows.slice(0, room) : rows) result.rows.push(row);
+    result.columns = header.columns;
+    const remainingRows = isLimited ? ROWS_MAX - result.rows.length : Infinity;
+    for (const row of rows.length > remainingRows ? rows.slice(0, remainingRows) : rows) result.rows.push(row);
     size += rows.reduce((sum, row) => sum + row.reduce<number>((bytes, cell) => bytes + (typeof cell === "string" || cell instanceof Uint8Array ? cell.length : 8), 0), 0);
     result.count = result.rows.length;
-    result.seconds = (performance.now() - began) / 1000;
-    if (!planned) {
-      planned = true;
+    result.seconds = (performance.now() - startedAt) / 1000;
+    if (!isRedrawScheduled) {
+      isRedrawScheduled = true;
       requestAnimationFrame(() => {
-        planned = false;
+        isRedrawScheduled = false;
         redraw();
       });
     }
-    return !limit || (rows.length <= room && size < SIZE_MAX);
+    return !isLimited || (rows.length <= remainingRows && size < SIZE_MAX);
   };
 }
 
 const changesRows = (verb: string): boolean => ["INSERT", "REPLACE", "UPDATE", "DELETE", "WITH"].includes(verb);
 
-function finish(all: Result[], answer: Answer, began: number): void {
-  const seconds = (performance.now() - began) / 1000;
+function completeResults(all: Result[], response: SqlResponse, startedAt: number): void {
+  const seconds = (performance.now() - startedAt) / 1000;
   all.forEach((result, i) => {
-    const outcome = answer.results[i];
+    const outcome = response.results[i];
     result.seconds = seconds;
-    result.servedBy = answer.servedBy;
-    result.index = answer.index;
+    result.servedBy = response.servedBy;
+    result.index = response.index;
     result.columns = outcome?.columns ?? result.columns;
-    // Other statements answer the count of an older one, and a count of 0 is left out.
+    // For other statements, SQLite reports the count of an earlier statement. The server omits a count of 0.
     result.affected = changesRows(result.part.verb) ? (outcome?.rows_affected ?? 0) : undefined;
     result.warning = outcome?.warning ?? "";
     result.lastId = outcome?.last_insert_id;
-    result.error = outcome?.error ?? answer.error ?? (outcome || answer.isCut ? "" : "Not run, since a statement before it failed.");
-    result.state = answer.isCut ? "cut" : result.error ? "failed" : "done";
+    result.error = outcome?.error ?? response.error ?? (outcome || response.isTruncated ? "" : "Skipped because an earlier statement failed.");
+    result.state = response.isTruncated ? "truncated" : result.error ? "failed" : "done";
   });
   redraw();
 }
 
-function fail(all: Result[], error: unknown, signal: AbortSignal): void {
+function failResults(all: Result[], error: unknown, signal: AbortSignal): void {
   for (const result of all) {
     result.state = "failed";
-    result.error = signal.aborted ? "Ended by you." : (error as Error).message;
+    result.error = signal.aborted ? "Canceled." : (error as Error).message;
   }
   redraw();
 }
 
 async function readOne(result: Result, settings: Settings, signal: AbortSignal): Promise<void> {
-  const path = `/db/query${parameters(settings)}`;
-  for (let tries = 1; ; tries++) {
-    const began = performance.now();
+  const path = `/db/query${queryString(settings)}`;
+  for (let attempt = 1; ; attempt++) {
+    const startedAt = performance.now();
     try {
-      const answer = await run(path, [result.statement], taker([result], began, true), { signal });
+      const response = await sendStatements(path, [result.statement], rowCollector([result], startedAt, true), { signal });
       message.value = null;
-      return finish([result], answer, began);
+      return completeResults([result], response, startedAt);
     } catch (error) {
-      const isBusy = error instanceof Refused && error.status === 503 && tries < BUSY_TRIES;
-      if (!isBusy || signal.aborted) return fail([result], error, signal);
-      message.value = { text: `${error.message.replace(/\.$/, "")}. Tried again in 1 s.` };
-      await new Promise((resolve) => setTimeout(resolve, BUSY_MS));
+      const isBusy = error instanceof HttpError && error.status === 503 && attempt < ATTEMPTS_MAX;
+      if (!isBusy || signal.aborted) return failResults([result], error, signal);
+      message.value = { text: `${error.message.replace(/\.$/, "")}. Retrying in 1 s.` };
+      await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
     }
   }
 }
 
-/** Sends all as one unit; a key makes it harmless to send it again. */
+/** Sends all statements as one atomic request. The idempotency key makes it safe to retry. */
 async function writeAll(all: Result[], settings: Settings, key: string, signal: AbortSignal): Promise<void> {
-  const began = performance.now();
-  const again = () => void execute(async (signal) => writeAll(all, settings, key, signal));
+  const startedAt = performance.now();
+  const retry = () => void runCancelable(async (signal) => writeAll(all, settings, key, signal));
   try {
     const statements = all.map((result) => result.statement);
     const hasRead = all.some((result) => isRead(result.part) || /\breturning\b/i.test(result.part.sql));
-    const path = `${hasRead ? "/db/request" : "/db/execute"}${parameters(settings)}`;
-    const answer = await run(path, statements, taker(all, began, false), { signal, headers: { "idempotency-key": key } });
-    finish(all, answer, began);
+    const path = `${hasRead ? "/db/request" : "/db/execute"}${queryString(settings)}`;
+    const response = await sendStatements(path, statements, rowCollector(all, startedAt, false), { signal, headers: { "idempotency-key": key } });
+    completeResults(all, response, startedAt);
     const failed = all.some((result) => result.error);
-    if (answer.code === "outcome_unknown") message.value = { text: "It is not known whether this was written. Ask again: it will not run twice.", again };
-    else if (failed && all.length > 1) message.value = { text: "Nothing of this run was written." };
+    if (response.code === "outcome_unknown") message.value = { text: "The outcome of this write is unknown. It is safe to retry: the write will not be applied twice.", retry };
+    else if (failed && all.length > 1) message.value = { text: "All statements were rolled back." };
     if (!failed && all.some((result) => changesSchema(result.part.verb))) void readSchema();
   } catch (error) {
-    fail(all, error, signal);
-    if (error instanceof Refused && error.status === 503) message.value = { text: "Nothing was written.", again };
-    else if (error instanceof Unanswered || signal.aborted) message.value = { text: "It is not known whether this was written. Ask again: it will not run twice.", again };
+    failResults(all, error, signal);
+    if (error instanceof HttpError && error.status === 503) message.value = { text: "Nothing was written.", retry };
+    else if (error instanceof NetworkError || signal.aborted) message.value = { text: "The outcome of this write is unknown. It is safe to retry: the write will not be applied twice.", retry };
   }
 }
 
-const MODES: Record<string, string> = { immediate: "write", exclusive: "write", concurrent: "concurrent", readonly: "read" };
-const ENDS = ["COMMIT", "END", "ROLLBACK"];
+const TRANSACTION_MODES: Record<string, string> = { immediate: "write", exclusive: "write", concurrent: "concurrent", readonly: "read" };
+const END_VERBS = ["COMMIT", "END", "ROLLBACK"];
 
 /** Whether the statement ends the transaction; ROLLBACK TO a savepoint does not. */
-const isEnd = (part: Part): boolean => ENDS.includes(part.verb) && !part.words.has("to");
+const endsTransaction = (part: ParsedStatement): boolean => END_VERBS.includes(part.verb) && !part.words.has("to");
 
-/** Whether a BEGIN among these is to stay open when they have run. */
-function staysOpen(all: Result[]): boolean {
-  const begin = all.findLastIndex((result) => result.part.verb === "BEGIN");
-  return begin >= 0 && !all.slice(begin).some((result) => isEnd(result.part));
+/** Whether these statements leave a transaction open. */
+function leavesTransactionOpen(all: Result[]): boolean {
+  const beginIndex = all.findLastIndex((result) => result.part.verb === "BEGIN");
+  return beginIndex >= 0 && !all.slice(beginIndex).some((result) => endsTransaction(result.part));
 }
 
-/** Begins a transaction, commits it or rolls it back. */
-async function control(part: Part, signal?: AbortSignal): Promise<void> {
-  const request = { method: "POST" as const, headers: inTransaction(), signal };
+/** Executes BEGIN, COMMIT or ROLLBACK through the transaction API. */
+async function runTransactionControl(part: ParsedStatement, signal?: AbortSignal): Promise<void> {
+  const request = { method: "POST" as const, headers: transactionHeaders(), signal };
   if (part.verb === "BEGIN") {
-    if (transaction.value && transaction.value !== LOST) throw new Error("cannot start a transaction within a transaction");
-    transaction.value = LOST;
-    const mode = Object.keys(MODES).find((word) => part.words.has(word)) ?? "";
-    const body = JSON.stringify({ mode: MODES[mode] ?? "deferred" });
-    const begun = await json<{ transaction?: string; error?: string }>("/db/transaction", { method: "POST", body, signal });
+    if (transaction.value && transaction.value !== FAILED_TRANSACTION) throw new Error("cannot start a transaction within a transaction");
+    transaction.value = FAILED_TRANSACTION;
+    const mode = Object.keys(TRANSACTION_MODES).find((word) => part.words.has(word)) ?? "";
+    const body = JSON.stringify({ mode: TRANSACTION_MODES[mode] ?? "deferred" });
+    const begun = await fetchJson<{ transaction?: string; error?: string }>("/db/transaction", { method: "POST", body, signal });
     if (!begun.transaction) throw new Error(begun.error);
     transaction.value = begun.transaction;
     return;
   }
   if (!transaction.value) throw new Error(`cannot ${part.verb === "ROLLBACK" ? "rollback" : "commit"} - no transaction is active`);
-  if (transaction.value === LOST) {
+  if (transaction.value === FAILED_TRANSACTION) {
     transaction.value = null;
     if (part.verb === "ROLLBACK") return;
-    throw new Error("nothing was committed: the transaction had failed before");
+    throw new Error("could not commit: the transaction has already failed");
   }
-  const ended = await json<{ error?: string }>(`/db/transaction/${part.verb === "ROLLBACK" ? "rollback" : "commit"}`, request);
-  // The transaction is still open: a foreign key is violated, or the outcome is to be asked for again.
+  const ended = await fetchJson<{ error?: string }>(`/db/transaction/${part.verb === "ROLLBACK" ? "rollback" : "commit"}`, request);
+  // On an error, the transaction is still open: either a foreign key is violated, or the outcome is unknown and the commit
+  // must be retried.
   if (ended.error) throw new Error(ended.error);
   transaction.value = null;
 }
 
-/** Runs statements one by one in the open transaction, up to the first that fails. */
-async function runWithin(all: Result[], settings: Settings, signal: AbortSignal): Promise<void> {
-  for (const [place, result] of all.entries()) {
-    const began = performance.now();
+/** Runs statements one at a time in the open transaction, and stops at the first error. */
+async function runInTransaction(all: Result[], settings: Settings, signal: AbortSignal): Promise<void> {
+  for (const [position, result] of all.entries()) {
+    const startedAt = performance.now();
     try {
-      if (result.part.verb === "BEGIN" || isEnd(result.part)) {
-        await control(result.part, signal);
-        finish([result], { results: [{}], servedBy: null, index: 0, isCut: false }, began);
-      } else if (transaction.value === LOST) {
-        throw new Error("Not run: the transaction has failed. Roll it back, and begin again.");
+      if (result.part.verb === "BEGIN" || endsTransaction(result.part)) {
+        await runTransactionControl(result.part, signal);
+        completeResults([result], { results: [{}], servedBy: null, index: 0, isTruncated: false }, startedAt);
+      } else if (transaction.value === FAILED_TRANSACTION) {
+        throw new Error("Skipped because the transaction has failed. Roll it back and start a new one.");
       } else {
-        const path = `${transaction.value ? "/db/request" : "/db/execute"}${parameters(settings)}`;
-        const headers = transaction.value ? inTransaction() : {};
-        finish([result], await run(path, [result.statement], taker([result], began, false), { signal, headers }), began);
+        const path = `${transaction.value ? "/db/request" : "/db/execute"}${queryString(settings)}`;
+        const headers = transaction.value ? transactionHeaders() : {};
+        completeResults([result], await sendStatements(path, [result.statement], rowCollector([result], startedAt, false), { signal, headers }), startedAt);
       }
     } catch (error) {
-      // Its node has ended the transaction, or does so since nobody waits for the answer.
-      const isOver = (error instanceof Refused && error.status === 409) || signal.aborted;
-      // A COMMIT that was cut off may have taken effect: it can be sent again.
-      const isEnding = isEnd(result.part);
-      if (isOver && transaction.value && !(isEnding && signal.aborted)) transaction.value = isEnding ? null : LOST;
-      fail([result], error instanceof Refused && error.status === 409 ? new Error(JSON.parse(error.message).error) : error, signal);
+      // The node has aborted the transaction, or will abort it because the client disconnected.
+      const isAborted = (error instanceof HttpError && error.status === 409) || signal.aborted;
+      // An interrupted COMMIT may have succeeded. Keep the token, so that the COMMIT can be retried.
+      const isEnding = endsTransaction(result.part);
+      if (isAborted && transaction.value && !(isEnding && signal.aborted)) transaction.value = isEnding ? null : FAILED_TRANSACTION;
+      failResults([result], error instanceof HttpError && error.status === 409 ? new Error(JSON.parse(error.message).error) : error, signal);
     }
-    if (result.error) return fail(all.slice(place + 1), new Error("Not run, since a statement before it failed."), signal);
+    if (result.error) return failResults(all.slice(position + 1), new Error("Skipped because an earlier statement failed."), signal);
   }
 }
 
-/** Ends the open transaction, by a button. */
-export async function end(verb: "COMMIT" | "ROLLBACK"): Promise<void> {
+/** Handles the Commit and Roll back buttons. */
+export async function endTransaction(verb: "COMMIT" | "ROLLBACK"): Promise<void> {
   try {
-    await control({ verb, words: new Set<string>() } as Part);
-    message.value = { text: verb === "COMMIT" ? "The transaction was committed." : "Nothing of the transaction was written." };
+    await runTransactionControl({ verb, words: new Set<string>() } as ParsedStatement);
+    message.value = { text: verb === "COMMIT" ? "The transaction was committed." : "The transaction was rolled back." };
   } catch (error) {
-    const isOver = error instanceof Refused && error.status === 409;
-    if (isOver) transaction.value = null;
-    message.value = { text: isOver ? JSON.parse(error.message).error : (error as Error).message };
+    const isAborted = error instanceof HttpError && error.status === 409;
+    if (isAborted) transaction.value = null;
+    message.value = { text: isAborted ? JSON.parse(error.message).error : (error as Error).message };
   }
 }
 
-/** Ends the watch on the result that is shown. */
+/** Cancels the live query for the displayed result. Null if there is no live query. */
 export const watching = signal<AbortController | null>(null);
 
-export function unwatch(): void {
+export function stopWatching(): void {
   watching.value?.abort();
   watching.value = null;
 }
 
-/** Reads the only result again whenever the node says that it has changed, until `unwatch`. */
-export async function watch(settings: Settings): Promise<void> {
+/** Subscribes to the displayed query, and reruns it on every change notification until `stopWatching` is called. */
+export async function startWatching(settings: Settings): Promise<void> {
   const controller = new AbortController();
   const { signal } = controller;
   watching.value = controller;
   while (!signal.aborted && latest[0]) {
     const { part, statement } = latest[0];
     try {
-      const answer = await ask(`/db/subscribe?level=${settings.level}`, { method: "POST", headers: { "content-type": "application/json" }, body: encode([statement]), signal });
-      for await (const line of lines(answer)) {
+      const response = await sendRequest(`/db/subscribe?level=${settings.level}`, { method: "POST", headers: { "content-type": "application/json" }, body: encodeStatements([statement]), signal });
+      for await (const line of readLines(response)) {
         const { error } = JSON.parse(line) as { error?: string };
-        if (error) throw new Refused(200, error);
-        const result = begin(part, statement, settings.level);
+        if (error) throw new HttpError(200, error);
+        const result = newResult(part, statement, settings.level);
         await readOne(result, settings, signal);
         if (signal.aborted) return;
         latest = [result];
@@ -270,18 +277,18 @@ export async function watch(settings: Settings): Promise<void> {
       }
     } catch (error) {
       if (signal.aborted) return;
-      if (error instanceof Refused && error.status !== 503) {
-        message.value = { text: `This is not watched: ${error.message}` };
-        return unwatch();
+      if (error instanceof HttpError && error.status !== 503) {
+        message.value = { text: `Could not watch this query: ${error.message}` };
+        return stopWatching();
       }
     }
-    // The node restarts, or is too busy.
-    await new Promise((resolve) => setTimeout(resolve, BUSY_MS));
+    // The node is restarting or overloaded. Resubscribe after a delay.
+    await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
   }
 }
 
-async function execute(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
-  unwatch();
+async function runCancelable(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  stopWatching();
   running.value?.abort();
   const controller = new AbortController();
   running.value = controller;
@@ -293,25 +300,25 @@ async function execute(work: (signal: AbortSignal) => Promise<void>): Promise<vo
   }
 }
 
-/** Runs statements: with a write among them as one unit, otherwise each read by itself. */
-export function runAll(parts: { part: Part; statement: Statement }[], settings: Settings): Promise<void> {
-  const all = parts.map(({ part, statement }) => begin(part, statement, settings.level));
+/** Runs statements. If any of them is a write, they run atomically. Otherwise each read is a separate request. */
+export function runAll(parts: { part: ParsedStatement; statement: Statement }[], settings: Settings): Promise<void> {
+  const all = parts.map(({ part, statement }) => newResult(part, statement, settings.level));
   latest = all;
   redraw();
-  return execute(async (signal) => {
-    if (transaction.value || staysOpen(all)) return runWithin(all, settings, signal);
-    if (all.some((result) => !isRead(result.part))) return writeAll(all, settings, newKey(), signal);
+  return runCancelable(async (signal) => {
+    if (transaction.value || leavesTransactionOpen(all)) return runInTransaction(all, settings, signal);
+    if (all.some((result) => !isRead(result.part))) return writeAll(all, settings, newIdempotencyKey(), signal);
     for (const result of all) {
-      if (signal.aborted) fail([result], null, signal);
+      if (signal.aborted) failResults([result], null, signal);
       else await readOne(result, settings, signal);
     }
   });
 }
 
-/** Who answered, and how: `read on n1, the leader, at level weak`. */
-export function origin(result: Result, here: string, leader: string): string {
-  if (!isRead(result.part)) return result.index ? `at index ${result.index.toLocaleString("en-US")}` : "";
+/** Describes where and how a statement ran, e.g. `read on n1, the leader, at level weak`. */
+export function describeOrigin(result: Result, localId: string, leader: string): string {
+  if (!isRead(result.part)) return result.index ? `at log index ${result.index.toLocaleString("en-US")}` : "";
   const onLeader = result.level === "weak" || result.level === "strong";
-  const node = onLeader ? leader || "the leader" : here || "this node";
+  const node = onLeader ? leader || "the leader" : localId || "this node";
   return `read on ${node}${node === leader && (onLeader || isLeader.value) ? ", the leader," : ""} at level ${result.level}`;
 }

@@ -1,6 +1,5 @@
-// Splits SQL into its statements, and finds what runs them: verb, parameters, tables.
+// Splits a SQL script into statements, and extracts each statement's verb, parameters and possible table names.
 
-/** A part of the text that has a meaning of its own. */
 interface Token {
   kind: "word" | "parameter" | "end" | "open" | "close" | "other";
   text: string;
@@ -8,98 +7,98 @@ interface Token {
   to: number;
 }
 
-export interface Part {
-  /** Without the semicolon. */
+export interface ParsedStatement {
+  /** The statement's text, without the trailing semicolon. */
   sql: string;
   from: number;
   to: number;
-  /** Counted from 1. */
+  /** The 1-based line number where the statement starts. */
   line: number;
-  /** `SELECT`, `INSERT` … in capitals; after WITH, the verb that follows it. */
+  /** The leading keyword in upper case, e.g. `SELECT`. After a WITH clause, it is the keyword of the main statement. */
   verb: string;
-  /** `?`, `?3`, `:name` … in order, each name once. */
+  /** Parameters such as `?`, `?3` or `:name`, in order. A named parameter is listed only once. */
   parameters: string[];
-  /** Words that may be names of tables, in small letters. */
+  /** All keywords and identifiers in lower case, used to guess which tables the statement mentions. */
   words: Set<string>;
 }
 
 const TOKEN =
   /--[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|'(?:[^']|'')*(?:'|$)|"((?:[^"]|"")*)(?:"|$)|`((?:[^`]|``)*)(?:`|$)|\[([^\]]*)(?:\]|$)|\?\d*|[:@$][\p{L}_\d$]+|[\p{L}_][\p{L}\d_$]*|\d[\w.]*|\s+|./gsu;
 
-function* tokens(text: string): Generator<Token> {
+function* tokenize(text: string): Generator<Token> {
   for (const match of text.matchAll(TOKEN)) {
-    const found = match[0];
-    const [from, to] = [match.index, match.index + found.length];
+    const lexeme = match[0];
+    const [from, to] = [match.index, match.index + lexeme.length];
     const name = match[1] ?? match[2] ?? match[3];
-    if (/^(?:\s|--|\/\*)/.test(found)) continue;
+    if (/^(?:\s|--|\/\*)/.test(lexeme)) continue;
     if (name !== undefined) yield { kind: "word", text: `"${name}`, from, to };
-    else if (/^(?:\?|[:@$].)/.test(found)) yield { kind: "parameter", text: found, from, to };
-    else if (/^[\p{L}_]/u.test(found)) yield { kind: "word", text: found, from, to };
-    else yield { kind: ({ ";": "end", "(": "open", ")": "close" } as const)[found] ?? "other", text: found, from, to };
+    else if (/^(?:\?|[:@$].)/.test(lexeme)) yield { kind: "parameter", text: lexeme, from, to };
+    else if (/^[\p{L}_]/u.test(lexeme)) yield { kind: "word", text: lexeme, from, to };
+    else yield { kind: ({ ";": "end", "(": "open", ")": "close" } as const)[lexeme] ?? "other", text: lexeme, from, to };
   }
 }
 
-/** Verbs that only read. A PRAGMA may write, but then the server refuses it wherever it runs. */
-const READS = new Set(["SELECT", "VALUES", "EXPLAIN", "PRAGMA"]);
-const VERBS = new Set(["SELECT", "VALUES", "INSERT", "REPLACE", "UPDATE", "DELETE"]);
+/** Verbs of read-only statements. Some PRAGMAs write, but the server rejects those on every endpoint. */
+const READ_VERBS = new Set(["SELECT", "VALUES", "EXPLAIN", "PRAGMA"]);
+const MAIN_VERBS = new Set(["SELECT", "VALUES", "INSERT", "REPLACE", "UPDATE", "DELETE"]);
 
-export const isRead = (part: Part): boolean => READS.has(part.verb);
+export const isRead = (part: ParsedStatement): boolean => READ_VERBS.has(part.verb);
 
-/** The statements of a text; comments and empty ones between them are left out. */
-export function split(text: string): Part[] {
-  const parts: Part[] = [];
+/** Splits a script into statements, skipping empty statements and the comments between statements. */
+export function splitStatements(text: string): ParsedStatement[] {
+  const parts: ParsedStatement[] = [];
   let current: Token[] = [];
-  for (const token of tokens(text)) {
+  for (const token of tokenize(text)) {
     if (token.kind !== "end") {
       current.push(token);
     } else if (!isInTrigger(current)) {
-      if (current.length) parts.push(part(text, current));
+      if (current.length) parts.push(parseStatement(text, current));
       current = [];
     } else {
       current.push(token);
     }
   }
-  if (current.length) parts.push(part(text, current));
+  if (current.length) parts.push(parseStatement(text, current));
   return parts;
 }
 
-/** The statements between a trigger's BEGIN and its END have semicolons of their own. */
-function isInTrigger(found: Token[]): boolean {
-  const words = found.slice(0, 4).map((token) => token.text.toUpperCase());
+/** Whether the tokens end inside a trigger body, where a semicolon does not terminate the CREATE TRIGGER statement. */
+function isInTrigger(tokens: Token[]): boolean {
+  const words = tokens.slice(0, 4).map((token) => token.text.toUpperCase());
   const isTrigger = words[0] === "CREATE" && (words[1] === "TRIGGER" || (/^TEMP(ORARY)?$/.test(words[1] ?? "") && words[2] === "TRIGGER"));
   if (!isTrigger) return false;
-  const isEnded = found.at(-1)?.text.toUpperCase() === "END" && found.at(-2)?.kind === "end";
+  const isEnded = tokens.at(-1)?.text.toUpperCase() === "END" && tokens.at(-2)?.kind === "end";
   return !isEnded;
 }
 
-function part(text: string, found: Token[]): Part {
-  const [from, to] = [found[0]?.from ?? 0, found.at(-1)?.to ?? 0];
-  const named = found.filter((token) => token.kind === "parameter").map((token) => token.text);
+function parseStatement(text: string, tokens: Token[]): ParsedStatement {
+  const [from, to] = [tokens[0]?.from ?? 0, tokens.at(-1)?.to ?? 0];
+  const named = tokens.filter((token) => token.kind === "parameter").map((token) => token.text);
   return {
     sql: text.slice(from, to),
     from,
     to,
     line: text.slice(0, from).split("\n").length,
-    verb: verb(found),
-    // Each `?` is a parameter of its own, a name is one however often it stands there.
+    verb: findVerb(tokens),
+    // Each `?` is a separate parameter, while all occurrences of a name are the same parameter.
     parameters: named.filter((name, i) => name === "?" || named.indexOf(name) === i),
-    words: new Set(found.filter((token) => token.kind === "word").map((token) => token.text.replace(/^"/, "").toLowerCase())),
+    words: new Set(tokens.filter((token) => token.kind === "word").map((token) => token.text.replace(/^"/, "").toLowerCase())),
   };
 }
 
-function verb(found: Token[]): string {
-  const first = found[0]?.text.toUpperCase() ?? "";
+function findVerb(tokens: Token[]): string {
+  const first = tokens[0]?.text.toUpperCase() ?? "";
   if (first !== "WITH") return first;
   let depth = 0;
-  for (const token of found) {
+  for (const token of tokens) {
     if (token.kind === "open") depth++;
     if (token.kind === "close") depth--;
-    if (depth === 0 && token.kind === "word" && VERBS.has(token.text.toUpperCase())) return token.text.toUpperCase();
+    if (depth === 0 && token.kind === "word" && MAIN_VERBS.has(token.text.toUpperCase())) return token.text.toUpperCase();
   }
   return first;
 }
 
-/** The statement at a place; behind the last one, that one. */
-export function at(parts: Part[], place: number): Part | undefined {
-  return parts.find((part) => place <= part.to + 1) ?? parts.at(-1);
+/** Returns the statement at a text offset, or the last statement if the offset is past the end. */
+export function statementAt(parts: ParsedStatement[], offset: number): ParsedStatement | undefined {
+  return parts.find((part) => offset <= part.to + 1) ?? parts.at(-1);
 }

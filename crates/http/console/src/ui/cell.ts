@@ -1,35 +1,35 @@
-// Writes values of SQLite as text: in a table, for people, and as SQL.
+// Formats SQLite values for display and as SQL literals.
 
 import type { Cell } from "../api/rows";
 
-/** As many characters as a table shows of a value. */
-const SHOWN = 300;
+/** Maximum number of characters that a grid cell shows. */
+const CELL_CHARS_MAX = 300;
 
 export const hex = (bytes: Uint8Array): string => Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 
-/** All of it. */
-export const text = (cell: Cell): string => (cell === null ? "" : cell instanceof Uint8Array ? `x'${hex(cell)}'` : String(cell));
+/** Returns the full value as text. */
+export const cellText = (cell: Cell): string => (cell === null ? "" : cell instanceof Uint8Array ? `x'${hex(cell)}'` : String(cell));
 
-/** What fits into a row of a table. */
-export function short(cell: Cell): string {
+/** Returns a single-line, truncated form of the value for a grid cell. */
+export function cellPreview(cell: Cell): string {
   if (cell === null) return "NULL";
   if (cell instanceof Uint8Array) return `x'${hex(cell.subarray(0, 16))}${cell.length > 16 ? `…' ${cell.length} bytes` : "'"}`;
-  return typeof cell === "string" ? cell.slice(0, SHOWN).replace(/[\r\n]+/g, " ↵ ") : String(cell);
+  return typeof cell === "string" ? cell.slice(0, CELL_CHARS_MAX).replace(/[\r\n]+/g, " ↵ ") : String(cell);
 }
 
-/** A literal in SQL. */
-export function literal(cell: Cell): string {
+/** Returns the value as a SQL literal. */
+export function sqlLiteral(cell: Cell): string {
   if (cell === null) return "NULL";
-  return typeof cell === "string" ? `'${cell.replaceAll("'", "''")}'` : text(cell);
+  return typeof cell === "string" ? `'${cell.replaceAll("'", "''")}'` : cellText(cell);
 }
 
-/** SQL of ours, cut where its look changes: every second part is a word of the language or a text. */
-export const parts = (sql: string): string[] => sql.split(/('(?:[^']|'')*'|(?<!")\b(?:UPDATE|SET|DELETE FROM|WHERE|AND|IS NULL|IS|NULL)\b(?!"))/);
+/** Splits generated SQL for syntax highlighting. The parts at odd indexes are keywords or string literals. */
+export const splitForHighlighting = (sql: string): string[] => sql.split(/('(?:[^']|'')*'|(?<!")\b(?:UPDATE|SET|DELETE FROM|WHERE|AND|IS NULL|IS|NULL)\b(?!"))/);
 
 export const isNumber = (cell: Cell): boolean => typeof cell === "number" || typeof cell === "bigint";
 
-/** A name in SQL, with quotes where it needs them. */
-export const name = (word: string): string => (/^[a-z_][a-z0-9_]*$/i.test(word) && !KEYWORDS.has(word.toLowerCase()) ? word : `"${word.replaceAll('"', '""')}"`);
+/** Quotes an identifier if necessary. */
+export const quoteIdentifier = (word: string): string => (/^[a-z_][a-z0-9_]*$/i.test(word) && !KEYWORDS.has(word.toLowerCase()) ? word : `"${word.replaceAll('"', '""')}"`);
 
 const KEYWORDS = new Set(
   `add all alter analyze and as asc attach autoincrement before begin between by cascade case check collate column commit constraint create cross current

@@ -1,52 +1,52 @@
-// A small line chart: a caption with the latest values, three rules, one line for each series.
+// A small line chart with one line per series, three grid lines, and a legend that shows the latest values.
 
 import { signal } from "@preact/signals";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { POINTS, STEP_S } from "../cluster/points";
-import { count } from "../format";
+import { POINTS_MAX, STEP_S } from "../cluster/points";
+import { formatCount } from "../format";
 
-export interface Line {
+export interface Series {
   name?: string;
-  /** The first is the second line's colour: it is drawn below. */
+  /** The values, oldest first. NaN leaves a gap. */
   points: number[];
 }
 
 interface Props {
   title: string;
   unit: string;
-  lines: Line[];
+  lines: Series[];
   format?: (value: number) => string;
-  /** Its scale never ends below this, so that noise does not look like news. */
-  least?: number;
-  /** Stands in the place of the lines. */
-  instead?: preact.ComponentChildren;
+  /** The minimum for the top of the y-axis, so that noise near zero does not look like a spike. */
+  minScale?: number;
+  /** Shown instead of the lines. */
+  placeholder?: preact.ComponentChildren;
 }
 
-/** The moment that the pointer is at, in all charts; null for now. */
-const pointed = signal<number | null>(null);
+/** The index of the hovered point, shared by all charts. Null selects the latest point. */
+const hoveredIndex = signal<number | null>(null);
 
 const MARGIN = 40;
 const TOP = 6;
 
-/** The next round figure above `value`. */
-function round(value: number): number {
+/** Returns the next round number above `value`, for the top of the y-axis. */
+function roundUp(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value));
   return [1, 1.5, 2, 3, 4, 5, 6, 8, 10].map((step) => step * power).find((step) => step >= value * 1.02) ?? power * 10;
 }
 
-/** A line with gaps where nothing was measured. A lone point is a short dash. */
-function path(points: number[], x: (i: number) => number, y: (value: number) => number): string {
-  const first = POINTS - points.length;
+/** Builds an SVG path with gaps for missing values. An isolated point is drawn as a short dash. */
+function svgPath(points: number[], x: (i: number) => number, y: (value: number) => number): string {
+  const first = POINTS_MAX - points.length;
   return points
     .map((value, i) => {
       if (Number.isNaN(value)) return "";
-      const follows = i > 0 && !Number.isNaN(points[i - 1]);
-      return `${follows ? "L" : "M"}${x(first + i).toFixed(1)} ${y(value).toFixed(1)}${follows ? "" : "h.1"}`;
+      const isConnected = i > 0 && !Number.isNaN(points[i - 1]);
+      return `${isConnected ? "L" : "M"}${x(first + i).toFixed(1)} ${y(value).toFixed(1)}${isConnected ? "" : "h.1"}`;
     })
     .join("");
 }
 
-export function Chart({ title, unit, lines, format = count, least = 1, instead }: Props) {
+export function Chart({ title, unit, lines, format = formatCount, minScale = 1, placeholder }: Props) {
   const figure = useRef<HTMLElement>(null);
   const [size, setSize] = useState({ width: 400, height: 116 });
   useLayoutEffect(() => {
@@ -61,46 +61,46 @@ export function Chart({ title, unit, lines, format = count, least = 1, instead }
   }, []);
   const { width, height } = size;
   const [right, bottom] = [width - MARGIN, height - 20];
-  const most = round(Math.max(least * 0.98, ...lines.flatMap((line) => line.points.filter((value) => !Number.isNaN(value)))));
-  const x = (i: number) => (i / (POINTS - 1)) * right;
-  const y = (value: number) => bottom - (value / most) * (bottom - TOP);
-  const at = pointed.value;
-  const value = (line: Line) => line.points[at === null ? line.points.length - 1 : at - (POINTS - line.points.length)] ?? NaN;
-  // Who was measured at other times only, is in the lines alone.
-  const isNamed = (line: Line) => !Number.isNaN(value(line)) || lines.every((one) => Number.isNaN(value(one)));
-  const colour = (i: number) => (i === lines.length - 1 ? "c1" : "c2");
-  const point = (event: PointerEvent) => {
+  const yMax = roundUp(Math.max(minScale * 0.98, ...lines.flatMap((line) => line.points.filter((value) => !Number.isNaN(value)))));
+  const x = (i: number) => (i / (POINTS_MAX - 1)) * right;
+  const y = (value: number) => bottom - (value / yMax) * (bottom - TOP);
+  const hovered = hoveredIndex.value;
+  const value = (line: Series) => line.points[hovered === null ? line.points.length - 1 : hovered - (POINTS_MAX - line.points.length)] ?? NaN;
+  // Omit a series from the legend if it has no value at the selected time, unless no series has one.
+  const isInLegend = (line: Series) => !Number.isNaN(value(line)) || lines.every((other) => Number.isNaN(value(other)));
+  const colorClass = (i: number) => (i === lines.length - 1 ? "c1" : "c2");
+  const onPointerMove = (event: PointerEvent) => {
     const box = figure.current?.getBoundingClientRect();
-    if (box) pointed.value = Math.min(POINTS - 1, Math.max(0, Math.round(((event.clientX - box.left) / right) * (POINTS - 1))));
+    if (box) hoveredIndex.value = Math.min(POINTS_MAX - 1, Math.max(0, Math.round(((event.clientX - box.left) / right) * (POINTS_MAX - 1))));
   };
-  const ago = at === null ? "now" : `${Math.round(((POINTS - 1 - at) * STEP_S) / 60)} min ago`;
+  const ago = hovered === null ? "now" : `${Math.round(((POINTS_MAX - 1 - hovered) * STEP_S) / 60)} min ago`;
   return (
-    <figure class="chart" ref={figure} onPointerMove={point} onPointerLeave={() => (pointed.value = null)}>
+    <figure class="chart" ref={figure} onPointerMove={onPointerMove} onPointerLeave={() => (hoveredIndex.value = null)}>
       <figcaption>
         <b>{title}</b>
-        {!instead &&
+        {!placeholder &&
           lines.map(
             (line, i) =>
-              isNamed(line) && (
-                <span class={`key ${colour(i)} ${lines.length === 1 ? "only" : ""}`}>
+              isInLegend(line) && (
+                <span class={`key ${colorClass(i)} ${lines.length === 1 ? "only" : ""}`}>
                   {line.name} <em>{Number.isNaN(value(line)) ? "–" : format(value(line))}</em> {unit}
                 </span>
               ),
           )}
       </figcaption>
-      {instead ? <p class="instead soft">{instead}</p> : null}
+      {placeholder ? <p class="placeholder soft">{placeholder}</p> : null}
       <svg role="img" aria-label={`${title}, last 15 minutes`}>
-        {[0, 0.5, 1].map((part) => (
-          <line x1="0" x2={right} y1={Math.round(y(most * part))} y2={Math.round(y(most * part))} />
+        {[0, 0.5, 1].map((fraction) => (
+          <line x1="0" x2={right} y1={Math.round(y(yMax * fraction))} y2={Math.round(y(yMax * fraction))} />
         ))}
-        {!instead &&
-          [0.5, 1].map((part) => (
-            <text x={width} y={Math.round(y(most * part)) + 4} text-anchor="end">
-              {format(most * part)}
+        {!placeholder &&
+          [0.5, 1].map((fraction) => (
+            <text x={width} y={Math.round(y(yMax * fraction)) + 4} text-anchor="end">
+              {format(yMax * fraction)}
             </text>
           ))}
-        {!instead && lines.map((line, i) => <path class={colour(i)} d={path(line.points, x, y)} />)}
-        {at !== null && !instead && <line class="cursor" x1={x(at)} x2={x(at)} y1={TOP} y2={bottom} />}
+        {!placeholder && lines.map((line, i) => <path class={colorClass(i)} d={svgPath(line.points, x, y)} />)}
+        {hovered !== null && !placeholder && <line class="cursor" x1={x(hovered)} x2={x(hovered)} y1={TOP} y2={bottom} />}
         <text class="time" x="0" y={height - 4}>
           15 min ago
         </text>

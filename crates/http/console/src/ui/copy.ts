@@ -1,22 +1,22 @@
-// Puts text where it can be pasted, and saves it as a file.
+// Toast messages, copying to the clipboard, and saving files.
 
 import { signal } from "@preact/signals";
 
-/** What has just been done, for a moment: shown at the lower edge, and read out. */
-export const notice = signal("");
+/** The current toast message. It appears briefly at the bottom of the page, and screen readers announce it. */
+export const toast = signal("");
 let timer = 0;
 
-export function say(text: string): void {
-  notice.value = text;
+export function showToast(text: string): void {
+  toast.value = text;
   clearTimeout(timer);
-  timer = setTimeout(() => (notice.value = ""), 4000);
+  timer = setTimeout(() => (toast.value = ""), 4000);
 }
 
-export async function copy(text: string, what = "Copied."): Promise<void> {
+export async function copyToClipboard(text: string, successMessage = "Copied."): Promise<void> {
   if (navigator.clipboard) {
     await navigator.clipboard.writeText(text);
   } else {
-    // Browsers offer the clipboard to secure pages only; this way is open to all.
+    // The Clipboard API is available only in secure contexts, so fall back to `execCommand`.
     const field = document.createElement("textarea");
     field.value = text;
     (document.querySelector("dialog[open]") ?? document.body).append(field);
@@ -24,10 +24,10 @@ export async function copy(text: string, what = "Copied."): Promise<void> {
     document.execCommand("copy");
     field.remove();
   }
-  say(what);
+  showToast(successMessage);
 }
 
-export function save(parts: BlobPart[], name: string, type: string): void {
+export function saveFile(parts: BlobPart[], name: string, type: string): void {
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob(parts, { type }));
   link.download = name;

@@ -1,39 +1,39 @@
-// Asks before something is done, and says what will happen.
+// Modal dialogs, including the confirmation dialog that explains an operation before it runs.
 
 import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { type Credentials, credentials, curl, Refused } from "../api/request";
-import { copy } from "./copy";
+import { type Credentials, credentials, curlCommand, HttpError } from "../api/request";
+import { copyToClipboard } from "./copy";
 
-export interface Question {
+export interface Confirmation {
   title: string;
-  /** What will happen; up to three lines. */
+  /** The effects of the operation, in up to three lines. */
   lines: ComponentChildren[];
-  /** The request that does it. */
+  /** The HTTP request that performs the operation. */
   request?: { method: string; path: string; type?: string; body?: string };
-  /** Repeats the verb. */
-  word: string;
+  /** The label of the confirm button. It should repeat the verb from the title. */
+  confirmLabel: string;
   kind: "main" | "danger" | "write";
-  /** Must be typed before it is done. */
-  typed?: string;
-  /** Which permission it needs. */
+  /** Text that the user must type to enable the confirm button. */
+  requiredText?: string;
+  /** The permission that the operation requires. */
   permission: string;
   run: () => Promise<unknown>;
 }
 
-/** The one dialog that is open. */
-export const question = signal<Question | null>(null);
+/** The open confirmation dialog, if any. */
+export const confirmation = signal<Confirmation | null>(null);
 
 export function Dialog(props: { label: string; class?: string; onClose: () => void; children: ComponentChildren }) {
   const box = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
     const dialog = box.current;
-    const before = document.activeElement;
+    const previousFocus = document.activeElement;
     dialog?.showModal();
     return () => {
       dialog?.close();
-      if (before instanceof HTMLElement) before.focus();
+      if (previousFocus instanceof HTMLElement) previousFocus.focus();
     };
   }, []);
   return (
@@ -53,86 +53,86 @@ export function Dialog(props: { label: string; class?: string; onClose: () => vo
 }
 
 export function Confirm() {
-  const asked = question.value;
-  return asked && <Asked key={asked.title} asked={asked} />;
+  const options = confirmation.value;
+  return options && <ConfirmDialog key={options.title} options={options} />;
 }
 
-function Asked({ asked }: { asked: Question }) {
+function ConfirmDialog({ options }: { options: Confirmation }) {
   const [state, setState] = useState({ busy: false, error: "", denied: false, typed: "" });
-  const close = () => (question.value = null);
+  const close = () => (confirmation.value = null);
   const run = async () => {
-    setState((now) => ({ ...now, busy: true, error: "" }));
+    setState((current) => ({ ...current, busy: true, error: "" }));
     try {
-      await asked.run();
-      if (question.value === asked) close();
+      await options.run();
+      if (confirmation.value === options) close();
     } catch (error) {
-      const denied = error instanceof Refused && error.status === 401;
-      setState((now) => ({ ...now, busy: false, denied, error: (error as Error).message }));
+      const denied = error instanceof HttpError && error.status === 401;
+      setState((current) => ({ ...current, busy: false, denied, error: (error as Error).message }));
     }
   };
-  const { request, typed } = asked;
+  const { request, requiredText } = options;
   return (
-    <Dialog label={asked.title} onClose={close}>
-      <h2>{asked.title}</h2>
+    <Dialog label={options.title} onClose={close}>
+      <h2>{options.title}</h2>
       <ul>
-        {asked.lines.map((line) => (
+        {options.lines.map((line) => (
           <li>{line}</li>
         ))}
       </ul>
       {request && (
         <p class="request">
           <code>{`${request.method} ${request.path} ${request.body ?? ""}`}</code>
-          <button type="button" onClick={() => copy(curl(request.path, request))}>
+          <button type="button" onClick={() => copyToClipboard(curlCommand(request.path, request))}>
             Copy as curl
           </button>
         </p>
       )}
-      {state.denied ? <OtherName permission={asked.permission} /> : state.error && <p class="error" role="alert">{state.error}</p>}
+      {state.denied ? <CredentialsPrompt permission={options.permission} /> : state.error && <p class="error" role="alert">{state.error}</p>}
       <form
         onSubmit={(event) => {
           event.preventDefault();
           void run();
         }}
       >
-        {typed && (
+        {requiredText && (
           <label class="typed">
-            Type <code>{typed}</code>
+            Type <code>{requiredText}</code>
             <input value={state.typed} onInput={(event) => setState({ ...state, typed: event.currentTarget.value })} autocomplete="off" spellcheck={false} />
           </label>
         )}
         <button type="button" class="plain" onClick={close} autofocus>
           Cancel
         </button>
-        <button class={asked.kind} disabled={state.busy || (typed !== undefined && state.typed !== typed)}>
-          {state.busy ? "Wait…" : asked.word}
+        <button class={options.kind} disabled={state.busy || (requiredText !== undefined && state.typed !== requiredText)}>
+          {state.busy ? "Working…" : options.confirmLabel}
         </button>
       </form>
     </Dialog>
   );
 }
 
-/** Fields for another name and password, when the browser's are not enough. */
-export function OtherName({ permission }: { permission: string }) {
-  const [typed, type] = useState(credentials.peek() ?? { name: "", password: "" });
+/** Prompts for different credentials when the current user does not have the required permission. */
+export function CredentialsPrompt({ permission }: { permission: string }) {
+  const [entered, setEntered] = useState(credentials.peek() ?? { name: "", password: "" });
   const change = (part: Partial<Credentials>) => {
-    const now = { ...typed, ...part };
-    type(now);
-    if (now.name && now.password) credentials.value = now;
+    const current = { ...entered, ...part };
+    setEntered(current);
+    if (current.name && current.password) credentials.value = current;
   };
   return (
-    <fieldset class="other-name">
+    <fieldset class="credentials">
       <legend>
-        This needs the permission <code>{permission}</code>.
+        This operation requires the <code>{permission}</code> permission.
       </legend>
       <label>
-        Name
-        <input value={typed.name} autocomplete="off" onChange={(event) => change({ name: event.currentTarget.value })} />
+        Username
+        <input value={entered.name} autocomplete="off" onChange={(event) => change({ name: event.currentTarget.value })} />
       </label>
       <label>
         Password
-        <input type="password" value={typed.password} autocomplete="off" onChange={(event) => change({ password: event.currentTarget.value })} />
+        <input type="password" value={entered.password} autocomplete="off" onChange={(event) => change({ password: event.currentTarget.value })} />
       </label>
-      <p class="soft">Kept in this tab only, until it is closed.</p>
+      <p class="soft">These credentials are kept in memory until you close this tab.</p>
     </fieldset>
   );
 }

@@ -1,124 +1,128 @@
-// A table of any length: only the rows in view exist. All rows have one height, so that their place is a multiplication.
+// A virtualized table: only the visible rows exist in the DOM. All rows have the same height, so a row's position follows from
+// its index.
+//
+// In this file, a "row" is an index into the data, and a "line" is a position on the screen. They differ when the grid is
+// sorted.
 
 import type { Cell } from "../api/rows";
-import { count } from "../format";
-import { isNumber, short, text } from "./cell";
-import { copy } from "./copy";
+import { formatCount } from "../format";
+import { isNumber, cellPreview, cellText } from "./cell";
+import { copyToClipboard } from "./copy";
 
-const ROW = 26;
+const ROW_HEIGHT = 26;
 
-/** Rows beside those in view, on both sides, that exist already. */
-const SPARE = 3;
+/** The number of extra rows to render above and below the viewport. */
+const OVERSCAN_ROWS = 3;
 
-/** Rows whose values decide how wide a column is. */
-const MEASURED = 100;
+/** The number of rows that are sampled to choose the column widths. */
+const SAMPLE_ROWS = 100;
 
-/** The last column may become so narrow for the others to fit. */
-const CUT = 64;
+/** The last column can shrink to this width, in pixels, so that all columns fit. */
+const LAST_COLUMN_WIDTH_MIN = 64;
 
-/** Browsers do not draw boxes that are much higher than this. */
+/** Browsers cannot render elements that are much taller than this. */
 const HEIGHT_MAX = 15_000_000;
 
 export interface GridOptions {
   columns: string[];
-  /** Columns whose values stand at the right, whatever the first rows hold. */
+  /** Overrides which columns are right-aligned. By default, this is inferred from the first rows. */
   numeric?: boolean[];
   value: (row: number, column: number) => Cell;
-  /** Classes of a cell, or of the row (column -1). */
+  /** Returns the CSS classes of a cell, or of the whole row if `column` is -1. */
   mark?: (row: number, column: number) => string;
-  /** Where a cell leads. */
+  /** Returns the URL that a cell links to. */
   link?: (row: number, column: number) => string | undefined;
   numbered?: boolean;
-  /** A click on a column's name sorts the rows. */
+  /** Whether clicking a column header sorts the rows. */
   sortable?: boolean;
   label: string;
-  /** Enter or a double click on a cell. */
+  /** Called on Enter or a double click on a cell. */
   open?: (row: number, column: number) => void;
-  /** Another row was chosen. */
+  /** Called when the selection moves to another row. */
   selected?: (row: number) => void;
-  /** Del on a cell. */
+  /** Called on Del in a cell. */
   clear?: (row: number, column: number) => void;
 }
 
-let grids = 0;
+let gridCount = 0;
 
 export class Grid {
-  readonly box = document.createElement("div");
-  #head = document.createElement("div");
-  #space = document.createElement("div");
-  #made = new Map<number, HTMLElement>();
-  #rows = 0;
+  readonly element = document.createElement("div");
+  #header = document.createElement("div");
+  #body = document.createElement("div");
+  #rendered = new Map<number, HTMLElement>();
+  #rowCount = 0;
   #order: Int32Array | null = null;
-  #by = -1;
-  #down = false;
-  #at: [number, number] = [0, 0];
+  #sortColumn = -1;
+  #isDescending = false;
+  #selection: [number, number] = [0, 0];
   #widths: number[] = [];
   #numeric: boolean[] = [];
-  #observer = new ResizeObserver(() => this.draw());
-  #id = `grid-${++grids}`;
+  #observer = new ResizeObserver(() => this.render());
+  #id = `grid-${++gridCount}`;
 
   constructor(readonly options: GridOptions) {
-    this.box.className = "grid";
-    this.box.tabIndex = 0;
-    this.box.setAttribute("role", "grid");
-    this.box.setAttribute("aria-label", options.label);
-    this.#head.className = "grid-head";
-    this.#head.setAttribute("role", "row");
-    this.#space.className = "grid-space";
-    this.#space.setAttribute("role", "rowgroup");
-    this.box.append(this.#head, this.#space);
-    this.box.addEventListener("scroll", () => this.draw(), { passive: true });
-    this.box.addEventListener("click", (event) => this.#click(event));
-    this.box.addEventListener("dblclick", () => options.open?.(this.row(this.#at[0]), this.#at[1]));
-    this.box.addEventListener("keydown", (event) => this.#key(event));
-    this.#observer.observe(this.box);
+    this.element.className = "grid";
+    this.element.tabIndex = 0;
+    this.element.setAttribute("role", "grid");
+    this.element.setAttribute("aria-label", options.label);
+    this.#header.className = "grid-head";
+    this.#header.setAttribute("role", "row");
+    this.#body.className = "grid-space";
+    this.#body.setAttribute("role", "rowgroup");
+    this.element.append(this.#header, this.#body);
+    this.element.addEventListener("scroll", () => this.render(), { passive: true });
+    this.element.addEventListener("click", (event) => this.#onClick(event));
+    this.element.addEventListener("dblclick", () => options.open?.(this.rowAt(this.#selection[0]), this.#selection[1]));
+    this.element.addEventListener("keydown", (event) => this.#onKeyDown(event));
+    this.#observer.observe(this.element);
   }
 
-  end(): void {
+  destroy(): void {
     this.#observer.disconnect();
   }
 
-  /** The row that stands in a line. */
-  row(line: number): number {
+  /** Returns the data row that is displayed at a line. */
+  rowAt(line: number): number {
     return this.#order?.[line] ?? line;
   }
 
-  /** There are `rows` now; those that were there are as they were. */
-  grow(rows: number): void {
-    const isFirst = this.#rows === 0 || rows < this.#rows;
-    if (rows < this.#rows) this.#order = null;
-    this.#rows = rows;
+  /** Updates the row count. Existing rows are assumed to be unchanged. */
+  setRowCount(rows: number): void {
+    const isFirst = this.#rowCount === 0 || rows < this.#rowCount;
+    if (rows < this.#rowCount) this.#order = null;
+    this.#rowCount = rows;
     if (isFirst) this.#measure();
-    this.box.setAttribute("aria-rowcount", String(rows + 1));
-    this.#space.style.height = `${Math.min(HEIGHT_MAX, rows * ROW)}px`;
+    this.element.setAttribute("aria-rowcount", String(rows + 1));
+    this.#body.style.height = `${Math.min(HEIGHT_MAX, rows * ROW_HEIGHT)}px`;
     if (this.#order && this.#order.length !== rows) this.#sort();
-    this.draw();
+    this.render();
   }
 
   #measure(): void {
     const { columns, value, numbered = true } = this.options;
-    const measured = Math.min(MEASURED, this.#rows);
+    const measured = Math.min(SAMPLE_ROWS, this.#rowCount);
     const lines = Array.from({ length: measured }, (_, row) => row);
     this.#numeric = columns.map((_, column) => {
       const cells = lines.map((row) => value(row, column)).filter((cell) => cell !== null);
       return this.options.numeric?.[column] ?? (cells.length > 0 && cells.every(isNumber));
     });
     this.#widths = columns.map((name, column) => {
-      const longest = Math.max(...lines.map((row) => short(value(row, column)).length), 4);
+      const longest = Math.max(...lines.map((row) => cellPreview(value(row, column)).length), 4);
       return Math.round(Math.min(360, Math.max(56, name.length * 7.6 + 28, longest * 7.3 + 26)));
     });
     const number = numbered ? 64 : 12;
     const last = this.#widths.at(-1) ?? 0;
     const others = this.#widths.reduce((sum, width) => sum + width, number) - last;
-    // What would stand out by a little is cut, so that nobody has to scroll sideways for it.
-    const least = others + CUT <= this.box.clientWidth ? Math.min(last, CUT) : last;
+    // Shrink the last column if that avoids horizontal scrolling.
+    const lastWidthMin = others + LAST_COLUMN_WIDTH_MIN <= this.element.clientWidth ? Math.min(last, LAST_COLUMN_WIDTH_MIN) : last;
     const tracks = this.#widths.slice(0, -1).map((width) => `${width}px`);
-    this.box.style.setProperty("--columns", [`${number}px`, ...tracks, `minmax(${least}px, 1fr)`].join(" "));
-    this.box.style.setProperty("--least", `${others + least}px`);
-    this.#drawHead();
+    this.element.style.setProperty("--columns", [`${number}px`, ...tracks, `minmax(${lastWidthMin}px, 1fr)`].join(" "));
+    this.element.style.setProperty("--least", `${others + lastWidthMin}px`);
+    this.#renderHeader();
   }
 
-  #drawHead(): void {
+  #renderHeader(): void {
     const cells = this.options.columns.map((name, column) => {
       const cell = document.createElement("div");
       cell.setAttribute("role", "columnheader");
@@ -129,71 +133,71 @@ export class Grid {
       inner.title = name;
       inner.dataset.column = String(column);
       cell.append(inner);
-      if (column === this.#by) {
-        cell.setAttribute("aria-sort", this.#down ? "descending" : "ascending");
-        inner.insertAdjacentText("beforeend", this.#down ? " ↓" : " ↑");
+      if (column === this.#sortColumn) {
+        cell.setAttribute("aria-sort", this.#isDescending ? "descending" : "ascending");
+        inner.insertAdjacentText("beforeend", this.#isDescending ? " ↓" : " ↑");
       }
       return cell;
     });
-    this.#head.replaceChildren(document.createElement("span"), ...cells);
+    this.#header.replaceChildren(document.createElement("span"), ...cells);
   }
 
-  #make(line: number): HTMLElement {
+  #renderRow(line: number): HTMLElement {
     const { columns, value, mark, link, numbered = true } = this.options;
-    const row = this.row(line);
+    const row = this.rowAt(line);
     const element = document.createElement("div");
     element.className = `grid-row ${mark?.(row, -1) ?? ""}`;
     element.setAttribute("role", "row");
     element.setAttribute("aria-rowindex", String(line + 2));
-    element.style.top = `${line * ROW}px`;
+    element.style.top = `${line * ROW_HEIGHT}px`;
     const number = document.createElement("span");
     number.className = "grid-number";
-    if (numbered) number.textContent = count(line + 1);
+    if (numbered) number.textContent = formatCount(line + 1);
     element.append(number);
     for (let column = 0; column < columns.length; column++) {
       const cell = value(row, column);
-      const box = document.createElement("span");
-      const isAt = line === this.#at[0] && column === this.#at[1];
-      box.setAttribute("role", "gridcell");
-      box.className = `${cell === null ? "null" : this.#numeric[column] ? "num" : ""} ${mark?.(row, column) ?? ""} ${isAt ? "at" : ""}`;
-      box.dataset.cell = `${line},${column}`;
-      if (isAt) box.id = `${this.#id}-at`;
+      const cellElement = document.createElement("span");
+      const isSelected = line === this.#selection[0] && column === this.#selection[1];
+      cellElement.setAttribute("role", "gridcell");
+      cellElement.className = `${cell === null ? "null" : this.#numeric[column] ? "num" : ""} ${mark?.(row, column) ?? ""} ${isSelected ? "at" : ""}`;
+      cellElement.dataset.cell = `${line},${column}`;
+      if (isSelected) cellElement.id = `${this.#id}-at`;
       const href = cell === null ? undefined : link?.(row, column);
       if (href) {
         const anchor = document.createElement("a");
         anchor.href = href;
         anchor.tabIndex = -1;
-        anchor.textContent = short(cell);
-        box.append(anchor);
+        anchor.textContent = cellPreview(cell);
+        cellElement.append(anchor);
       } else {
-        box.textContent = short(cell);
+        cellElement.textContent = cellPreview(cell);
       }
-      element.append(box);
+      element.append(cellElement);
     }
     return element;
   }
 
-  /** Draws the rows in view; `anew` also those that are there. */
-  draw(anew = false): void {
-    const first = Math.max(0, Math.floor(this.box.scrollTop / ROW) - SPARE);
-    const last = Math.min(this.#rows, first + Math.ceil(this.box.clientHeight / ROW) + 2 * SPARE);
-    for (const [line, element] of this.#made) {
-      if (!anew && line >= first && line < last) continue;
+  /** Renders the visible rows. With `force`, rows that are already in the DOM are rendered again. */
+  render(force = false): void {
+    const first = Math.max(0, Math.floor(this.element.scrollTop / ROW_HEIGHT) - OVERSCAN_ROWS);
+    const last = Math.min(this.#rowCount, first + Math.ceil(this.element.clientHeight / ROW_HEIGHT) + 2 * OVERSCAN_ROWS);
+    for (const [line, element] of this.#rendered) {
+      if (!force && line >= first && line < last) continue;
       element.remove();
-      this.#made.delete(line);
+      this.#rendered.delete(line);
     }
     const added = document.createDocumentFragment();
     for (let line = first; line < last; line++) {
-      if (this.#made.has(line)) continue;
-      const element = this.#make(line);
-      this.#made.set(line, element);
+      if (this.#rendered.has(line)) continue;
+      const element = this.#renderRow(line);
+      this.#rendered.set(line, element);
       added.append(element);
     }
-    this.#space.append(added);
-    if (this.#rows > 0) this.box.setAttribute("aria-activedescendant", `${this.#id}-at`);
+    this.#body.append(added);
+    if (this.#rowCount > 0) this.element.setAttribute("aria-activedescendant", `${this.#id}-at`);
   }
 
-  #click(event: MouseEvent): void {
+  #onClick(event: MouseEvent): void {
     const target = event.target as HTMLElement;
     const cell = target.closest<HTMLElement>("[data-cell]")?.dataset.cell;
     const column = target.closest<HTMLElement>("button[data-column]")?.dataset.column;
@@ -201,73 +205,73 @@ export class Grid {
     if (column) this.#sortBy(Number(column));
   }
 
-  /** Selects a cell by its line. */
+  /** Selects the cell at a line and column. */
   select(line: number, column: number): void {
-    const before = this.#at;
-    this.#at = [Math.min(this.#rows - 1, Math.max(0, line)), Math.min(this.options.columns.length - 1, Math.max(0, column))];
-    this.#show();
-    if (before[0] !== this.#at[0]) this.options.selected?.(this.row(this.#at[0]));
-    this.draw();
-    // Rows stay the elements that they are: a double click ends where it began.
+    const before = this.#selection;
+    this.#selection = [Math.min(this.#rowCount - 1, Math.max(0, line)), Math.min(this.options.columns.length - 1, Math.max(0, column))];
+    this.#scrollToSelection();
+    if (before[0] !== this.#selection[0]) this.options.selected?.(this.rowAt(this.#selection[0]));
+    this.render();
+    // Update the existing elements instead of replacing them, because both clicks of a double click must hit the same element.
     this.#cell(...before)?.classList.remove("at");
     this.#cell(...before)?.removeAttribute("id");
-    const cell = this.#cell(...this.#at);
+    const cell = this.#cell(...this.#selection);
     cell?.classList.add("at");
     if (cell) cell.id = `${this.#id}-at`;
   }
 
   #cell(line: number, column: number): HTMLElement | null | undefined {
-    return this.#made.get(line)?.querySelector(`[data-cell="${line},${column}"]`);
+    return this.#rendered.get(line)?.querySelector(`[data-cell="${line},${column}"]`);
   }
 
-  #show(): void {
-    const [line, column] = this.#at;
-    const top = line * ROW;
-    const [head, height] = [this.#head.offsetHeight, this.box.clientHeight];
-    if (top < this.box.scrollTop) this.box.scrollTop = top;
-    if (top + ROW > this.box.scrollTop + height - head) this.box.scrollTop = top + ROW - height + head;
+  #scrollToSelection(): void {
+    const [line, column] = this.#selection;
+    const top = line * ROW_HEIGHT;
+    const [head, height] = [this.#header.offsetHeight, this.element.clientHeight];
+    if (top < this.element.scrollTop) this.element.scrollTop = top;
+    if (top + ROW_HEIGHT > this.element.scrollTop + height - head) this.element.scrollTop = top + ROW_HEIGHT - height + head;
     const left = this.#widths.slice(0, column).reduce((sum, width) => sum + width, this.options.numbered === false ? 12 : 64);
     const width = this.#widths[column] ?? 0;
-    if (left < this.box.scrollLeft) this.box.scrollLeft = column === 0 ? 0 : left;
-    if (left + width > this.box.scrollLeft + this.box.clientWidth) this.box.scrollLeft = left + width - this.box.clientWidth;
+    if (left < this.element.scrollLeft) this.element.scrollLeft = column === 0 ? 0 : left;
+    if (left + width > this.element.scrollLeft + this.element.clientWidth) this.element.scrollLeft = left + width - this.element.clientWidth;
   }
 
   #sortBy(column: number): void {
-    // Up, down, and as it came.
-    if (this.#by === column && this.#down) [this.#by, this.#down] = [-1, false];
-    else [this.#by, this.#down] = [column, this.#by === column];
+    // Cycle through ascending, descending and unsorted.
+    if (this.#sortColumn === column && this.#isDescending) [this.#sortColumn, this.#isDescending] = [-1, false];
+    else [this.#sortColumn, this.#isDescending] = [column, this.#sortColumn === column];
     this.#sort();
-    this.#drawHead();
-    this.draw(true);
+    this.#renderHeader();
+    this.render(true);
   }
 
   #sort(): void {
-    const column = this.#by;
+    const column = this.#sortColumn;
     if (column < 0) {
       this.#order = null;
       return;
     }
     // SQLite's order: NULL, numbers, text, BLOBs.
     const rank = (cell: Cell) => (cell === null ? 0 : isNumber(cell) ? 1 : typeof cell === "string" ? 2 : 3);
-    const keys = Array.from({ length: this.#rows }, (_, row) => this.options.value(row, column));
+    const keys = Array.from({ length: this.#rowCount }, (_, row) => this.options.value(row, column));
     const ranks = Uint8Array.from(keys, rank);
-    const sign = this.#down ? -1 : 1;
-    this.#order = Int32Array.from({ length: this.#rows }, (_, row) => row).sort((a, b) => {
-      const [one, two] = [keys[a] as string, keys[b] as string];
-      const kind = (ranks[a] ?? 0) - (ranks[b] ?? 0);
-      return kind ? kind * sign : one < two ? -sign : one > two ? sign : a - b;
+    const sign = this.#isDescending ? -1 : 1;
+    this.#order = Int32Array.from({ length: this.#rowCount }, (_, row) => row).sort((a, b) => {
+      const [left, right] = [keys[a] as string, keys[b] as string];
+      const rankDifference = (ranks[a] ?? 0) - (ranks[b] ?? 0);
+      return rankDifference ? rankDifference * sign : left < right ? -sign : left > right ? sign : a - b;
     });
   }
 
-  #key(event: KeyboardEvent): void {
-    if (event.target !== this.box) return;
-    const [line, column] = this.#at;
-    const page = Math.max(1, Math.floor(this.box.clientHeight / ROW) - 2);
-    const wide = event.ctrlKey || event.metaKey;
-    const last = this.#rows - 1;
+  #onKeyDown(event: KeyboardEvent): void {
+    if (event.target !== this.element) return;
+    const [line, column] = this.#selection;
+    const page = Math.max(1, Math.floor(this.element.clientHeight / ROW_HEIGHT) - 2);
+    const hasModifier = event.ctrlKey || event.metaKey;
+    const last = this.#rowCount - 1;
     const moves: Record<string, [number, number]> = {
-      ArrowUp: [wide ? 0 : line - 1, column],
-      ArrowDown: [wide ? last : line + 1, column],
+      ArrowUp: [hasModifier ? 0 : line - 1, column],
+      ArrowDown: [hasModifier ? last : line + 1, column],
       ArrowLeft: [line, column - 1],
       ArrowRight: [line, column + 1],
       PageUp: [line - page, column],
@@ -276,18 +280,18 @@ export class Grid {
       End: [last, column],
     };
     const to = moves[event.key];
-    const row = this.row(line);
+    const row = this.rowAt(line);
     if (to) this.select(...to);
-    else if (this.#rows === 0) return;
+    else if (this.#rowCount === 0) return;
     else if (event.key === "Enter") this.options.open?.(row, column);
     else if (event.key === "Delete") this.options.clear?.(row, column);
-    else if (wide && event.key === "c" && !getSelection()?.toString()) void copy(text(this.options.value(row, column)));
-    else if (event.key === "Escape") this.box.blur();
+    else if (hasModifier && event.key === "c" && !getSelection()?.toString()) void copyToClipboard(cellText(this.options.value(row, column)));
+    else if (event.key === "Escape") this.element.blur();
     else return;
     event.preventDefault();
   }
 
-  /** Where a cell is on the screen. */
+  /** Returns a cell's position in the viewport. */
   cellBox(row: number, column: number): DOMRect | undefined {
     const line = this.#order ? this.#order.indexOf(row) : row;
     return this.#cell(line, column)?.getBoundingClientRect();

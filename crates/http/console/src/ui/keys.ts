@@ -1,6 +1,6 @@
-// Keys that hold on every page.
+// Global keyboard shortcuts.
 
-import { finder } from "./goto";
+import { activeDialog } from "./palette";
 
 const PAGES: Record<string, string> = { c: "cluster", q: "query", d: "data", b: "backup" };
 
@@ -9,23 +9,23 @@ const isTyping = (event: KeyboardEvent): boolean => {
   return target instanceof HTMLElement && (target.matches("input, textarea, select") || target.isContentEditable);
 };
 
-export function installKeys(): void {
-  let before = "";
+export function installShortcuts(): void {
+  let previousKey = "";
   addEventListener("keydown", (event) => {
     if ((event.ctrlKey || event.metaKey) && event.key.toLowerCase() === "k") {
       event.preventDefault();
-      finder.value = finder.value === "find" ? "" : "find";
+      activeDialog.value = activeDialog.value === "palette" ? "" : "palette";
       return;
     }
     if (isTyping(event) || event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog[open]")) return;
     const page = PAGES[event.key];
-    if (before === "g" && page) location.hash = page;
-    else if (event.key === "?") finder.value = "keys";
+    if (previousKey === "g" && page) location.hash = page;
+    else if (event.key === "?") activeDialog.value = "shortcuts";
     else if (event.key === "/") {
       const field = document.querySelector<HTMLElement>("main [data-search]");
       if (field) event.preventDefault();
       field?.focus();
     }
-    before = event.key;
+    previousKey = event.key;
   });
 }

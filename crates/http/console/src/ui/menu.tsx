@@ -1,4 +1,4 @@
-// Opens a small list of actions below a button.
+// A dropdown menu of actions.
 
 import { signal } from "@preact/signals";
 import type { ComponentChildren, TargetedMouseEvent } from "preact";
@@ -11,19 +11,19 @@ export interface Action {
   run?: () => void;
 }
 
-interface Open {
+interface OpenMenu {
   actions: Action[];
-  at: DOMRect;
-  from: HTMLElement;
+  anchor: DOMRect;
+  button: HTMLElement;
 }
 
-const open = signal<Open | null>(null);
+const openMenu = signal<OpenMenu | null>(null);
 
 export function MenuButton(props: { label: string; actions: () => Action[]; class?: string; children: ComponentChildren }) {
   const toggle = (event: TargetedMouseEvent<HTMLButtonElement>) => {
-    const from = event.currentTarget;
+    const button = event.currentTarget;
     event.stopPropagation();
-    open.value = open.value?.from === from ? null : { actions: props.actions(), at: from.getBoundingClientRect(), from };
+    openMenu.value = openMenu.value?.button === button ? null : { actions: props.actions(), anchor: button.getBoundingClientRect(), button };
   };
   return (
     <button type="button" class={props.class} aria-haspopup="menu" aria-label={props.label} onClick={toggle}>
@@ -40,12 +40,12 @@ export const Dots = () => (
   </svg>
 );
 
-/** Stands once in the page. */
+/** Renders the open menu. The page contains one instance, which all menu buttons share. */
 export function Menu() {
   const box = useRef<HTMLDivElement>(null);
-  const now = open.value;
+  const menu = openMenu.value;
   useEffect(() => {
-    const close = () => (open.value = null);
+    const close = () => (openMenu.value = null);
     addEventListener("click", close);
     addEventListener("resize", close);
     return () => {
@@ -53,24 +53,24 @@ export function Menu() {
       removeEventListener("resize", close);
     };
   }, []);
-  useEffect(() => box.current?.querySelector<HTMLElement>("[role=menuitem]")?.focus(), [now]);
-  if (!now) return null;
-  const move = (event: KeyboardEvent) => {
+  useEffect(() => box.current?.querySelector<HTMLElement>("[role=menuitem]")?.focus(), [menu]);
+  if (!menu) return null;
+  const onKeyDown = (event: KeyboardEvent) => {
     const items = [...(box.current?.querySelectorAll<HTMLElement>("[role=menuitem]") ?? [])];
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     if (event.key === "Escape" || event.key === "Tab") {
-      open.value = null;
-      now.from.focus();
+      openMenu.value = null;
+      menu.button.focus();
     }
     if (!step) return;
     event.preventDefault();
     items.at((items.indexOf(document.activeElement as HTMLElement) + step) % items.length)?.focus();
   };
-  const below = now.at.bottom + now.actions.length * 28 + 16 < innerHeight;
-  const place = { right: `${Math.max(8, innerWidth - now.at.right)}px`, ...(below ? { top: `${now.at.bottom + 4}px` } : { bottom: `${innerHeight - now.at.top + 4}px` }) };
+  const fitsBelow = menu.anchor.bottom + menu.actions.length * 28 + 16 < innerHeight;
+  const position = { right: `${Math.max(8, innerWidth - menu.anchor.right)}px`, ...(fitsBelow ? { top: `${menu.anchor.bottom + 4}px` } : { bottom: `${innerHeight - menu.anchor.top + 4}px` }) };
   return (
-    <div class="menu" role="menu" ref={box} style={place} onKeyDown={move}>
-      {now.actions.map(({ name, red, href, run }) =>
+    <div class="menu" role="menu" ref={box} style={position} onKeyDown={onKeyDown}>
+      {menu.actions.map(({ name, red, href, run }) =>
         href ? (
           <a role="menuitem" tabIndex={-1} href={href}>
             {name}

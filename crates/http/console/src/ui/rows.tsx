@@ -1,24 +1,24 @@
-// Puts a grid into a page.
+// Preact wrapper for `Grid`.
 
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { Grid, type GridOptions } from "./grid";
 
-/** `of` names what is shown: with another name there is a new grid. `version` changes when values or marks have. */
-export function Rows(props: { of: unknown; rows: number; version?: unknown; options: GridOptions; grid?: (grid: Grid | null) => void }) {
+/** `source` identifies the data: when it changes, a new grid is created. Change `version` to re-render values and classes. */
+export function GridView(props: { source: unknown; rows: number; version?: unknown; options: GridOptions; grid?: (grid: Grid | null) => void }) {
   const box = useRef<HTMLDivElement>(null);
   const grid = useRef<Grid | null>(null);
   useLayoutEffect(() => {
-    const made = new Grid(props.options);
-    grid.current = made;
-    box.current?.replaceChildren(made.box);
-    made.grow(props.rows);
-    props.grid?.(made);
+    const created = new Grid(props.options);
+    grid.current = created;
+    box.current?.replaceChildren(created.element);
+    created.setRowCount(props.rows);
+    props.grid?.(created);
     return () => {
-      made.end();
+      created.destroy();
       props.grid?.(null);
     };
-  }, [props.of]);
-  useLayoutEffect(() => grid.current?.grow(props.rows), [props.rows]);
-  useLayoutEffect(() => grid.current?.draw(true), [props.version]);
+  }, [props.source]);
+  useLayoutEffect(() => grid.current?.setRowCount(props.rows), [props.rows]);
+  useLayoutEffect(() => grid.current?.render(true), [props.version]);
   return <div class="result-body" ref={box} />;
 }

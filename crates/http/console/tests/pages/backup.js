@@ -1,9 +1,9 @@
-// The backup page: a copy goes out, and comes back.
+// Tests for the Backup page: download, restore and point-in-time recovery.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 
 export const backup = {
-  "backup goes out and comes back on all nodes": async ({ nodes, leader, execute, open }) => {
+  "backup can be downloaded and restored on all nodes": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
     await execute(url, "DROP TABLE IF EXISTS kept", "CREATE TABLE kept(a)", "INSERT INTO kept VALUES('before')");
     const page = await open(url);
@@ -16,17 +16,17 @@ export const backup = {
     await execute(url, "UPDATE kept SET a = 'after'");
     await page.getByLabel("File to load").setInputFiles(path);
     const dialog = page.getByRole("dialog");
-    await dialog.getByText("What is in the database now is gone, on all 3 nodes.").waitFor();
+    await dialog.getByText("All current data will be overwritten on all 3 nodes.").waitFor();
     await dialog.getByRole("button", { name: "Replace" }).click();
-    await page.getByText("is the database now.").waitFor();
+    await page.getByText("Restored the database from").waitFor();
     for (const node of Object.values(nodes)) {
-      const answer = await fetch(`${node}/db/query?level=linearizable&q=SELECT+a+FROM+kept`);
-      assert.deepEqual((await answer.json()).results[0].values, [["before"]]);
+      const response = await fetch(`${node}/db/query?level=linearizable&q=SELECT+a+FROM+kept`);
+      assert.deepEqual((await response.json()).results[0].values, [["before"]]);
     }
     page.check();
   },
 
-  "backup as SQL text holds the chosen tables; gzip is refused at once": async ({ nodes, leader, execute, open }) => {
+  "backup as SQL text contains only the selected tables, and invalid uploads are rejected": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
     await execute(url, "CREATE TABLE IF NOT EXISTS wanted(a)", "CREATE TABLE IF NOT EXISTS unwanted(a)");
     const page = await open(url);
@@ -39,28 +39,29 @@ export const backup = {
     assert.ok(text.includes("CREATE TABLE wanted") && !text.includes("unwanted"), text);
     const field = page.getByLabel("File to load");
     await field.setInputFiles({ name: "backup.gz", mimeType: "application/gzip", buffer: Buffer.from([0x1f, 0x8b, 8, 0]) });
-    await page.getByRole("alert").getByText("This file is packed with gzip. Unpack it first.").waitFor();
+    await page.getByRole("alert").getByText("This file is compressed with gzip. Decompress it first.").waitFor();
     await field.setInputFiles({ name: "bad.sql", mimeType: "text/plain", buffer: Buffer.from("CREATE TABLE half(a); CREATE TABEL x(a);") });
-    await page.getByRole("button", { name: "Run it" }).click();
+    await page.getByRole("button", { name: "Run script" }).click();
     await page.getByRole("alert").getByText(/syntax error/).waitFor();
     page.check();
   },
 
-  "backup: a wrong delete is found, and its table comes back alone": async ({ nodes, leader, execute, open }) => {
+  "backup page finds an accidental DELETE and restores only that table": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
-    // The archive begins with a copy, which an empty database has none of. What comes before it is in no list.
-    await execute(url, "CREATE TABLE IF NOT EXISTS beside(a)");
+    // The log archive starts from a base backup, and an empty database is not backed up. Entries before the base backup are
+    // not listed, so wait for it.
+    await execute(url, "CREATE TABLE IF NOT EXISTS unrelated(a)");
     let archive;
-    while (!archive?.whole_until) archive = await (await fetch(`${url}/status?key=auto_backups.archive`)).json();
+    while (!archive?.recoverable_until) archive = await (await fetch(`${url}/status?key=auto_backups.archive`)).json();
     await execute(url, "DROP TABLE IF EXISTS lost", "CREATE TABLE lost(id INTEGER PRIMARY KEY, day DATE)", "INSERT INTO lost VALUES(7, '2026-03-01')");
     await execute(url, "DELETE FROM lost");
-    await execute(url, "INSERT INTO beside VALUES('later')");
+    await execute(url, "INSERT INTO unrelated VALUES('later')");
     const page = await open(url);
     await page.getByRole("link", { name: "Backup", exact: true }).click();
-    await page.getByRole("heading", { name: "Any moment can be restored." }).waitFor();
-    await page.getByLabel("Statements with").fill("delete from LOST");
+    await page.getByRole("heading", { name: "Point-in-time recovery is available." }).waitFor();
+    await page.getByLabel("Statements containing").fill("delete from LOST");
     const entry = page.getByRole("listitem").filter({ hasText: "DELETE FROM lost" });
-    // The archive is a moment behind.
+    // The archive lags slightly behind the log, so retry the search.
     while ((await entry.count()) === 0) {
       const listed = page.waitForResponse(/quorlite.archive/);
       await page.getByRole("button", { name: "Find" }).click();
@@ -68,13 +69,13 @@ export const backup = {
     }
     await entry.getByRole("button", { name: "Before this…" }).click();
     await page.getByLabel("Table", { exact: true }).fill("lost");
-    await page.getByRole("button", { name: "Show it" }).click();
+    await page.getByRole("button", { name: "Preview" }).click();
     await page.getByText("VALUES(7,'2026-03-01')").waitFor();
-    await page.getByRole("button", { name: "Bring it back…" }).click();
-    await page.getByRole("dialog").getByRole("button", { name: "Bring it back" }).click();
-    await page.getByText("lost is as it was before entry").waitFor();
-    const answer = await fetch(`${url}/db/query?stored_dates&q=SELECT+day,(SELECT+count(*)+FROM+beside)+FROM+lost`);
-    assert.deepEqual((await answer.json()).results[0].values, [["2026-03-01", 1]]);
+    await page.getByRole("button", { name: "Restore table…" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Restore table" }).click();
+    await page.getByText("Restored lost to its state before entry").waitFor();
+    const response = await fetch(`${url}/db/query?stored_dates&q=SELECT+day,(SELECT+count(*)+FROM+unrelated)+FROM+lost`);
+    assert.deepEqual((await response.json()).results[0].values, [["2026-03-01", 1]]);
     page.check();
   },
 };

@@ -1,32 +1,32 @@
-// The home page: the sentence, the nodes, and what can be done to them.
+// Tests for the Cluster page: the health headline, the node table and cluster operations.
 import assert from "node:assert/strict";
 
 export const cluster = {
-  "cluster shows who leads and who follows": async ({ nodes, leader, open }) => {
-    const chief = await leader();
-    const page = await open(nodes[chief]);
-    await page.getByRole("heading", { name: `${chief} leads, and all 3 voters are up.` }).waitFor();
-    assert.equal(await page.title(), `${chief} leads · Quorlite`);
+  "cluster page shows the leader and the followers": async ({ nodes, leader, open }) => {
+    const leaderId = await leader();
+    const page = await open(nodes[leaderId]);
+    await page.getByRole("heading", { name: `${leaderId} is the leader, and all 3 voters are up.` }).waitFor();
+    assert.equal(await page.title(), `${leaderId} is the leader · Quorlite`);
     const table = page.getByRole("table", { name: "Nodes" });
     assert.equal(await table.getByRole("row").count(), 4);
-    await table.getByRole("row", { name: new RegExp(`^${chief}.*this node.*leader.*up to date`) }).waitFor();
+    await table.getByRole("row", { name: new RegExp(`^${leaderId}.*this node.*leader.*up to date`) }).waitFor();
     for (const title of ["Writes", "Reads", "Write latency", "Replication lag", "Disk", "Memory"]) await page.getByRole("img", { name: `${title}, last 15 minutes` }).waitFor();
     await page.getByRole("button", { name: "Raft" }).click();
     await page.getByText("commit_index", { exact: true }).waitFor();
     await page.getByRole("button", { name: "Status as JSON" }).click();
-    assert.equal(JSON.parse(await page.locator(".more pre").textContent()).store.node_id, chief);
+    assert.equal(JSON.parse(await page.locator(".more pre").textContent()).store.node_id, leaderId);
     page.check();
   },
 
-  "cluster draws how the writes of other clients fare": async ({ nodes, leader, execute, open }) => {
+  "cluster page charts the writes of other clients": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
     const page = await open(url);
     await execute(url, "CREATE TABLE IF NOT EXISTS beat(n INTEGER)");
     const heading = page.getByRole("heading", { name: /^An average write takes [\d.]+ ms$/ });
     for (let n = 0; !(await heading.isVisible()); n++) await execute(url, ["INSERT INTO beat VALUES(?)", n]);
-    await page.getByText("to reach a majority").waitFor();
-    // The node keeps the last 15 minutes: another page has them when it opens.
-    for (let kept = 0; kept < 4; kept = (await (await fetch(`${url}/quorlite/history`)).json()).samples.length);
+    await page.getByText("replication to a quorum").waitFor();
+    // The node stores 15 minutes of history, so a newly opened page has chart data immediately.
+    for (let samples = 0; samples < 4; samples = (await (await fetch(`${url}/quorlite/history`)).json()).samples.length);
     const later = await open(url);
     const lines = later.locator("figure", { has: later.getByText("Writes") }).locator("path");
     await lines.waitFor();
@@ -35,34 +35,34 @@ export const cluster = {
     later.check();
   },
 
-  "cluster hands leadership over, and says first what will happen": async ({ nodes, leader, open }) => {
-    const chief = await leader();
-    const heir = Object.keys(nodes).find((name) => name !== chief);
-    const page = await open(nodes[chief]);
-    await page.getByRole("button", { name: `What to do with ${heir}` }).click();
-    await page.getByRole("menuitem", { name: "Make it the leader…" }).click();
-    const dialog = page.getByRole("dialog", { name: `Make ${heir} the leader?` });
-    await dialog.getByText(`POST /leader?wait {"id":"${heir}"}`).waitFor();
+  "cluster page transfers leadership after a confirmation": async ({ nodes, leader, open }) => {
+    const leaderId = await leader();
+    const successor = Object.keys(nodes).find((name) => name !== leaderId);
+    const page = await open(nodes[leaderId]);
+    await page.getByRole("button", { name: `Actions for ${successor}` }).click();
+    await page.getByRole("menuitem", { name: "Make leader…" }).click();
+    const dialog = page.getByRole("dialog", { name: `Make ${successor} the leader?` });
+    await dialog.getByText(`POST /leader?wait {"id":"${successor}"}`).waitFor();
     assert.equal(await page.evaluate(() => document.activeElement.textContent), "Cancel");
-    await dialog.getByRole("button", { name: "Hand over" }).click();
-    await page.getByRole("heading", { name: `${heir} leads, and all 3 voters are up.` }).waitFor();
-    assert.equal(await leader(), heir);
+    await dialog.getByRole("button", { name: "Transfer leadership" }).click();
+    await page.getByRole("heading", { name: `${successor} is the leader, and all 3 voters are up.` }).waitFor();
+    assert.equal(await leader(), successor);
     page.check();
   },
 
-  "cluster compares replicas and makes snapshots": async ({ nodes, leader, open }) => {
-    const chief = await leader();
-    const page = await open(nodes[chief]);
-    await page.getByRole("button", { name: "Compare replicas…" }).click();
-    await page.getByRole("button", { name: "Compare", exact: true }).click();
-    await page.getByText("The replicas are being compared.").waitFor();
-    await page.getByRole("button", { name: `Snapshot ${chief}…` }).click();
-    await page.getByRole("button", { name: "Snapshot", exact: true }).click();
-    await page.getByText(`${chief} has made a snapshot.`).waitFor();
+  "cluster page starts a consistency check and takes a snapshot": async ({ nodes, leader, open }) => {
+    const leaderId = await leader();
+    const page = await open(nodes[leaderId]);
+    await page.getByRole("button", { name: "Check consistency…" }).click();
+    await page.getByRole("button", { name: "Run check", exact: true }).click();
+    await page.getByText("Consistency check started.").waitFor();
+    await page.getByRole("button", { name: "Take snapshot…" }).click();
+    await page.getByRole("button", { name: "Take snapshot", exact: true }).click();
+    await page.getByText(`Snapshot taken on ${leaderId}.`).waitFor();
     page.check();
   },
 
-  "keys lead to pages, tables and actions": async ({ nodes, leader, execute, open }) => {
+  "keyboard shortcuts open pages, tables and actions": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
     await execute(url, "CREATE TABLE IF NOT EXISTS found_by_name(a)");
     const page = await open(url);
@@ -70,7 +70,7 @@ export const cluster = {
       await page.keyboard.press("g");
       await page.keyboard.press(key);
       await page.locator(`.pages [aria-current=page]:text-is("${name}")`).waitFor();
-      // The editor takes the keys once it is there.
+      // The editor takes the focus once it has loaded, and would capture the shortcuts.
       if (key === "q") {
         await page.locator(".cm-focused").waitFor();
         await page.locator(".brand").focus();
@@ -81,10 +81,10 @@ export const cluster = {
     await page.keyboard.press("Enter");
     await page.getByRole("heading", { name: "found_by_name" }).waitFor();
     await page.keyboard.press("?");
-    await page.getByRole("dialog", { name: "Keys" }).waitFor();
+    await page.getByRole("dialog", { name: "Keyboard shortcuts" }).waitFor();
     await page.keyboard.press("Escape");
     const before = await page.evaluate(() => document.documentElement.dataset.theme);
-    await page.getByRole("button", { name: "Light or dark" }).click();
+    await page.getByRole("button", { name: "Toggle theme" }).click();
     await page.reload();
     assert.notEqual(await page.evaluate(() => document.documentElement.dataset.theme), before);
     page.check();

@@ -1,4 +1,4 @@
-// The data page: tables, a page of rows at a time, and rows that are corrected.
+// Tests for the Data page: browsing, filtering and editing tables.
 import assert from "node:assert/strict";
 
 const SCHEMA = [
@@ -30,9 +30,9 @@ async function type(page, line, column, text) {
 }
 
 export const data = {
-  "data is read a page at a time, by key": async (world) => {
+  "data page paginates by key": async (world) => {
     const { page } = await openData(world);
-    await page.getByText("1–200 of 450, by id, last first").waitFor();
+    await page.getByText("1–200 of 450, sorted by id descending").waitFor();
     assert.equal(await cell(page, 0, 0).textContent(), "450");
     await page.getByRole("button", { name: "Older ›" }).click();
     await page.getByText("201–400 of 450").waitFor();
@@ -45,7 +45,7 @@ export const data = {
     page.check();
   },
 
-  "data is filtered, and foreign keys are links": async (world) => {
+  "data page filters rows and links foreign keys": async (world) => {
     const { page } = await openData(world);
     await page.getByLabel("Filter").fill("code = 'QL7'");
     await page.keyboard.press("Enter");
@@ -60,38 +60,38 @@ export const data = {
     page.check();
   },
 
-  "data is changed together, and rows of others are left alone": async (world) => {
+  "data page saves edits together and does not overwrite concurrent changes": async (world) => {
     const { page, url } = await openData(world);
     await type(page, 0, 3, "it's here");
     await type(page, 1, 1, "QL449b");
     await cell(page, 2, 3).click();
     await page.getByRole("button", { name: "Delete row 448" }).click();
-    await page.getByText("2 cells changed, 1 row deleted, not yet written").waitFor();
+    await page.getByText("2 cells changed, 1 row deleted (unsaved)").waitFor();
     await page.getByText("UPDATE parcel SET note = 'it''s here' WHERE id = 450 AND note IS NULL;").waitFor();
-    // Somebody else was there first.
+    // Another client changes one of the rows first.
     await world.execute(url, "UPDATE parcel SET code = 'theirs' WHERE id = 449");
     await page.keyboard.press("Control+Enter");
-    await page.getByText("Row 449 was changed by somebody else. It is left as it is.").waitFor();
+    await page.getByText("Row 449 was changed by another client and was not overwritten.").waitFor();
     await cell(page, 1, 1).getByText("theirs").waitFor();
     assert.equal(await cell(page, 0, 3).textContent(), "it's here");
     assert.equal(await cell(page, 2, 0).textContent(), "447");
     page.check();
   },
 
-  "data of columns with dates and truths is shown and changed as it is stored": async (world) => {
+  "data page shows and edits date and boolean columns as stored": async (world) => {
     const { page, url } = await openData(world);
     assert.equal(await cell(page, 0, 4).textContent(), "2026-07-31 09:10");
     assert.equal(await cell(page, 0, 5).textContent(), "0");
     await type(page, 0, 4, "2026-08-01 10:00");
     await type(page, 0, 5, "1");
-    await page.getByRole("button", { name: "Write 1 row" }).click();
-    await page.getByText("1 row changed, at index").waitFor();
-    const stored = await fetch(`${url}/db/query?q=SELECT+at||typeof(at),typeof(ok)+FROM+parcel+WHERE+id=450`).then((answer) => answer.json());
+    await page.getByRole("button", { name: "Save 1 row" }).click();
+    await page.getByText("1 row changed at log index").waitFor();
+    const stored = await fetch(`${url}/db/query?q=SELECT+at||typeof(at),typeof(ok)+FROM+parcel+WHERE+id=450`).then((response) => response.json());
     assert.deepEqual(stored.results[0].values, [["2026-08-01 10:00text", "integer"]]);
     page.check();
   },
 
-  "data takes a new row, and refuses one with the server's words": async (world) => {
+  "data page inserts a row and shows constraint errors": async (world) => {
     const { page } = await openData(world);
     await page.getByRole("button", { name: "Insert row" }).click();
     const dialog = page.getByRole("dialog");
@@ -105,14 +105,14 @@ export const data = {
     page.check();
   },
 
-  "data shows how a table is made, and drops it after its name was typed": async (world) => {
+  "data page shows a table's structure and drops the table after its name is typed": async (world) => {
     const { page } = await openData(world);
-    const structure = page.getByRole("complementary", { name: "How parcel is made" });
+    const structure = page.getByRole("complementary", { name: "Structure of parcel" });
     await structure.getByText("→ box").waitFor();
     await structure.getByText("parcel_by_box").waitFor();
     await structure.getByRole("button", { name: "CREATE TABLE" }).click();
     await structure.getByText("CREATE TABLE parcel(id INTEGER PRIMARY KEY").waitFor();
-    const more = page.getByRole("button", { name: "More about parcel" });
+    const more = page.getByRole("button", { name: "Actions for parcel" });
     await more.click();
     await page.getByRole("menuitem", { name: "Drop index parcel_by_box…" }).click();
     await page.getByRole("button", { name: "Drop index" }).click();

@@ -1,55 +1,55 @@
-// Nodes die while their pages are open. Runs last: it takes the nodes away.
+// Tests that kill nodes while the console is open. They run last, because they leave nodes stopped.
 import assert from "node:assert/strict";
 
 export const failover = {
-  "a page says that the leader is gone, and who leads now": async ({ nodes, nodeMust, leader, execute, open }) => {
-    const chief = await leader();
-    const [here] = Object.keys(nodes).filter((name) => name !== chief);
-    const page = await open(nodes[here]);
-    await page.getByRole("heading", { name: `${chief} leads, and all 3 voters are up.` }).waitFor();
-    await nodeMust("kill", chief);
-    await page.getByRole("heading", { name: `${chief} does not answer.` }).waitFor();
-    await page.getByText("Writes go on. If one more voter fails, they stop.").waitFor();
+  "failover: the console reports a failed leader and its successor": async ({ nodes, controlNode, leader, execute, open }) => {
+    const leaderId = await leader();
+    const [follower] = Object.keys(nodes).filter((name) => name !== leaderId);
+    const page = await open(nodes[follower]);
+    await page.getByRole("heading", { name: `${leaderId} is the leader, and all 3 voters are up.` }).waitFor();
+    await controlNode("kill", leaderId);
+    await page.getByRole("heading", { name: `${leaderId} is unreachable.` }).waitFor();
+    await page.getByText("Writes are still available. If one more voter fails, writes will stop.").waitFor();
     await page.getByText(/Connection refused since/).waitFor();
     const successor = await leader();
-    assert.notEqual(successor, chief);
-    await execute(nodes[here], "CREATE TABLE IF NOT EXISTS after_it(a)");
-    await nodeMust("start", chief);
-    await page.getByRole("heading", { name: `${successor} leads, and all 3 voters are up.` }).waitFor();
+    assert.notEqual(successor, leaderId);
+    await execute(nodes[follower], "CREATE TABLE IF NOT EXISTS after_it(a)");
+    await controlNode("start", leaderId);
+    await page.getByRole("heading", { name: `${successor} is the leader, and all 3 voters are up.` }).waitFor();
     page.check();
   },
 
-  "a page whose own node dies keeps what it knew, and goes on at another": async ({ nodes, nodeMust, leader, open }) => {
-    const chief = await leader();
-    const page = await open(nodes[chief]);
-    await page.getByRole("heading", { name: `${chief} leads` }).waitFor();
+  "failover: the console keeps the last known state and links to other nodes when its node fails": async ({ nodes, controlNode, leader, open }) => {
+    const leaderId = await leader();
+    const page = await open(nodes[leaderId]);
+    await page.getByRole("heading", { name: `${leaderId} is the leader` }).waitFor();
     page.mayFail = true;
-    await nodeMust("kill", chief);
-    await page.getByRole("heading", { name: `${chief} does not answer this page.` }).waitFor();
+    await controlNode("kill", leaderId);
+    await page.getByRole("heading", { name: `The console cannot reach ${leaderId}.` }).waitFor();
     assert.equal(await page.getByRole("table", { name: "Nodes" }).getByRole("row").count(), 4);
-    assert.equal(await page.title(), `${chief} does not answer this page · Quorlite`);
+    assert.equal(await page.title(), `The console cannot reach ${leaderId} · Quorlite`);
     const other = page.getByRole("status").getByRole("link").first();
     const name = await other.textContent();
     page.origin = nodes[name];
     await other.click();
-    await page.getByRole("heading", { name: `${chief} does not answer.` }).waitFor();
-    await nodeMust("start", chief);
+    await page.getByRole("heading", { name: `${leaderId} is unreachable.` }).waitFor();
+    await controlNode("start", leaderId);
     page.check();
   },
 
-  "a page without a majority says what to start, and still reads": async ({ nodes, nodeMust, leader, open }) => {
-    const chief = await leader();
-    const others = Object.keys(nodes).filter((name) => name !== chief);
-    const page = await open(nodes[chief]);
+  "failover: without a quorum, the console lists the nodes to start and can still read": async ({ nodes, controlNode, leader, open }) => {
+    const leaderId = await leader();
+    const others = Object.keys(nodes).filter((name) => name !== leaderId);
+    const page = await open(nodes[leaderId]);
     await page.getByRole("heading", { name: "voters are up" }).waitFor();
     page.mayFail = true;
-    for (const name of others) await nodeMust("kill", name);
-    await page.getByRole("heading", { name: "No leader: nobody can write." }).waitFor();
-    await page.getByText(`Start ${others.join(" or ")}; one is enough.`).waitFor();
+    for (const name of others) await controlNode("kill", name);
+    await page.getByRole("heading", { name: "No leader: writes are unavailable." }).waitFor();
+    await page.getByText(`Start ${others.join(" or ")} to restore the quorum (1 needed).`).waitFor();
     await page.getByRole("link", { name: "Query", exact: true }).click();
     await page.getByRole("textbox", { name: "SQL" }).click();
     await page.keyboard.insertText("SELECT 40 + 2");
-    await page.getByRole("button", { name: "Read at level none: it needs no leader" }).click();
+    await page.getByRole("button", { name: "Switch to level none to read without a leader" }).click();
     await page.getByRole("button", { name: /^Run Ctrl/ }).click();
     await page.locator('[data-cell="0,0"]').getByText("42").waitFor();
     page.check();

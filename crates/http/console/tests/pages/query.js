@@ -1,8 +1,8 @@
-// The query page: statements, parameters, results, and what is too long for a page.
+// Tests for the Query page: statements, parameters, transactions and large results.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 
-/** Writes a text into the editor, in the place of what is there. */
+/** Replaces the editor's content. */
 async function write(page, text) {
   const editor = page.getByRole("textbox", { name: "SQL" });
   await editor.click();
@@ -11,8 +11,8 @@ async function write(page, text) {
 }
 
 /**
- * Scrolls by small steps, every tenth a jump, and answers what each costs: milliseconds of the page's thread, with layout
- * and painting. Other work on the machine does not count.
+ * Scrolls in small steps, with a jump on every tenth step, and returns the cost of each step in milliseconds. The cost is the
+ * CPU time of the page's main thread, including layout and painting, so other load on the machine does not affect it.
  */
 async function scroll(page) {
   const debug = await page.context().newCDPSession(page);
@@ -41,7 +41,7 @@ async function openQuery({ nodes, leader, open }) {
 }
 
 export const query = {
-  "query says what had no effect": async (world) => {
+  "query page reports statements that had no effect": async (world) => {
     const page = await openQuery(world);
     await write(page, "PRAGMA foreign_keys=ON");
     await run(page);
@@ -51,11 +51,11 @@ export const query = {
     await page.getByText("Done.").waitFor();
     await write(page, "UPDATE pet SET name = 'nobody' WHERE id = -1");
     await run(page);
-    await page.getByText("0 rows changed, at index").waitFor();
+    await page.getByText("0 rows changed at log index").waitFor();
     page.check();
   },
 
-  "query shows a watched result again when it changes": async (world) => {
+  "query page refreshes a watched result when it changes": async (world) => {
     const page = await openQuery(world);
     const url = world.nodes[await world.leader()];
     await world.execute(url, "DROP TABLE IF EXISTS watched", "CREATE TABLE watched(n)", "INSERT INTO watched VALUES(1)");
@@ -72,29 +72,29 @@ export const query = {
     page.check();
   },
 
-  "query runs writes as one unit, and reads with parameters": async (world) => {
+  "query page runs writes atomically and binds parameters": async (world) => {
     const page = await openQuery(world);
     await write(page, "DROP TABLE IF EXISTS pet;\nCREATE TABLE pet(id INTEGER PRIMARY KEY, name TEXT, weight REAL);\nINSERT INTO pet VALUES(9007199254740993, 'Momo', 4.5), (2, 'Rex', NULL);");
     await page.keyboard.press("Control+Shift+Enter");
-    await page.getByText("2 rows changed, at index").waitFor();
+    await page.getByText("2 rows changed at log index").waitFor();
     await write(page, "SELECT * FROM pet WHERE name = :name OR id < ?2 ORDER BY id DESC");
     await page.getByLabel("Value of :name").fill("Momo");
     await page.getByLabel("Value of ?2").fill("5");
     await page.getByLabel("Value of ?2").press("Enter");
     await page.getByText("2 rows in").waitFor();
-    // It is beyond what JavaScript's numbers hold.
+    // This value exceeds Number.MAX_SAFE_INTEGER.
     assert.equal(await cell(page, 0, 0).textContent(), "9007199254740993");
     assert.equal(await cell(page, 1, 2).textContent(), "NULL");
     await page.getByText(/^read on n\d, the leader, at level weak$/).waitFor();
     page.check();
   },
 
-  "query keeps a transaction open until it is ended": async (world) => {
+  "query page keeps a transaction open until commit or rollback": async (world) => {
     const page = await openQuery(world);
     await world.execute(page.url().split("/console")[0], "DROP TABLE IF EXISTS stock", "CREATE TABLE stock(id INTEGER PRIMARY KEY, n)", "INSERT INTO stock VALUES(1, 5)");
     const outside = async () => {
-      const answer = await page.request.get(`${page.url().split("/console")[0]}/db/query?q=SELECT n FROM stock`);
-      return (await answer.json()).results[0].values[0][0];
+      const response = await page.request.get(`${page.url().split("/console")[0]}/db/query?q=SELECT n FROM stock`);
+      return (await response.json()).results[0].values[0][0];
     };
     await write(page, "BEGIN;\nUPDATE stock SET n = n - 1;\nSELECT n FROM stock;");
     await page.keyboard.press("Control+Shift+Enter");
@@ -103,47 +103,47 @@ export const query = {
     assert.equal(await cell(page, 0, 0).textContent(), "4");
     assert.equal(await outside(), 5);
     await page.getByRole("button", { name: "Roll back" }).click();
-    await page.getByText("Nothing of the transaction was written.").waitFor();
+    await page.getByText("The transaction was rolled back.").waitFor();
     assert.equal(await outside(), 5);
-    for (const [text, answer] of [["BEGIN IMMEDIATE", "Done."], ["UPDATE stock SET n = 3", "1 row changed."], ["COMMIT", "Done."]]) {
+    for (const [text, expected] of [["BEGIN IMMEDIATE", "Done."], ["UPDATE stock SET n = 3", "1 row changed."], ["COMMIT", "Done."]]) {
       await write(page, text);
       await run(page);
-      await page.getByText(answer, { exact: true }).waitFor();
+      await page.getByText(expected, { exact: true }).waitFor();
     }
     await page.getByText("A transaction is open.").waitFor({ state: "detached" });
     assert.equal(await outside(), 3);
-    // What follows a transaction that has failed does not run by itself.
+    // Statements after a failed transaction must not run in autocommit mode.
     await write(page, "BEGIN;\nSELECT n FROM stock;");
     await page.keyboard.press("Control+Shift+Enter");
     await page.getByText("1 row in").waitFor();
     await world.execute(page.url().split("/console")[0], "UPDATE stock SET n = 7");
-    // The conflict is answered with 409.
+    // The conflict returns HTTP 409.
     page.mayFail = true;
-    for (const answer of ["database is locked", "Not run: the transaction has failed."]) {
+    for (const expected of ["database is locked", "Skipped because the transaction has failed."]) {
       await write(page, "UPDATE stock SET n = 0");
       await run(page);
-      await page.getByText(answer).waitFor();
+      await page.getByText(expected).waitFor();
     }
     page.mayFail = false;
     assert.equal(await outside(), 7);
     await page.getByRole("button", { name: "Roll back" }).click();
-    // A page that is left leaves no transaction behind.
+    // Leaving the page rolls back the open transaction.
     await write(page, "BEGIN IMMEDIATE");
     await run(page);
     await page.getByText("A transaction is open.").waitFor();
     await page.reload();
-    const began = Date.now();
+    const startedAt = Date.now();
     await world.execute(page.url().split("/console")[0], "UPDATE stock SET n = 2");
-    assert.ok(Date.now() - began < 900, "a write has waited for it");
+    assert.ok(Date.now() - startedAt < 900, "the abandoned transaction blocked a write");
     page.check();
   },
 
-  "query says what is wrong, where, and that nothing was written": async (world) => {
+  "query page shows the error, its line and the rollback": async (world) => {
     const page = await openQuery(world);
     await write(page, "CREATE TABLE half(a);\nINSERT INTO nowhere VALUES(1);");
     await page.keyboard.press("Control+Shift+Enter");
     await page.getByRole("alert").getByText("no such table: nowhere").waitFor();
-    await page.getByText("Nothing of this run was written.").waitFor();
+    await page.getByText("All statements were rolled back.").waitFor();
     assert.match(await page.locator(".cm-failed").textContent(), /INSERT INTO nowhere/);
     await write(page, "SELECT * FROM half");
     await run(page);
@@ -151,7 +151,7 @@ export const query = {
     page.check();
   },
 
-  "query explains, draws bars, copies and saves": async (world) => {
+  "query page shows plans and charts, and copies results": async (world) => {
     const page = await openQuery(world);
     await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
     await write(page, "WITH t(city, n) AS (VALUES('Gent, BE', 3), ('Turku', 7)) SELECT * FROM t");
@@ -166,25 +166,25 @@ export const query = {
     await page.getByRole("menuitem", { name: "Copy as CSV" }).click();
     await page.getByText("2 rows copied.").waitFor();
     assert.equal(await pasted(), 'city,n\r\n"Gent, BE",3\r\nTurku,7\r\n');
-    await page.getByRole("button", { name: "Request as curl" }).click();
+    await page.getByRole("button", { name: "Copy as curl" }).click();
     await page.getByText("Copied as a curl command.").waitFor();
     assert.match(await pasted(), /^curl -H 'Content-Type: application\/json' --data-binary '\["WITH .*\/db\/query\?level=weak/);
     page.check();
   },
 
-  "query scrolls through 100,000 rows without a pause": async (world) => {
+  "query page scrolls smoothly through 100,000 rows": async (world) => {
     const page = await openQuery(world);
     const row = "i, 'QL' || i, i * 7 % 384, i * 31 % 20000, 'waiting', 40 + i % 9400, '2026-07-31 09:36', NULL, 'second reminder sent'";
     await write(page, `WITH RECURSIVE k(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM k WHERE i < 100500) SELECT ${row} FROM k`);
     await run(page);
-    await page.getByText("There are more: Download gets them all.").waitFor();
+    await page.getByText("Result truncated. Use Download to get all rows.").waitFor();
     await page.getByText("First 100,000 rows in").waitFor();
     const costs = await scroll(page);
-    const most = Math.max(...costs);
-    console.log(`     a step of scrolling takes ${(costs.reduce((sum, cost) => sum + cost) / costs.length).toFixed(1)} ms, the longest ${most.toFixed(1)} ms`);
-    assert.ok(most < 50, `a step took ${most} ms`);
+    const slowest = Math.max(...costs);
+    console.log(`     scroll step: mean ${(costs.reduce((sum, cost) => sum + cost) / costs.length).toFixed(1)} ms, max ${slowest.toFixed(1)} ms`);
+    assert.ok(slowest < 50, `a step took ${slowest} ms`);
     const rows = await page.locator(".grid-row").count();
-    assert.ok(rows > 10 && rows < 80, `${rows} rows exist`);
+    assert.ok(rows > 10 && rows < 80, `${rows} rows are in the DOM`);
     await page.locator(".grid").focus();
     await page.keyboard.press("End");
     assert.equal(await cell(page, 99_999, 0).textContent(), "100000");
@@ -196,21 +196,21 @@ export const query = {
     page.check();
   },
 
-  "query lists what runs on the node, and ends it": async (world) => {
+  "query page lists and cancels running queries": async (world) => {
     const page = await openQuery(world);
     await write(page, "WITH RECURSIVE endless(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM endless) SELECT count(*) FROM endless");
     await run(page);
     await page.getByRole("button", { name: /^Running/ }).click();
-    await page.locator(".reads li", { hasText: "endless" }).getByRole("button", { name: "End it" }).click();
-    await page.getByText("query was ended by an operator").waitFor();
+    await page.locator(".reads li", { hasText: "endless" }).getByRole("button", { name: "Cancel" }).click();
+    await page.getByText("query was canceled by an operator").waitFor();
     await page.getByRole("button", { name: /^Run Ctrl/ }).click();
     await page.getByRole("button", { name: "Stop" }).click();
-    await page.getByText("Ended by you.").waitFor();
-    await page.getByText("No read runs on this node.").waitFor();
+    await page.getByText("Canceled.", { exact: true }).waitFor();
+    await page.getByText("No queries are running on this node.").waitFor();
     page.check();
   },
 
-  "query keeps texts, and gives them back with the arrow": async (world) => {
+  "query page stores the history and recalls it with the up arrow": async (world) => {
     const page = await openQuery(world);
     for (const text of ["SELECT 'one'", "SELECT 'two'"]) {
       await write(page, text);

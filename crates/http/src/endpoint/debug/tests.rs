@@ -1,20 +1,20 @@
-//! The samples of a real node.
+//! Tests the metrics history of a real node.
 
 use std::sync::Arc;
 
-use super::{History, SAMPLES_MAX};
-use crate::tests::World;
+use super::{MetricsHistory, SAMPLES_MAX};
+use crate::tests::TestServer;
 
 #[tokio::test]
-async fn the_latest_samples_are_kept() {
-    let world = World::leading().await;
-    let created = world.post("/db/execute", "[\"CREATE TABLE t(a)\"]").await;
+async fn history_retains_at_most_the_maximum_number_of_samples() {
+    let server = TestServer::start_leader().await;
+    let created = server.post("/db/execute", "[\"CREATE TABLE t(a)\"]").await;
     assert_eq!(created.status, 200);
     for _ in 0..SAMPLES_MAX + 2 {
-        History::sample(&world.api);
+        MetricsHistory::record_sample(&server.api);
     }
-    let answered = world.get("/quorlite/history").await;
-    let history: serde_json::Value = serde_json::from_str(&answered.body).unwrap();
+    let response = server.get("/quorlite/history").await;
+    let history: serde_json::Value = serde_json::from_str(&response.body).unwrap();
     let samples = history["samples"].as_array().unwrap();
     assert_eq!(samples.len(), SAMPLES_MAX);
     let last = samples.last().unwrap();
@@ -26,9 +26,9 @@ async fn the_latest_samples_are_kept() {
 }
 
 #[tokio::test]
-async fn a_node_that_is_not_open_has_nothing_to_tell() {
-    let world = World::closed();
-    History::sample(&Arc::clone(&world.api));
-    let answered = world.get("/quorlite/history").await;
-    assert!(answered.body.contains("\"samples\":[]"), "{}", answered.body);
+async fn history_is_empty_until_the_store_is_open() {
+    let server = TestServer::with_unopened_store();
+    MetricsHistory::record_sample(&Arc::clone(&server.api));
+    let response = server.get("/quorlite/history").await;
+    assert!(response.body.contains("\"samples\":[]"), "{}", response.body);
 }

@@ -1,13 +1,13 @@
-//! The form of a page.
+//! Tests the Prometheus text format.
 
-use super::{Kind, Page};
+use super::{MetricType, MetricsPage};
 
 #[test]
-fn a_page_is_families_of_samples() {
-    let mut page = Page::default();
-    page.one("a_total", Kind::Counter, "How many.", 3);
-    page.family("b_seconds", Kind::Histogram, "How long.");
-    page.histogram(
+fn renders_counters_and_histograms() {
+    let mut page = MetricsPage::default();
+    page.write_unlabeled("a_total", MetricType::Counter, "How many.", 3);
+    page.begin_family("b_seconds", MetricType::Histogram, "How long.");
+    page.write_histogram(
         "b_seconds",
         &[("stage", "x\"y\\z\n")],
         &[50, 1_000],

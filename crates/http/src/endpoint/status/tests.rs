@@ -1,11 +1,11 @@
-//! Selection and sizes.
+//! Tests subtree selection and size formatting.
 
 use serde_json::json;
 
-use super::{select, size_text};
+use super::{format_size, select_subtree};
 
 #[test]
-fn keys_select_sub_trees() {
+fn key_parameter_selects_a_subtree_of_the_status() {
     let tree = json!({"store": {"raft": {"state": "Leader", "term": 3}}, "list": [1]});
     for (key, expected) in [
         ("store.raft.state", json!("Leader")),
@@ -16,12 +16,12 @@ fn keys_select_sub_trees() {
         ("nothing.at.all", json!({})),
         ("", json!({})),
     ] {
-        assert_eq!(select(tree.clone(), key), expected, "{key}");
+        assert_eq!(select_subtree(tree.clone(), key), expected, "{key}");
     }
 }
 
 #[test]
-fn sizes_for_people() {
+fn sizes_are_human_readable() {
     for (bytes, text) in [
         (0, "0 B"),
         (999, "999 B"),
@@ -30,6 +30,6 @@ fn sizes_for_people() {
         (25_000, "25 kB"),
         (1_500_000_000, "1.5 GB"),
     ] {
-        assert_eq!(size_text(bytes), text);
+        assert_eq!(format_size(bytes), text);
     }
 }

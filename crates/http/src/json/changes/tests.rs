@@ -4,10 +4,10 @@ use command::changes::{Change, ChangeGroup, ChangeKind, ChangedTable};
 use command::request::{Cell, Value};
 use service::changes::ChangeSelection;
 
-use super::{Feed, Parts, View};
-use crate::json::writer::{Pretty, Writer};
+use super::{ChangeView, FeedEncoder, PartCounter};
+use crate::json::writer::{JsonWriter, Pretty};
 
-fn group(changes: Vec<Change>, has_more: bool) -> ChangeGroup {
+fn make_group(changes: Vec<Change>, has_more: bool) -> ChangeGroup {
     let table = |name: &str| ChangedTable {
         name: name.to_owned(),
         columns: vec!["id".to_owned(), "raw".to_owned()],
@@ -22,7 +22,7 @@ fn group(changes: Vec<Change>, has_more: bool) -> ChangeGroup {
     }
 }
 
-fn row(table: u32, values: [Option<Value>; 2]) -> Change {
+fn make_insert(table: u32, values: [Option<Value>; 2]) -> Change {
     Change {
         kind: ChangeKind::Insert.into(),
         table,
@@ -32,7 +32,7 @@ fn row(table: u32, values: [Option<Value>; 2]) -> Change {
     }
 }
 
-fn schema(sql: &str) -> Change {
+fn make_schema_change(sql: &str) -> Change {
     Change {
         kind: ChangeKind::Schema.into(),
         sql: sql.to_owned(),
@@ -40,60 +40,66 @@ fn schema(sql: &str) -> Change {
     }
 }
 
-fn texts(feed: &mut Feed, group: &ChangeGroup) -> Vec<(String, Option<u64>)> {
+fn encode_messages(feed: &mut FeedEncoder, group: &ChangeGroup) -> Vec<(String, Option<u64>)> {
     let text = |json: Vec<u8>| String::from_utf8(json).unwrap();
-    let messages = feed.messages(group).into_iter();
+    let messages = feed.encode_group(group).into_iter();
     messages
         .map(|message| (text(message.json), message.resumes_after))
         .collect()
 }
 
 #[test]
-fn a_write_is_one_message() {
+fn single_row_insert_is_encoded_as_one_message() {
     let values = [
         Some(Value::Real(1.0)),
         Some(Value::Blob(vec![0xde, 0xad, 0xbe, 0xef].into())),
     ];
     let expected = r#"{"index":812,"commit_timestamp":1785500000123,"events":[{"op":"INSERT","table":"orders","new_row_id":5,"after":{"id":1,"raw":"3q2+7w=="}}]}"#;
-    let mut feed = Feed::new(View::all());
+    let mut feed = FeedEncoder::new(ChangeView::all());
     assert_eq!(
-        texts(&mut feed, &group(vec![row(0, values)], false)),
+        encode_messages(&mut feed, &make_group(vec![make_insert(0, values)], false)),
         [(expected.to_owned(), Some(812))]
     );
 }
 
 #[test]
 fn an_entry_with_several_messages_has_numbered_parts() {
-    let view = View {
+    let view = ChangeView {
         tables: Box::new(|table| table == "orders"),
-        has_schema: true,
+        includes_schema: true,
         row_ids_only: true,
     };
-    let mut feed = Feed::new(view);
-    let first = group(vec![row(0, [None, None]), schema("CREATE TABLE x(a)")], true);
-    let told = texts(&mut feed, &first);
-    assert!(told[0].0.ends_with(r#""new_row_id":5}],"part":1}"#), "{told:?}");
+    let mut feed = FeedEncoder::new(view);
+    let first = make_group(
+        vec![make_insert(0, [None, None]), make_schema_change("CREATE TABLE x(a)")],
+        true,
+    );
+    let messages = encode_messages(&mut feed, &first);
+    assert!(messages[0].0.ends_with(r#""new_row_id":5}],"part":1}"#), "{messages:?}");
     assert_eq!(
-        told[1],
+        messages[1],
         (r#"{"schema":812,"sql":"CREATE TABLE x(a)","part":2}"#.to_owned(), None)
     );
-    // Nothing of it is for this client, who waits for the end.
-    let told = texts(&mut feed, &group(vec![row(1, [None, None])], false));
+    // The client sees nothing in this group, but still needs the entry's last part.
+    let messages = encode_messages(&mut feed, &make_group(vec![make_insert(1, [None, None])], false));
     let expected = r#"{"index":812,"commit_timestamp":1785500000123,"events":[],"part":3,"last":true}"#;
-    assert_eq!(told, [(expected.to_owned(), Some(812))]);
-    assert_eq!(texts(&mut feed, &group(vec![row(1, [None, None])], false)), []);
+    assert_eq!(messages, [(expected.to_owned(), Some(812))]);
+    assert_eq!(
+        encode_messages(&mut feed, &make_group(vec![make_insert(1, [None, None])], false)),
+        []
+    );
 }
 
 #[test]
-fn a_webhook_can_tell_the_parts_of_a_write() {
-    let (view, mut parts) = (View::all(), Parts::default());
+fn webhook_messages_have_numbered_parts() {
+    let (view, mut parts) = (ChangeView::all(), PartCounter::default());
     let mut write = |rows: Vec<Change>, has_more| {
-        let mut json = Writer::new(Pretty::No);
-        view.write_group(&mut json, &group(rows, has_more), &mut parts);
+        let mut json = JsonWriter::new(Pretty::No);
+        view.write_group(&mut json, &make_group(rows, has_more), &mut parts);
         let json = String::from_utf8(json.out).unwrap();
         json.split_once(']').map(|(_, end)| end.to_owned())
     };
-    let row = || vec![row(0, [None, None])];
+    let row = || vec![make_insert(0, [None, None])];
     assert_eq!(write(row(), true).unwrap(), ",\"part\":1}");
     assert_eq!(write(Vec::new(), true), None);
     assert_eq!(write(Vec::new(), false).unwrap(), ",\"part\":2,\"last\":true}");
@@ -101,7 +107,7 @@ fn a_webhook_can_tell_the_parts_of_a_write() {
 }
 
 #[test]
-fn messages_take_no_more_memory_than_was_counted() {
+fn messages_fit_in_the_estimated_memory() {
     let text = |text: &str| Some(Value::Text(text.repeat(1000)));
     let rows = [
         [text("\0"), text("\u{2028}")],
@@ -109,15 +115,15 @@ fn messages_take_no_more_memory_than_was_counted() {
         [None, Some(Value::Blob(vec![0; 1000].into()))],
     ];
     for values in rows {
-        let mut update = row(0, values);
+        let mut update = make_insert(0, values);
         (update.old_row_id, update.new_row_id) = (i64::MIN, i64::MIN);
         update.before = update.after.clone();
-        let mut group = group(vec![update.clone(), schema("<"), update], true);
+        let mut group = make_group(vec![update.clone(), make_schema_change("<"), update], true);
         group.index = u64::MAX;
         for name in ["id".to_owned(), "<".repeat(5000)] {
             group.tables[0].columns[0] = name;
-            let mut feed = Feed::new(View::all());
-            let bytes: usize = feed.messages(&group).iter().map(|message| message.json.len()).sum();
+            let mut feed = FeedEncoder::new(ChangeView::all());
+            let bytes: usize = feed.encode_group(&group).iter().map(|message| message.json.len()).sum();
             assert!(2 * bytes <= feed.view.output_bytes(&group), "{bytes}");
         }
     }

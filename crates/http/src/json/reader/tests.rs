@@ -1,23 +1,23 @@
-//! The grammar, the values, and every way to be wrong.
+//! Tests the request grammar, parameter values and parse errors.
 
 use command::request::{Parameter, RowCondition, Statement, Value};
 
-use super::{Malformed, statements};
+use super::{ParseError, parse_statements};
 
-fn read(body: &str) -> Vec<Statement> {
-    statements(body.as_bytes()).unwrap_or_else(|malformed| panic!("{body}: {malformed}"))
+fn parse_valid_body(body: &str) -> Vec<Statement> {
+    parse_statements(body.as_bytes()).unwrap_or_else(|error| panic!("{body}: {error}"))
 }
 
-fn wrong(body: &str) -> String {
-    match statements(body.as_bytes()) {
+fn parse_error_message(body: &str) -> String {
+    match parse_statements(body.as_bytes()) {
         Ok(statements) => panic!("{body}: {statements:?}"),
-        Err(malformed) => malformed.to_string(),
+        Err(error) => error.to_string(),
     }
 }
 
-/// The one value of `[["", VALUE]]`.
-fn value(json: &str) -> Option<Value> {
-    let mut statements = read(&format!(r#"[["s",{json}]]"#));
+/// Parses `json` as the only parameter of a statement.
+fn parse_single_parameter(json: &str) -> Option<Value> {
+    let mut statements = parse_valid_body(&format!(r#"[["s",{json}]]"#));
     let statement = statements.remove(0);
     assert_eq!(statement.parameters.len(), 1, "{json}");
     assert_eq!(statement.parameters[0].name, "", "{json}");
@@ -37,7 +37,7 @@ fn string(text: &str) -> Option<Value> {
 }
 
 #[test]
-fn both_forms_mix() {
+fn plain_and_parameterized_statements_can_be_mixed() {
     let body = r#" ["CREATE TABLE pet (id INTEGER PRIMARY KEY)",
         ["INSERT INTO pet(nick, weight) VALUES(?, ?)", "Momo", 4.25],
         ["INSERT INTO pet(nick, weight) VALUES(:n, :w)", {"n": "Rex", "w": null}],
@@ -69,18 +69,18 @@ fn both_forms_mix() {
         Statement::new("SELECT count(*) FROM pet"),
         Statement::new(""),
     ];
-    assert_eq!(read(body), expected);
+    assert_eq!(parse_valid_body(body), expected);
 }
 
 #[test]
-fn bytes_after_the_closing_bracket_do_not_count() {
+fn bytes_after_the_closing_bracket_are_ignored() {
     for body in [r#"["a"]"#, r#"["a"] garbage"#, r#"["a"]]"#, "[\"a\"]\n", "[\"a\"]\0"] {
-        assert_eq!(read(body), [Statement::new("a")], "{body}");
+        assert_eq!(parse_valid_body(body), [Statement::new("a")], "{body}");
     }
 }
 
 #[test]
-fn wrong_bodies() {
+fn rejects_invalid_bodies() {
     for (body, text) in [
         ("", "invalid JSON body"),
         ("  ", "invalid JSON body"),
@@ -133,12 +133,12 @@ fn wrong_bodies() {
         ("[]", "no statements"),
         (" [ ] ", "no statements"),
     ] {
-        assert_eq!(wrong(body), text, "{body}");
+        assert_eq!(parse_error_message(body), text, "{body}");
     }
 }
 
 #[test]
-fn wrong_parameters() {
+fn rejects_invalid_parameters() {
     for (json, text) in [
         ("[\"a\"]", "unsupported type string"),
         ("[1,true]", "unsupported type bool"),
@@ -156,12 +156,12 @@ fn wrong_parameters() {
         ("-1e999", "invalid number -1e999"),
         ("{\"a\":1e999}", "invalid number 1e999"),
     ] {
-        assert_eq!(wrong(&format!("[[\"s\",{json}]]")), text, "{json}");
+        assert_eq!(parse_error_message(&format!("[[\"s\",{json}]]")), text, "{json}");
     }
 }
 
 #[test]
-fn numbers_are_judged_by_their_literal() {
+fn number_type_depends_on_the_literal() {
     for (json, expected) in [
         ("0", integer(0)),
         ("-0", integer(0)),
@@ -179,12 +179,12 @@ fn numbers_are_judged_by_their_literal() {
         ("false", integer(0)),
         ("null", None),
     ] {
-        assert_eq!(value(json), expected, "{json}");
+        assert_eq!(parse_single_parameter(json), expected, "{json}");
     }
 }
 
 #[test]
-fn blob_literals() {
+fn hex_literals_and_byte_arrays_become_blobs() {
     for (json, expected) in [
         (r#""x'00ff'""#, blob(b"\x00\xff")),
         (r#""X'aBCd'""#, blob(b"\xab\xcd")),
@@ -199,7 +199,7 @@ fn blob_literals() {
         ("[]", blob(b"")),
         ("[ 0 , 255 ]", blob(b"\x00\xff")),
     ] {
-        assert_eq!(value(json), expected, "{json}");
+        assert_eq!(parse_single_parameter(json), expected, "{json}");
     }
 }
 
@@ -216,19 +216,22 @@ fn strings_are_unescaped() {
         (r#""\ud83e\ud83e\udd80""#, "\u{fffd}🦀"),
         ("\"grün 🦀\"", "grün 🦀"),
     ] {
-        assert_eq!(value(json), string(text), "{json}");
+        assert_eq!(parse_single_parameter(json), string(text), "{json}");
     }
 }
 
 #[test]
-fn bytes_that_are_no_utf8_become_replacements() {
-    assert_eq!(statements(b"[\"a\xffb\"]").unwrap(), [Statement::new("a\u{fffd}b")]);
-    assert_eq!(statements(b"\xff[\"a\"]"), Err(Malformed::Json));
+fn invalid_utf8_becomes_replacement_characters() {
+    assert_eq!(
+        parse_statements(b"[\"a\xffb\"]").unwrap(),
+        [Statement::new("a\u{fffd}b")]
+    );
+    assert_eq!(parse_statements(b"\xff[\"a\"]"), Err(ParseError::Json));
 }
 
 #[test]
-fn objects_are_named_parameters_in_their_order() {
-    let statements = read(r#"[["s", 1, {"b": 2, "a": 3}, 4, {}, {"c": [5]}]]"#);
+fn object_members_become_named_parameters_in_order() {
+    let statements = parse_valid_body(r#"[["s", 1, {"b": 2, "a": 3}, 4, {}, {"c": [5]}]]"#);
     assert_eq!(
         statements[0].parameters,
         [
@@ -239,7 +242,7 @@ fn objects_are_named_parameters_in_their_order() {
             Parameter::named("c", blob(&[5])),
         ]
     );
-    let statements = read(r#"[["s", 0, {"a": 1, "b": 2, "a": 3}, {"a": 4}]]"#);
+    let statements = parse_valid_body(r#"[["s", 0, {"a": 1, "b": 2, "a": 3}, {"a": 4}]]"#);
     assert_eq!(
         statements[0].parameters,
         [
@@ -252,31 +255,36 @@ fn objects_are_named_parameters_in_their_order() {
 }
 
 #[test]
-fn depth_is_bounded_without_recursion() {
+fn deeply_nested_json_is_rejected_without_a_stack_overflow() {
     let deep = format!("[[\"s\",{}", "[".repeat(1_000_000));
-    assert_eq!(wrong(&deep), "invalid JSON body");
+    assert_eq!(parse_error_message(&deep), "invalid JSON body");
     let nested = format!("[[\"s\",{}{}]]", "[".repeat(5000), "]".repeat(5000));
-    assert_eq!(wrong(&nested), "unsupported type []interface {}");
+    assert_eq!(parse_error_message(&nested), "unsupported type []interface {}");
 }
 
 #[test]
-fn every_prefix_of_a_body_is_wrong_and_none_panics() {
+fn every_truncated_body_is_rejected_without_panicking() {
     let body = r#"["a\u00e9", ["b", 1.5e3, -7, true, null, {"n": "x'00'", "m": [1, 2]}, [3]]]"#;
     for end in (0..body.len()).filter(|end| body.is_char_boundary(*end)) {
-        assert_eq!(wrong(&body[..end]), "invalid JSON body", "{}", &body[..end]);
+        assert_eq!(
+            parse_error_message(&body[..end]),
+            "invalid JSON body",
+            "{}",
+            &body[..end]
+        );
     }
-    assert_eq!(read(body).len(), 2);
+    assert_eq!(parse_valid_body(body).len(), 2);
 }
 
 #[test]
-fn an_object_may_have_a_condition() {
+fn statement_object_may_have_a_row_count_condition() {
     let body = r#"[{"sql": "UPDATE t SET a=? WHERE b=:b", "params": [1, {"b": 2}], "rows": 1},
         {"min_rows": 2, "params": {"a": null}, "sql": "DELETE FROM t WHERE a IS :a"}, {"sql": "SELECT 1", "params": []}]"#;
-    let mut update = read(r#"[["UPDATE t SET a=? WHERE b=:b", 1, {"b": 2}]]"#).remove(0);
+    let mut update = parse_valid_body(r#"[["UPDATE t SET a=? WHERE b=:b", 1, {"b": 2}]]"#).remove(0);
     update.condition = Some(RowCondition { min: 1, max: Some(1) });
-    let mut delete = read(r#"[["DELETE FROM t WHERE a IS :a", {"a": null}]]"#).remove(0);
+    let mut delete = parse_valid_body(r#"[["DELETE FROM t WHERE a IS :a", {"a": null}]]"#).remove(0);
     delete.condition = Some(RowCondition { min: 2, max: None });
-    assert_eq!(read(body), [update, delete, Statement::new("SELECT 1")]);
+    assert_eq!(parse_valid_body(body), [update, delete, Statement::new("SELECT 1")]);
     for body in [
         r#"[{}]"#,
         r#"[{"rows":1}]"#,
@@ -286,6 +294,6 @@ fn an_object_may_have_a_condition() {
         r#"[{"sql":"a","row":1}]"#,
         r#"[{"sql":"a","params":1}]"#,
     ] {
-        assert_eq!(statements(body.as_bytes()), Err(Malformed::Object), "{body}");
+        assert_eq!(parse_statements(body.as_bytes()), Err(ParseError::Object), "{body}");
     }
 }

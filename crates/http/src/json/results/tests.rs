@@ -1,15 +1,15 @@
-//! Answers, byte for byte: every example of the specification, and what streaming adds.
+//! Byte-exact tests of result encoding, covering rqlite's format and streaming.
 
 use std::ops::ControlFlow;
 use std::time::Duration;
 
 use CellRef::{Blob, Integer, Null, Real, Text};
-use command::request::{Cell, Changes, OutcomeKind, Row, Rows, StatementResult, Value, WriteReply};
-use command::rows::{CellRef, Columns, End, RowSink};
+use command::request::{Cell, OutcomeKind, ResultSet, Row, StatementResult, Value, WriteCounters, WriteReply};
+use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 
-use super::{Form, Results, Style, Tail};
+use super::{ElementShape, ResponseStyle, ResponseTail, ResultsWriter};
 
-const PLAIN: Style = Style {
+const PLAIN_STYLE: ResponseStyle = ResponseStyle {
     pretty: false,
     timings: false,
     associative: false,
@@ -19,12 +19,12 @@ const PLAIN: Style = Style {
     stored_dates: false,
 };
 
-const ASSOCIATIVE: Style = Style {
+const ASSOCIATIVE_STYLE: ResponseStyle = ResponseStyle {
     associative: true,
-    ..PLAIN
+    ..PLAIN_STYLE
 };
 
-fn columns(named: &[(&str, &str)]) -> Columns {
+fn make_columns(named: &[(&str, &str)]) -> Columns {
     Columns {
         names: named.iter().map(|(name, _)| (*name).to_owned()).collect(),
         types: named.iter().map(|(_, kind)| (*kind).to_owned()).collect(),
@@ -32,86 +32,92 @@ fn columns(named: &[(&str, &str)]) -> Columns {
     }
 }
 
-fn show(sink: &mut impl RowSink, named: &[(&str, &str)], rows: &[&[CellRef<'_>]]) {
-    assert!(sink.columns(&columns(named)).is_continue());
+fn write_result(sink: &mut impl RowSink, named: &[(&str, &str)], rows: &[&[CellRef<'_>]]) {
+    assert!(sink.columns(&make_columns(named)).is_continue());
     for row in rows {
         if sink.row(row).is_break() {
             return;
         }
     }
-    assert!(sink.end(End::Complete, Duration::ZERO).is_continue());
+    assert!(sink.end(ResultEnd::Complete, Duration::ZERO).is_continue());
 }
 
-fn text(results: Results, tail: &Tail) -> String {
+fn finish_to_string(results: ResultsWriter, tail: &ResponseTail) -> String {
     String::from_utf8(results.finish(tail).unwrap()).unwrap()
 }
 
-fn one(style: Style, named: &[(&str, &str)], rows: &[&[CellRef<'_>]]) -> String {
-    let mut results = Results::new(style, Form::Query);
-    show(&mut results, named, rows);
-    text(results, &Tail::default())
+fn encode_result(style: ResponseStyle, named: &[(&str, &str)], rows: &[&[CellRef<'_>]]) -> String {
+    let mut results = ResultsWriter::new(style, ElementShape::Query);
+    write_result(&mut results, named, rows);
+    finish_to_string(results, &ResponseTail::default())
 }
 
-/// The only cell of the only row.
-fn value(style: Style, declared: &str, cell: CellRef<'_>) -> String {
-    let answer = one(style, &[("c", declared)], &[&[cell]]);
-    let (_, rest) = answer.split_once(r#""values":[["#).unwrap();
+/// Encodes a result with a single cell, and returns the JSON of that cell.
+fn encode_cell(style: ResponseStyle, declared: &str, cell: CellRef<'_>) -> String {
+    let response = encode_result(style, &[("c", declared)], &[&[cell]]);
+    let (_, rest) = response.split_once(r#""values":[["#).unwrap();
     rest.strip_suffix("]]}]}").unwrap().to_owned()
 }
 
-const PET: &[(&str, &str)] = &[("id", "integer"), ("nick", "text"), ("weight", "real"), ("pic", "blob")];
+const PET_COLUMNS: &[(&str, &str)] = &[("id", "integer"), ("nick", "text"), ("weight", "real"), ("pic", "blob")];
 
 #[test]
-fn a_query_result() {
-    let answer = one(
-        PLAIN,
-        PET,
+fn encodes_a_query_result() {
+    let response = encode_result(
+        PLAIN_STYLE,
+        PET_COLUMNS,
         &[
             &[Integer(1), Text(b"Momo"), Real(4.25), Null],
             &[Integer(2), Text(b"Rex"), Null, Blob(b"\x89PNG")],
         ],
     );
     assert_eq!(
-        answer,
+        response,
         r#"{"results":[{"columns":["id","nick","weight","pic"],"types":["integer","text","real","blob"],"values":[[1,"Momo",4.25,null],[2,"Rex",null,"iVBORw=="]]}]}"#
     );
 }
 
 #[test]
-fn no_rows_no_values() {
+fn result_without_rows_omits_values() {
     assert_eq!(
-        one(PLAIN, &PET[..2], &[]),
+        encode_result(PLAIN_STYLE, &PET_COLUMNS[..2], &[]),
         r#"{"results":[{"columns":["id","nick"],"types":["integer","text"]}]}"#
     );
     assert_eq!(
-        one(ASSOCIATIVE, &PET[..2], &[]),
+        encode_result(ASSOCIATIVE_STYLE, &PET_COLUMNS[..2], &[]),
         r#"{"results":[{"types":{"id":"integer","nick":"text"},"rows":[]}]}"#
     );
-    assert_eq!(one(PLAIN, &[], &[]), r#"{"results":[{}]}"#);
-    assert_eq!(one(ASSOCIATIVE, &[], &[]), r#"{"results":[{"rows":[]}]}"#);
+    assert_eq!(encode_result(PLAIN_STYLE, &[], &[]), r#"{"results":[{}]}"#);
+    assert_eq!(
+        encode_result(ASSOCIATIVE_STYLE, &[], &[]),
+        r#"{"results":[{"rows":[]}]}"#
+    );
 }
 
 #[test]
-fn nothing_to_answer() {
+fn no_statements_produce_an_empty_result_list() {
     assert_eq!(
-        text(Results::new(PLAIN, Form::Query), &Tail::default()),
+        finish_to_string(
+            ResultsWriter::new(PLAIN_STYLE, ElementShape::Query),
+            &ResponseTail::default()
+        ),
         r#"{"results":[]}"#
     );
 }
 
 #[test]
-fn associative_keys_are_sorted_and_the_last_of_a_name_wins() {
+fn associative_keys_are_sorted_and_the_last_duplicate_wins() {
     assert_eq!(
-        one(
-            ASSOCIATIVE,
+        encode_result(
+            ASSOCIATIVE_STYLE,
             &[("nick", "text"), ("id", "integer")],
             &[&[Text(b"Momo"), Integer(1)], &[Text(b"Rex"), Integer(2)]]
         ),
         r#"{"results":[{"types":{"id":"integer","nick":"text"},"rows":[{"id":1,"nick":"Momo"},{"id":2,"nick":"Rex"}]}]}"#
     );
     assert_eq!(
-        one(
-            ASSOCIATIVE,
+        encode_result(
+            ASSOCIATIVE_STYLE,
             &[("id", "integer"), ("<", ""), ("B", ""), ("id", "real")],
             &[&[Integer(1), Null, Null, Real(2.5)]]
         ),
@@ -120,17 +126,21 @@ fn associative_keys_are_sorted_and_the_last_of_a_name_wins() {
 }
 
 #[test]
-fn duplicate_names_are_kept_in_arrays() {
+fn duplicate_column_names_are_kept_in_the_array_format() {
     assert_eq!(
-        one(PLAIN, &[("id", "integer"), ("id", "text")], &[&[Integer(1), Null]]),
+        encode_result(
+            PLAIN_STYLE,
+            &[("id", "integer"), ("id", "text")],
+            &[&[Integer(1), Null]]
+        ),
         r#"{"results":[{"columns":["id","id"],"types":["integer","text"],"values":[[1,null]]}]}"#
     );
 }
 
 #[test]
 fn types_of_expressions_come_from_the_first_row() {
-    let answer = one(
-        PLAIN,
+    let response = encode_result(
+        PLAIN_STYLE,
         &[("a", ""), ("b", ""), ("c", ""), ("d", ""), ("e", ""), ("f", "foo")],
         &[
             &[Integer(1), Real(1.5), Text(b"x"), Null, Blob(b"AB"), Null],
@@ -138,188 +148,203 @@ fn types_of_expressions_come_from_the_first_row() {
         ],
     );
     assert!(
-        answer.contains(r#""types":["integer","real","text","","text","foo"]"#),
-        "{answer}"
+        response.contains(r#""types":["integer","real","text","","text","foo"]"#),
+        "{response}"
     );
-    assert!(one(PLAIN, &[("1", "")], &[]).contains(r#""types":[""]"#));
+    assert!(encode_result(PLAIN_STYLE, &[("1", "")], &[]).contains(r#""types":[""]"#));
 }
 
 #[test]
 fn columns_are_qualified_by_their_table() {
-    let mut results = Results::new(PLAIN, Form::Query);
-    let mut qualified = columns(&[("nm", "text"), ("1", "")]);
+    let mut results = ResultsWriter::new(PLAIN_STYLE, ElementShape::Query);
+    let mut qualified = make_columns(&[("nm", "text"), ("1", "")]);
     qualified.tables = vec!["own".to_owned(), String::new()];
     assert!(results.columns(&qualified).is_continue());
-    assert!(results.end(End::Complete, Duration::ZERO).is_continue());
-    assert!(text(results, &Tail::default()).contains(r#""columns":["own.nm","1"]"#));
+    assert!(results.end(ResultEnd::Complete, Duration::ZERO).is_continue());
+    assert!(finish_to_string(results, &ResponseTail::default()).contains(r#""columns":["own.nm","1"]"#));
 }
 
 #[test]
-fn values_map_by_declared_type() {
-    let bytes = Style {
+fn declared_type_determines_value_encoding() {
+    let bytes = ResponseStyle {
         blob_array: true,
-        ..PLAIN
+        ..PLAIN_STYLE
     };
     for (style, declared, cell, json) in [
-        (PLAIN, "integer", Integer(i64::MIN), "-9223372036854775808"),
-        (PLAIN, "boolean", Integer(2), "true"),
-        (PLAIN, "boolean", Integer(0), "false"),
-        (PLAIN, "boolean", Integer(-1), "false"),
-        (PLAIN, "bool", Integer(1), "1"),
-        (PLAIN, "tinyint(1)", Integer(1), "1"),
-        (PLAIN, "boolean", Real(1.0), "1"),
-        (PLAIN, "boolean", Text(b"yes"), "\"yes\""),
-        (PLAIN, "date", Integer(1_900_000_000), "\"2030-03-17T17:46:40Z\""),
-        (PLAIN, "datetime", Integer(1_900_000_000), "\"2030-03-17T17:46:40Z\""),
-        (PLAIN, "timestamp", Integer(1_900_000_000), "\"2030-03-17T17:46:40Z\""),
-        (PLAIN, "datetime(6)", Integer(1), "1"),
-        (PLAIN, "timestamp with time zone", Text(b"2031-05-06"), "\"2031-05-06\""),
-        (PLAIN, "date", Text(b"2031-05-06"), "\"2031-05-06T00:00:00Z\""),
-        (PLAIN, "date", Text(b"next tuesday"), "\"0001-01-01T00:00:00Z\""),
-        (PLAIN, "date", Real(1.5), "1.5"),
-        (PLAIN, "date", Null, "null"),
-        (PLAIN, "blob", Text(b"t"), "\"t\""),
-        (PLAIN, "", Blob(b"SQL"), "\"SQL\""),
-        (PLAIN, "text", Blob(b"a\xff"), r#""a\ufffd""#),
-        (PLAIN, "json", Blob(b"[]"), "\"[]\""),
-        (PLAIN, "varchar(36)", Blob(b"v"), "\"v\""),
-        (PLAIN, "varying character(9)", Blob(b"v"), "\"v\""),
-        (PLAIN, "nchar(9)", Blob(b"v"), "\"v\""),
-        (PLAIN, "native character(9)", Blob(b"v"), "\"v\""),
-        (PLAIN, "nvarchar(9)", Blob(b"v"), "\"v\""),
-        (PLAIN, "clob", Blob(b"v"), "\"v\""),
-        (PLAIN, "character(9)", Blob(b"v"), "\"dg==\""),
-        (PLAIN, "char(9)", Blob(b"v"), "\"dg==\""),
-        (PLAIN, "jsonb", Blob(b"v"), "\"dg==\""),
-        (PLAIN, "blob", Blob(b""), "\"\""),
+        (PLAIN_STYLE, "integer", Integer(i64::MIN), "-9223372036854775808"),
+        (PLAIN_STYLE, "boolean", Integer(2), "true"),
+        (PLAIN_STYLE, "boolean", Integer(0), "false"),
+        (PLAIN_STYLE, "boolean", Integer(-1), "false"),
+        (PLAIN_STYLE, "bool", Integer(1), "1"),
+        (PLAIN_STYLE, "tinyint(1)", Integer(1), "1"),
+        (PLAIN_STYLE, "boolean", Real(1.0), "1"),
+        (PLAIN_STYLE, "boolean", Text(b"yes"), "\"yes\""),
+        (PLAIN_STYLE, "date", Integer(1_900_000_000), "\"2030-03-17T17:46:40Z\""),
+        (
+            PLAIN_STYLE,
+            "datetime",
+            Integer(1_900_000_000),
+            "\"2030-03-17T17:46:40Z\"",
+        ),
+        (
+            PLAIN_STYLE,
+            "timestamp",
+            Integer(1_900_000_000),
+            "\"2030-03-17T17:46:40Z\"",
+        ),
+        (PLAIN_STYLE, "datetime(6)", Integer(1), "1"),
+        (
+            PLAIN_STYLE,
+            "timestamp with time zone",
+            Text(b"2031-05-06"),
+            "\"2031-05-06\"",
+        ),
+        (PLAIN_STYLE, "date", Text(b"2031-05-06"), "\"2031-05-06T00:00:00Z\""),
+        (PLAIN_STYLE, "date", Text(b"next tuesday"), "\"0001-01-01T00:00:00Z\""),
+        (PLAIN_STYLE, "date", Real(1.5), "1.5"),
+        (PLAIN_STYLE, "date", Null, "null"),
+        (PLAIN_STYLE, "blob", Text(b"t"), "\"t\""),
+        (PLAIN_STYLE, "", Blob(b"SQL"), "\"SQL\""),
+        (PLAIN_STYLE, "text", Blob(b"a\xff"), r#""a\ufffd""#),
+        (PLAIN_STYLE, "json", Blob(b"[]"), "\"[]\""),
+        (PLAIN_STYLE, "varchar(36)", Blob(b"v"), "\"v\""),
+        (PLAIN_STYLE, "varying character(9)", Blob(b"v"), "\"v\""),
+        (PLAIN_STYLE, "nchar(9)", Blob(b"v"), "\"v\""),
+        (PLAIN_STYLE, "native character(9)", Blob(b"v"), "\"v\""),
+        (PLAIN_STYLE, "nvarchar(9)", Blob(b"v"), "\"v\""),
+        (PLAIN_STYLE, "clob", Blob(b"v"), "\"v\""),
+        (PLAIN_STYLE, "character(9)", Blob(b"v"), "\"dg==\""),
+        (PLAIN_STYLE, "char(9)", Blob(b"v"), "\"dg==\""),
+        (PLAIN_STYLE, "jsonb", Blob(b"v"), "\"dg==\""),
+        (PLAIN_STYLE, "blob", Blob(b""), "\"\""),
         (bytes, "blob", Blob(b"\x00\xff"), "[0,255]"),
         (bytes, "blob", Blob(b""), "[]"),
         (bytes, "text", Blob(b"v"), "\"v\""),
         (bytes, "date", Blob(b"v"), "[118]"),
-        (PLAIN, "real", Real(3.0), "3"),
-        (PLAIN, "real", Real(1e21), "1e+21"),
-        (PLAIN, "real", Real(-0.0), "-0"),
+        (PLAIN_STYLE, "real", Real(3.0), "3"),
+        (PLAIN_STYLE, "real", Real(1e21), "1e+21"),
+        (PLAIN_STYLE, "real", Real(-0.0), "-0"),
     ] {
-        assert_eq!(value(style, declared, cell), json, "{declared} {cell:?}");
+        assert_eq!(encode_cell(style, declared, cell), json, "{declared} {cell:?}");
     }
 }
 
 #[test]
-fn statements_that_fail() {
-    let lone = |style, form| {
-        let mut results = Results::new(style, form);
+fn encodes_failed_statements() {
+    let encode_failure = |style, shape| {
+        let mut results = ResultsWriter::new(style, shape);
         assert!(
             results
-                .end(End::Failed("no such table: pets".to_owned()), Duration::ZERO)
+                .end(ResultEnd::Failed("no such table: pets".to_owned()), Duration::ZERO)
                 .is_continue()
         );
-        text(results, &Tail::default())
+        finish_to_string(results, &ResponseTail::default())
     };
     assert_eq!(
-        lone(PLAIN, Form::Query),
+        encode_failure(PLAIN_STYLE, ElementShape::Query),
         r#"{"results":[{"error":"no such table: pets"}]}"#
     );
     assert_eq!(
-        lone(ASSOCIATIVE, Form::Query),
+        encode_failure(ASSOCIATIVE_STYLE, ElementShape::Query),
         r#"{"results":[{"rows":[],"error":"no such table: pets"}]}"#
     );
     assert_eq!(
-        lone(ASSOCIATIVE, Form::Mixed),
+        encode_failure(ASSOCIATIVE_STYLE, ElementShape::Mixed),
         r#"{"results":[{"error":"no such table: pets"}]}"#
     );
 }
 
 #[test]
-fn a_failure_while_nothing_has_left_is_an_error_alone() {
+fn failure_before_any_output_is_sent_leaves_only_the_error() {
     for (style, expected) in [
         (
-            PLAIN,
+            PLAIN_STYLE,
             r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]]},{"error":"broke"}]}"#,
         ),
         (
-            ASSOCIATIVE,
+            ASSOCIATIVE_STYLE,
             r#"{"results":[{"types":{"a":"integer"},"rows":[{"a":1}]},{"rows":[],"error":"broke"}]}"#,
         ),
     ] {
-        let mut results = Results::new(style, Form::Query);
-        show(&mut results, &[("a", "")], &[&[Integer(1)]]);
-        assert!(results.columns(&columns(&[("b", "")])).is_continue());
+        let mut results = ResultsWriter::new(style, ElementShape::Query);
+        write_result(&mut results, &[("a", "")], &[&[Integer(1)]]);
+        assert!(results.columns(&make_columns(&[("b", "")])).is_continue());
         assert!(results.row(&[Integer(2)]).is_continue());
         assert!(
             results
-                .end(End::Failed("broke".to_owned()), Duration::ZERO)
+                .end(ResultEnd::Failed("broke".to_owned()), Duration::ZERO)
                 .is_continue()
         );
-        assert_eq!(text(results, &Tail::default()), expected);
+        assert_eq!(finish_to_string(results, &ResponseTail::default()), expected);
     }
 }
 
 #[test]
-fn a_moment_outside_the_calendar_fails_its_statement_only() {
-    let mut results = Results::new(ASSOCIATIVE, Form::Query);
+fn out_of_range_timestamp_fails_only_its_statement() {
+    let mut results = ResultsWriter::new(ASSOCIATIVE_STYLE, ElementShape::Query);
     let rows: &[&[CellRef<'_>]] = &[&[Integer(1)], &[Integer(1_000_000_000_000)], &[Integer(2)]];
-    show(&mut results, &[("at", "date")], rows);
-    show(&mut results, &[("a", "")], &[&[Integer(1)]]);
+    write_result(&mut results, &[("at", "date")], rows);
+    write_result(&mut results, &[("a", "")], &[&[Integer(1)]]);
     assert_eq!(
-        text(results, &Tail::default()),
+        finish_to_string(results, &ResponseTail::default()),
         r#"{"results":[{"rows":[],"error":"Time.MarshalText: year outside of range [0,9999]"},{"types":{"a":"integer"},"rows":[{"a":1}]}]}"#
     );
 }
 
 #[test]
-fn infinity_fails_the_answer() {
+fn infinite_value_fails_the_whole_response() {
     for (value, message) in [
         (f64::INFINITY, "json: unsupported value: +Inf"),
         (f64::NEG_INFINITY, "json: unsupported value: -Inf"),
     ] {
-        let mut results = Results::new(PLAIN, Form::Query);
-        assert!(results.columns(&columns(&[("9e999", "")])).is_continue());
+        let mut results = ResultsWriter::new(PLAIN_STYLE, ElementShape::Query);
+        assert!(results.columns(&make_columns(&[("9e999", "")])).is_continue());
         assert!(results.row(&[Real(value)]).is_break());
-        let failed = results.finish(&Tail::default()).unwrap_err();
+        let failed = results.finish(&ResponseTail::default()).unwrap_err();
         assert_eq!(failed.to_string(), message);
     }
 }
 
-fn outcome(kind: OutcomeKind) -> StatementResult {
+fn make_result(kind: OutcomeKind) -> StatementResult {
     StatementResult::new(kind)
 }
 
-fn changes(last_insert_id: i64, rows_affected: i64) -> StatementResult {
-    outcome(OutcomeKind::Changes(Changes {
+fn make_write_result(last_insert_id: i64, rows_affected: i64) -> StatementResult {
+    make_result(OutcomeKind::Changes(WriteCounters {
         last_insert_id,
         rows_affected,
     }))
 }
 
-fn reply(style: Style, outcomes: Vec<StatementResult>, tail: &Tail) -> String {
-    let mut results = Results::new(style, Form::Mixed);
-    results.reply(&WriteReply {
+fn encode_reply(style: ResponseStyle, outcomes: Vec<StatementResult>, tail: &ResponseTail) -> String {
+    let mut results = ResultsWriter::new(style, ElementShape::Mixed);
+    results.write_reply(&WriteReply {
         outcomes,
         error: None,
         index: 0,
     });
-    text(results, tail)
+    finish_to_string(results, tail)
 }
 
 #[test]
-fn write_results_omit_zeros() {
+fn zero_counters_are_omitted_from_write_results() {
     let outcomes = vec![
-        changes(0, 0),
-        changes(1, 1),
-        changes(1, 0),
-        changes(0, 3),
-        changes(-5, 1),
-        outcome(OutcomeKind::Error("UNIQUE constraint failed: pet.id".to_owned())),
+        make_write_result(0, 0),
+        make_write_result(1, 1),
+        make_write_result(1, 0),
+        make_write_result(0, 3),
+        make_write_result(-5, 1),
+        make_result(OutcomeKind::Error("UNIQUE constraint failed: pet.id".to_owned())),
     ];
     assert_eq!(
-        reply(PLAIN, outcomes, &Tail::default()),
+        encode_reply(PLAIN_STYLE, outcomes, &ResponseTail::default()),
         r#"{"results":[{},{"last_insert_id":1,"rows_affected":1},{"last_insert_id":1},{"rows_affected":3},{"last_insert_id":-5,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id"}]}"#
     );
 }
 
 #[test]
-fn a_mixed_request_associatively() {
-    let rows = Rows {
+fn encodes_a_mixed_request_in_associative_form() {
+    let rows = ResultSet {
         names: vec!["nick".to_owned()],
         types: vec!["text".to_owned()],
         rows: vec![Row {
@@ -330,19 +355,19 @@ fn a_mixed_request_associatively() {
         error: None,
     };
     let outcomes = vec![
-        changes(3, 1),
-        outcome(OutcomeKind::Rows(rows)),
-        outcome(OutcomeKind::Error("no such table: nowhere".to_owned())),
+        make_write_result(3, 1),
+        make_result(OutcomeKind::Rows(rows)),
+        make_result(OutcomeKind::Error("no such table: nowhere".to_owned())),
     ];
     assert_eq!(
-        reply(ASSOCIATIVE, outcomes, &Tail::default()),
+        encode_reply(ASSOCIATIVE_STYLE, outcomes, &ResponseTail::default()),
         r#"{"results":[{"last_insert_id":3,"rows_affected":1,"rows":null},{"types":{"nick":"text"},"rows":[{"nick":"Kiki"}]},{"error":"no such table: nowhere"}]}"#
     );
 }
 
 #[test]
-fn rows_that_failed_in_apply_are_an_error_alone() {
-    let rows = Rows {
+fn failed_result_set_in_write_reply_contains_only_the_error() {
+    let rows = ResultSet {
         names: vec!["a".to_owned()],
         types: vec![String::new()],
         rows: vec![Row {
@@ -351,71 +376,78 @@ fn rows_that_failed_in_apply_are_an_error_alone() {
         error: Some("integer overflow".to_owned()),
     };
     assert_eq!(
-        reply(ASSOCIATIVE, vec![outcome(OutcomeKind::Rows(rows))], &Tail::default()),
+        encode_reply(
+            ASSOCIATIVE_STYLE,
+            vec![make_result(OutcomeKind::Rows(rows))],
+            &ResponseTail::default()
+        ),
         r#"{"results":[{"rows":[],"error":"integer overflow"}]}"#
     );
 }
 
 #[test]
-fn timings_and_index() {
-    let style = Style {
+fn timings_and_raft_index_are_included_when_requested() {
+    let style = ResponseStyle {
         timings: true,
         raft_index: true,
-        ..PLAIN
+        ..PLAIN_STYLE
     };
     let timed = StatementResult {
         elapsed_ns: 310_000,
-        ..changes(7, 1)
+        ..make_write_result(7, 1)
     };
-    let tail = Tail {
+    let tail = ResponseTail {
         elapsed: Duration::from_micros(4200),
         index: 81,
-        ..Tail::default()
+        ..ResponseTail::default()
     };
     assert_eq!(
-        reply(style, vec![timed.clone()], &tail),
+        encode_reply(style, vec![timed.clone()], &tail),
         r#"{"results":[{"last_insert_id":7,"rows_affected":1,"time":0.00031}],"time":0.0042,"raft_index":81}"#
     );
     assert_eq!(
-        reply(style, vec![changes(7, 1)], &Tail::default()),
+        encode_reply(style, vec![make_write_result(7, 1)], &ResponseTail::default()),
         r#"{"results":[{"last_insert_id":7,"rows_affected":1}]}"#
     );
-    let associative = Style {
+    let associative = ResponseStyle {
         associative: true,
         ..style
     };
     assert_eq!(
-        reply(associative, vec![timed], &Tail::default()),
+        encode_reply(associative, vec![timed], &ResponseTail::default()),
         r#"{"results":[{"last_insert_id":7,"rows_affected":1,"time":0.00031,"rows":null}]}"#
     );
 }
 
 #[test]
-fn a_failed_request() {
-    let tail = Tail {
+fn encodes_a_request_level_error() {
+    let tail = ResponseTail {
         error: Some("stale read".to_owned()),
-        ..Tail::default()
+        ..ResponseTail::default()
     };
     assert_eq!(
-        reply(PLAIN, Vec::new(), &tail),
+        encode_reply(PLAIN_STYLE, Vec::new(), &tail),
         r#"{"results":[],"error":"stale read"}"#
     );
-    let tail = Tail {
+    let tail = ResponseTail {
         error: Some("leadership lost while committing log".to_owned()),
         code: Some("outcome_unknown".into()),
-        ..Tail::default()
+        ..ResponseTail::default()
     };
     assert_eq!(
-        reply(PLAIN, Vec::new(), &tail),
+        encode_reply(PLAIN_STYLE, Vec::new(), &tail),
         r#"{"results":[],"error":"leadership lost while committing log","code":"outcome_unknown"}"#
     );
 }
 
 #[test]
-fn pretty_answers() {
-    let pretty = Style { pretty: true, ..PLAIN };
+fn pretty_output_is_indented() {
+    let pretty = ResponseStyle {
+        pretty: true,
+        ..PLAIN_STYLE
+    };
     assert_eq!(
-        one(pretty, &[("id", "integer")], &[&[Integer(1)], &[Null]]),
+        encode_result(pretty, &[("id", "integer")], &[&[Integer(1)], &[Null]]),
         r#"{
     "results": [
         {
@@ -437,89 +469,92 @@ fn pretty_answers() {
     ]
 }"#
     );
-    assert_eq!(reply(pretty, Vec::new(), &Tail::default()), "{\n    \"results\": []\n}");
+    assert_eq!(
+        encode_reply(pretty, Vec::new(), &ResponseTail::default()),
+        "{\n    \"results\": []\n}"
+    );
 }
 
-/// Takes what was written after every row.
-struct Eager {
-    results: Results,
+/// A sink that takes the output after every row, as if it were sent immediately.
+struct EagerSink {
+    results: ResultsWriter,
     chunks: Vec<Vec<u8>>,
 }
 
-impl RowSink for Eager {
+impl RowSink for EagerSink {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
         self.results.columns(columns)
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
         self.results.row(cells)?;
-        self.chunks.push(self.results.take());
+        self.chunks.push(self.results.take_output());
         ControlFlow::Continue(())
     }
 
-    fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()> {
+    fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         self.results.end(end, elapsed)?;
-        self.chunks.push(self.results.take());
+        self.chunks.push(self.results.take_output());
         ControlFlow::Continue(())
     }
 }
 
-fn eager(style: Style) -> Eager {
-    Eager {
-        results: Results::new(style, Form::Query),
+fn make_eager_sink(style: ResponseStyle) -> EagerSink {
+    EagerSink {
+        results: ResultsWriter::new(style, ElementShape::Query),
         chunks: Vec::new(),
     }
 }
 
-fn whole(eager: Eager) -> String {
+fn concatenate_chunks(eager: EagerSink) -> String {
     let mut all = eager.chunks.concat();
-    all.extend(eager.results.finish(&Tail::default()).unwrap());
+    all.extend(eager.results.finish(&ResponseTail::default()).unwrap());
     String::from_utf8(all).unwrap()
 }
 
 #[test]
-fn chunks_add_up() {
-    let mut results = eager(PLAIN);
-    show(&mut results, &[("a", "")], &[&[Integer(1)], &[Integer(2)]]);
-    show(&mut results, &[("b", "")], &[]);
+fn chunks_concatenate_to_the_full_response() {
+    let mut results = make_eager_sink(PLAIN_STYLE);
+    write_result(&mut results, &[("a", "")], &[&[Integer(1)], &[Integer(2)]]);
+    write_result(&mut results, &[("b", "")], &[]);
     assert_eq!(
-        whole(results),
+        concatenate_chunks(results),
         r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1],[2]]},{"columns":["b"],"types":[""]}]}"#
     );
 }
 
 #[test]
-fn a_failure_after_rows_have_left_closes_their_arrays() {
+fn failure_after_rows_are_sent_closes_the_arrays() {
     for (style, expected) in [
         (
-            PLAIN,
+            PLAIN_STYLE,
             r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]],"error":"broke"}]}"#,
         ),
         (
-            ASSOCIATIVE,
+            ASSOCIATIVE_STYLE,
             r#"{"results":[{"types":{"a":"integer"},"rows":[{"a":1}],"error":"broke"}]}"#,
         ),
     ] {
-        let mut results = eager(style);
-        assert!(results.columns(&columns(&[("a", "")])).is_continue());
+        let mut results = make_eager_sink(style);
+        assert!(results.columns(&make_columns(&[("a", "")])).is_continue());
         assert!(results.row(&[Integer(1)]).is_continue());
         assert!(
             results
-                .end(End::Failed("broke".to_owned()), Duration::ZERO)
+                .end(ResultEnd::Failed("broke".to_owned()), Duration::ZERO)
                 .is_continue()
         );
-        assert_eq!(whole(results), expected);
+        assert_eq!(concatenate_chunks(results), expected);
     }
 }
 
 #[test]
-fn infinity_after_rows_have_left_closes_the_element() {
-    let mut results = eager(PLAIN);
-    assert!(results.columns(&columns(&[("a", "")])).is_continue());
+fn infinity_after_rows_are_sent_closes_the_element() {
+    let mut results = make_eager_sink(PLAIN_STYLE);
+    assert!(results.columns(&make_columns(&[("a", "")])).is_continue());
     assert!(results.row(&[Integer(1)]).is_continue());
     assert!(results.row(&[Real(f64::INFINITY)]).is_break());
     assert_eq!(
-        whole(results),
+        concatenate_chunks(results),
         r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]],"error":"json: unsupported value: +Inf"}]}"#
     );
 }

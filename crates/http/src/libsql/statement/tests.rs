@@ -1,10 +1,10 @@
-//! Tests that texts are split into their statements, and that those which concern a stream are recognised.
+//! Tests statement splitting and classification.
 
-use super::{BeginMode, Counts, StatementClass, classify, parameters, split};
+use super::{BeginMode, ReportedCounters, StatementClass, classify_sql, parameter_names, split_statements};
 
 #[test]
-fn a_text_is_split_at_the_ends_of_statements() {
-    let split = |text| split(text).collect::<Vec<_>>();
+fn sql_is_split_at_statement_boundaries() {
+    let split = |text| split_statements(text).collect::<Vec<_>>();
     assert_eq!(
         split(" ;; SELECT ';' ; -- ;\n INSERT INTO t VALUES(1);"),
         ["SELECT ';'", "INSERT INTO t VALUES(1)"]
@@ -17,7 +17,7 @@ fn a_text_is_split_at_the_ends_of_statements() {
 }
 
 #[test]
-fn statements_are_known_by_their_words() {
+fn statements_are_classified_by_keyword() {
     use StatementClass::{Begin, Commit, Get, Ignored, Read, Release, Rollback, RollbackTo, Savepoint, Set, Write};
     let name = || "sp 0".to_owned();
     for (text, class) in [
@@ -26,11 +26,11 @@ fn statements_are_known_by_their_words() {
         ("with a as (select 1) select * from a", Read),
         (
             "WITH a AS (SELECT 1) INSERT INTO t SELECT * FROM a",
-            Write(Counts::RowsAndRowid),
+            Write(ReportedCounters::RowsAndRowid),
         ),
-        ("replace into t values(1)", Write(Counts::RowsAndRowid)),
-        ("UPDATE t SET a=1", Write(Counts::Rows)),
-        ("CREATE TABLE t(a)", Write(Counts::Nothing)),
+        ("replace into t values(1)", Write(ReportedCounters::RowsAndRowid)),
+        ("UPDATE t SET a=1", Write(ReportedCounters::Rows)),
+        ("CREATE TABLE t(a)", Write(ReportedCounters::Nothing)),
         ("BEGIN", Begin(BeginMode::Deferred)),
         ("begin transaction", Begin(BeginMode::Deferred)),
         ("BEGIN IMMEDIATE TRANSACTION;", Begin(BeginMode::Write)),
@@ -48,15 +48,15 @@ fn statements_are_known_by_their_words() {
         ("PRAGMA journal_mode=WAL", Ignored("journal_mode")),
         ("PRAGMA journal_mode", Read),
         ("PRAGMA main.table_xinfo(\"t\")", Read),
-        ("PRAGMA user_version=3", Write(Counts::Nothing)),
+        ("PRAGMA user_version=3", Write(ReportedCounters::Nothing)),
     ] {
-        assert_eq!(classify(text), class, "{text}");
+        assert_eq!(classify_sql(text), class, "{text}");
     }
 }
 
 #[test]
-fn parameters_have_their_names() {
+fn parameter_names_are_extracted() {
     let text = "SELECT ?, :a, @b, $c, ':d', :a, ? AS x, ?5";
-    assert_eq!(parameters(&"?,".repeat(40_000)), None);
-    assert_eq!(parameters(text).unwrap(), ["", ":a", "@b", "$c", "", "?5"]);
+    assert_eq!(parameter_names(&"?,".repeat(40_000)), None);
+    assert_eq!(parameter_names(text).unwrap(), ["", ":a", "@b", "$c", "", "?5"]);
 }

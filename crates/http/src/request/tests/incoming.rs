@@ -1,36 +1,36 @@
-//! Tests how long a client may take to send a body.
+//! Tests the stall timeout for request bodies.
 
 use std::time::Duration;
 
-use crate::request::Progress;
+use crate::request::StallTimer;
 
-const STALL_MAX: Duration = Duration::from_secs(30);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-fn progress() -> Progress {
-    Progress {
-        stall_max: STALL_MAX,
+fn new_stall_timer() -> StallTimer {
+    StallTimer {
+        stall_max: STALL_TIMEOUT,
         waited: Duration::ZERO,
         bytes: 0,
     }
 }
 
 #[test]
-fn a_slow_upload_may_take_for_ever() {
-    let mut progress = progress();
+fn slow_but_steady_upload_never_times_out() {
+    let mut timer = new_stall_timer();
     let second = Duration::from_secs(1);
-    // A gigabyte over a line of 2 kB/s.
+    // One gigabyte at 2 kB/s.
     for _ in 0..500_000 {
-        progress.advance(2048, second);
-        assert!(progress.time_left() >= STALL_MAX - 2 * second);
+        timer.record_progress(2048, second);
+        assert!(timer.time_left() >= STALL_TIMEOUT - 2 * second);
     }
 }
 
 #[test]
-fn a_body_that_trickles_is_cut() {
-    let mut progress = progress();
-    let came = (0..).take_while(|_| {
-        progress.advance(1, Duration::from_secs(1));
-        !progress.time_left().is_zero()
+fn body_sent_at_one_byte_per_second_times_out() {
+    let mut timer = new_stall_timer();
+    let received = (0..).take_while(|_| {
+        timer.record_progress(1, Duration::from_secs(1));
+        !timer.time_left().is_zero()
     });
-    assert_eq!(came.count(), 29);
+    assert_eq!(received.count(), 29);
 }

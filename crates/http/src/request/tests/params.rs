@@ -1,17 +1,17 @@
-//! Decoding, the order of checks, and what each name means.
+//! Tests query string decoding, validation order and the meaning of each parameter.
 
 use std::time::Duration;
 
 use service::ReadLevel;
 
-use crate::request::{Invalid, Params};
+use crate::request::{ParamError, Params};
 
-fn params(query: &str) -> Params {
+fn parse_valid_query(query: &str) -> Params {
     Params::parse(query).unwrap_or_else(|invalid| panic!("{query}: {invalid}"))
 }
 
 #[test]
-fn checks_in_their_order() {
+fn parameters_are_validated_in_order() {
     for (query, text) in [
         ("a=%ZZ", "invalid URL escape \"%ZZ\""),
         ("%Z=1", "invalid URL escape \"%Z\""),
@@ -57,21 +57,21 @@ fn flags_are_true_whenever_present() {
         "&&pretty=true",
         "a=1&pretty",
     ] {
-        assert!(params(query).flag("pretty"), "{query}");
+        assert!(parse_valid_query(query).has_flag("pretty"), "{query}");
     }
-    assert!(!params("Pretty").flag("pretty"));
-    assert!(!params("").flag("pretty"));
+    assert!(!parse_valid_query("Pretty").has_flag("pretty"));
+    assert!(!parse_valid_query("").has_flag("pretty"));
 }
 
 #[test]
-fn the_first_of_a_key_wins_and_unknown_ones_do_not_matter() {
-    let params = params("level=none&level=strong&q[0]=x&q=SELECT+1%2B2");
+fn first_occurrence_wins_and_unknown_keys_are_ignored() {
+    let params = parse_valid_query("level=none&level=strong&q[0]=x&q=SELECT+1%2B2");
     assert_eq!(params.level(), ReadLevel::None);
     assert_eq!(params.text("q").unwrap(), "SELECT 1+2");
 }
 
 #[test]
-fn levels() {
+fn level_parameter_is_case_insensitive_and_defaults_to_weak() {
     for (text, level) in [
         ("none", ReadLevel::None),
         ("NONE", ReadLevel::None),
@@ -81,30 +81,33 @@ fn levels() {
         ("auto", ReadLevel::Auto),
         ("", ReadLevel::Weak),
     ] {
-        assert_eq!(params(&format!("level={text}")).level(), level, "{text}");
+        assert_eq!(parse_valid_query(&format!("level={text}")).level(), level, "{text}");
     }
-    assert_eq!(params("").level(), ReadLevel::Weak);
+    assert_eq!(parse_valid_query("").level(), ReadLevel::Weak);
     let unknown = Params::parse("level=linearisable").unwrap_err();
-    assert_eq!(unknown, Invalid::Level("linearisable".to_owned()));
+    assert_eq!(unknown, ParamError::Level("linearisable".to_owned()));
 }
 
 #[test]
-fn durations() {
-    let none = params("");
+fn duration_parameters_are_parsed_and_have_defaults() {
+    let none = parse_valid_query("");
     assert_eq!(none.timeout(), Duration::from_secs(30));
     assert_eq!(none.linearizable_timeout(), Duration::from_secs(10));
     assert_eq!(none.freshness(), None);
     assert_eq!(none.db_timeout(), None);
-    let some = params("timeout=1m&linearizable_timeout=0&freshness=300ms&db_timeout=-1s");
+    let some = parse_valid_query("timeout=1m&linearizable_timeout=0&freshness=300ms&db_timeout=-1s");
     assert_eq!(some.timeout(), Duration::from_secs(60));
     assert_eq!(some.linearizable_timeout(), Duration::from_secs(1));
     assert_eq!(some.freshness(), Some(Duration::from_millis(300)));
     assert_eq!(some.db_timeout(), None);
-    assert_eq!(params("freshness=0&freshness_strict=false").freshness(), None);
+    assert_eq!(
+        parse_valid_query("freshness=0&freshness_strict=false").freshness(),
+        None
+    );
 }
 
 #[test]
-fn atomic_has_a_value() {
+fn atomic_takes_a_boolean_value() {
     for (query, atomic) in [
         ("", None),
         ("atomic", Some(true)),
@@ -113,15 +116,18 @@ fn atomic_has_a_value() {
         ("atomic=false", Some(false)),
         ("atomic=0", Some(false)),
     ] {
-        assert_eq!(params(query).atomic(), atomic, "{query}");
+        assert_eq!(parse_valid_query(query).atomic(), atomic, "{query}");
     }
 }
 
 #[test]
-fn counts() {
-    assert_eq!(params("min_index=18446744073709551615").min_index(), u64::MAX);
-    assert_eq!(params("").min_index(), 0);
-    assert_eq!(params("trailing_logs=7").trailing_logs(), Some(7));
-    assert_eq!(params("trailing_logs=0").trailing_logs(), None);
-    assert_eq!(params("trailing_logs=-7").trailing_logs(), None);
+fn min_index_and_trailing_logs_are_parsed_as_integers() {
+    assert_eq!(
+        parse_valid_query("min_index=18446744073709551615").min_index(),
+        u64::MAX
+    );
+    assert_eq!(parse_valid_query("").min_index(), 0);
+    assert_eq!(parse_valid_query("trailing_logs=7").trailing_logs(), Some(7));
+    assert_eq!(parse_valid_query("trailing_logs=0").trailing_logs(), None);
+    assert_eq!(parse_valid_query("trailing_logs=-7").trailing_logs(), None);
 }

@@ -1,12 +1,12 @@
-//! Tests which credentials are read from `Authorization`.
+//! Tests parsing of the `Authorization` header.
 
 use hyper::HeaderMap;
 use service::Credentials;
 
-use crate::route::shown;
+use crate::route::parse_credentials;
 
 #[test]
-fn users_and_tokens_are_read_and_nothing_else() {
+fn only_basic_and_bearer_credentials_are_parsed() {
     for (value, expected) in [
         ("Basic YWRhOnMzY3JldA==", Some(Credentials::user("ada", "s3cret"))),
         ("basic YWRhOmE6Yg==", Some(Credentials::user("ada", "a:b"))),
@@ -20,7 +20,7 @@ fn users_and_tokens_are_read_and_nothing_else() {
     ] {
         let mut headers = HeaderMap::new();
         headers.insert("authorization", value.parse().unwrap());
-        assert!(shown(&headers) == expected, "{value}");
+        assert!(parse_credentials(&headers) == expected, "{value}");
     }
-    assert!(shown(&HeaderMap::new()).is_none());
+    assert!(parse_credentials(&HeaderMap::new()).is_none());
 }

@@ -1,4 +1,4 @@
-//! The API at its door: what is checked before an endpoint answers, and that each is documented.
+//! Tests routing, the checks that precede a handler, and that every route is documented.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -6,25 +6,25 @@ use hyper::Method;
 use service::{Permission, Permissions, VERSION};
 
 use crate::endpoint::ROUTES;
-use crate::route::{Route, answer};
-use crate::tests::World;
+use crate::route::{ApiRoute, dispatch};
+use crate::tests::TestServer;
 
 const OK: u16 = 200;
 
 #[test]
-fn what_every_request_is_moved_about_with_is_small() {
-    fn bytes<A, B, C, Answer>(_: impl Fn(A, B, C) -> Answer) -> usize {
-        size_of::<Answer>()
+fn dispatch_future_is_at_most_1024_bytes() {
+    fn return_type_bytes<A, B, C, Output>(_: impl Fn(A, B, C) -> Output) -> usize {
+        size_of::<Output>()
     }
 
-    // Each byte of it is copied at least once for each request. What is rarely needed goes into a box of its own.
-    let request = bytes(answer);
-    assert!(request <= 1024, "a request: {request} bytes");
+    // The future is copied at least once per request, so rarely used data should be boxed.
+    let future_bytes = return_type_bytes(dispatch);
+    assert!(future_bytes <= 1024, "the request future is {future_bytes} bytes");
 }
 
 #[tokio::test]
-async fn every_answer_says_which_release_it_is() {
-    let world = World::leading().await;
+async fn every_response_has_version_and_cors_headers() {
+    let server = TestServer::start_leader().await;
     for (method, target, status) in [
         (Method::OPTIONS, "/nowhere?a=%ZZ", OK),
         (Method::GET, "/nowhere", 404),
@@ -32,22 +32,22 @@ async fn every_answer_says_which_release_it_is() {
         (Method::GET, "/db/execute", 405),
         (Method::GET, "/status", OK),
     ] {
-        let answered = world.send(method, target, &[], "").await;
-        assert_eq!(answered.status, status, "{target}");
-        assert_eq!(answered.header("x-rqlite-version"), Some(VERSION));
+        let response = server.send(method, target, &[], "").await;
+        assert_eq!(response.status, status, "{target}");
+        assert_eq!(response.header("x-rqlite-version"), Some(VERSION));
         assert_eq!(
-            answered.header("access-control-allow-methods"),
+            response.header("access-control-allow-methods"),
             Some("OPTIONS, GET, POST")
         );
-        assert_eq!(answered.header("access-control-allow-headers"), Some("Content-Type"));
-        assert_eq!(answered.header("www-authenticate"), None);
-        assert_eq!(answered.header("access-control-allow-origin"), None);
+        assert_eq!(response.header("access-control-allow-headers"), Some("Content-Type"));
+        assert_eq!(response.header("www-authenticate"), None);
+        assert_eq!(response.header("access-control-allow-origin"), None);
     }
 }
 
 #[tokio::test]
 async fn routes_match_by_prefix_or_exactly() {
-    let world = World::leading().await;
+    let server = TestServer::start_leader().await;
     for (method, target, status) in [
         (Method::GET, "/", 302),
         (Method::DELETE, "/", 302),
@@ -76,57 +76,57 @@ async fn routes_match_by_prefix_or_exactly() {
         (Method::GET, "/delete", 404),
         (Method::GET, "/db", 404),
     ] {
-        let answered = world.send(method.clone(), target, &[], "").await;
-        assert_eq!(answered.status, status, "{method} {target}");
-        if answered.status == 404 && !target.starts_with("/console/") {
+        let response = server.send(method.clone(), target, &[], "").await;
+        assert_eq!(response.status, status, "{method} {target}");
+        if response.status == 404 && !target.starts_with("/console/") {
             assert!(
-                answered.body.starts_with(&format!("there is no {target} here")),
+                response.body.starts_with(&format!("unknown path {target};")),
                 "{}",
-                answered.body
+                response.body
             );
         }
     }
-    assert_eq!(world.get("/").await.header("location"), Some("/console/"));
-    assert_eq!(world.get("/console").await.header("location"), Some("/console/"));
+    assert_eq!(server.get("/").await.header("location"), Some("/console/"));
+    assert_eq!(server.get("/console").await.header("location"), Some("/console/"));
 }
 
 #[tokio::test]
-async fn a_wrong_method_is_told_the_right_ones() {
-    let world = World::closed();
-    let answered = world.get("/db/execute").await;
-    assert_eq!(answered.status, 405);
-    assert_eq!(answered.header("allow"), Some("POST"));
-    assert_eq!(answered.body, "GET is not allowed for /db/execute: use POST\n");
-    let answered = world.post("/remove", "").await;
-    assert_eq!(answered.body, "POST is not allowed for /remove: use DELETE\n");
+async fn wrong_method_response_lists_allowed_methods() {
+    let server = TestServer::with_unopened_store();
+    let response = server.get("/db/execute").await;
+    assert_eq!(response.status, 405);
+    assert_eq!(response.header("allow"), Some("POST"));
+    assert_eq!(response.body, "GET is not allowed for /db/execute: use POST\n");
+    let response = server.post("/remove", "").await;
+    assert_eq!(response.body, "POST is not allowed for /remove: use DELETE\n");
 }
 
 #[tokio::test]
-async fn load_balancers_ask_for_readiness_in_their_own_ways() {
-    let world = World::leading().await;
+async fn readyz_accepts_get_head_and_options() {
+    let server = TestServer::start_leader().await;
     let preflight = [("access-control-request-method", "GET")];
     for method in [Method::GET, Method::HEAD, Method::OPTIONS] {
         assert_eq!(
-            world.send(method.clone(), "/readyz", &[], "").await.status,
+            server.send(method.clone(), "/readyz", &[], "").await.status,
             OK,
             "{method}"
         );
     }
-    world.api.announce_stop();
+    server.api.announce_stop();
     for method in [Method::GET, Method::HEAD, Method::OPTIONS] {
         assert_eq!(
-            world.send(method.clone(), "/readyz", &[], "").await.status,
+            server.send(method.clone(), "/readyz", &[], "").await.status,
             503,
             "{method}"
         );
     }
-    assert_eq!(world.send(Method::OPTIONS, "/readyz", &preflight, "").await.status, OK);
-    assert_eq!(world.get("/readyz?noleader").await.status, OK);
+    assert_eq!(server.send(Method::OPTIONS, "/readyz", &preflight, "").await.status, OK);
+    assert_eq!(server.get("/readyz?noleader").await.status, OK);
 }
 
 #[tokio::test]
-async fn protocol_failures_are_one_line_of_text() {
-    let world = World::leading().await;
+async fn malformed_requests_get_a_one_line_text_error() {
+    let server = TestServer::start_leader().await;
     for (target, body, text) in [
         ("/db/execute?timeout=5", "[\"x\"]", "timeout is not a valid duration\n"),
         (
@@ -152,35 +152,36 @@ async fn protocol_failures_are_one_line_of_text() {
         (
             "/db/query?level=linearisable",
             "[\"x\"]",
-            "level \"linearisable\" is not known; there are none",
+            "unknown level \"linearisable\"; valid levels are none",
         ),
         (
             "/db/query",
             "[[\"s\",[300]]]",
-            "unsupported type 300: parameters stand beside",
+            "unsupported type 300: list the parameters directly after",
         ),
         ("/db/request", "[[\"s\",1e999]]", "invalid number 1e999\n"),
     ] {
-        let answered = world.post(target, body).await;
-        assert_eq!(answered.status, 400, "{body}");
-        assert!(answered.body.starts_with(text), "{}", answered.body);
-        assert_eq!(answered.body.lines().count(), 1, "{}", answered.body);
-        assert_eq!(answered.header("content-type"), Some("text/plain; charset=utf-8"));
-        assert_eq!(answered.header("x-content-type-options"), Some("nosniff"));
-        assert_eq!(answered.header("x-rqlite-served-by"), None);
+        let response = server.post(target, body).await;
+        assert_eq!(response.status, 400, "{body}");
+        assert!(response.body.starts_with(text), "{}", response.body);
+        assert_eq!(response.body.lines().count(), 1, "{}", response.body);
+        assert_eq!(response.header("content-type"), Some("text/plain; charset=utf-8"));
+        assert_eq!(response.header("x-content-type-options"), Some("nosniff"));
+        assert_eq!(response.header("x-rqlite-served-by"), None);
     }
 }
 
 #[tokio::test]
 async fn cors_origin_is_sent_when_configured() {
     let origin = "https://example.org";
-    let world = World::leading_with(|api, _| api.allow_origin = Some(origin.to_owned())).await;
-    let answered = world.get("/nowhere").await;
-    assert_eq!(answered.header("access-control-allow-origin"), Some(origin));
+    let server = TestServer::start_leader_with(|api, _| api.allow_origin = Some(origin.to_owned())).await;
+    let response = server.get("/nowhere").await;
+    assert_eq!(response.header("access-control-allow-origin"), Some(origin));
 }
 
-/// Path and method of each operation of openapi.yaml, which is laid out so that a line tells.
-fn documented() -> Vec<(&'static str, Method)> {
+/// Returns the path and method of each operation in openapi.yaml. The file is formatted so that it can be parsed line
+/// by line.
+fn documented_operations() -> Vec<(&'static str, Method)> {
     let mut path = "";
     let mut operations = Vec::new();
     for line in include_str!("../../openapi.yaml").lines() {
@@ -199,38 +200,38 @@ fn documented() -> Vec<(&'static str, Method)> {
 }
 
 #[test]
-fn the_document_tells_of_each_route_and_of_nothing_else() {
-    let operations = documented();
+fn openapi_document_matches_the_routes() {
+    let operations = documented_operations();
     for route in ROUTES.iter().copied().flatten() {
         let methods = [Method::GET, Method::POST, Method::DELETE];
-        // One that answers any method is documented by its GET.
-        let answered = if route.methods.is_empty() {
+        // A route that accepts any method is documented as GET.
+        let candidates = if route.methods.is_empty() {
             &methods[..1]
         } else {
             &methods[..]
         };
-        for method in answered.iter().filter(|method| !route.refuses(method)) {
+        for method in candidates.iter().filter(|method| !route.rejects_method(method)) {
             assert!(
                 operations.contains(&(route.path, method.clone())),
-                "openapi.yaml lacks {method} {}",
+                "openapi.yaml is missing {method} {}",
                 route.path
             );
         }
     }
     for (path, method) in operations {
-        let route = Route::find(path, &method).filter(|route| route.path == path && !route.refuses(&method));
+        let route = ApiRoute::find(path, &method).filter(|route| route.path == path && !route.rejects_method(&method));
         assert!(
             route.is_some(),
-            "openapi.yaml has {method} {path}, which no route answers"
+            "openapi.yaml documents {method} {path}, which has no route"
         );
     }
 }
 
-/// The permission that each route needs: the specification's table, and ours for routes that it does not have. A new
-/// route fails the test until it is added here.
+/// The permission that each route requires. For the routes that rqlite also has, the permission matches rqlite's.
+/// `protected_routes_reject_anonymous_clients` fails until a new route is added here.
 #[rustfmt::skip]
 const PERMISSIONS: &[(&str, Permission)] = &[
-    // A transaction that may write needs `execute` too, which the service checks.
+    // A transaction that may write also requires `execute`, which the service checks.
     ("/db/transaction", Permission::Query),
     ("/db/transaction/commit", Permission::Query),
     ("/db/transaction/rollback", Permission::Query),
@@ -259,7 +260,7 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("/quorlite/skip", Permission::Load),
     ("/quorlite/retry", Permission::Load),
     ("/quorlite/verify", Permission::Snapshot),
-    ("/quorlite/reseed", Permission::Load),
+    ("/quorlite/resync", Permission::Load),
     ("/quorlite/settings", Permission::Load),
     ("/quorlite/me", Permission::Ui),
     ("/status", Permission::Status),
@@ -280,8 +281,8 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("/health", Permission::Public),
 ];
 
-/// A path that this route answers, and none before it.
-fn target(path: &'static str, permission: Permission) -> &'static str {
+/// Returns a request path that reaches the route with this `path` and `permission`, and not an earlier route.
+fn request_path_for(path: &'static str, permission: Permission) -> &'static str {
     match (path, permission) {
         ("/console", Permission::Ui) => "/console/",
         _ => path,
@@ -289,55 +290,58 @@ fn target(path: &'static str, permission: Permission) -> &'static str {
 }
 
 #[tokio::test]
-async fn each_route_needs_its_permission_and_nobody_gets_in_without() {
+async fn protected_routes_reject_anonymous_clients() {
     let routes: Vec<_> = ROUTES
         .iter()
         .copied()
         .flatten()
         .map(|route| (route.path, route.permission))
         .collect();
-    assert_eq!(routes, PERMISSIONS, "who may use a new endpoint is to be decided here");
+    assert_eq!(
+        routes, PERMISSIONS,
+        "add the new route and its permission to PERMISSIONS"
+    );
 
-    let world = World::with_users(r#"[{"username":"ada","password":"s3cret","perms":["all"]}]"#);
+    let server = TestServer::with_users(r#"[{"username":"ada","password":"s3cret","perms":["all"]}]"#);
     let methods = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "PROPFIND"];
-    let mut refusals = 0;
+    let mut rejections = 0;
     for (path, permission) in PERMISSIONS {
         for method in methods.map(|method| Method::from_bytes(method.as_bytes()).unwrap()) {
-            let target = target(path, *permission);
-            if Route::find(target, &method).map(|route| route.permission) != Some(*permission) {
-                // Another route of this path answers.
+            let target = request_path_for(path, *permission);
+            if ApiRoute::find(target, &method).map(|route| route.permission) != Some(*permission) {
+                // A different route handles this method and path.
                 continue;
             }
-            let answered = world.send(method.clone(), target, &[], "").await;
-            let is_refused = answered.status == 401;
+            let response = server.send(method.clone(), target, &[], "").await;
+            let is_rejected = response.status == 401;
             assert_eq!(
-                is_refused,
+                is_rejected,
                 *permission != Permission::Public,
                 "{method} {target}: {}",
-                answered.status
+                response.status
             );
-            assert_eq!(answered.header("www-authenticate"), Some("Basic realm=\"rqlite\""));
-            if is_refused {
-                refusals += 1;
-                assert_eq!(answered.body, "", "{method} {target}");
+            assert_eq!(response.header("www-authenticate"), Some("Basic realm=\"rqlite\""));
+            if is_rejected {
+                rejections += 1;
+                assert_eq!(response.body, "", "{method} {target}");
             }
         }
         let preflight = &[("access-control-request-method", "POST")];
-        assert_eq!(world.send(Method::OPTIONS, path, preflight, "").await.status, OK);
-        assert_ne!(world.send(Method::OPTIONS, path, &[], "").await.status, 401);
+        assert_eq!(server.send(Method::OPTIONS, path, preflight, "").await.status, OK);
+        assert_ne!(server.send(Method::OPTIONS, path, &[], "").await.status, 401);
     }
-    let refused = world
+    let auth_failures = server
         .service()
         .counters()
         .requests
         .auth_fail
         .load(std::sync::atomic::Ordering::Relaxed);
-    assert_eq!(refused, refusals);
+    assert_eq!(auth_failures, rejections);
 }
 
 #[tokio::test]
-async fn a_permission_opens_its_own_doors_only() {
-    const NAMES: [&str; 10] = [
+async fn permission_grants_only_its_own_routes() {
+    const PERMISSION_NAMES: [&str; 10] = [
         "execute",
         "query",
         "load",
@@ -349,62 +353,64 @@ async fn a_permission_opens_its_own_doors_only() {
         "leader-ops",
         "ui",
     ];
-    let users = NAMES.map(|name| format!(r#"{{"username":"{name}","password":"x","perms":["{name}"]}}"#));
-    let world = World::with_users(&format!("[{}]", users.join(",")));
-    for name in NAMES {
-        let shown = format!("Basic {}", STANDARD.encode(format!("{name}:x")));
+    let users = PERMISSION_NAMES.map(|name| format!(r#"{{"username":"{name}","password":"x","perms":["{name}"]}}"#));
+    let server = TestServer::with_users(&format!("[{}]", users.join(",")));
+    for name in PERMISSION_NAMES {
+        let authorization = format!("Basic {}", STANDARD.encode(format!("{name}:x")));
         for (path, permission) in PERMISSIONS {
-            let target = target(path, *permission);
-            // No endpoint answers it, so that only the permission decides.
+            let target = request_path_for(path, *permission);
+            // No protected endpoint supports this method, so the status depends only on the permission.
             let method = Method::from_bytes(b"PROPFIND").unwrap();
-            if Route::find(target, &method).map(|route| route.permission) != Some(*permission) {
+            if ApiRoute::find(target, &method).map(|route| route.permission) != Some(*permission) {
                 continue;
             }
-            let answered = world.send(method, target, &[("authorization", &shown)], "").await;
-            let opens = match permission {
+            let response = server
+                .send(method, target, &[("authorization", &authorization)], "")
+                .await;
+            let is_allowed = match permission {
                 Permission::Public => true,
-                // It takes two.
+                // This route requires both `query` and `execute`, and each test user has only one permission.
                 Permission::Request => false,
-                permission => Permissions::named(name).unwrap().allow(*permission),
+                permission => Permissions::from_name(name).unwrap().allows(*permission),
             };
-            assert_eq!(answered.status != 401, opens, "{name}: {path}");
+            assert_eq!(response.status != 401, is_allowed, "{name}: {path}");
         }
     }
 }
 
 #[tokio::test]
-async fn a_client_is_told_what_it_may_do() {
+async fn me_endpoint_lists_the_clients_permissions() {
     let users =
         r#"[{"username":"ada","password":"x","perms":["query","backup"]},{"username":"*","perms":["ui","ready"]}]"#;
-    let world = World::with_users(users);
+    let server = TestServer::with_users(users);
     let ada = format!("Basic {}", STANDARD.encode("ada:x"));
-    for (shown, permissions, user) in [
+    for (authorization, permissions, user) in [
         ("", r#"["ready","ui"]"#, "null"),
         (&ada, r#"["query","backup","ready","ui"]"#, "\"ada\""),
     ] {
-        let answered = world
-            .send(Method::GET, "/quorlite/me", &[("authorization", shown)], "")
+        let response = server
+            .send(Method::GET, "/quorlite/me", &[("authorization", authorization)], "")
             .await;
         assert_eq!(
-            answered.body,
+            response.body,
             format!("{{\"permissions\":{permissions},\"user\":{user}}}")
         );
     }
 }
 
 #[tokio::test]
-async fn the_console_says_itself_what_its_user_may_not_do() {
-    let world = World::with_users(r#"[{"username":"ada","password":"x","perms":["query"]}]"#);
+async fn authenticated_console_requests_get_no_www_authenticate_header() {
+    let server = TestServer::with_users(r#"[{"username":"ada","password":"x","perms":["query"]}]"#);
     let ada = format!("Basic {}", STANDARD.encode("ada:x"));
-    let asks = Some("Basic realm=\"rqlite\"");
-    let (console, shown) = (("x-quorlite-console", "1"), ("authorization", ada.as_str()));
+    let basic_challenge = Some("Basic realm=\"rqlite\"");
+    let (console, authorization) = (("x-quorlite-console", "1"), ("authorization", ada.as_str()));
     for (headers, challenge) in [
-        (&[console, shown][..], None),
-        // The browser gives the name that it knows when it is asked.
-        (&[console][..], asks),
-        (&[shown][..], asks),
+        (&[console, authorization][..], None),
+        // The browser needs the challenge before it sends its saved credentials.
+        (&[console][..], basic_challenge),
+        (&[authorization][..], basic_challenge),
     ] {
-        let refused = world.send(Method::GET, "/status", headers, "").await;
-        assert_eq!((refused.status, refused.header("www-authenticate")), (401, challenge));
+        let response = server.send(Method::GET, "/status", headers, "").await;
+        assert_eq!((response.status, response.header("www-authenticate")), (401, challenge));
     }
 }

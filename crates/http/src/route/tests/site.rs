@@ -1,62 +1,90 @@
-//! Requests that are taken for those of other sites, by `Host`, `Origin`, `Sec-Fetch-Site` and credentials.
+//! Tests how `Host`, `Origin`, `Sec-Fetch-Site` and credentials determine whether a request is rejected as
+//! cross-site.
 
 use std::sync::Arc;
 
 use hyper::{Method, Request};
-use service::{Access, Permission, Service, testing};
+use service::{AccessControl, Permission, Service, testing};
 
-use crate::route::{Foreign, allow_origin, check};
-use crate::tests::options;
-use crate::{ApiState, Options};
+use crate::route::{CrossSiteError, allow_origin_header, check_cross_site};
+use crate::tests::test_api_options;
+use crate::{ApiOptions, ApiState};
 
-const EVIL: &str = "http://evil.example";
-const BASIC: (&str, &str) = ("authorization", "Basic YWRhOnMzY3JldA==");
+const ATTACKER_ORIGIN: &str = "http://evil.example";
+const BASIC_AUTH_HEADER: (&str, &str) = ("authorization", "Basic YWRhOnMzY3JldA==");
 
-fn api(options: Options) -> ApiState {
-    ApiState::new(options, Service::new(testing::options()))
+fn api_with_options(options: ApiOptions) -> ApiState {
+    ApiState::new(options, Service::new(testing::test_options()))
 }
 
-/// An API whose users are those of `file`.
-fn guarded(file: &str) -> ApiState {
+/// Creates an API with `file` as the contents of its users file.
+fn api_with_users(file: &str) -> ApiState {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("users.json");
     std::fs::write(&path, file).unwrap();
-    let access = Access::of_file(&path, "").unwrap();
-    ApiState::new(options(), Service::with_access(testing::options(), Arc::new(access)))
+    let access = AccessControl::from_file(&path, "").unwrap();
+    ApiState::new(
+        test_api_options(),
+        Service::with_access(testing::test_options(), Arc::new(access)),
+    )
 }
 
-fn judge(api: &ApiState, (method, permission): (&Method, Permission), headers: &[(&str, &str)]) -> Result<(), Foreign> {
+fn check_request(
+    api: &ApiState,
+    (method, permission): (&Method, Permission),
+    headers: &[(&str, &str)],
+) -> Result<(), CrossSiteError> {
     let mut request = Request::builder().method(method).uri("/db/execute");
     for (name, value) in headers {
         request = request.header(*name, *value);
     }
-    check(api, &request.body(()).unwrap().into_parts().0, permission)
+    check_cross_site(api, &request.body(()).unwrap().into_parts().0, permission)
 }
 
-const READ: (&Method, Permission) = (&Method::GET, Permission::Query);
-const WRITE: (&Method, Permission) = (&Method::POST, Permission::Execute);
-const STATUS: (&Method, Permission) = (&Method::GET, Permission::Status);
+const READ_ROUTE: (&Method, Permission) = (&Method::GET, Permission::Query);
+const WRITE_ROUTE: (&Method, Permission) = (&Method::POST, Permission::Execute);
+const STATUS_ROUTE: (&Method, Permission) = (&Method::GET, Permission::Status);
 
 #[test]
-fn another_site_neither_writes_nor_uses_a_password() {
-    let api = api(options());
-    let foreign = |origin: &str| Err(Foreign::Origin(origin.to_owned()));
+fn cross_origin_request_cannot_write_or_use_a_password() {
+    let api = api_with_options(test_api_options());
+    let cross_origin = |origin: &str| Err(CrossSiteError::Origin(origin.to_owned()));
     let bearer = ("authorization", "Bearer t0ken");
-    for (asked, origin, more, expected) in [
-        (WRITE, EVIL, None, foreign(EVIL)),
-        ((&Method::DELETE, Permission::Remove), EVIL, None, foreign(EVIL)),
-        (WRITE, EVIL, Some(BASIC), foreign(EVIL)),
-        (READ, EVIL, Some(BASIC), foreign(EVIL)),
-        (READ, EVIL, None, Ok(())),
-        // Nobody checks it here.
-        (WRITE, EVIL, Some(bearer), foreign(EVIL)),
-        (WRITE, "null", None, Err(Foreign::UnnamedOrigin)),
-        (WRITE, "http://here:4002", None, foreign("http://here:4002")),
-        (WRITE, "http://here:4001", Some(BASIC), Ok(())),
-        (WRITE, "https://HERE:4001", Some(BASIC), Ok(())),
-        // A reverse proxy has replaced the name.
+    for (route, origin, more, expected) in [
+        (WRITE_ROUTE, ATTACKER_ORIGIN, None, cross_origin(ATTACKER_ORIGIN)),
         (
-            WRITE,
+            (&Method::DELETE, Permission::Remove),
+            ATTACKER_ORIGIN,
+            None,
+            cross_origin(ATTACKER_ORIGIN),
+        ),
+        (
+            WRITE_ROUTE,
+            ATTACKER_ORIGIN,
+            Some(BASIC_AUTH_HEADER),
+            cross_origin(ATTACKER_ORIGIN),
+        ),
+        (
+            READ_ROUTE,
+            ATTACKER_ORIGIN,
+            Some(BASIC_AUTH_HEADER),
+            cross_origin(ATTACKER_ORIGIN),
+        ),
+        (READ_ROUTE, ATTACKER_ORIGIN, None, Ok(())),
+        // There is no users file, so the token cannot be verified.
+        (
+            WRITE_ROUTE,
+            ATTACKER_ORIGIN,
+            Some(bearer),
+            cross_origin(ATTACKER_ORIGIN),
+        ),
+        (WRITE_ROUTE, "null", None, Err(CrossSiteError::UnknownOrigin)),
+        (WRITE_ROUTE, "http://here:4002", None, cross_origin("http://here:4002")),
+        (WRITE_ROUTE, "http://here:4001", Some(BASIC_AUTH_HEADER), Ok(())),
+        (WRITE_ROUTE, "https://HERE:4001", Some(BASIC_AUTH_HEADER), Ok(())),
+        // A reverse proxy has rewritten `Host`.
+        (
+            WRITE_ROUTE,
             "https://db.example",
             Some(("sec-fetch-site", "same-origin")),
             Ok(()),
@@ -64,32 +92,44 @@ fn another_site_neither_writes_nor_uses_a_password() {
     ] {
         let mut headers = vec![("host", "here:4001"), ("origin", origin)];
         headers.extend(more);
-        assert_eq!(judge(&api, asked, &headers), expected, "{asked:?} {headers:?}");
+        assert_eq!(check_request(&api, route, &headers), expected, "{route:?} {headers:?}");
     }
-    // Behind a proxy that speaks TLS, a default port stands in one of the two only.
+    // Behind a TLS-terminating proxy, the default port may appear in only one of the two headers.
     for (host, origin) in [
         ("db.lan", "https://db.lan"),
         ("db.lan:443", "https://db.lan"),
         ("db.lan", "http://db.lan:80"),
     ] {
-        assert_eq!(judge(&api, WRITE, &[("host", host), ("origin", origin)]), Ok(()));
+        assert_eq!(
+            check_request(&api, WRITE_ROUTE, &[("host", host), ("origin", origin)]),
+            Ok(())
+        );
     }
-    assert_eq!(judge(&api, WRITE, &[("host", "here:4001")]), Ok(()));
+    assert_eq!(check_request(&api, WRITE_ROUTE, &[("host", "here:4001")]), Ok(()));
 }
 
 #[test]
-fn another_site_cannot_read_with_an_image() {
-    let api = api(options());
+fn cross_site_image_request_cannot_run_a_query() {
+    let api = api_with_options(test_api_options());
     let image = [("host", "localhost:4001"), ("sec-fetch-site", "cross-site")];
-    assert_eq!(judge(&api, READ, &image), Err(Foreign::UnnamedOrigin));
+    assert_eq!(
+        check_request(&api, READ_ROUTE, &image),
+        Err(CrossSiteError::UnknownOrigin)
+    );
     let with_page = [&image[..], &[("referer", "http://evil.example/page?a=b")]].concat();
-    assert_eq!(judge(&api, READ, &with_page), Err(Foreign::Origin(EVIL.to_owned())));
-    // Links to the console and to the status work, with the password that the browser knows.
-    assert_eq!(judge(&api, STATUS, &[&with_page[..], &[BASIC]].concat()), Ok(()));
-    assert_eq!(judge(&api, (&Method::GET, Permission::Ui), &image), Ok(()));
+    assert_eq!(
+        check_request(&api, READ_ROUTE, &with_page),
+        Err(CrossSiteError::Origin(ATTACKER_ORIGIN.to_owned()))
+    );
+    // Links to the console and the status page work with the browser's saved password.
+    assert_eq!(
+        check_request(&api, STATUS_ROUTE, &[&with_page[..], &[BASIC_AUTH_HEADER]].concat()),
+        Ok(())
+    );
+    assert_eq!(check_request(&api, (&Method::GET, Permission::Ui), &image), Ok(()));
     for site in ["same-origin", "same-site", "none"] {
         assert_eq!(
-            judge(&api, READ, &[image[0], ("sec-fetch-site", site)]),
+            check_request(&api, READ_ROUTE, &[image[0], ("sec-fetch-site", site)]),
             Ok(()),
             "{site}"
         );
@@ -97,69 +137,81 @@ fn another_site_cannot_read_with_an_image() {
 }
 
 #[test]
-fn only_a_token_that_is_valid_speaks_for_a_page() {
+fn only_a_valid_token_allows_a_cross_site_request() {
     let hash = "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"; // "test"
-    let api = guarded(&format!(
+    let api = api_with_users(&format!(
         r#"[{{"username":"robo","token_hash":"{hash}","perms":["all"]}}]"#
     ));
     for (token, is_valid) in [("Bearer test", true), ("Bearer guess", false)] {
         let headers = [
             ("host", "here"),
-            ("origin", EVIL),
+            ("origin", ATTACKER_ORIGIN),
             ("authorization", token),
             ("sec-fetch-site", "cross-site"),
         ];
-        assert_eq!(judge(&api, WRITE, &headers).is_ok(), is_valid, "{token}");
-        assert_eq!(judge(&api, READ, &headers).is_ok(), is_valid, "{token}");
+        assert_eq!(check_request(&api, WRITE_ROUTE, &headers).is_ok(), is_valid, "{token}");
+        assert_eq!(check_request(&api, READ_ROUTE, &headers).is_ok(), is_valid, "{token}");
     }
 }
 
 #[test]
-fn a_site_that_is_allowed_does_everything() {
+fn allowed_origin_can_read_and_write() {
     for (allowed, is_allowed) in [
-        (EVIL, true),
+        (ATTACKER_ORIGIN, true),
         ("*", true),
         ("https://a.example, http://evil.example", true),
         ("https://evil.example", false),
     ] {
-        let api = api(Options {
+        let api = api_with_options(ApiOptions {
             allow_origin: Some(allowed.to_owned()),
-            ..options()
+            ..test_api_options()
         });
-        let asked = [("host", "here:4001"), ("sec-fetch-site", "cross-site"), BASIC];
-        for site in [("origin", EVIL), ("referer", "http://evil.example/")] {
-            let headers = [&asked[..], &[site]].concat();
-            assert_eq!(judge(&api, WRITE, &headers).is_ok(), is_allowed, "{allowed}");
-            assert_eq!(judge(&api, READ, &headers).is_ok(), is_allowed, "{allowed}");
+        let base_headers = [
+            ("host", "here:4001"),
+            ("sec-fetch-site", "cross-site"),
+            BASIC_AUTH_HEADER,
+        ];
+        for site in [("origin", ATTACKER_ORIGIN), ("referer", "http://evil.example/")] {
+            let headers = [&base_headers[..], &[site]].concat();
+            assert_eq!(
+                check_request(&api, WRITE_ROUTE, &headers).is_ok(),
+                is_allowed,
+                "{allowed}"
+            );
+            assert_eq!(
+                check_request(&api, READ_ROUTE, &headers).is_ok(),
+                is_allowed,
+                "{allowed}"
+            );
         }
     }
 }
 
 #[test]
-fn the_site_that_asks_is_answered() {
-    let answered = |configured: &str, asking: &str| {
-        let options = Options {
+fn allow_origin_header_echoes_an_allowed_origin() {
+    let allowed_origin = |configured: &str, origin: &str| {
+        let options = ApiOptions {
             allow_origin: Some(configured.to_owned()).filter(|sites| !sites.is_empty()),
-            ..options()
+            ..test_api_options()
         };
-        let value = allow_origin(&options, Some(&asking.parse().unwrap()));
+        let value = allow_origin_header(&options, Some(&origin.parse().unwrap()));
         value.map(|value| value.to_str().unwrap().to_owned())
     };
     let several = "http://a.example,http://b.example";
-    assert_eq!(answered("", "http://b.example"), None);
+    assert_eq!(allowed_origin("", "http://b.example"), None);
     assert_eq!(
-        answered(several, "http://b.example").as_deref(),
+        allowed_origin(several, "http://b.example").as_deref(),
         Some("http://b.example")
     );
-    assert_eq!(answered(several, "http://c.example"), None);
-    // As rqlite does.
+    assert_eq!(allowed_origin(several, "http://c.example"), None);
+    // A single configured origin is always returned, as in rqlite.
     assert_eq!(
-        answered("http://a.example", "http://b.example").as_deref(),
+        allowed_origin("http://a.example", "http://b.example").as_deref(),
         Some("http://a.example")
     );
 }
 
-const NAMES: [&str; 18] = [
+const TRUSTED_HOST_NAMES: [&str; 18] = [
     "localhost:4001",
     "LOCALHOST",
     "localhost.",
@@ -180,7 +232,7 @@ const NAMES: [&str; 18] = [
     "quorlite-0.quorlite.default.svc.cluster.local:4001",
 ];
 
-const FOREIGN_NAMES: [&str; 5] = [
+const UNRECOGNIZED_HOST_NAMES: [&str; 5] = [
     "evil.example:4001",
     "localhost.evil.example",
     "127.0.0.1.evil.example",
@@ -188,52 +240,69 @@ const FOREIGN_NAMES: [&str; 5] = [
     "local.example",
 ];
 
-fn named(is_loopback: bool) -> ApiState {
-    api(Options {
+fn api_with_host_names(is_loopback: bool) -> ApiState {
+    api_with_options(ApiOptions {
         is_loopback,
         advertised: "Node.example:4001".to_owned(),
         allow_origin: Some("https://db.example:8443,https://other.example".to_owned()),
-        ..options()
+        ..test_api_options()
     })
 }
 
 #[test]
-fn a_node_of_this_machine_answers_to_its_own_names() {
-    let local = named(true);
-    for name in NAMES {
-        assert_eq!(judge(&local, READ, &[("host", name)]), Ok(()), "{name}");
+fn loopback_node_accepts_only_its_own_host_names() {
+    let local = api_with_host_names(true);
+    for name in TRUSTED_HOST_NAMES {
+        assert_eq!(check_request(&local, READ_ROUTE, &[("host", name)]), Ok(()), "{name}");
     }
-    for name in FOREIGN_NAMES {
-        let judged = judge(&local, READ, &[("host", name)]);
-        assert!(matches!(judged, Err(Foreign::LocalHost(_))), "{name}: {judged:?}");
+    for name in UNRECOGNIZED_HOST_NAMES {
+        let result = check_request(&local, READ_ROUTE, &[("host", name)]);
+        assert!(
+            matches!(result, Err(CrossSiteError::UnrecognizedLoopbackHost(_))),
+            "{name}: {result:?}"
+        );
     }
     let probe = Request::get("/readyz").header("host", "evil.example").body(()).unwrap();
-    assert_eq!(check(&local, &probe.into_parts().0, Permission::Ready), Ok(()));
+    assert_eq!(
+        check_cross_site(&local, &probe.into_parts().0, Permission::Ready),
+        Ok(())
+    );
 }
 
 #[test]
-fn a_browser_finds_a_node_of_the_network_under_its_own_names() {
-    let api = named(false);
+fn non_loopback_node_checks_host_names_only_for_browsers() {
+    let api = api_with_host_names(false);
     let language = ("accept-language", "en");
-    for name in NAMES {
-        assert_eq!(judge(&api, READ, &[("host", name), language]), Ok(()), "{name}");
+    for name in TRUSTED_HOST_NAMES {
+        assert_eq!(
+            check_request(&api, READ_ROUTE, &[("host", name), language]),
+            Ok(()),
+            "{name}"
+        );
     }
-    for name in FOREIGN_NAMES {
-        // A page under a rebound name, as it asks over plain HTTP.
-        let judged = judge(&api, READ, &[("host", name), language]);
-        assert!(matches!(judged, Err(Foreign::Host(_))), "{name}: {judged:?}");
-        // Programs, Node.js among them.
-        assert_eq!(judge(&api, READ, &[("host", name)]), Ok(()), "{name}");
+    for name in UNRECOGNIZED_HOST_NAMES {
+        // This is what a page sends over plain HTTP after DNS rebinding.
+        let result = check_request(&api, READ_ROUTE, &[("host", name), language]);
+        assert!(
+            matches!(result, Err(CrossSiteError::UnrecognizedHost(_))),
+            "{name}: {result:?}"
+        );
+        // Non-browser clients, including Node.js, are allowed.
+        assert_eq!(check_request(&api, READ_ROUTE, &[("host", name)]), Ok(()), "{name}");
         let node_js = [("host", name), ("accept-language", "*"), ("sec-fetch-mode", "cors")];
-        assert_eq!(judge(&api, READ, &node_js), Ok(()), "{name}");
+        assert_eq!(check_request(&api, READ_ROUTE, &node_js), Ok(()), "{name}");
     }
 }
 
 #[test]
-fn a_name_is_foreign_only_where_no_password_is_needed() {
-    let api =
-        guarded(r#"[{"username":"ada","password":"s3cret","perms":["all"]},{"username":"*","perms":["status"]}]"#);
+fn host_name_is_checked_only_for_anonymous_routes() {
+    let api = api_with_users(
+        r#"[{"username":"ada","password":"s3cret","perms":["all"]},{"username":"*","perms":["status"]}]"#,
+    );
     let headers = [("host", "db.example"), ("accept-language", "en")];
-    assert_eq!(judge(&api, READ, &headers), Ok(()));
-    assert!(matches!(judge(&api, STATUS, &headers), Err(Foreign::Host(_))));
+    assert_eq!(check_request(&api, READ_ROUTE, &headers), Ok(()));
+    assert!(matches!(
+        check_request(&api, STATUS_ROUTE, &headers),
+        Err(CrossSiteError::UnrecognizedHost(_))
+    ));
 }

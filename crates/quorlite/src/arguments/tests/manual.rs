@@ -1,12 +1,17 @@
-//! Tests that each page knows each flag. Whether shells take the scripts is tested with the built program.
+//! Checks that the man page and the completion scripts list every flag. An integration test checks the scripts' syntax.
 
 use super::super::*;
 
 #[test]
-fn every_flag_and_command_is_in_the_pages() {
-    let man = man();
-    for (name, text) in [("man", &man), ("bash", &bash()), ("zsh", &zsh()), ("fish", &fish())] {
-        for flag in FLAGS {
+fn generated_files_list_every_flag_and_command() {
+    let man = generate_man_page();
+    for (name, text) in [
+        ("man", &man),
+        ("bash", &generate_bash_completion()),
+        ("zsh", &generate_zsh_completion()),
+        ("fish", &generate_fish_completion()),
+    ] {
+        for flag in SHELL_FLAGS {
             let long = if name == "man" {
                 flag.long.replace('-', "\\-")
             } else {

@@ -1,67 +1,73 @@
-//! Tests of the choice of the node that gets the requests.
+//! Tests node selection and failover.
 
 use super::*;
 
-fn state(names: &[&str]) -> State {
-    State::new(&names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>())
+fn make_state(names: &[&str]) -> PoolState {
+    PoolState::new(&names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>())
 }
 
 #[test]
-fn the_next_ready_node_takes_over_and_keeps_the_requests() {
-    let mut state = state(&["a", "b", "c"]);
-    state.note("b", Health::Unready);
-    state.note("a", Health::Unready);
-    state.move_on("a");
+fn failover_selects_the_next_ready_node_and_stays_there() {
+    let mut state = make_state(&["a", "b", "c"]);
+    state.set_health("b", Health::Unready);
+    state.set_health("a", Health::Unready);
+    state.fail_over_from("a");
     assert_eq!(state.current().url, "c");
-    // Who failed before is not the current one any more.
-    state.move_on("a");
+    // A late failure on the previous node does not cause another failover.
+    state.fail_over_from("a");
     assert_eq!(state.current().url, "c");
-    state.note("a", Health::Ready);
-    assert!(!state.prefer_ready());
-    state.note("c", Health::Silent);
-    assert!(state.prefer_ready());
+    state.set_health("a", Health::Ready);
+    assert!(!state.switch_to_ready_node());
+    state.set_health("c", Health::Unresponsive);
+    assert!(state.switch_to_ready_node());
     assert_eq!(state.current().url, "a");
 }
 
 #[test]
-fn without_a_ready_node_all_are_tried_in_turn() {
-    let mut state = state(&["a", "b", "c"]);
+fn nodes_are_tried_round_robin_if_none_is_ready() {
+    let mut state = make_state(&["a", "b", "c"]);
     let mut tried = Vec::new();
     for _ in 0..4 {
         let url = state.current().url.clone();
-        state.note(&url, Health::Unready);
-        state.move_on(&url);
+        state.set_health(&url, Health::Unready);
+        state.fail_over_from(&url);
         tried.push(url);
     }
     assert_eq!(tried, ["a", "b", "c", "a"]);
 }
 
 #[test]
-fn what_left_the_cluster_is_forgotten() {
-    let mut state = state(&["a", "b", "c"]);
-    state.note("a", Health::Unready);
-    state.move_on("a");
-    state.replace(vec!["a".into(), "c".into(), "c".into(), "d".into()]);
+fn removed_member_leaves_the_pool() {
+    let mut state = make_state(&["a", "b", "c"]);
+    state.set_health("a", Health::Unready);
+    state.fail_over_from("a");
+    state.replace_nodes(vec!["a".into(), "c".into(), "c".into(), "d".into()]);
     let names: Vec<&str> = state.nodes.iter().map(|node| node.url.as_str()).collect();
     assert_eq!((names, state.current().url.as_str()), (vec!["a", "c", "d"], "a"));
     assert_eq!(state.nodes[0].health, Health::Unready);
 }
 
 #[test]
-fn who_cannot_be_reached_from_another_node_has_not_left_the_cluster() {
+fn unreachable_member_keeps_its_url() {
     let member = |id: &str, api_addr: &str| Member {
         id: id.to_owned(),
         api_addr: api_addr.to_owned(),
         voter: true,
         ..Member::default()
     };
-    let mut state = state(&["a"]);
-    assert_eq!(state.learn(vec![member("1", "a"), member("2", "b")]), ["a", "b"]);
-    assert_eq!(state.learn(vec![member("1", "a"), member("2", "")]), ["a", "b"]);
-    assert_eq!(state.learn(vec![member("1", "a")]), ["a"]);
+    let mut state = make_state(&["a"]);
     assert_eq!(
-        state.learn(vec![member("1", "a"), member("2", "")]),
+        state.update_members(vec![member("1", "a"), member("2", "b")]),
+        ["a", "b"]
+    );
+    assert_eq!(
+        state.update_members(vec![member("1", "a"), member("2", "")]),
+        ["a", "b"]
+    );
+    assert_eq!(state.update_members(vec![member("1", "a")]), ["a"]);
+    assert_eq!(
+        state.update_members(vec![member("1", "a"), member("2", "")]),
         ["a"],
-        "it may be another node"
+        "after leaving, the ID may belong to a different node"
     );
 }

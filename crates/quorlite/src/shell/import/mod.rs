@@ -1,8 +1,12 @@
-//! `.import`: inserts the rows of a file into a table, all of them or none.
+//! `.import`: atomically inserts the rows of a file into a table.
+//!
+//! The file is read twice. The first pass infers the column types and estimates the size. The second pass generates
+//! multi-row INSERT statements, which are sent in one request if they fit. A larger file is loaded into a staging
+//! table, which is renamed or copied into the target at the end.
 //!
 //! ```text
-//!  Source ──scan──► Plan: columns, types, size ──► Batch ──► one request: CREATE TABLE, INSERT …
-//!                                                        └─► too large for one: a table of its own, renamed at the end
+//!  ImportFile ──scan──► ImportPlan ──► Batch ──► one request: CREATE TABLE, INSERT …
+//!                                        └─► too large: several requests into a staging table
 //! ```
 
 mod source;
@@ -11,288 +15,307 @@ use std::io;
 use std::sync::Arc;
 use std::time::Instant;
 
-use crate::client::upload::{Counter, Progress, Unit, Upload};
-use crate::client::{Failure, Limit, Request};
-use crate::results::{self, Cell, Element, Sink};
+use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
+use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
+use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::Session;
-use crate::shell::commands::{required, word};
-use crate::shell::import::source::{Rows, Source};
-use crate::shell::statement::{REQUEST_BYTES_MAX, body, rows};
+use crate::shell::commands::{require_argument, split_first_word};
+use crate::shell::import::source::{ImportFile, RowReader};
+use crate::shell::statement::{REQUEST_BYTES_MAX, make_json_body, query_rows};
 use crate::sql;
 
 #[cfg(test)]
 mod tests;
 
-/// Text between the target's name and a number, in the name of the table that a longer import fills first.
-const UNFINISHED: &str = ": unfinished import ";
-/// Bytes of each request of a longer import. Other writes go between them.
-const PART_BYTES: usize = 8 * 1024 * 1024;
+/// The text between the target table's name and the process ID in a staging table's name, e.g. `pets: unfinished import
+/// 4711`.
+const STAGING_TABLE_INFIX: &str = ": unfinished import ";
+/// Approximate size of each request when a large file is imported through a staging table. Other clients' writes can
+/// run between these requests.
+const STAGED_BATCH_BYTES: usize = 8 * 1024 * 1024;
 
-/// Imports a file: `FILE TABLE [NULL]`.
-pub fn import(session: &mut Session, argument: &str) -> Result<(), Failure> {
-    let (path, rest) = word(required(argument, "a file and a table")?);
-    let (table, null) = word(rest);
+/// Runs `.import FILE TABLE [NULL]`. The optional third argument is the text that represents NULL in the file.
+pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    let (path, rest) = split_first_word(require_argument(argument, "a file and a table")?);
+    let (table, null) = split_first_word(rest);
     let table = table.as_str();
-    required(table, "the table to import into")?;
-    let source = Source::new(&path, Some(null).filter(|null| !null.is_empty()))?;
-    for left in unfinished(session)?
+    require_argument(table, "the table to import into")?;
+    let source = ImportFile::new(&path, Some(null).filter(|null| !null.is_empty()))?;
+    for staging_table in fetch_staging_tables(session)?
         .iter()
-        .filter(|left| left.split(UNFINISHED).next() == Some(table))
+        .filter(|staging_table| staging_table.split(STAGING_TABLE_INFIX).next() == Some(table))
     {
-        session.say(&advice(left))?;
+        session.print(&staging_table_cleanup_hint(staging_table))?;
     }
     let started = Instant::now();
-    let declared = declared(session, table)?;
-    let plan = Plan::scan(&source, &declared)?;
-    describe(session, &plan, table, declared.is_empty())?;
+    let declared = fetch_existing_columns(session, table)?;
+    let plan = ImportPlan::scan(&source, &declared)?;
+    print_plan(session, &plan, table, declared.is_empty())?;
     let import = Import {
         source: &source,
         plan: &plan,
-        counter: Counter::new(Some(plan.rows), Unit::Rows),
+        counter: ProgressCounter::new(Some(plan.rows), ProgressUnit::Rows),
     };
-    let progress = Progress::show(&import.counter);
-    let create = declared.is_empty().then(|| plan.create(table));
+    let progress = ProgressBar::show(&import.counter);
+    let create = declared.is_empty().then(|| plan.create_table_sql(table));
     if plan.bytes <= REQUEST_BYTES_MAX {
-        import.unit(session, table, create)?;
+        import.import_in_one_request(session, table, create)?;
     } else {
-        import.parts(session, table, create.is_some())?;
+        import.import_through_staging_table(session, table, create.is_some())?;
     }
     drop(progress);
-    session.schema.forget();
+    session.schema.invalidate();
     let seconds = started.elapsed().as_secs_f64();
     let rate = plan.rows as f64 / seconds;
-    session.say(&format!(
+    session.print(&format!(
         "{} rows imported into {table} in {seconds:.1} s, {rate:.0} rows/s",
         plan.rows
     ))
 }
 
-/// Returns the tables of imports that still run, or whose shell was killed. The two cannot be told apart.
-pub fn unfinished(session: &Session) -> Result<Vec<String>, Failure> {
-    let query =
-        format!("SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE '%{UNFINISHED}%' ORDER BY name");
-    let found = rows(&session.client, &query, Limit::Usual, None)?;
+/// Returns the names of all staging tables. Such a table may belong to a running import or may have been left behind by
+/// a shell that was killed; the two cases cannot be distinguished.
+pub fn fetch_staging_tables(session: &Session) -> Result<Vec<String>, ClientError> {
+    let query = format!(
+        "SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE '%{STAGING_TABLE_INFIX}%' ORDER BY name"
+    );
+    let found = query_rows(&session.client, &query, RequestTimeout::Default, None)?;
     Ok(found.into_iter().flatten().collect())
 }
 
-/// Returns the advice for a table of [`unfinished`].
-pub fn advice(left: &str) -> String {
-    let name = sql::name(left);
-    format!("An import was broken off and left a table behind. Unless it still runs somewhere: DROP TABLE {name};")
+/// Returns the cleanup hint for a table from [`fetch_staging_tables`].
+pub fn staging_table_cleanup_hint(staging_table: &str) -> String {
+    let name = sql::quote_identifier(staging_table);
+    format!("An interrupted import left a staging table. If the import is no longer running: DROP TABLE {name};")
 }
 
-/// Returns the columns that the table has already, with their types, or none if there is no such table.
-fn declared(session: &Session, table: &str) -> Result<Vec<(String, String)>, Failure> {
-    let query = format!("SELECT name, type FROM pragma_table_info({})", sql::literal(table));
-    let found = rows(&session.client, &query, Limit::Usual, None)?;
+/// Returns the names and types of the table's columns. The list is empty if the table does not exist.
+fn fetch_existing_columns(session: &Session, table: &str) -> Result<Vec<(String, String)>, ClientError> {
+    let query = format!(
+        "SELECT name, type FROM pragma_table_info({})",
+        sql::quote_literal(table)
+    );
+    let found = query_rows(&session.client, &query, RequestTimeout::Default, None)?;
     Ok(found
         .into_iter()
         .map(|mut row| (row.remove(0), row.pop().unwrap_or_default()))
         .collect())
 }
 
-/// Prints the plan of the import.
-fn describe(session: &Session, plan: &Plan, table: &str, is_new: bool) -> Result<(), Failure> {
+/// Prints the row count, the inferred columns, and any hints about their types.
+fn print_plan(session: &Session, plan: &ImportPlan, table: &str, is_new: bool) -> Result<(), ClientError> {
     let what = if is_new { "new table" } else { "existing table" };
-    let columns: Vec<String> = plan.columns.iter().map(|column| column.describe()).collect();
-    session.say(&format!(
-        "{} rows into the {what} {table}({})",
+    let columns: Vec<String> = plan.columns.iter().map(|column| column.definition()).collect();
+    session.print(&format!(
+        "importing {} rows into the {what} {table}({})",
         plan.rows,
         columns.join(", ")
     ))?;
-    let advice = plan.columns.iter().filter_map(|column| column.advice());
-    advice.filter(|_| is_new).try_for_each(|advice| session.say(&advice))
+    let hints = plan.columns.iter().filter_map(|column| column.type_hint());
+    hints.filter(|_| is_new).try_for_each(|hints| session.print(&hints))
 }
 
-/// An import that runs.
+/// An import in progress.
 struct Import<'a> {
-    source: &'a Source,
-    plan: &'a Plan,
-    counter: Arc<Counter>,
+    source: &'a ImportFile,
+    plan: &'a ImportPlan,
+    counter: Arc<ProgressCounter>,
 }
 
 impl Import<'_> {
-    /// Imports everything in one request, which succeeds or fails as a whole.
-    fn unit(&self, session: &Session, table: &str, create: Option<String>) -> Result<(), Failure> {
+    /// Imports the whole file in one atomic request.
+    fn import_in_one_request(&self, session: &Session, table: &str, create: Option<String>) -> Result<(), ClientError> {
         let mut rows = self.source.open()?;
-        let target = Table {
+        let target = TargetTable {
             name: table,
             plan: self.plan,
             create,
         };
-        let batch = Batch::read(&target, &mut rows, usize::MAX, None, &self.counter)?;
-        self.send(session, &target, batch, 0)
+        let batch = Batch::from_rows(&target, &mut rows, usize::MAX, None, &self.counter)?;
+        self.send_batch(session, &target, batch, 0)
     }
 
-    /// Imports the rows part by part into a table of their own. That is then renamed, or its rows are copied into the
-    /// existing table.
-    fn parts(&self, session: &Session, table: &str, is_new: bool) -> Result<(), Failure> {
-        let name = format!("{table}{UNFINISHED}{}", std::process::id());
-        let outcome = self.fill(session, &name).and_then(|()| {
-            let (from, to) = (sql::name(&name), sql::name(table));
+    /// Imports the rows into a staging table in several requests. Then renames the staging table, or copies its rows
+    /// into the existing table.
+    fn import_through_staging_table(&self, session: &Session, table: &str, is_new: bool) -> Result<(), ClientError> {
+        let name = format!("{table}{STAGING_TABLE_INFIX}{}", std::process::id());
+        let result = self.fill_staging_table(session, &name).and_then(|()| {
+            let (from, to) = (sql::quote_identifier(&name), sql::quote_identifier(table));
             if is_new {
-                return run(session, &[&format!("ALTER TABLE {from} RENAME TO {to}")]);
+                return run_atomically(session, &[&format!("ALTER TABLE {from} RENAME TO {to}")]);
             }
-            let columns = self.plan.names();
+            let columns = self.plan.column_list();
             let copy = format!("INSERT INTO {to}({columns}) SELECT {columns} FROM {from}");
-            run(session, &[&copy, &format!("DROP TABLE {from}")])
+            run_atomically(session, &[&copy, &format!("DROP TABLE {from}")])
         });
-        if outcome.is_err() {
-            // The first failure is reported. A table that is left behind has a name that says what it is.
+        if result.is_err() {
+            // Drop the staging table, and report the original error even if that fails. `.doctor` and later imports
+            // recognize a leftover staging table by its name.
             session.client.catch_interrupts();
-            let _ = run(session, &[&format!("DROP TABLE IF EXISTS {}", sql::name(&name))]);
+            let _ = run_atomically(
+                session,
+                &[&format!("DROP TABLE IF EXISTS {}", sql::quote_identifier(&name))],
+            );
         }
-        outcome
+        result
     }
 
-    fn fill(&self, session: &Session, name: &str) -> Result<(), Failure> {
+    fn fill_staging_table(&self, session: &Session, name: &str) -> Result<(), ClientError> {
         let mut rows = self.source.open()?;
-        let mut target = Table {
+        let mut target = TargetTable {
             name,
             plan: self.plan,
-            create: Some(self.plan.create(name)),
+            create: Some(self.plan.create_table_sql(name)),
         };
         let mut done = 0;
         while done < self.plan.rows {
-            let batch = Batch::read(&target, &mut rows, PART_BYTES, None, &self.counter)?;
+            let batch = Batch::from_rows(&target, &mut rows, STAGED_BATCH_BYTES, None, &self.counter)?;
             let count = batch.rows;
-            self.send(session, &target, batch, done)?;
+            self.send_batch(session, &target, batch, done)?;
             target.create = None;
             done += count;
         }
         Ok(())
     }
 
-    /// Sends a batch that begins after `before` rows. If a statement of many rows fails, the batch is sent again with
-    /// that statement cut into rows, to find the line of the error. The first attempt has left nothing behind.
-    fn send(&self, session: &Session, target: &Table<'_>, batch: Batch, before: u64) -> Result<(), Failure> {
-        let creates = usize::from(target.create.is_some());
-        let Some((statement, error)) = execute(session, Upload::json(batch.json))? else {
+    /// Sends `batch`. `rows_before` is the number of rows in the file that precede the batch.
+    ///
+    /// If a multi-row INSERT fails, the batch is resent with that statement split into single-row INSERTs, to find the
+    /// line that caused the error. Resending is safe, because the first attempt was rolled back.
+    fn send_batch(
+        &self,
+        session: &Session,
+        target: &TargetTable<'_>,
+        batch: Batch,
+        rows_before: u64,
+    ) -> Result<(), ClientError> {
+        let create_count = usize::from(target.create.is_some());
+        let Some((statement, error)) = execute_transaction(session, Upload::json(batch.json))? else {
             return Ok(());
         };
-        let Some(chunk) = statement.checked_sub(creates) else {
-            return Err(Failure::Request(error));
+        let Some(chunk) = statement.checked_sub(create_count) else {
+            return Err(ClientError::Request(error));
         };
         let mut rows = self.source.open()?;
-        rows.skip(before)?;
-        let again = Batch::read(
+        rows.skip_rows(rows_before)?;
+        let retry = Batch::from_rows(
             target,
             &mut rows,
             batch.bytes_max,
             Some(chunk),
-            &Counter::new(None, Unit::Rows),
+            &ProgressCounter::new(None, ProgressUnit::Rows),
         )?;
-        let Some((statement, error)) = execute(session, Upload::json(again.json))? else {
+        let Some((statement, error)) = execute_transaction(session, Upload::json(retry.json))? else {
             return Ok(());
         };
-        let row = before + self.plan.row_of(statement.saturating_sub(creates), chunk);
+        let row = rows_before
+            + self
+                .plan
+                .first_row_of_statement(statement.saturating_sub(create_count), chunk);
         let mut rows = self.source.open()?;
-        rows.skip(row)?;
-        let line = rows.next_line();
-        Err(Failure::Request(format!("line {line}: {error}. Nothing was imported")))
+        rows.skip_rows(row)?;
+        let line = rows.next_row_line_number();
+        Err(ClientError::Request(format!(
+            "line {line}: {error}. Nothing was imported"
+        )))
     }
 }
 
-/// Runs statements of the shell's own, all or none.
-fn run(session: &Session, statements: &[&str]) -> Result<(), Failure> {
-    match execute(session, body(statements))? {
-        Some((_, error)) => Err(Failure::Request(error)),
+/// Runs `statements` in one transaction. Fails with the error of the first statement that fails.
+fn run_atomically(session: &Session, statements: &[&str]) -> Result<(), ClientError> {
+    match execute_transaction(session, make_json_body(statements))? {
+        Some((_, error)) => Err(ClientError::Request(error)),
         None => Ok(()),
     }
 }
 
-/// Sends statements. Returns the place and the error of the one that failed, if one did.
-fn execute(session: &Session, upload: Upload) -> Result<Option<(usize, String)>, Failure> {
-    let request = Request::post("db/execute?transaction", upload).within(Limit::None);
-    let mut first = FirstError::default();
-    results::read(session.client.send(&request)?.ok()?, &mut first)?;
+/// Sends the statements in `upload` as one transaction. Returns the index and error message of the first failed
+/// statement, if any.
+fn execute_transaction(session: &Session, upload: Upload) -> Result<Option<(usize, String)>, ClientError> {
+    let request = OutgoingRequest::post("db/execute?transaction", upload).with_timeout(RequestTimeout::None);
+    let mut first = FirstErrorSink::default();
+    results::parse_response(session.client.send(&request)?.error_for_status()?, &mut first)?;
     Ok(first.error)
 }
 
-/// Finds the first error of an answer.
+/// Records the first error in a response.
 #[derive(Default)]
-struct FirstError {
-    elements: usize,
+struct FirstErrorSink {
+    result_count: usize,
     error: Option<(usize, String)>,
 }
 
-impl Sink for FirstError {
-    fn head(&mut self, _element: &Element) -> io::Result<()> {
+impl ResultSink for FirstErrorSink {
+    fn begin_table(&mut self, _summary: &ResultSummary) -> io::Result<()> {
         Ok(())
     }
 
-    fn row(&mut self, _cells: &[Cell<'_>]) -> io::Result<()> {
+    fn push_row(&mut self, _cells: &[CellValue<'_>]) -> io::Result<()> {
         Ok(())
     }
 
-    fn end(&mut self, element: Element) -> io::Result<()> {
-        if let (None, Some(error)) = (&self.error, element.error) {
-            self.error = Some((self.elements, error));
+    fn end_result(&mut self, summary: ResultSummary) -> io::Result<()> {
+        if let (None, Some(error)) = (&self.error, summary.error) {
+            self.error = Some((self.result_count, error));
         }
-        self.elements += 1;
+        self.result_count += 1;
         Ok(())
     }
 }
 
 /// The target of an import.
-struct Table<'a> {
-    /// Name of the table.
+struct TargetTable<'a> {
     name: &'a str,
-    /// Columns of the table.
-    plan: &'a Plan,
-    /// The statement that creates the table, if the next batch must.
+    plan: &'a ImportPlan,
+    /// The CREATE TABLE statement, if the next batch must create the table.
     create: Option<String>,
 }
 
-/// Rows as the statements of one request.
+/// The INSERT statements for one request.
 struct Batch {
-    /// Body of the request.
+    /// The request body.
     json: Vec<u8>,
-    /// Rows in it.
     rows: u64,
-    /// Limit for the bytes of the body.
+    /// The size limit that the batch was built with.
     bytes_max: usize,
 }
 
 impl Batch {
-    /// Reads rows until the body has about `bytes_max`. Statement `alone`, if given, is cut into one for each of its
-    /// rows.
-    ///
-    /// # Errors
-    ///
-    /// [`Failure`] names the line that makes no sense.
-    fn read(
-        table: &Table<'_>,
-        rows: &mut Rows,
+    /// Reads rows and builds INSERT statements until the request body reaches about `bytes_max`. If `split_chunk` is
+    /// given, the INSERT with that index is replaced with one INSERT per row, so that an error can be traced to its
+    /// row.
+    fn from_rows(
+        table: &TargetTable<'_>,
+        rows: &mut RowReader,
         bytes_max: usize,
-        alone: Option<usize>,
-        counter: &Counter,
-    ) -> Result<Batch, Failure> {
+        split_chunk: Option<usize>,
+        counter: &ProgressCounter,
+    ) -> Result<Batch, ClientError> {
         let plan = table.plan;
         let mut names: Vec<String> = plan.columns.iter().map(|column| column.name.clone()).collect();
         let mut json = vec![b'['];
         if let Some(create) = &table.create {
-            push_string(create, &mut json);
+            push_json_string(create, &mut json);
         }
-        let mut statement = Statement::new(table);
+        let mut statement = InsertBuilder::new(table);
         let mut count = 0;
-        while let Some(cells) = rows.next(&mut names)? {
-            statement.add(plan, &cells);
-            let chunk = count / plan.statement_rows();
+        while let Some(cells) = rows.next_row(&mut names)? {
+            statement.add_row(plan, &cells);
+            let chunk = count / plan.rows_per_statement();
             count += 1;
-            let is_full = count % plan.statement_rows() == 0;
-            if is_full || alone == Some(chunk) {
-                statement.finish(&mut json);
+            let is_full = count % plan.rows_per_statement() == 0;
+            if is_full || split_chunk == Some(chunk) {
+                statement.flush_statement(&mut json);
             }
             if is_full {
-                counter.add(plan.statement_rows() as u64);
+                counter.add(plan.rows_per_statement() as u64);
                 if json.len() >= bytes_max {
                     break;
                 }
             }
         }
-        counter.add((count % plan.statement_rows()) as u64);
-        statement.finish(&mut json);
+        counter.add((count % plan.rows_per_statement()) as u64);
+        statement.flush_statement(&mut json);
         json.push(b']');
         Ok(Batch {
             json,
@@ -302,215 +325,228 @@ impl Batch {
     }
 }
 
-/// A statement that is being built: `INSERT INTO t(a,b) VALUES(1,'x'),(2,'y')`. Literals cost the server half of what
-/// parameters do.
-struct Statement {
+/// Builds a multi-row statement such as `INSERT INTO t(a,b) VALUES(1,'x'),(2,'y')`. The values are written as literals,
+/// because the server processes literals about twice as fast as bound parameters.
+struct InsertBuilder {
     insert: String,
     text: String,
 }
 
-impl Statement {
-    fn new(table: &Table<'_>) -> Statement {
-        Statement {
-            insert: format!("INSERT INTO {}({}) VALUES(", sql::name(table.name), table.plan.names()),
+impl InsertBuilder {
+    fn new(table: &TargetTable<'_>) -> InsertBuilder {
+        InsertBuilder {
+            insert: format!(
+                "INSERT INTO {}({}) VALUES(",
+                sql::quote_identifier(table.name),
+                table.plan.column_list()
+            ),
             text: String::new(),
         }
     }
 
-    fn add(&mut self, plan: &Plan, cells: &[Cell<'_>]) {
+    fn add_row(&mut self, plan: &ImportPlan, cells: &[CellValue<'_>]) {
         self.text
             .push_str(if self.text.is_empty() { &self.insert } else { ",(" });
         for (at, column) in plan.columns.iter().enumerate() {
             if at > 0 {
                 self.text.push(',');
             }
-            // A row of JSON lines ends at the last column that was known by then.
-            match cells.get(at).unwrap_or(&Cell::Null) {
-                Cell::Text(text) if plan.is_null(column, text) => self.text.push_str("NULL"),
-                Cell::Text(text) if !column.is_text() => self.text.push_str(text),
-                Cell::Number(text) if column.is_text() => self.text.push_str(&sql::literal(text)),
-                cell => self.text.push_str(&cell.sql()),
+            // A JSON Lines row only has the columns that were known when it was read.
+            match cells.get(at).unwrap_or(&CellValue::Null) {
+                CellValue::Text(text) if plan.is_null(column, text) => self.text.push_str("NULL"),
+                CellValue::Text(text) if !column.is_text() => self.text.push_str(text),
+                CellValue::Number(text) if column.is_text() => self.text.push_str(&sql::quote_literal(text)),
+                cell => self.text.push_str(&cell.to_sql()),
             }
         }
         self.text.push(')');
     }
 
-    fn finish(&mut self, json: &mut Vec<u8>) {
+    fn flush_statement(&mut self, json: &mut Vec<u8>) {
         if self.text.is_empty() {
             return;
         }
         if json.len() > 1 {
             json.push(b',');
         }
-        push_string(&self.text, json);
+        push_json_string(&self.text, json);
         self.text.clear();
     }
 }
 
 /// Appends `text` as a JSON string.
-fn push_string(text: &str, json: &mut Vec<u8>) {
+fn push_json_string(text: &str, json: &mut Vec<u8>) {
     let quoted = serde_json::to_writer(json, text);
-    debug_assert!(quoted.is_ok(), "a text is written to memory");
+    debug_assert!(quoted.is_ok(), "writing a string to memory cannot fail");
 }
 
-/// Words that programs write for a missing number.
-const MISSING: &[&str] = &["NA", "N/A", "NULL", "null", "NaN", "nan", "\\N"];
+/// Common placeholders for a missing number.
+const MISSING_VALUE_MARKERS: &[&str] = &["NA", "N/A", "NULL", "null", "NaN", "nan", "\\N"];
 
-/// Cells that one statement inserts. Longer statements are not faster.
-const CELLS_MAX: usize = 2_000;
+/// Maximum number of cells per INSERT statement. Larger statements do not make the import any faster.
+const CELLS_PER_INSERT_MAX: usize = 2_000;
 
-/// Whole numbers up to this size are the same as REAL.
-const REAL_INTEGER_MAX: u64 = 1 << 53;
+/// Integers up to this magnitude can be represented exactly as REAL.
+const EXACT_INTEGER_IN_REAL_MAX: u64 = 1 << 53;
 
-/// The narrowest type that fits all cells of a column. The order is that of growing generality.
+/// The narrowest type that fits all cells of a column. The variants are ordered from narrowest to widest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Kind {
-    /// Nothing but NULL.
+enum ColumnType {
+    /// Only NULL values.
     Empty,
-    /// Whole numbers.
     Integer,
-    /// Numbers.
     Real,
-    /// Anything.
     Text,
 }
 
-/// A column of the file.
+/// The inferred properties of a column in the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Column {
-    /// Name of the column.
     name: String,
-    /// Type that fits all of its cells.
-    kind: Kind,
-    /// Some cells are one of [`MISSING`].
-    has_missing: bool,
-    /// The first number that SQLite would return as another text. The column then stores texts.
-    inexact: Option<String>,
-    /// The first whole number that would change in a column of type REAL.
-    long_integer: Option<String>,
+    kind: ColumnType,
+    /// Whether any cell is one of [`MISSING_VALUE_MARKERS`].
+    has_missing_marker: bool,
+    /// The first number whose text would change if SQLite stored it as a number, e.g. `9.50`, which reads back as
+    /// `9.5`. A column that contains such a number is stored as TEXT.
+    first_inexact_number: Option<String>,
+    /// The first integer that would lose precision in a REAL column.
+    first_long_integer: Option<String>,
 }
 
 impl Column {
     fn new(name: &str) -> Column {
         Column {
             name: name.to_owned(),
-            kind: Kind::Empty,
-            has_missing: false,
-            inexact: None,
-            long_integer: None,
+            kind: ColumnType::Empty,
+            has_missing_marker: false,
+            first_inexact_number: None,
+            first_long_integer: None,
         }
     }
 
-    fn see(&mut self, cell: &Cell<'_>) {
+    fn observe_cell(&mut self, cell: &CellValue<'_>) {
         let (kind, text, is_exact) = match cell {
-            Cell::Null => return,
-            Cell::Text(text) if is_missing(text) => {
-                self.has_missing = true;
+            CellValue::Null => return,
+            CellValue::Text(text) if is_missing_marker(text) => {
+                self.has_missing_marker = true;
                 return;
             }
-            // JSON says that it is a number: only its value counts.
-            Cell::Number(text) => (number(text).unwrap_or(Kind::Real), *text, has_same_value(text)),
-            Cell::Text(text) => (number(text).unwrap_or(Kind::Text), text.as_ref(), has_same_text(text)),
-            Cell::Bool(_) => (Kind::Integer, "", true),
-            Cell::Blob(_) => (Kind::Text, "", true),
+            // The JSON syntax already identifies this cell as a number, so only its value must be preserved, not its
+            // formatting.
+            CellValue::Number(text) => (
+                numeric_type(text).unwrap_or(ColumnType::Real),
+                *text,
+                value_round_trips(text),
+            ),
+            CellValue::Text(text) => (
+                numeric_type(text).unwrap_or(ColumnType::Text),
+                text.as_ref(),
+                text_round_trips(text),
+            ),
+            CellValue::Bool(_) => (ColumnType::Integer, "", true),
+            CellValue::Blob(_) => (ColumnType::Text, "", true),
         };
         self.kind = self.kind.max(kind);
-        let is_number = matches!(kind, Kind::Integer | Kind::Real);
-        if is_number && !is_exact && self.inexact.is_none() {
-            self.inexact = Some(text.to_owned());
+        let is_number = matches!(kind, ColumnType::Integer | ColumnType::Real);
+        if is_number && !is_exact && self.first_inexact_number.is_none() {
+            self.first_inexact_number = Some(text.to_owned());
         }
-        let is_long = kind == Kind::Integer && text.len() > 15 && self.long_integer.is_none();
+        let is_long = kind == ColumnType::Integer && text.len() > 15 && self.first_long_integer.is_none();
         if is_long
             && text
                 .parse::<i64>()
-                .is_ok_and(|number| number.unsigned_abs() > REAL_INTEGER_MAX)
+                .is_ok_and(|number| number.unsigned_abs() > EXACT_INTEGER_IN_REAL_MAX)
         {
-            self.long_integer = Some(text.to_owned());
+            self.first_long_integer = Some(text.to_owned());
         }
     }
 
-    /// Returns whether the cells are stored as texts.
+    /// Returns whether the column is stored as TEXT.
     fn is_text(&self) -> bool {
-        matches!(self.kind, Kind::Text | Kind::Empty) || self.changed_number().is_some()
+        matches!(self.kind, ColumnType::Text | ColumnType::Empty) || self.example_of_altered_number().is_some()
     }
 
-    /// Returns a cell that a column of numbers would change, if all cells are numbers.
-    fn changed_number(&self) -> Option<&str> {
-        let long = self.long_integer.as_ref().filter(|_| self.kind == Kind::Real);
-        let changed = self.inexact.as_ref().or(long);
-        changed.filter(|_| self.kind != Kind::Text).map(String::as_str)
+    /// If all cells are numbers, returns an example of a cell that would be altered if it were stored in a numeric
+    /// column, e.g. `9.50`.
+    fn example_of_altered_number(&self) -> Option<&str> {
+        let long = self
+            .first_long_integer
+            .as_ref()
+            .filter(|_| self.kind == ColumnType::Real);
+        let changed = self.first_inexact_number.as_ref().or(long);
+        changed.filter(|_| self.kind != ColumnType::Text).map(String::as_str)
     }
 
-    /// Returns the advice for a user who may expect a column of numbers.
-    fn advice(&self) -> Option<String> {
-        let text = self.changed_number()?;
+    /// Explains why a column that looks numeric is stored as TEXT.
+    fn type_hint(&self) -> Option<String> {
+        let text = self.example_of_altered_number()?;
         let number = text.parse::<f64>().unwrap_or_default();
-        let name = sql::name(&self.name);
+        let name = sql::quote_identifier(&self.name);
         Some(format!(
-            "{name} is TEXT, since {text} would come back as {number:?}. To store numbers, create the table first, with {name} REAL"
+            "{name} is TEXT because {text} would be read back as {number:?}. To store numbers, create the table \
+             before importing and declare the column as {name} REAL"
         ))
     }
 
     /// Returns the column's type in SQL.
-    fn declaration(&self) -> &'static str {
+    fn sql_type(&self) -> &'static str {
         match self.kind {
             _ if self.is_text() => "TEXT",
-            Kind::Integer => "INTEGER",
+            ColumnType::Integer => "INTEGER",
             _ => "REAL",
         }
     }
 
-    /// Formats the column as in a definition: `dep_time INTEGER`.
-    fn describe(&self) -> String {
-        format!("{} {}", sql::name(&self.name), self.declaration())
+    /// Formats the column definition, e.g. `dep_time INTEGER`.
+    fn definition(&self) -> String {
+        format!("{} {}", sql::quote_identifier(&self.name), self.sql_type())
     }
 
-    /// Returns whether `text` is a missing value in this column. In a column of texts, NA may be Namibia.
-    fn is_missing(&self, text: &str) -> bool {
-        self.has_missing && matches!(self.kind, Kind::Integer | Kind::Real) && is_missing(text)
+    /// Returns whether `text` is a placeholder for a missing value, such as `NA`. Placeholders apply only to numeric
+    /// columns. In a text column, `NA` may be real data, e.g. the country code of Namibia.
+    fn is_missing_value(&self, text: &str) -> bool {
+        self.has_missing_marker
+            && matches!(self.kind, ColumnType::Integer | ColumnType::Real)
+            && is_missing_marker(text)
     }
 }
 
-/// The result of a first scan of a file: its columns, their types, and its size.
+/// The result of the first pass over a file: its columns, their types, and its size.
 #[derive(Debug)]
-struct Plan {
-    /// Columns of the file.
+struct ImportPlan {
     columns: Vec<Column>,
     /// Number of rows after the header.
     rows: u64,
     /// Approximate size of the rows as JSON.
     bytes: u64,
-    /// A word that means NULL wherever it stands.
+    /// A string that means NULL in every column.
     null: Option<String>,
 }
 
-impl Plan {
+impl ImportPlan {
     /// Returns whether `text` means NULL in `column`.
     fn is_null(&self, column: &Column, text: &str) -> bool {
-        self.null.as_deref() == Some(text) || column.is_missing(text)
+        self.null.as_deref() == Some(text) || column.is_missing_value(text)
     }
 
-    /// Reads all of `source`. Columns that are `declared` as text stay text.
-    ///
-    /// # Errors
-    ///
-    /// [`Failure`] names the line that makes no sense.
-    fn scan(source: &Source, declared: &[(String, String)]) -> Result<Plan, Failure> {
+    /// Scans the whole file to infer the column types. `declared` lists the names and types of the existing table's
+    /// columns; a column that is declared with a text type remains TEXT.
+    fn scan(source: &ImportFile, declared: &[(String, String)]) -> Result<ImportPlan, ClientError> {
         let mut rows = source.open()?;
         let mut names = rows.header()?.unwrap_or_default();
         let mut columns: Vec<Column> = Vec::new();
         let (mut count, mut bytes) = (0, 0);
-        while let Some(cells) = rows.next(&mut names)? {
+        while let Some(cells) = rows.next_row(&mut names)? {
             count += 1;
             if columns.len() < cells.len() {
                 columns.resize(cells.len(), Column::new(""));
             }
             for (column, cell) in columns.iter_mut().zip(&cells) {
-                // A comma and quotes.
-                bytes += cell.text("NULL").len() as u64 + 3;
-                let is_null = matches!(cell, Cell::Text(text) if Some(text.as_ref()) == source.null.as_deref());
+                // Add three bytes for the comma and the quotes.
+                bytes += cell.to_text("NULL").len() as u64 + 3;
+                let is_null = matches!(cell, CellValue::Text(text) if Some(text.as_ref()) == source.null.as_deref());
                 if !is_null {
-                    column.see(cell);
+                    column.observe_cell(cell);
                 }
             }
         }
@@ -519,19 +555,20 @@ impl Plan {
             let found = declared
                 .iter()
                 .find(|(declared, _)| declared.eq_ignore_ascii_case(&name));
+            // These are SQLite's rules for TEXT affinity.
             let is_text = found.is_some_and(|(_, kind)| {
                 let kind = kind.to_uppercase();
                 !kind.contains("INT") && ["CHAR", "CLOB", "TEXT"].iter().any(|word| kind.contains(word))
             });
             if is_text {
-                column.kind = Kind::Text;
+                column.kind = ColumnType::Text;
             }
             column.name = name;
         }
         if count == 0 {
-            return Err(Failure::Usage("there are no rows in the file".to_owned()));
+            return Err(ClientError::Usage("the file contains no rows".to_owned()));
         }
-        Ok(Plan {
+        Ok(ImportPlan {
             columns,
             rows: count,
             bytes,
@@ -540,42 +577,51 @@ impl Plan {
     }
 
     /// Returns the statement that creates a table for these columns.
-    fn create(&self, table: &str) -> String {
-        let columns: Vec<String> = self.columns.iter().map(Column::describe).collect();
-        format!("CREATE TABLE {}({})", sql::name(table), columns.join(", "))
+    fn create_table_sql(&self, table: &str) -> String {
+        let columns: Vec<String> = self.columns.iter().map(Column::definition).collect();
+        format!("CREATE TABLE {}({})", sql::quote_identifier(table), columns.join(", "))
     }
 
-    /// Returns the names of the columns, as a statement has them.
-    fn names(&self) -> String {
-        let names: Vec<String> = self.columns.iter().map(|column| sql::name(&column.name)).collect();
+    /// Returns the quoted, comma-separated column names.
+    fn column_list(&self) -> String {
+        let names: Vec<String> = self
+            .columns
+            .iter()
+            .map(|column| sql::quote_identifier(&column.name))
+            .collect();
         names.join(",")
     }
 
-    /// Returns the number of rows that one statement inserts.
-    fn statement_rows(&self) -> usize {
-        (CELLS_MAX / self.columns.len().max(1)).max(1)
+    /// Returns the number of rows per INSERT statement.
+    fn rows_per_statement(&self) -> usize {
+        (CELLS_PER_INSERT_MAX / self.columns.len().max(1)).max(1)
     }
 
-    /// Returns the first row that `statement` inserts, in a batch whose statement `chunk` was cut into rows.
-    fn row_of(&self, statement: usize, chunk: usize) -> u64 {
-        let many = self.statement_rows();
+    /// Maps a statement in a resent batch back to its rows. Returns the index, within the batch, of the first row of
+    /// the INSERT with index `statement`. `chunk` is the index of the multi-row INSERT that was split into single-row
+    /// statements.
+    fn first_row_of_statement(&self, statement: usize, chunk: usize) -> u64 {
+        let rows_per_chunk = self.rows_per_statement();
         let row = if statement < chunk {
-            statement * many
+            statement * rows_per_chunk
         } else {
-            chunk * many + statement - chunk
+            chunk * rows_per_chunk + statement - chunk
         };
         row as u64
     }
 }
 
-/// Returns whether `text` is one of [`MISSING`]. For most cells the first byte decides.
-fn is_missing(text: &str) -> bool {
-    matches!(text.as_bytes().first(), Some(b'N' | b'n' | b'\\')) && MISSING.contains(&text)
+/// Returns whether `text` is one of [`MISSING_VALUE_MARKERS`]. Checking the first byte rules out most cells quickly.
+fn is_missing_marker(text: &str) -> bool {
+    matches!(text.as_bytes().first(), Some(b'N' | b'n' | b'\\')) && MISSING_VALUE_MARKERS.contains(&text)
 }
 
-/// Returns whether SQLite writes the REAL or INTEGER of `text` as `text` again: `4.25` and `3.0`, but not `1.10`, which
-/// is a version or an amount, and not `557e92`, which is a colour. An exponent needs its sign, as programs write it.
-fn has_same_text(text: &str) -> bool {
+/// Returns whether `text` is unchanged after SQLite stores it as a number and formats it again.
+///
+/// This is true for `4.25` and `3.0`, but not for `1.10` (a version or an amount) or `557e92` (a hexadecimal color). An
+/// exponent is accepted only with an explicit sign, as in `1e+20`, because that is how programs format floating-point
+/// numbers.
+fn text_round_trips(text: &str) -> bool {
     if text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-') {
         return text != "-0";
     }
@@ -593,21 +639,22 @@ fn has_same_text(text: &str) -> bool {
         && exponent.parse::<i32>().ok() == written_exponent.parse().ok()
 }
 
-/// Returns whether SQLite keeps all digits of the number `text`.
-fn has_same_value(text: &str) -> bool {
+/// Returns whether SQLite preserves all significant digits of the number `text`.
+fn value_round_trips(text: &str) -> bool {
     let Ok(number) = text.parse::<f64>() else { return false };
-    text.parse::<i64>().is_ok() || significant(text) == significant(&number.to_string())
+    text.parse::<i64>().is_ok() || significant_digits(text) == significant_digits(&number.to_string())
 }
 
-/// Returns the digits of a number without its zeros at both ends, sign, point and exponent.
-fn significant(text: &str) -> String {
+/// Returns the significant digits of a number.
+fn significant_digits(text: &str) -> String {
     let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
     let digits: String = mantissa.chars().filter(char::is_ascii_digit).collect();
     digits.trim_matches('0').to_owned()
 }
 
-/// Returns the kind of a number that SQLite understands: without leading zeros, and not a sign alone.
-fn number(text: &str) -> Option<Kind> {
+/// Returns the numeric type of `text`, or `None` if `text` is not a number. A value with leading zeros, such as a
+/// postal code, does not count as a number.
+fn numeric_type(text: &str) -> Option<ColumnType> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     if digits.is_empty() || !digits.as_bytes()[0].is_ascii_digit() {
         return None;
@@ -617,8 +664,9 @@ fn number(text: &str) -> Option<Kind> {
         return None;
     }
     if digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        // An identifier of twenty digits is no number: as REAL it would lose its end.
-        return (digits.len() < 19 || text.parse::<i64>().is_ok()).then_some(Kind::Integer);
+        // An integer that does not fit into an `i64`, such as a 20-digit identifier, is treated as text, because
+        // storing it as REAL would lose its last digits.
+        return (digits.len() < 19 || text.parse::<i64>().is_ok()).then_some(ColumnType::Integer);
     }
     let is_json = digits
         .bytes()
@@ -626,5 +674,5 @@ fn number(text: &str) -> Option<Kind> {
         && !digits.ends_with('.')
         && !digits.contains(".e")
         && !digits.contains(".E");
-    (is_json && text.parse::<f64>().is_ok_and(f64::is_finite)).then_some(Kind::Real)
+    (is_json && text.parse::<f64>().is_ok_and(f64::is_finite)).then_some(ColumnType::Real)
 }

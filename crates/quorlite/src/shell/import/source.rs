@@ -1,4 +1,4 @@
-//! Reads rows out of CSV, TSV and JSON lines.
+//! Reads rows from CSV, TSV and JSON Lines files, and detects their format.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -9,64 +9,57 @@ use std::path::{Path, PathBuf};
 use csv::{ErrorKind, StringRecord};
 use serde_json::value::RawValue;
 
-use crate::client::Failure;
-use crate::results::Cell;
+use crate::client::ClientError;
+use crate::results::CellValue;
 
-/// Bytes that are read at a time.
-const READ_BYTES: usize = 256 * 1024;
+const READ_BUFFER_BYTES: usize = 256 * 1024;
 
-/// A file of rows.
+/// A file to import.
 #[derive(Debug, Clone)]
-pub struct Source {
+pub struct ImportFile {
     path: PathBuf,
-    /// `None` for JSON lines.
-    format: Option<Format>,
-    /// A word that means NULL wherever it stands.
+    /// The CSV or TSV dialect, or `None` if the file is JSON Lines.
+    dialect: Option<Dialect>,
+    /// A string that means NULL in every column.
     pub null: Option<String>,
 }
 
-impl Source {
-    /// Examines the file at `path`. Its name tells its kind: `.tsv`, `.json`, `.jsonl`, `.ndjson`; anything else is
-    /// CSV.
-    ///
-    /// # Errors
-    ///
-    /// The file cannot be read.
-    pub fn new(path: &str, null: Option<&str>) -> Result<Source, Failure> {
+impl ImportFile {
+    /// Detects the format of the file at `path`. The extensions `.json`, `.jsonl` and `.ndjson` select JSON Lines,
+    /// `.tsv` selects TSV, and anything else is CSV.
+    pub fn new(path: &str, null: Option<&str>) -> Result<ImportFile, ClientError> {
         let path = Path::new(path).to_owned();
-        let mut file = File::open(&path).map_err(Failure::file(&path))?;
+        let mut file = File::open(&path).map_err(ClientError::file(&path))?;
         let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
-        let format = match extension.as_str() {
+        let dialect = match extension.as_str() {
             "json" | "jsonl" | "ndjson" => None,
-            other => Some(Format::of(&mut file, other == "tsv").map_err(Failure::file(&path))?),
+            other => Some(Dialect::detect(&mut file, other == "tsv").map_err(ClientError::file(&path))?),
         };
-        Ok(Source {
+        Ok(ImportFile {
             path,
-            format,
+            dialect,
             null: null.map(str::to_owned),
         })
     }
 
     /// Opens the file at its first row.
-    ///
-    /// # Errors
-    ///
-    /// The file cannot be read.
-    pub fn open(&self) -> Result<Rows, Failure> {
-        let file = File::open(&self.path).map_err(Failure::file(&self.path))?;
-        let (reader, line) = match &self.format {
+    pub fn open(&self) -> Result<RowReader, ClientError> {
+        let file = File::open(&self.path).map_err(ClientError::file(&self.path))?;
+        let (reader, line) = match &self.dialect {
             None => {
-                let file = BufReader::with_capacity(READ_BYTES, file);
+                let file = BufReader::with_capacity(READ_BUFFER_BYTES, file);
                 let text = String::new();
                 (Reader::Lines { file, text }, 0)
             }
-            Some(format) => {
-                let reader = format.reader(file, READ_BYTES).map_err(Failure::file(&self.path))?;
+            Some(dialect) => {
+                let reader = dialect
+                    .open_reader(file, READ_BUFFER_BYTES)
+                    .map_err(ClientError::file(&self.path))?;
                 let reader = Reader::Delimited(Box::new(reader), StringRecord::new());
-                (reader, u64::from(format.preamble > 0))
+                (reader, u64::from(dialect.preamble_bytes > 0))
             }
         };
-        Ok(Rows {
+        Ok(RowReader {
             path: self.path.clone(),
             reader,
             line,
@@ -79,45 +72,44 @@ enum Reader {
     Lines { file: BufReader<File>, text: String },
 }
 
-/// The rows of a file, one after the other.
-pub struct Rows {
+/// A sequential reader for the rows of a file.
+pub struct RowReader {
     path: PathBuf,
     reader: Reader,
-    /// For JSON lines, the last one that was read. Otherwise the number of lines before the names.
+    /// For JSON Lines, the number of the last line that was read. For CSV and TSV, the number of lines before the
+    /// header: 1 if the file starts with a `sep=` line, and 0 otherwise.
     line: u64,
 }
 
-impl Rows {
-    /// Returns the names in the first line, and `None` for JSON lines, where each row has its own.
-    ///
-    /// # Errors
-    ///
-    /// The line cannot be read.
-    pub fn header(&mut self) -> Result<Option<Vec<String>>, Failure> {
+impl RowReader {
+    /// Returns the column names from the header, or `None` for JSON Lines, where each row has its own keys.
+    pub fn header(&mut self) -> Result<Option<Vec<String>>, ClientError> {
         let Reader::Delimited(reader, _) = &mut self.reader else {
             return Ok(None);
         };
-        let header = reader.headers().map_err(|error| bad(&self.path, self.line, &error))?;
+        let header = reader
+            .headers()
+            .map_err(|error| csv_error(&self.path, self.line, &error))?;
         Ok(Some(header.iter().map(str::to_owned).collect()))
     }
 
-    /// Returns the next row: the cells of `columns`, in their order. A row of JSON lines appends columns that are new.
+    /// Returns the next row's cells in the order of `columns`. New keys in a JSON Lines row are appended to `columns`.
     ///
     /// # Errors
     ///
-    /// [`Failure::Usage`] names the line that makes no sense.
-    pub fn next(&mut self, columns: &mut Vec<String>) -> Result<Option<Vec<Cell<'_>>>, Failure> {
+    /// [`ClientError::Usage`] with the number of the malformed line.
+    pub fn next_row(&mut self, columns: &mut Vec<String>) -> Result<Option<Vec<CellValue<'_>>>, ClientError> {
         match &mut self.reader {
             Reader::Delimited(reader, record) => {
                 if !reader
                     .read_record(record)
-                    .map_err(|error| bad(&self.path, self.line, &error))?
+                    .map_err(|error| csv_error(&self.path, self.line, &error))?
                 {
                     return Ok(None);
                 }
                 let cell = |text| match text {
-                    "" => Cell::Null,
-                    text => Cell::Text(Cow::Borrowed(text)),
+                    "" => CellValue::Null,
+                    text => CellValue::Text(Cow::Borrowed(text)),
                 };
                 Ok(Some(record.iter().map(cell).collect()))
             }
@@ -126,36 +118,32 @@ impl Rows {
                 while text.trim().is_empty() {
                     text.clear();
                     self.line += 1;
-                    if file.read_line(text).map_err(Failure::file(&self.path))? == 0 {
+                    if file.read_line(text).map_err(ClientError::file(&self.path))? == 0 {
                         return Ok(None);
                     }
                 }
                 let line = self.line;
-                object(text, columns)
+                parse_json_row(text, columns)
                     .map(Some)
-                    .map_err(|reason| failure_at(&self.path, line, &reason))
+                    .map_err(|reason| make_line_error(&self.path, line, &reason))
             }
         }
     }
 
     /// Skips the next `count` rows.
-    ///
-    /// # Errors
-    ///
-    /// The same as of [`Rows::next`].
-    pub fn skip(&mut self, count: u64) -> Result<(), Failure> {
+    pub fn skip_rows(&mut self, count: u64) -> Result<(), ClientError> {
         let mut columns = Vec::new();
         for _ in 0..count {
-            self.next(&mut columns)?;
+            self.next_row(&mut columns)?;
         }
         Ok(())
     }
 
-    /// Returns the line in which the next row begins.
-    pub fn next_line(&mut self) -> u64 {
+    /// Returns the number of the line on which the next row starts. For CSV and TSV, this consumes the row.
+    pub fn next_row_line_number(&mut self) -> u64 {
         match &mut self.reader {
             Reader::Delimited(reader, record) => {
-                // The position before a row may be that of blank lines; its own is known once it is read.
+                // The reader's current position may be on a blank line, so read the record to get its real position.
                 let _ = reader.read_record(record);
                 self.line + record.position().map_or(0, csv::Position::line)
             }
@@ -164,13 +152,14 @@ impl Rows {
     }
 }
 
-fn object<'t>(text: &'t str, columns: &mut Vec<String>) -> Result<Vec<Cell<'t>>, String> {
+fn parse_json_row<'t>(text: &'t str, columns: &mut Vec<String>) -> Result<Vec<CellValue<'t>>, String> {
     if text.trim_start().starts_with('[') {
         return Err(
-            "this is an array, but JSON lines are expected, one object a line, as .export x.jsonl writes".to_owned(),
+            "expected JSON Lines (one object per line, as written by .export FILE.jsonl), but found a JSON array"
+                .to_owned(),
         );
     }
-    let members: Vec<(Cow<'t, str>, &'t RawValue)> = serde_json::from_str::<Members<'t>>(text)
+    let members: Vec<(Cow<'t, str>, &'t RawValue)> = serde_json::from_str::<JsonObjectMembers<'t>>(text)
         .map_err(|error| error.to_string())?
         .0;
     for (name, _) in &members {
@@ -180,114 +169,105 @@ fn object<'t>(text: &'t str, columns: &mut Vec<String>) -> Result<Vec<Cell<'t>>,
     }
     let members: HashMap<&str, &RawValue> = members.iter().map(|(name, value)| (name.as_ref(), *value)).collect();
     let cells = columns.iter().map(|column| match members.get(column.as_str()) {
-        None => Ok(Cell::Null),
-        // What is nested stays JSON, which SQLite can read.
-        Some(value) if value.get().starts_with(['{', '[']) => Ok(Cell::Text(Cow::Borrowed(value.get()))),
-        Some(value) => Cell::parse(value.get()).map_err(|error| error.to_string()),
+        None => Ok(CellValue::Null),
+        // Nested values are stored as JSON text, which SQLite's JSON functions can read.
+        Some(value) if value.get().starts_with(['{', '[']) => Ok(CellValue::Text(Cow::Borrowed(value.get()))),
+        Some(value) => CellValue::parse(value.get()).map_err(|error| error.to_string()),
     });
     cells.collect()
 }
 
-/// The members of an object in their order.
-struct Members<'t>(Vec<(Cow<'t, str>, &'t RawValue)>);
+/// The members of a JSON object, in their original order.
+struct JsonObjectMembers<'t>(Vec<(Cow<'t, str>, &'t RawValue)>);
 
-impl<'de> serde::Deserialize<'de> for Members<'de> {
-    fn deserialize<D: serde::Deserializer<'de>>(json: D) -> Result<Members<'de>, D::Error> {
+impl<'de> serde::Deserialize<'de> for JsonObjectMembers<'de> {
+    fn deserialize<D: serde::Deserializer<'de>>(json: D) -> Result<JsonObjectMembers<'de>, D::Error> {
         struct Visitor;
         impl<'de> serde::de::Visitor<'de> for Visitor {
-            type Value = Members<'de>;
+            type Value = JsonObjectMembers<'de>;
 
             fn expecting(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 out.write_str("an object")
             }
 
-            fn visit_map<A: serde::de::MapAccess<'de>>(self, mut map: A) -> Result<Members<'de>, A::Error> {
+            fn visit_map<A: serde::de::MapAccess<'de>>(self, mut map: A) -> Result<JsonObjectMembers<'de>, A::Error> {
                 let mut members = Vec::new();
                 while let Some((name, value)) = map.next_entry::<String, &RawValue>()? {
                     members.push((Cow::Owned(name), value));
                 }
-                Ok(Members(members))
+                Ok(JsonObjectMembers(members))
             }
         }
         json.deserialize_map(Visitor)
     }
 }
 
-fn bad(path: &Path, lines_before: u64, error: &csv::Error) -> Failure {
+fn csv_error(path: &Path, lines_before: u64, error: &csv::Error) -> ClientError {
     let line = lines_before + error.position().map_or(1, csv::Position::line);
     let reason = match error.kind() {
         ErrorKind::UnequalLengths { expected_len, len, .. } => {
-            format!("{len} cells, where the first line has {expected_len}")
+            format!("found {len} fields, but the header has {expected_len}")
         }
         ErrorKind::Utf8 { err, .. } => err.to_string(),
         _ => error.to_string(),
     };
-    failure_at(path, line, &reason)
+    make_line_error(path, line, &reason)
 }
 
-fn failure_at(path: &Path, line: u64, reason: &str) -> Failure {
-    Failure::Usage(format!(
+fn make_line_error(path: &Path, line: u64, reason: &str) -> ClientError {
+    ClientError::Usage(format!(
         "{}, line {line}: {reason}. Nothing was imported",
         path.display()
     ))
 }
 
-/// Bytes at the start of a file that are searched for its separator.
-const HEAD_BYTES: u64 = 1024 * 1024;
+/// Number of bytes at the start of a file that are sampled to detect the separator.
+const SEPARATOR_SAMPLE_BYTES: u64 = 1024 * 1024;
 
-/// Separators, the usual one first.
+/// Candidate separators, most common first.
 const SEPARATORS: [u8; 3] = [b',', b'\t', b';'];
 
-/// The form of a file of separated cells.
+/// The dialect of a CSV or TSV file.
 ///
-/// | file | separator | quotes |
-/// | --- | --- | --- |
-/// | `.tsv` | tab | around cells if all of them are used that way, else part of the values |
-/// | others | the one that a first line `sep=;` names; else comma, tab or semicolon: the one that divides all lines into equally many cells | around cells |
+/// A `.tsv` file is separated by tabs, and [`uses_quoting`] detects whether the file quotes its cells. Any other file
+/// may always quote its cells. Its separator is taken from a first line such as `sep=;`. Without that line, the
+/// separator is the character (comma, tab or semicolon) that splits every line into the same number of cells.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Format {
-    /// The byte between two cells.
+struct Dialect {
     separator: u8,
-    /// Quotes around a cell are no part of its value.
+    /// Whether quotes around a cell are syntax rather than data.
     has_quotes: bool,
-    /// Length of a first line that names the separator, in bytes.
-    preamble: u64,
+    /// Length in bytes of the `sep=` line, or 0 if there is none.
+    preamble_bytes: u64,
 }
 
-impl Format {
-    /// Examines `file`.
-    ///
-    /// # Errors
-    ///
-    /// The file cannot be read, or does not tell its separator.
-    fn of(file: &mut File, is_tsv: bool) -> io::Result<Format> {
+impl Dialect {
+    /// Detects the dialect of `file`. Fails if the separator is ambiguous.
+    fn detect(file: &mut File, is_tsv: bool) -> io::Result<Dialect> {
         if is_tsv {
-            return Ok(Format {
+            return Ok(Dialect {
                 separator: b'\t',
-                has_quotes: has_quotes(&mut BufReader::new(file))?,
-                preamble: 0,
+                has_quotes: uses_quoting(&mut BufReader::new(file))?,
+                preamble_bytes: 0,
             });
         }
-        let mut head = Vec::new();
-        let is_whole = file.take(HEAD_BYTES).read_to_end(&mut head)? < HEAD_BYTES as usize;
-        let (separator, preamble) = match named_separator(&head) {
+        let mut sample = Vec::new();
+        let is_whole_file =
+            file.take(SEPARATOR_SAMPLE_BYTES).read_to_end(&mut sample)? < SEPARATOR_SAMPLE_BYTES as usize;
+        let (separator, preamble_bytes) = match parse_declared_separator(&sample) {
             Some((separator, length)) => (separator, length as u64),
-            None => (separator(&head, is_whole)?, 0),
+            None => (detect_separator(&sample, is_whole_file)?, 0),
         };
-        Ok(Format {
+        Ok(Dialect {
             separator,
             has_quotes: true,
-            preamble,
+            preamble_bytes,
         })
     }
 
-    /// Reads `file` from its line of names on.
-    ///
-    /// # Errors
-    ///
-    /// The file cannot be read.
-    fn reader(&self, mut file: File, buffer_bytes: usize) -> io::Result<csv::Reader<File>> {
-        file.seek(SeekFrom::Start(self.preamble))?;
+    /// Returns a CSV reader that starts at the header line.
+    fn open_reader(&self, mut file: File, buffer_bytes: usize) -> io::Result<csv::Reader<File>> {
+        file.seek(SeekFrom::Start(self.preamble_bytes))?;
         Ok(csv::ReaderBuilder::new()
             .delimiter(self.separator)
             .quoting(self.has_quotes)
@@ -296,121 +276,131 @@ impl Format {
     }
 }
 
-/// Returns the separator that a first line such as `sep=;` names, as spreadsheets write it, and the length of that
-/// line.
-fn named_separator(head: &[u8]) -> Option<(u8, usize)> {
-    let text = head.strip_prefix(b"\xef\xbb\xbf").unwrap_or(head);
+/// Parses a first line such as `sep=;`, which spreadsheets write. Returns the separator and the length of the line.
+fn parse_declared_separator(sample: &[u8]) -> Option<(u8, usize)> {
+    let text = sample.strip_prefix(b"\xef\xbb\xbf").unwrap_or(sample);
     let line = text.split_inclusive(|byte| *byte == b'\n').next()?;
     let content: Vec<u8> = line.iter().copied().filter(|byte| !b"\"\r\n".contains(byte)).collect();
     let (word, separator) = content.split_at_checked(4)?;
     match separator {
-        [separator] if word.eq_ignore_ascii_case(b"sep=") => Some((*separator, head.len() - text.len() + line.len())),
+        [separator] if word.eq_ignore_ascii_case(b"sep=") => Some((*separator, sample.len() - text.len() + line.len())),
         _ => None,
     }
 }
 
-/// Returns the separator that divides all lines of `head` into equally many cells, more than one.
-///
-/// # Errors
-///
-/// Two separators do so equally well.
-fn separator(head: &[u8], is_whole: bool) -> io::Result<u8> {
-    let mut ranked = SEPARATORS.map(|separator| (cells(head, separator, is_whole).unwrap_or(0), separator));
+/// Returns the separator that has the highest [`score_separator`] score for `sample`, or a comma if no separator
+/// scores. Fails if the two best separators have the same score.
+fn detect_separator(sample: &[u8], is_whole_file: bool) -> io::Result<u8> {
+    let mut ranked = SEPARATORS.map(|separator| {
+        (
+            score_separator(sample, separator, is_whole_file).unwrap_or(0),
+            separator,
+        )
+    });
     ranked.sort_by_key(|(cells, _)| std::cmp::Reverse(*cells));
     let [(cells, best), (next_cells, next), _] = ranked;
     if cells > 0 && cells == next_cells {
         let (best, next) = (best.escape_ascii(), next.escape_ascii());
         return Err(io::Error::other(format!(
-            "both '{best}' and '{next}' could separate its cells: say which in a first line, such as sep={next}"
+            "ambiguous separator: the file could use either '{best}' or '{next}'; add a first line that declares \
+             the separator, such as sep={next}"
         )));
     }
     Ok(best)
 }
 
-/// Counts the cells that `separator` makes, if their number is the same in all lines. In a sentence a blank follows the
-/// comma: cells that begin with one do not count.
-fn cells(head: &[u8], separator: u8, is_whole: bool) -> Option<usize> {
+/// Scores `separator` by the total number of cells that it produces. Returns `None` if the lines have different cell
+/// counts, or only one cell each. Cells that start with a space do not add to the score, because a comma followed by a
+/// space is probably punctuation in a sentence.
+fn score_separator(sample: &[u8], separator: u8, is_whole_file: bool) -> Option<usize> {
     let mut builder = csv::ReaderBuilder::new();
     let builder = builder.delimiter(separator).has_headers(false).flexible(true);
     let mut lines = Vec::new();
-    for record in builder.from_reader(head).byte_records() {
+    for record in builder.from_reader(sample).byte_records() {
         let record = record.ok()?;
         lines.push((
             record.len(),
             record.iter().filter(|cell| !cell.starts_with(b" ")).count(),
         ));
     }
-    if !is_whole {
-        // The last line is cut.
+    if !is_whole_file {
+        // The sample probably ends in the middle of a line.
         lines.pop();
     }
     let width = lines.first()?.0;
-    let is_alike = width > 1 && lines.iter().all(|(cells, _)| *cells == width);
-    is_alike.then(|| lines.iter().map(|(_, count)| count).sum())
+    let is_uniform = width > 1 && lines.iter().all(|(cells, _)| *cells == width);
+    is_uniform.then(|| lines.iter().map(|(_, count)| count).sum())
 }
 
-/// Position of [`has_quotes`] within a cell.
+/// The state of the scanner in [`uses_quoting`] within the current cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum QuoteState {
     Start,
-    Bare,
-    /// Behind an opening quote.
+    Unquoted,
+    /// Inside a quoted cell.
     Quoted,
-    /// Behind a quote within that: it ends the cell, or is doubled.
-    Quote,
+    /// After a quote inside a quoted cell. The quote either closes the cell or starts an escaped `""`.
+    AfterQuote,
 }
 
-/// Returns whether quotes around the cells of a file with tabs are no part of the values. Many programs write none.
-/// Then a quote at the start of a cell has no end, or the lines divide alike without regard to it, or nothing in the
-/// cell needs quotes.
-fn has_quotes(file: &mut impl BufRead) -> io::Result<bool> {
-    let mut place = QuoteState::Start;
-    let (mut needs_quotes, mut is_empty, mut has_quoted_names, mut has_long_cells) = (false, true, false, false);
-    let (mut lines, mut tabs, mut tabs_before, mut is_alike) = (0_u64, 0_u64, 0, true);
+/// Returns whether a TSV file uses double quotes to enclose cells, as CSV does.
+///
+/// Many programs write TSV without quoting, so a leading quote may be part of the data, as in the song title
+/// `"Heroes"`. Quotes are treated as data in any of these cases:
+///
+/// - A quoted cell is never closed, or text follows its closing quote.
+/// - A cell is quoted although nothing in it needs quoting, and the header is not quoted.
+/// - A quoted cell spans lines although every line has the same number of tabs.
+fn uses_quoting(file: &mut impl BufRead) -> io::Result<bool> {
+    let mut state = QuoteState::Start;
+    let (mut needs_quotes, mut is_empty, mut has_quoted_header, mut has_multiline_cells) = (false, true, false, false);
+    let (mut lines, mut tabs, mut tabs_before, mut is_uniform) = (0_u64, 0_u64, 0, true);
     loop {
         let bytes = file.fill_buf()?;
         if bytes.is_empty() {
             break;
         }
         for &byte in bytes {
-            let ends = matches!(byte, b'\t' | b'\n');
-            place = match (place, byte) {
+            let ends_cell = matches!(byte, b'\t' | b'\n');
+            state = match (state, byte) {
                 (QuoteState::Start, b'"') => {
                     (needs_quotes, is_empty) = (false, true);
                     QuoteState::Quoted
                 }
-                (QuoteState::Quoted, b'"') => QuoteState::Quote,
+                (QuoteState::Quoted, b'"') => QuoteState::AfterQuote,
                 (QuoteState::Quoted, _) => {
                     is_empty = false;
-                    needs_quotes |= ends || matches!(byte, b'\r' | b',' | b' ');
-                    has_long_cells |= byte == b'\n';
+                    needs_quotes |= ends_cell || matches!(byte, b'\r' | b',' | b' ');
+                    has_multiline_cells |= byte == b'\n';
                     QuoteState::Quoted
                 }
-                (QuoteState::Quote, b'"') => {
+                (QuoteState::AfterQuote, b'"') => {
                     needs_quotes = true;
                     QuoteState::Quoted
                 }
-                (QuoteState::Quote, b'\r') => QuoteState::Quote,
-                (QuoteState::Quote, _) if !ends => return Ok(false),
-                (QuoteState::Quote, _) if !needs_quotes && !is_empty && lines > 0 && !has_quoted_names => {
+                (QuoteState::AfterQuote, b'\r') => QuoteState::AfterQuote,
+                (QuoteState::AfterQuote, _) if !ends_cell => return Ok(false),
+                // A cell that is quoted unnecessarily suggests that the quotes are data. The exception is a file with a
+                // quoted header, which shows that the exporting program quotes every cell.
+                (QuoteState::AfterQuote, _) if !needs_quotes && !is_empty && lines > 0 && !has_quoted_header => {
                     return Ok(false);
                 }
-                (QuoteState::Quote, _) => {
-                    has_quoted_names |= lines == 0;
+                (QuoteState::AfterQuote, _) => {
+                    has_quoted_header |= lines == 0;
                     QuoteState::Start
                 }
-                (QuoteState::Start | QuoteState::Bare, _) if ends => QuoteState::Start,
-                (QuoteState::Start | QuoteState::Bare, _) => QuoteState::Bare,
+                (QuoteState::Start | QuoteState::Unquoted, _) if ends_cell => QuoteState::Start,
+                (QuoteState::Start | QuoteState::Unquoted, _) => QuoteState::Unquoted,
             };
             if byte == b'\t' {
                 tabs += 1;
             } else if byte == b'\n' {
-                is_alike &= tabs > 0 && (lines == 0 || tabs == tabs_before);
+                is_uniform &= tabs > 0 && (lines == 0 || tabs == tabs_before);
                 (lines, tabs_before, tabs) = (lines + 1, tabs, 0);
             }
         }
         let count = bytes.len();
         file.consume(count);
     }
-    Ok(place != QuoteState::Quoted && !(has_long_cells && is_alike))
+    Ok(state != QuoteState::Quoted && !(has_multiline_cells && is_uniform))
 }

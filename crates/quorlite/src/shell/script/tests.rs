@@ -1,17 +1,17 @@
-//! Tests for the lookahead of line mode.
+//! Tests for detecting multi-line statements in line mode (piped input when the shell is invoked as `rqlite`).
 
 use std::io::{Seek as _, Write as _};
 
 use super::*;
 
-/// Returns the number of the first line that line mode rejects.
+/// Returns the number of the first line in `text` whose statement appears to continue on the next line.
 fn first_continued_line(text: &str) -> Option<usize> {
     let mut file = tempfile::tempfile().unwrap();
     file.write_all(text.as_bytes()).unwrap();
     file.rewind().unwrap();
     let mut reader = LineReader::new(file, "script");
     while let Some(line) = reader.next_line().unwrap() {
-        if reader.is_continued(&line).unwrap() {
+        if reader.continues_on_next_line(&line).unwrap() {
             return Some(reader.location().line);
         }
     }
@@ -19,7 +19,7 @@ fn first_continued_line(text: &str) -> Option<usize> {
 }
 
 #[test]
-fn a_continued_line_is_detected() {
+fn statement_that_continues_on_the_next_line_is_detected() {
     for text in [
         "DELETE FROM d\nWHERE a = 1;",
         "DELETE FROM d\n\n-- only one\nWHERE a = 1",
@@ -36,7 +36,7 @@ fn a_continued_line_is_detected() {
 }
 
 #[test]
-fn lines_that_are_whole_run_without_semicolons() {
+fn complete_lines_run_without_semicolons() {
     for text in [
         "DELETE FROM d\nSELECT 1\nselect 2\n.tables\n.unknown\nquit",
         "DELETE FROM d;\nWHERE a = 1",

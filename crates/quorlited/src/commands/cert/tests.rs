@@ -1,4 +1,4 @@
-//! Tests of the files that are made and kept, and of the hosts and authorities that are refused.
+//! Tests certificate generation and renewal, and the rejection of invalid hosts and foreign CAs.
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt;
@@ -7,20 +7,20 @@ use std::path::Path;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
-use super::{Error, make, run_cert};
+use super::{CertError, generate_certificates, run_cert};
 
-fn hosts(words: &str) -> Vec<String> {
-    words.split_whitespace().map(str::to_owned).collect()
+fn split_words(line: &str) -> Vec<String> {
+    line.split_whitespace().map(str::to_owned).collect()
 }
 
 #[test]
-fn a_second_call_adds_hosts_and_keeps_the_authority_and_all_keys() {
+fn second_run_adds_hosts_and_keeps_the_ca_and_keys() {
     let dir = tempfile::tempdir().unwrap();
     let read = |name: &str| std::fs::read_to_string(dir.path().join(name)).unwrap();
-    make(dir.path(), &hosts("db1.lan,10.0.0.1")).unwrap();
+    generate_certificates(dir.path(), &split_words("db1.lan,10.0.0.1")).unwrap();
     let before = ["ca.pem", "ca.key", "db1.lan.key"].map(read);
     let certificate = read("db1.lan.pem");
-    make(dir.path(), &hosts("db1.lan,10.0.0.1 ::1 db2.lan")).unwrap();
+    generate_certificates(dir.path(), &split_words("db1.lan,10.0.0.1 ::1 db2.lan")).unwrap();
     assert_eq!(["ca.pem", "ca.key", "db1.lan.key"].map(read), before);
     assert_ne!(read("db1.lan.pem"), certificate);
     let mut names: Vec<String> = std::fs::read_dir(dir.path())
@@ -29,29 +29,33 @@ fn a_second_call_adds_hosts_and_keeps_the_authority_and_all_keys() {
         .collect();
     names.sort();
     let expected = "::1.key ::1.pem ca.key ca.pem db1.lan.key db1.lan.pem db2.lan.key db2.lan.pem";
-    assert_eq!(names, hosts(expected));
+    assert_eq!(names, split_words(expected));
     for name in names.iter().filter(|name| name.ends_with(".key")) {
         let mode = std::fs::metadata(dir.path().join(name)).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600, "{name}");
     }
 }
 
-/// Reads the serial number of a certificate, in DER: the first signed field after the version.
-fn serial(path: &Path) -> Vec<u8> {
-    const VERSION: &[u8] = &[0xa0, 3, 2, 1, 2, 2];
+/// Returns a certificate's DER-encoded serial number, which is the first signed field after the version.
+fn read_serial_number(path: &Path) -> Vec<u8> {
+    const DER_VERSION_AND_INTEGER_TAG: &[u8] = &[0xa0, 3, 2, 1, 2, 2];
     let der = CertificateDer::from_pem_file(path).unwrap();
-    let at = der.windows(VERSION.len()).position(|window| window == VERSION).unwrap() + VERSION.len();
+    let at = der
+        .windows(DER_VERSION_AND_INTEGER_TAG.len())
+        .position(|window| window == DER_VERSION_AND_INTEGER_TAG)
+        .unwrap()
+        + DER_VERSION_AND_INTEGER_TAG.len();
     der[at + 1..][..usize::from(der[at])].to_vec()
 }
 
 #[test]
-fn a_renewed_certificate_has_another_serial_number() {
+fn renewed_certificate_has_a_new_serial_number() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("db1.lan.pem");
     let mut serials = BTreeSet::new();
     for _ in 0..5 {
-        make(dir.path(), &hosts("db1.lan")).unwrap();
-        serials.insert(serial(&path));
+        generate_certificates(dir.path(), &split_words("db1.lan")).unwrap();
+        serials.insert(read_serial_number(&path));
     }
     assert_eq!(serials.len(), 5);
     assert!(
@@ -61,15 +65,15 @@ fn a_renewed_certificate_has_another_serial_number() {
 }
 
 #[test]
-fn what_cannot_work_is_refused() {
+fn invalid_hosts_and_foreign_ca_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     for host in ["../x", "a b", "", "a,", "-x", "a/b", ".", "ä"] {
-        let refused = make(dir.path(), &[host.to_owned()]);
-        assert!(matches!(refused, Err(Error::Host(_))), "{host:?}: {refused:?}");
+        let result = generate_certificates(dir.path(), &[host.to_owned()]);
+        assert!(matches!(result, Err(CertError::InvalidHost(_))), "{host:?}: {result:?}");
     }
     assert!(matches!(
-        make(dir.path(), &hosts("db1 ca,x")),
-        Err(Error::NamedAuthority)
+        generate_certificates(dir.path(), &split_words("db1 ca,x")),
+        Err(CertError::ReservedHostName)
     ));
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
 
@@ -79,16 +83,16 @@ fn what_cannot_work_is_refused() {
     let foreign = foreign.self_signed(&key).unwrap();
     std::fs::write(dir.path().join("ca.pem"), foreign.pem()).unwrap();
     std::fs::write(dir.path().join("ca.key"), key.serialize_pem()).unwrap();
-    let refused = make(dir.path(), &hosts("db1"));
-    assert!(matches!(refused, Err(Error::Foreign { .. })), "{refused:?}");
+    let result = generate_certificates(dir.path(), &split_words("db1"));
+    assert!(matches!(result, Err(CertError::ForeignCa { .. })), "{result:?}");
 }
 
 #[test]
-fn a_servers_command_line_stays_one() {
+fn cert_is_a_subcommand_only_as_the_first_argument() {
     for line in ["", "data", "-fk cert data", "data cert x"] {
-        assert!(run_cert(&hosts(line)).is_none(), "{line}");
+        assert!(run_cert(&split_words(line)).is_none(), "{line}");
     }
     for line in ["cert", "cert data", "cert -x data", "cert data -x"] {
-        assert!(run_cert(&hosts(line)).is_some(), "{line}");
+        assert!(run_cert(&split_words(line)).is_some(), "{line}");
     }
 }

@@ -1,40 +1,49 @@
-//! Tests of the words of `quorlited check`.
+//! Tests argument parsing for `quorlited check`.
 
-use super::{Asked, asked};
+use super::{CheckCommand, parse_args};
 
-fn read(line: &str) -> Option<Asked> {
-    let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-    asked(&words)
+fn parse_command_line(line: &str) -> Option<CheckCommand> {
+    let args: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
+    parse_args(&args)
 }
 
-fn check(dir: &str, is_json: bool) -> Option<Asked> {
-    Some(Asked::Check {
+fn expected_command(dir: &str, is_json: bool) -> Option<CheckCommand> {
+    Some(CheckCommand::Check {
         dir: dir.to_owned(),
         is_json,
-        reindexes: false,
+        should_reindex: false,
     })
 }
 
 #[test]
-fn a_servers_command_line_stays_one() {
+fn check_is_a_subcommand_only_as_the_first_argument() {
     for line in ["", "data", "-fk check data", "data check", "-check data"] {
-        assert_eq!(read(line), None, "{line}");
+        assert_eq!(parse_command_line(line), None, "{line}");
     }
 }
 
 #[test]
-fn words_of_a_check() {
-    assert_eq!(read("check data"), check("data", false));
-    assert_eq!(read("check --json data"), check("data", true));
-    assert_eq!(read("check data -json"), check("data", true));
-    assert_eq!(read("check check"), check("check", false));
-    let reindex = read("check --reindex data");
+fn parses_check_arguments() {
+    assert_eq!(parse_command_line("check data"), expected_command("data", false));
+    assert_eq!(parse_command_line("check --json data"), expected_command("data", true));
+    assert_eq!(parse_command_line("check data -json"), expected_command("data", true));
+    assert_eq!(parse_command_line("check check"), expected_command("check", false));
+    let reindex = parse_command_line("check --reindex data");
     assert!(
-        matches!(reindex, Some(Asked::Check { reindexes: true, .. })),
+        matches!(
+            reindex,
+            Some(CheckCommand::Check {
+                should_reindex: true,
+                ..
+            })
+        ),
         "{reindex:?}"
     );
-    assert_eq!(read("check data --help"), Some(Asked::Help));
+    assert_eq!(parse_command_line("check data --help"), Some(CheckCommand::Help));
     for line in ["check", "check --json", "check a b", "check --jsn a"] {
-        assert!(matches!(read(line), Some(Asked::Misuse(_))), "{line}");
+        assert!(
+            matches!(parse_command_line(line), Some(CheckCommand::UsageError(_))),
+            "{line}"
+        );
     }
 }

@@ -1,81 +1,93 @@
-//! Tests of the words of `quorlited restore`, and of the directories that it refuses.
+//! Tests argument parsing and staging directory handling for `quorlited restore`.
 
 use std::path::PathBuf;
 
-use store::node::archive::Until;
+use store::node::archive::RecoveryTarget;
 
-use super::{Asked, Source, asked, prepare, publish, run};
+use super::{ArchiveSource, RestoreCommand, create_staging_dir, move_into_data_dir, parse_args, run};
 
-fn read(line: &str) -> Result<Asked, String> {
-    // A space within a word is written as an underscore.
-    let words: Vec<String> = line.split_whitespace().map(|word| word.replace('_', " ")).collect();
-    asked(&words)
+fn parse_command_line(line: &str) -> Result<RestoreCommand, String> {
+    // An underscore represents a space inside an argument.
+    let args: Vec<String> = line.split_whitespace().map(|arg| arg.replace('_', " ")).collect();
+    parse_args(&args)
 }
 
 #[test]
-fn words_of_a_restore() {
-    let source = |cluster: Option<&str>| Source {
-        from: PathBuf::from("f"),
+fn parses_restore_arguments() {
+    let source = |cluster: Option<&str>| ArchiveSource {
+        config_path: PathBuf::from("f"),
         cluster: cluster.map(str::to_owned),
     };
     let restore = |until| {
-        Ok(Asked::Restore {
+        Ok(RestoreCommand::Restore {
             source: source(None),
             until,
             dir: PathBuf::from("d"),
             extensions: Vec::new(),
         })
     };
-    assert_eq!(read("--from f d"), restore(Until::End));
-    assert_eq!(read("d -from f --index 7"), restore(Until::Index(7)));
+    assert_eq!(parse_command_line("--from f d"), restore(RecoveryTarget::End));
     assert_eq!(
-        read("--from f --at 1970-01-01_00:00:01 d"),
-        restore(Until::Time(1_000_000))
+        parse_command_line("d -from f --index 7"),
+        restore(RecoveryTarget::Index(7))
+    );
+    assert_eq!(
+        parse_command_line("--from f --at 1970-01-01_00:00:01 d"),
+        restore(RecoveryTarget::Time(1_000_000))
     );
     assert!(matches!(
-        read("--from f --list"),
-        Ok(Asked::List { since_us: None, .. })
+        parse_command_line("--from f --list"),
+        Ok(RestoreCommand::List { since_us: None, .. })
     ));
-    let of_one = Asked::List {
+    let list_one_cluster = RestoreCommand::List {
         source: source(Some("c0ffee")),
         since_us: None,
-        until: Until::End,
+        until: RecoveryTarget::End,
     };
-    assert_eq!(read("--list --cluster c0ffee --from f"), Ok(of_one));
-    assert_eq!(read("--from f --help"), Ok(Asked::Help));
-    for (line, why) in [
+    assert_eq!(
+        parse_command_line("--list --cluster c0ffee --from f"),
+        Ok(list_one_cluster)
+    );
+    assert_eq!(parse_command_line("--from f --help"), Ok(RestoreCommand::Help));
+    for (line, expected) in [
         ("d", "--from FILE"),
-        ("--from f", "needs a data directory"),
+        ("--from f", "requires a data directory"),
         ("--from f a b", "one data directory"),
-        ("--from f --at noon d", "is no time"),
-        ("--from f --index x d", "not the index"),
+        ("--from f --at noon d", "invalid timestamp"),
+        ("--from f --index x d", "invalid log index"),
         ("--from f --index 1 --at 2026-01-01 d", "either"),
         ("--from f --list d", "no data directory"),
         ("--from f --since 2026-01-01 d", "--list"),
-        ("--from f --form d", "does not know --form"),
-        ("--from", "needs a value"),
+        ("--from f --form d", "unknown flag --form"),
+        ("--from", "requires a value"),
     ] {
-        let told = read(line).unwrap_err();
-        assert!(told.contains(why), "{line}: {told}");
+        let error = parse_command_line(line).unwrap_err();
+        assert!(error.contains(expected), "{line}: {error}");
     }
-    assert!(run(&["restore".to_owned()]).is_some(), "told how it is used");
+    assert!(
+        run(&["restore".to_owned()]).is_some(),
+        "the subcommand should print its usage"
+    );
 }
 
 #[test]
-fn a_directory_gets_its_identity_last_and_one_with_files_is_left_alone() {
+fn staging_requires_an_empty_directory_and_moving_requires_an_identity_file() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::create_dir(dir.path().join("lost+found")).unwrap();
-    let building = prepare(dir.path()).unwrap();
-    std::fs::write(building.join("node/log"), "").unwrap();
-    assert!(publish(&building, dir.path()).is_err(), "it has no identity");
-    let building = prepare(dir.path()).unwrap();
+    let staging = create_staging_dir(dir.path()).unwrap();
+    std::fs::write(staging.join("node/log"), "").unwrap();
+    assert!(
+        move_into_data_dir(&staging, dir.path()).is_err(),
+        "the identity file is missing"
+    );
+    let staging = create_staging_dir(dir.path()).unwrap();
     for name in ["identity", "log"] {
-        std::fs::write(building.join("node").join(name), "").unwrap();
+        std::fs::write(staging.join("node").join(name), "").unwrap();
     }
-    publish(&building, dir.path()).unwrap();
-    assert!(dir.path().join("identity").exists() && !building.exists());
-    let somebodys = dir.path().join("restoring/photos");
-    std::fs::create_dir_all(&somebodys).unwrap();
-    let refused = prepare(dir.path()).unwrap_err().to_string();
-    assert!(refused.contains("empty directory") && somebodys.exists(), "{refused}");
+    move_into_data_dir(&staging, dir.path()).unwrap();
+    assert!(dir.path().join("identity").exists() && !staging.exists());
+    let unrelated = dir.path().join("restoring/photos");
+    std::fs::create_dir_all(&unrelated).unwrap();
+    let error = create_staging_dir(dir.path()).unwrap_err().to_string();
+    assert!(error.contains("empty directory") && unrelated.exists(), "{error}");
 }

@@ -1,10 +1,10 @@
-//! Tests that a command line is shown without its secrets.
+//! Tests that secrets are redacted from the logged command line.
 
-use crate::process::without_secrets;
+use crate::process::redact_argument;
 
 #[test]
-fn secrets_are_hidden_and_all_else_is_told() {
-    for (word, told) in [
+fn only_secrets_are_redacted() {
+    for (arg, expected) in [
         ("-node-id=n1", "-node-id=n1"),
         (
             r#"-disco-config={"address":"consul:8500","token":"s3cret"}"#,
@@ -17,6 +17,6 @@ fn secrets_are_hidden_and_all_else_is_told() {
         (r#"{"token":"$CONSUL_TOKEN"}"#, r#"{"token":"$CONSUL_TOKEN"}"#),
         (r#"{"token":"s3cret"#, "(hidden)"),
     ] {
-        assert_eq!(without_secrets(word.to_owned()), told);
+        assert_eq!(redact_argument(arg.to_owned()), expected);
     }
 }

@@ -1,12 +1,12 @@
-//! Tests of the files that may hold a limit on memory.
+//! Tests the detection of cgroup memory limits.
 
 use std::path::PathBuf;
 
-use crate::process::{memory_bytes, memory_limits};
+use crate::process::{cgroup_memory_limit_paths, memory_limit_bytes};
 
 #[test]
-fn limits_of_both_versions_of_control_groups_are_found() {
-    let found = |groups: &str| memory_limits(groups);
+fn finds_cgroup_v1_and_v2_memory_limits() {
+    let found = |groups: &str| cgroup_memory_limit_paths(groups);
     let paths = |paths: &[&str]| paths.iter().map(PathBuf::from).collect::<Vec<_>>();
     assert_eq!(
         found("0::/system.slice/quorlited.service\n"),
@@ -25,5 +25,5 @@ fn limits_of_both_versions_of_control_groups_are_found() {
         ])
     );
     assert_eq!(found("0::/\n"), paths(&["/sys/fs/cgroup/memory.max"]));
-    assert!(memory_bytes() > 1 << 20);
+    assert!(memory_limit_bytes() > 1 << 20);
 }

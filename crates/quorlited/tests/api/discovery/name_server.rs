@@ -1,4 +1,4 @@
-//! A name server for a few records, over UDP.
+//! A minimal DNS server over UDP, which serves the A and SRV records for the discovery tests.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex};
 use tokio::net::UdpSocket;
 use tokio::task::JoinHandle;
 
-const A: u16 = 1;
-const SRV: u16 = 33;
+const RECORD_TYPE_A: u16 = 1;
+const RECORD_TYPE_SRV: u16 = 33;
 
-/// By name and type, the data of each record.
+/// Record data, keyed by name and record type.
 type Records = BTreeMap<(String, u16), Vec<Vec<u8>>>;
 
 pub struct NameServer {
@@ -29,8 +29,8 @@ impl NameServer {
             let mut query = [0; 512];
             loop {
                 let (length, from) = socket.recv_from(&mut query).await.unwrap();
-                let answer = answer(&query[..length], &known.lock().unwrap());
-                socket.send_to(&answer, from).await.unwrap();
+                let response = build_response(&query[..length], &known.lock().unwrap());
+                socket.send_to(&response, from).await.unwrap();
             }
         });
         Self {
@@ -40,22 +40,22 @@ impl NameServer {
         }
     }
 
-    pub fn set_addresses(&self, name: &str, addresses: &[&str]) {
+    pub fn set_a_records(&self, name: &str, addresses: &[&str]) {
         let data = |address: &&str| address.parse::<Ipv4Addr>().unwrap().octets().to_vec();
-        self.set(name, A, addresses.iter().map(data).collect());
+        self.set_records(name, RECORD_TYPE_A, addresses.iter().map(data).collect());
     }
 
-    /// The service of that name is at these ports of one host, and at one of a host that has no address.
-    pub fn set_services(&self, name: &str, host: &str, ports: &[u16]) {
+    /// Sets one SRV record for each port on `host`, plus one for a host that does not resolve.
+    pub fn set_srv_records(&self, name: &str, host: &str, ports: &[u16]) {
         let data = |(host, port): (&str, u16)| {
             let (priority, weight) = ([0, 10], [0, 5]);
-            [&priority[..], &weight, &port.to_be_bytes(), &encode(host)].concat()
+            [&priority[..], &weight, &port.to_be_bytes(), &encode_name(host)].concat()
         };
-        let offers = ports.iter().map(|port| (host, *port)).chain([("gone.test", 4002)]);
-        self.set(name, SRV, offers.map(data).collect());
+        let targets = ports.iter().map(|port| (host, *port)).chain([("gone.test", 4002)]);
+        self.set_records(name, RECORD_TYPE_SRV, targets.map(data).collect());
     }
 
-    fn set(&self, name: &str, kind: u16, data: Vec<Vec<u8>>) {
+    fn set_records(&self, name: &str, kind: u16, data: Vec<Vec<u8>>) {
         self.records.lock().unwrap().insert((name.to_owned(), kind), data);
     }
 }
@@ -66,45 +66,45 @@ impl Drop for NameServer {
     }
 }
 
-fn encode(name: &str) -> Vec<u8> {
+fn encode_name(name: &str) -> Vec<u8> {
     let labels = name
         .split('.')
         .flat_map(|label| [&[label.len() as u8], label.as_bytes()].concat());
     labels.chain([0]).collect()
 }
 
-/// RFC 1035, section 4: header, question, answers that point to the name in the question.
-fn answer(query: &[u8], records: &Records) -> Vec<u8> {
-    const HEADER: usize = 12;
+/// Builds a DNS response: header, question, and records that point to the name in the question (RFC 1035, section 4).
+fn build_response(query: &[u8], records: &Records) -> Vec<u8> {
+    const HEADER_BYTES: usize = 12;
     let mut labels = Vec::new();
-    let mut at = HEADER;
+    let mut at = HEADER_BYTES;
     while query[at] != 0 {
         let end = at + 1 + usize::from(query[at]);
         labels.push(String::from_utf8(query[at + 1..end].to_vec()).unwrap().to_lowercase());
         at = end;
     }
     let (name, kind) = (labels.join("."), u16::from_be_bytes([query[at + 1], query[at + 2]]));
-    let question = &query[HEADER..at + 5];
+    let question = &query[HEADER_BYTES..at + 5];
     let is_known = records.keys().any(|(known, _)| *known == name);
     let found = records.get(&(name, kind)).map(Vec::as_slice).unwrap_or_default();
-    // A response; recursion desired and available; no error, or no such name.
+    // Flags: response, recursion desired, recursion available, and NOERROR or NXDOMAIN.
     let flags = [0x81, if is_known { 0x80 } else { 0x83 }];
     let counts = [0, 1, 0, found.len() as u8, 0, 0, 0, 0];
-    let mut answer = [&query[..2], &flags, &counts, question].concat();
+    let mut response = [&query[..2], &flags, &counts, question].concat();
     for data in found {
-        let (class, no_time) = ([0, 1], [0; 4]);
+        let (class, ttl) = ([0, 1], [0; 4]);
         let length = (data.len() as u16).to_be_bytes();
-        answer.extend(
+        response.extend(
             [
-                &[0xc0, HEADER as u8][..],
+                &[0xc0, HEADER_BYTES as u8][..],
                 &kind.to_be_bytes(),
                 &class,
-                &no_time,
+                &ttl,
                 &length,
                 data,
             ]
             .concat(),
         );
     }
-    answer
+    response
 }

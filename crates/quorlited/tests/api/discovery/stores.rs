@@ -1,4 +1,4 @@
-//! A store of keys and values that speaks as Consul and as etcd do, as far as discovery asks.
+//! A fake key-value store that implements the parts of the Consul and etcd APIs that discovery uses.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -18,13 +18,13 @@ use tokio::task::JoinHandle;
 
 type Keys = Mutex<BTreeMap<String, Vec<u8>>>;
 
-pub struct Store {
+pub struct FakeKvStore {
     pub address: String,
     keys: Arc<Keys>,
     serving: JoinHandle<()>,
 }
 
-impl Store {
+impl FakeKvStore {
     pub async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
@@ -34,8 +34,8 @@ impl Store {
             loop {
                 let (socket, _) = listener.accept().await.unwrap();
                 let known = Arc::clone(&known);
-                let service = service_fn(move |request| answer(request, Arc::clone(&known)));
-                // A client may leave as it likes.
+                let service = service_fn(move |request| handle_request(request, Arc::clone(&known)));
+                // Ignore connection errors, because clients may disconnect at any time.
                 tokio::spawn(
                     hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(socket), service),
                 );
@@ -44,8 +44,8 @@ impl Store {
         Self { address, keys, serving }
     }
 
-    /// The only key, and its value.
-    pub fn only(&self) -> (String, Value) {
+    /// Asserts that the store has exactly one key, and returns that key and its value.
+    pub fn only_entry(&self) -> (String, Value) {
         let keys = self.keys.lock().unwrap();
         assert_eq!(keys.len(), 1);
         let (key, value) = keys.first_key_value().unwrap();
@@ -53,32 +53,33 @@ impl Store {
     }
 }
 
-impl Drop for Store {
+impl Drop for FakeKvStore {
     fn drop(&mut self) {
         self.serving.abort();
     }
 }
 
-async fn answer(request: Request<Incoming>, keys: Arc<Keys>) -> Result<Response<Full<Bytes>>, Infallible> {
+async fn handle_request(request: Request<Incoming>, keys: Arc<Keys>) -> Result<Response<Full<Bytes>>, Infallible> {
     let (head, body) = request.into_parts();
     let body = body.collect().await.unwrap().to_bytes();
     let header = |name: &str| head.headers.get(name).map(|value| value.to_str().unwrap().to_owned());
-    let (status, answer) = if let Some(key) = head.uri.path().strip_prefix("/v1/kv/") {
+    let (status, reply) = if let Some(key) = head.uri.path().strip_prefix("/v1/kv/") {
         if header("x-consul-token") != std::env::var("PATH").ok() {
             (StatusCode::FORBIDDEN, json!("Permission denied"))
         } else {
-            consul(&head.method, key, head.uri.query().unwrap_or_default(), &body, &keys)
+            handle_consul(&head.method, key, head.uri.query().unwrap_or_default(), &body, &keys)
         }
     } else {
-        etcd(head.uri.path(), header("authorization"), &body, &keys)
+        handle_etcd(head.uri.path(), header("authorization"), &body, &keys)
     };
-    let mut response = Response::new(Full::new(answer.to_string().into()));
+    let mut response = Response::new(Full::new(reply.to_string().into()));
     *response.status_mut() = status;
     Ok(response)
 }
 
-/// `/v1/kv/KEY`: GET answers a list of pairs or 404, PUT whether it wrote. With `cas=0` it writes only what is absent.
-fn consul(method: &Method, key: &str, query: &str, body: &Bytes, keys: &Keys) -> (StatusCode, Value) {
+/// Handles Consul's `/v1/kv/KEY`. GET returns a list of key-value pairs or 404, and PUT returns whether it stored the
+/// value. With `cas=0`, PUT stores the value only if the key is absent.
+fn handle_consul(method: &Method, key: &str, query: &str, body: &Bytes, keys: &Keys) -> (StatusCode, Value) {
     let mut keys = keys.lock().unwrap();
     if method == Method::GET {
         return match keys.get(key) {
@@ -96,9 +97,9 @@ fn consul(method: &Method, key: &str, query: &str, body: &Bytes, keys: &Keys) ->
     (StatusCode::OK, json!(is_written))
 }
 
-/// The gateway: requests and answers of etcd's protocol as JSON, with bytes in base64 and 64-bit integers as text. What is
-/// nothing or false is left out.
-fn etcd(path: &str, token: Option<String>, body: &Bytes, keys: &Keys) -> (StatusCode, Value) {
+/// Handles etcd's JSON gateway, which encodes bytes as base64 and 64-bit integers as strings, and omits empty and false
+/// fields.
+fn handle_etcd(path: &str, token: Option<String>, body: &Bytes, keys: &Keys) -> (StatusCode, Value) {
     let request: Value = serde_json::from_slice(body).unwrap();
     let bytes = |value: &Value| STANDARD.decode(value.as_str().unwrap()).unwrap();
     let text = |value: &Value| String::from_utf8(bytes(value)).unwrap();
@@ -108,7 +109,7 @@ fn etcd(path: &str, token: Option<String>, body: &Bytes, keys: &Keys) -> (Status
     }
     assert!(token.is_none_or(|token| token == "a.token"));
     let mut keys = keys.lock().unwrap();
-    let answer = match path {
+    let reply = match path {
         "/v3/kv/range" => match keys.get(&text(&request["key"])) {
             None => json!({"header": {"revision": "7"}}),
             Some(value) => json!({"header": {}, "kvs": [{"value": STANDARD.encode(value)}], "count": "1"}),
@@ -132,5 +133,5 @@ fn etcd(path: &str, token: Option<String>, body: &Bytes, keys: &Keys) -> (Status
         }
         other => panic!("{other}"),
     };
-    (StatusCode::OK, answer)
+    (StatusCode::OK, reply)
 }

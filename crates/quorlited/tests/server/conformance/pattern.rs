@@ -1,17 +1,17 @@
-//! Texts with words in angle brackets: what a script writes for a value that it cannot know.
+//! Patterns with placeholders in angle brackets, for values that a script cannot know in advance.
 //!
-//! In an answer, everything outside angle brackets must be there byte for byte:
+//! In an expected response, everything outside a placeholder must match byte for byte:
 //!
 //! ```text
-//! <int>         an integer                          <any>       whatever stands here, also nothing
-//! <float>       a JSON number                       <nl>        a line feed
-//! <text>        what may stand inside JSON quotes   <lt>        a literal `<`
-//! <duration>    a Go duration such as 412.3µs       <hex:FF00>  those bytes
-//! <time>        a time as RFC 3339 writes it        <NAME>      a value of the cluster: leader.raft, here.id, …
+//! <int>         an integer                      <any>       any bytes, possibly none
+//! <float>       a JSON number                   <nl>        a line feed
+//! <text>        the contents of a JSON string   <lt>        a literal `<`
+//! <duration>    a Go duration such as 412.3µs   <hex:FF00>  the given bytes
+//! <time>        an RFC 3339 timestamp           <NAME>      a cluster value: leader.raft, here.id, …
 //! ```
 //!
-//! The server writes `<` in JSON as `\u003c`, so no body of its own looks like a word.
-//! In a request only `<hex:…>`, `<lt>`, `<nl>` and names are replaced, and other angle brackets stay.
+//! The server escapes `<` in JSON as `\u003c`, so a real response cannot be mistaken for a placeholder. In a request,
+//! only `<hex:…>`, `<lt>`, `<nl>` and cluster values are replaced, and other angle brackets are left unchanged.
 
 use std::collections::BTreeMap;
 
@@ -20,21 +20,21 @@ use anyhow::{Result, bail, ensure};
 #[cfg(test)]
 mod tests;
 
-/// Values that stand for themselves, by name.
-pub type Names = BTreeMap<String, String>;
+/// The values of the named placeholders, such as `leader.raft`.
+pub type Placeholders = BTreeMap<String, String>;
 
-/// The form that an answer must have.
+/// The expected form of a response body or header.
 #[derive(Debug)]
 pub struct Pattern(Vec<Part>);
 
 #[derive(Debug)]
 enum Part {
     Bytes(Vec<u8>),
-    Kind(Kind),
+    Wildcard(Wildcard),
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Kind {
+enum Wildcard {
     Int,
     Float,
     Text,
@@ -44,117 +44,114 @@ enum Kind {
 }
 
 impl Pattern {
-    /// Reads a pattern, with `names` put in.
-    ///
-    /// # Errors
-    ///
-    /// A word that means nothing.
-    pub fn parse(text: &str, names: &Names) -> Result<Self> {
+    /// Parses a pattern, replacing each named placeholder with its value from `names`. Fails on an unknown placeholder.
+    pub fn parse(text: &str, names: &Placeholders) -> Result<Self> {
         let mut parts = Vec::new();
-        for piece in pieces(text) {
-            match piece {
-                Piece::Text(text) => push(&mut parts, text.as_bytes()),
-                Piece::Word(word) => match (kind(word), bytes(word, names)?) {
-                    (Some(kind), _) => parts.push(Part::Kind(kind)),
-                    (None, Some(bytes)) => push(&mut parts, &bytes),
-                    (None, None) => bail!("<{word}> means nothing"),
-                },
+        for token in tokenize(text) {
+            match token {
+                Token::Text(text) => push_literal(&mut parts, text.as_bytes()),
+                Token::Placeholder(placeholder) => {
+                    match (parse_wildcard(placeholder), literal_bytes(placeholder, names)?) {
+                        (Some(kind), _) => parts.push(Part::Wildcard(kind)),
+                        (None, Some(bytes)) => push_literal(&mut parts, &bytes),
+                        (None, None) => bail!("unknown placeholder <{placeholder}>"),
+                    }
+                }
             }
         }
         Ok(Self(parts))
     }
 
-    /// Whether the whole of `text` looks like this.
+    /// Returns whether all of `text` matches the pattern.
     pub fn matches(&self, text: &[u8]) -> bool {
-        matches(&self.0, text)
+        matches_parts(&self.0, text)
     }
 }
 
-/// A request's text with its words replaced.
-///
-/// # Errors
-///
-/// `<hex:…>` with anything but pairs of hex digits.
-pub fn fill(text: &str, names: &Names) -> Result<Vec<u8>> {
+/// Substitutes the placeholders in a request. Fails if a `<hex:…>` placeholder is malformed.
+pub fn substitute(text: &str, names: &Placeholders) -> Result<Vec<u8>> {
     let mut filled = Vec::new();
-    for piece in pieces(text) {
-        match piece {
-            Piece::Text(text) => filled.extend(text.as_bytes()),
-            Piece::Word(word) => match bytes(word, names)? {
+    for token in tokenize(text) {
+        match token {
+            Token::Text(text) => filled.extend(text.as_bytes()),
+            Token::Placeholder(placeholder) => match literal_bytes(placeholder, names)? {
                 Some(bytes) => filled.extend(bytes),
-                None => filled.extend(format!("<{word}>").as_bytes()),
+                None => filled.extend(format!("<{placeholder}>").as_bytes()),
             },
         }
     }
     Ok(filled)
 }
 
-enum Piece<'a> {
+enum Token<'a> {
     Text(&'a str),
-    Word(&'a str),
+    Placeholder(&'a str),
 }
 
-/// Cuts `text` at its words. A word is short and holds no blank, so `a < b and c > d` is none.
-fn pieces(text: &str) -> Vec<Piece<'_>> {
+/// Splits `text` into literals and placeholders. A placeholder contains no spaces, so `a < b and c > d` is a literal.
+fn tokenize(text: &str) -> Vec<Token<'_>> {
     let mut found = Vec::new();
     let mut rest = text;
     let mut from = 0;
     while let Some(at) = rest[from..].find('<').map(|at| at + from) {
-        let word = rest[at + 1..]
+        let placeholder = rest[at + 1..]
             .split_once('>')
-            .map(|(word, _)| word)
-            .filter(|word| is_word(word));
-        let Some(word) = word else {
+            .map(|(placeholder, _)| placeholder)
+            .filter(|placeholder| is_placeholder(placeholder));
+        let Some(placeholder) = placeholder else {
             from = at + 1;
             continue;
         };
-        found.push(Piece::Text(&rest[..at]));
-        found.push(Piece::Word(word));
-        rest = &rest[at + word.len() + 2..];
+        found.push(Token::Text(&rest[..at]));
+        found.push(Token::Placeholder(placeholder));
+        rest = &rest[at + placeholder.len() + 2..];
         from = 0;
     }
-    found.push(Piece::Text(rest));
+    found.push(Token::Text(rest));
     found
 }
 
-fn is_word(text: &str) -> bool {
-    let may = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b':' | b'_' | b'-');
-    !text.is_empty() && text.bytes().all(may)
+fn is_placeholder(text: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b':' | b'_' | b'-');
+    !text.is_empty() && text.bytes().all(is_allowed)
 }
 
-fn kind(word: &str) -> Option<Kind> {
-    match word {
-        "int" => Some(Kind::Int),
-        "float" => Some(Kind::Float),
-        "text" => Some(Kind::Text),
-        "duration" => Some(Kind::Duration),
-        "time" => Some(Kind::Time),
-        "any" => Some(Kind::Any),
+fn parse_wildcard(placeholder: &str) -> Option<Wildcard> {
+    match placeholder {
+        "int" => Some(Wildcard::Int),
+        "float" => Some(Wildcard::Float),
+        "text" => Some(Wildcard::Text),
+        "duration" => Some(Wildcard::Duration),
+        "time" => Some(Wildcard::Time),
+        "any" => Some(Wildcard::Any),
         _ => None,
     }
 }
 
-/// The bytes that `word` stands for, if it stands for bytes.
-fn bytes(word: &str, names: &Names) -> Result<Option<Vec<u8>>> {
-    if let Some(digits) = word.strip_prefix("hex:") {
-        return Ok(Some(hex(digits)?));
+/// Returns the literal bytes for a placeholder, or `None` if it is a wildcard or unknown.
+fn literal_bytes(placeholder: &str, names: &Placeholders) -> Result<Option<Vec<u8>>> {
+    if let Some(digits) = placeholder.strip_prefix("hex:") {
+        return Ok(Some(decode_hex(digits)?));
     }
-    Ok(match word {
+    Ok(match placeholder {
         "nl" => Some(b"\n".to_vec()),
         "lt" => Some(b"<".to_vec()),
         name => names.get(name).map(|value| value.clone().into_bytes()),
     })
 }
 
-fn hex(digits: &str) -> Result<Vec<u8>> {
-    ensure!(digits.len().is_multiple_of(2), "<hex:{digits}> has half a byte");
+fn decode_hex(digits: &str) -> Result<Vec<u8>> {
+    ensure!(
+        digits.len().is_multiple_of(2),
+        "<hex:{digits}> has an odd number of digits"
+    );
     let pairs = (0..digits.len()).step_by(2);
     Ok(pairs
         .map(|at| u8::from_str_radix(&digits[at..at + 2], 16))
         .collect::<Result<_, _>>()?)
 }
 
-fn push(parts: &mut Vec<Part>, more: &[u8]) {
+fn push_literal(parts: &mut Vec<Part>, more: &[u8]) {
     match parts.last_mut() {
         Some(Part::Bytes(bytes)) => bytes.extend(more),
         _ if more.is_empty() => {}
@@ -162,32 +159,33 @@ fn push(parts: &mut Vec<Part>, more: &[u8]) {
     }
 }
 
-fn matches(parts: &[Part], text: &[u8]) -> bool {
+fn matches_parts(parts: &[Part], text: &[u8]) -> bool {
     let Some((part, rest)) = parts.split_first() else {
         return text.is_empty();
     };
     match part {
         Part::Bytes(bytes) => text
             .strip_prefix(bytes.as_slice())
-            .is_some_and(|text| matches(rest, text)),
-        // The longest first: what stands behind a value may look like a piece of it.
-        Part::Kind(kind) => (0..=kind.reach(text))
+            .is_some_and(|text| matches_parts(rest, text)),
+        // Try the longest match first and backtrack, because the text after a wildcard's value may look like part of
+        // the value.
+        Part::Wildcard(kind) => (0..=kind.longest_prefix(text))
             .rev()
-            .any(|end| kind.accepts(&text[..end]) && matches(rest, &text[end..])),
+            .any(|end| kind.accepts(&text[..end]) && matches_parts(rest, &text[end..])),
     }
 }
 
-impl Kind {
-    /// Returns how far a value of this kind could go at the start of `text`.
-    fn reach(self, text: &[u8]) -> usize {
-        let may = |byte: &u8| match self {
+impl Wildcard {
+    /// Returns the length of the longest prefix of `text` that could belong to this wildcard.
+    fn longest_prefix(self, text: &[u8]) -> usize {
+        let is_allowed = |byte: &u8| match self {
             Self::Int => byte.is_ascii_digit() || *byte == b'-',
             Self::Float => byte.is_ascii_digit() || b"+-.eE".contains(byte),
             Self::Duration => byte.is_ascii_digit() || "-.hmsnuµ".as_bytes().contains(byte),
             Self::Time => byte.is_ascii_digit() || b"-:.TZ+".contains(byte),
             Self::Text | Self::Any => true,
         };
-        text.iter().take_while(|byte| may(byte)).count()
+        text.iter().take_while(|byte| is_allowed(byte)).count()
     }
 
     fn accepts(self, value: &[u8]) -> bool {
@@ -199,13 +197,13 @@ impl Kind {
             Self::Float => serde_json::from_str::<f64>(text).is_ok(),
             Self::Text => serde_json::from_str::<String>(&format!("\"{text}\"")).is_ok(),
             Self::Duration => is_duration(text),
-            Self::Time => is_time(text),
+            Self::Time => is_timestamp(text),
             Self::Any => true,
         }
     }
 }
 
-/// Checks whether `text` is one or more numbers, each with its unit.
+/// Returns whether `text` is one or more numbers, each followed by a unit.
 fn is_duration(text: &str) -> bool {
     let mut rest = text;
     let mut groups = 0;
@@ -227,16 +225,16 @@ fn is_duration(text: &str) -> bool {
     groups > 0
 }
 
-/// `YYYY-MM-DDTHH:MM:SS[.frac]` and a zone.
-fn is_time(text: &str) -> bool {
+/// Returns whether `text` is `YYYY-MM-DDTHH:MM:SS[.frac]` followed by a time zone.
+fn is_timestamp(text: &str) -> bool {
     let shape = "dddd-dd-ddTdd:dd:dd";
     let (Some(stem), Some(tail)) = (text.get(..shape.len()), text.get(shape.len()..)) else {
         return false;
     };
-    let fits = stem.bytes().zip(shape.bytes()).all(|(byte, want)| match want {
+    let has_shape = stem.bytes().zip(shape.bytes()).all(|(byte, want)| match want {
         b'd' => byte.is_ascii_digit(),
         want => byte == want,
     });
     let zone = tail.trim_start_matches(|digit: char| digit == '.' || digit.is_ascii_digit());
-    fits && (zone == "Z" || (zone.len() == 6 && zone.starts_with(['+', '-'])))
+    has_shape && (zone == "Z" || (zone.len() == 6 && zone.starts_with(['+', '-'])))
 }

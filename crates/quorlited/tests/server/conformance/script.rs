@@ -1,112 +1,108 @@
-//! The golden scripts of `tests/conformance/`: one row for a rule of the HTTP specification.
+//! Parses the golden scripts in `tests/conformance/`. Each test case checks one rule of the HTTP API.
 //!
 //! ```text
-//! # What this file covers.                  a comment, anywhere
-//! flags -http-allow-origin http://a.b       flags of every node, before the first row
+//! # What this file covers.                  a comment, allowed anywhere
+//! flags -http-allow-origin http://a.b       flags for every node; must precede the first case
 //!
-//! ## 5.2 an INSERT tells its rowid          section of the specification, then the rule
-//! @one                                      only on a lone node; @follower: only on a follower of three;
-//!                                           @leaderless: only on the last running node of three, whether it
-//!                                           led before or followed
-//! @applied                                  first wait until the node has applied what the leader has
-//! > POST /db/execute?pretty                 a request; lines with `> ` that follow are its headers
-//! ["INSERT INTO t VALUES(1)"]               its body
-//! < 200                                     the answer; lines with `< ` that follow are headers that it must
-//! < Content-Type: application/json          have, `< !Allow` one that it must not have
-//! {"results":[{"last_insert_id":<int>}]}    its whole body; no line means an empty one
+//! ## INSERT returns the rowid               the title, which starts a case
+//! @one                                      run only on a single node; @follower: only on a follower of three;
+//!                                           @leaderless: only on the last surviving node of three, whether it
+//!                                           was the leader or a follower
+//! @applied                                  first wait until the node has caught up with the leader
+//! > POST /db/execute?pretty                 a request; further `> ` lines are its headers
+//! ["INSERT INTO t VALUES(1)"]               the request body
+//! < 200                                     the expected status; further `< ` lines are required headers,
+//! < Content-Type: application/json          and `< !Allow` is a header that must be absent
+//! {"results":[{"last_insert_id":<int>}]}    the complete expected body; omit it for an empty body
 //! ```
 //!
-//! A row may ask several times. Rows of one file run in order against one fresh database. A row whose section is
-//! `-` only prepares.
+//! A case may contain several requests. The cases of a file run in order against one new database. By convention, a
+//! case whose title starts with `Setup:` only prepares data.
 //!
-//! A body is its lines with `\n` between them and none behind; what `<word>` stands for is in [`super::pattern`].
+//! Body lines are joined with `\n`, without a trailing newline. See [`super::pattern`] for placeholders such as
+//! `<int>`.
 
 use anyhow::{Context as _, Result, bail, ensure};
 
 #[cfg(test)]
 mod tests;
 
-/// A file of rows.
+/// A parsed script file.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Script {
-    /// Flags that every node of this file is started with.
+    /// Flags for every node that runs this script.
     pub flags: Vec<String>,
-    /// The rows, in order.
-    pub rows: Vec<Row>,
+    /// The test cases, in order.
+    pub cases: Vec<TestCase>,
 }
 
-/// A rule of the specification, with the requests that test it.
+/// One rule of the API, and the requests that test it.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Row {
-    /// The line at which the row begins in its file, from 1.
+pub struct TestCase {
+    /// The line on which the case starts, counting from 1.
     pub line: usize,
-    /// The section of the specification; `-` when the row only prepares.
-    pub section: String,
-    /// The rule in words.
+    /// A description of the rule.
     pub title: String,
-    /// The setting in which the rule holds; wherever there is a leader when `None`.
-    pub only: Option<Setting>,
-    /// Wait first until the asked node has applied what the leader has.
-    pub applied: bool,
-    /// The requests and their answers, in order.
+    /// The scenario that the case is restricted to. `None` means every scenario that has a leader.
+    pub only: Option<Scenario>,
+    /// Whether the case first waits until the node under test has applied everything that the leader has (`@applied`).
+    pub waits_for_apply: bool,
+    /// The requests and their expected responses, in order.
     pub exchanges: Vec<Exchange>,
 }
 
-/// The node that is asked.
+/// The role of the node under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Setting {
-    /// A lone node.
-    One,
+pub enum Scenario {
+    /// A single-node cluster.
+    SingleNode,
     /// A follower in a cluster of three.
     Follower,
-    /// A follower whose leader and only peer are gone.
+    /// A follower whose two peers, including the leader, are down.
     Leaderless,
-    /// A leader whose followers are gone: it answers as the follower that lost its leader does.
-    Deposed,
+    /// A leader whose two followers are down, so that it has lost its quorum. The node must respond like a follower
+    /// without a leader.
+    LeaderWithoutQuorum,
 }
 
-/// A request and the answer that the specification gives.
+/// A request and its expected response.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Exchange {
     /// The method, as on the request line.
     pub method: String,
-    /// Path and query, raw.
+    /// The path and query string, exactly as they are sent.
     pub target: String,
     /// Name and value of each header.
     pub headers: Vec<(String, String)>,
-    /// The body before its words are replaced.
+    /// The body, before placeholders are substituted.
     pub body: String,
-    /// The answer that must come back.
-    pub answer: Answer,
+    /// The expected response.
+    pub expected: ExpectedResponse,
 }
 
-/// An answer, as the specification describes it.
+/// The response that the specification requires.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Answer {
-    /// The status.
+pub struct ExpectedResponse {
+    /// The status code.
     pub status: u16,
-    /// Header and pattern of its value; `None` when it must be absent.
+    /// Header names and value patterns. `None` means that the header must be absent.
     pub headers: Vec<(String, Option<String>)>,
-    /// Pattern of the whole body.
+    /// The pattern for the complete body.
     pub body: String,
 }
 
-impl Row {
-    /// Whether this row is asked in `setting`.
-    pub fn holds_in(&self, setting: Setting) -> bool {
-        match setting {
-            Setting::One | Setting::Follower => self.only.is_none_or(|only| only == setting),
-            Setting::Leaderless | Setting::Deposed => self.only == Some(Setting::Leaderless),
+impl TestCase {
+    /// Returns whether this case runs in `scenario`.
+    pub fn runs_in(&self, scenario: Scenario) -> bool {
+        match scenario {
+            Scenario::SingleNode | Scenario::Follower => self.only.is_none_or(|only| only == scenario),
+            Scenario::Leaderless | Scenario::LeaderWithoutQuorum => self.only == Some(Scenario::Leaderless),
         }
     }
 }
 
 impl Script {
-    /// Reads a file.
-    ///
-    /// # Errors
-    ///
-    /// A line that is out of place; the text names it.
+    /// Parses a script. An error includes the line number.
     pub fn parse(text: &str) -> Result<Self> {
         let mut script = Self::default();
         let lines: Vec<(usize, &str)> = text
@@ -119,43 +115,43 @@ impl Script {
             .iter()
             .position(|(_, line)| line.starts_with("## "))
             .unwrap_or(lines.len());
-        let (head, rows) = lines.split_at(first);
+        let (head, cases) = lines.split_at(first);
         for (at, line) in head {
-            script.head(line).with_context(|| format!("line {at}"))?;
+            script.parse_preamble(line).with_context(|| format!("line {at}"))?;
         }
-        for row in rows.chunk_by(|_, (_, next)| !next.starts_with("## ")) {
-            script.rows.push(Row::parse(row)?);
+        for case in cases.chunk_by(|_, (_, next)| !next.starts_with("## ")) {
+            script.cases.push(TestCase::parse(case)?);
         }
-        ensure!(!script.rows.is_empty(), "no row");
+        ensure!(!script.cases.is_empty(), "script has no test cases");
         Ok(script)
     }
 
-    fn head(&mut self, line: &str) -> Result<()> {
+    fn parse_preamble(&mut self, line: &str) -> Result<()> {
         if line.is_empty() {
             return Ok(());
         }
         let Some(flags) = line.strip_prefix("flags ") else {
-            bail!("neither a comment, flags nor a row: {line}")
+            bail!("expected a comment, flags or a test case: {line}")
         };
         self.flags = flags.split_whitespace().map(str::to_owned).collect();
         Ok(())
     }
 }
 
-impl Row {
+impl TestCase {
     fn parse(lines: &[(usize, &str)]) -> Result<Self> {
         let (line, head) = lines[0];
-        Self::read(line, head, &lines[1..]).with_context(|| format!("row at line {line}"))
+        Self::parse_body(line, head, &lines[1..]).with_context(|| format!("test case at line {line}"))
     }
 
-    fn read(line: usize, head: &str, lines: &[(usize, &str)]) -> Result<Self> {
-        let (section, title) = head[3..].split_once(' ').context("a row needs a section and a title")?;
-        let mut row = Self {
+    fn parse_body(line: usize, head: &str, lines: &[(usize, &str)]) -> Result<Self> {
+        let title = head[3..].trim();
+        ensure!(!title.is_empty(), "a case needs a title");
+        let mut case = Self {
             line,
-            section: section.to_owned(),
-            title: title.trim().to_owned(),
+            title: title.to_owned(),
             only: None,
-            applied: false,
+            waits_for_apply: false,
             exchanges: Vec::new(),
         };
         let mut rest = lines;
@@ -163,24 +159,24 @@ impl Row {
             if text.starts_with("> ") {
                 break;
             }
-            row.mark(text)?;
+            case.parse_directive(text)?;
             rest = after;
         }
-        for exchange in exchanges(rest) {
-            row.exchanges.push(Exchange::parse(&exchange)?);
+        for exchange in split_exchanges(rest) {
+            case.exchanges.push(Exchange::parse(&exchange)?);
         }
-        ensure!(!row.exchanges.is_empty(), "a row asks at least once");
-        Ok(row)
+        ensure!(!case.exchanges.is_empty(), "a case needs at least one request");
+        Ok(case)
     }
 
-    fn mark(&mut self, text: &str) -> Result<()> {
+    fn parse_directive(&mut self, text: &str) -> Result<()> {
         match text {
             "" => {}
-            "@one" => self.only = Some(Setting::One),
-            "@follower" => self.only = Some(Setting::Follower),
-            "@leaderless" => self.only = Some(Setting::Leaderless),
-            "@applied" => self.applied = true,
-            other => bail!("neither a mark nor a request: {other}"),
+            "@one" => self.only = Some(Scenario::SingleNode),
+            "@follower" => self.only = Some(Scenario::Follower),
+            "@leaderless" => self.only = Some(Scenario::Leaderless),
+            "@applied" => self.waits_for_apply = true,
+            other => bail!("expected a directive or a request: {other}"),
         }
         Ok(())
     }
@@ -188,44 +184,50 @@ impl Row {
 
 impl Exchange {
     fn parse(lines: &[&str]) -> Result<Self> {
-        let answer = lines
+        let response_start = lines
             .iter()
             .position(|line| line.starts_with("< "))
-            .context("a request without an answer")?;
-        let (asked, answered) = lines.split_at(answer);
-        let (head, body) = block(asked, "> ");
-        let (method, target) = head[0].split_once(' ').context("a request is METHOD PATH")?;
+            .context("a request has no expected response")?;
+        let (request_lines, response_lines) = lines.split_at(response_start);
+        let (head, body) = split_head_and_body(request_lines, "> ");
+        let (method, target) = head[0].split_once(' ').context("a request line must be METHOD PATH")?;
         ensure!(
             target.starts_with('/') || target == "*",
-            "a path begins with `/`: {target}"
+            "a path must begin with `/`: {target}"
         );
-        let headers = head[1..].iter().map(|line| header(line)).collect::<Result<_>>()?;
+        let headers = head[1..].iter().map(|line| parse_header(line)).collect::<Result<_>>()?;
         Ok(Self {
             method: method.to_owned(),
             target: target.to_owned(),
             headers,
             body,
-            answer: Answer::parse(answered)?,
+            expected: ExpectedResponse::parse(response_lines)?,
         })
     }
 }
 
-impl Answer {
+impl ExpectedResponse {
     fn parse(lines: &[&str]) -> Result<Self> {
-        let (head, body) = block(lines, "< ");
-        let status = head[0].parse().with_context(|| format!("no status: {}", head[0]))?;
-        let headers = head[1..].iter().map(|line| wanted(line)).collect::<Result<_>>()?;
+        let (head, body) = split_head_and_body(lines, "< ");
+        let status = head[0]
+            .parse()
+            .with_context(|| format!("invalid status: {}", head[0]))?;
+        let headers = head[1..]
+            .iter()
+            .map(|line| parse_expected_header(line))
+            .collect::<Result<_>>()?;
         Ok(Self { status, headers, body })
     }
 }
 
-/// `# ` and a bare `#`; a body line may start with any other text.
+/// Returns whether `line` is a comment: a bare `#`, or a line that starts with `# `. Other lines that start with `#`
+/// may be part of a body.
 fn is_comment(line: &str) -> bool {
     line == "#" || line.starts_with("# ")
 }
 
-/// Cuts the lines of a row where a request begins: at a `> ` that does not follow another.
-fn exchanges<'a>(lines: &[(usize, &'a str)]) -> Vec<Vec<&'a str>> {
+/// Splits a case's lines into exchanges. An exchange starts at a `> ` line that does not follow another `> ` line.
+fn split_exchanges<'a>(lines: &[(usize, &'a str)]) -> Vec<Vec<&'a str>> {
     let mut found: Vec<Vec<&str>> = Vec::new();
     let mut before = "";
     for (_, line) in lines {
@@ -239,8 +241,9 @@ fn exchanges<'a>(lines: &[(usize, &'a str)]) -> Vec<Vec<&'a str>> {
     found
 }
 
-/// The marked lines at the front, without their mark, and the body behind them without blank lines at its end.
-fn block<'a>(lines: &[&'a str], mark: &str) -> (Vec<&'a str>, String) {
+/// Returns the leading lines that start with `mark`, with the mark removed, and the remaining lines as a body without
+/// trailing blank lines.
+fn split_head_and_body<'a>(lines: &[&'a str], mark: &str) -> (Vec<&'a str>, String) {
     let marked = lines.iter().take_while(|line| line.starts_with(mark)).count();
     let head = lines[..marked]
         .iter()
@@ -250,15 +253,17 @@ fn block<'a>(lines: &[&'a str], mark: &str) -> (Vec<&'a str>, String) {
     (head, body.trim_end_matches('\n').to_owned())
 }
 
-fn header(line: &str) -> Result<(String, String)> {
-    let (name, value) = line.split_once(':').with_context(|| format!("no header: {line}"))?;
+fn parse_header(line: &str) -> Result<(String, String)> {
+    let (name, value) = line
+        .split_once(':')
+        .with_context(|| format!("invalid header: {line}"))?;
     Ok((name.to_owned(), value.trim().to_owned()))
 }
 
-fn wanted(line: &str) -> Result<(String, Option<String>)> {
+fn parse_expected_header(line: &str) -> Result<(String, Option<String>)> {
     if let Some(name) = line.strip_prefix('!') {
         return Ok((name.to_owned(), None));
     }
-    let (name, value) = header(line)?;
+    let (name, value) = parse_header(line)?;
     Ok((name, Some(value)))
 }

@@ -1,12 +1,12 @@
-//! Answers that a row must refuse, each for one thing that is wrong.
+//! Tests that the response checker detects each kind of mismatch.
 
-use super::check;
-use super::pattern::Names;
+use super::check_response_matches;
+use super::pattern::Placeholders;
 use super::script::Script;
 use crate::wire::Response;
 
-const ROW: &str = "\
-## 1 a row
+const EXAMPLE_SCRIPT: &str = "\
+## Example case
 > GET /
 < 200
 < Content-Type: application/json; charset=utf-8
@@ -14,8 +14,8 @@ const ROW: &str = "\
 {\"results\":[{\"last_insert_id\":<int>}]}
 ";
 
-fn verdict(status: u16, headers: &[(&str, &str)], body: &str) -> Result<(), String> {
-    let script = Script::parse(ROW).unwrap();
+fn check_response(status: u16, headers: &[(&str, &str)], body: &str) -> Result<(), String> {
+    let script = Script::parse(EXAMPLE_SCRIPT).unwrap();
     let response = Response {
         status,
         headers: headers
@@ -24,44 +24,65 @@ fn verdict(status: u16, headers: &[(&str, &str)], body: &str) -> Result<(), Stri
             .collect(),
         body: body.as_bytes().to_vec(),
     };
-    check(&script.rows[0].exchanges[0], &response, &Names::new()).map_err(|fault| format!("{fault:#}"))
+    check_response_matches(&script.cases[0].exchanges[0], &response, &Placeholders::new())
+        .map_err(|error| format!("{error:#}"))
 }
 
-const JSON: (&str, &str) = ("content-type", "application/json; charset=utf-8");
-const BODY: &str = r#"{"results":[{"last_insert_id":7}]}"#;
+const JSON_CONTENT_TYPE: (&str, &str) = ("content-type", "application/json; charset=utf-8");
+const MATCHING_BODY: &str = r#"{"results":[{"last_insert_id":7}]}"#;
 
 #[test]
-fn the_answer_as_specified_passes() {
-    verdict(200, &[JSON], BODY).unwrap();
-    verdict(200, &[("X-Other", "1"), JSON], BODY).unwrap();
+fn expected_response_passes() {
+    check_response(200, &[JSON_CONTENT_TYPE], MATCHING_BODY).unwrap();
+    check_response(200, &[("X-Other", "1"), JSON_CONTENT_TYPE], MATCHING_BODY).unwrap();
 }
 
 #[test]
-fn anything_else_is_a_fault_that_says_what() {
-    for (status, headers, body, why) in [
-        (201, vec![JSON], BODY, "status 201 not 200"),
-        (200, vec![], BODY, "header Content-Type: got None"),
+fn mismatch_is_reported_with_its_cause() {
+    for (status, headers, body, expected) in [
+        (
+            201,
+            vec![JSON_CONTENT_TYPE],
+            MATCHING_BODY,
+            "got status 201, expected 200",
+        ),
+        (200, vec![], MATCHING_BODY, "header Content-Type: got None"),
         (
             200,
             vec![("Content-Type", "application/json")],
-            BODY,
+            MATCHING_BODY,
             "header Content-Type: got Some",
         ),
-        (200, vec![JSON, ("Allow", "GET")], BODY, "header Allow: got Some"),
-        (200, vec![JSON], "", "wanted"),
-        (200, vec![JSON], r#"{"results":[{"last_insert_id":7}]} "#, "wanted"),
-        (200, vec![JSON], r#"{"results":[{"last_insert_id":"7"}]}"#, "wanted"),
         (
             200,
-            vec![JSON],
+            vec![JSON_CONTENT_TYPE, ("Allow", "GET")],
+            MATCHING_BODY,
+            "header Allow: got Some",
+        ),
+        (200, vec![JSON_CONTENT_TYPE], "", "wanted"),
+        (
+            200,
+            vec![JSON_CONTENT_TYPE],
+            r#"{"results":[{"last_insert_id":7}]} "#,
+            "wanted",
+        ),
+        (
+            200,
+            vec![JSON_CONTENT_TYPE],
+            r#"{"results":[{"last_insert_id":"7"}]}"#,
+            "wanted",
+        ),
+        (
+            200,
+            vec![JSON_CONTENT_TYPE],
             r#"{"results":[{"last_insert_id":7,"rows_affected":1}]}"#,
             "wanted",
         ),
     ] {
-        let fault = verdict(status, &headers, body).unwrap_err();
+        let error = check_response(status, &headers, body).unwrap_err();
         assert!(
-            fault.contains(why),
-            "{status} {headers:?} {body:?} gives {fault:?}, not {why:?}"
+            error.contains(expected),
+            "{status} {headers:?} {body:?} gives {error:?}, not {expected:?}"
         );
     }
 }

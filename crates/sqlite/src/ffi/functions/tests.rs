@@ -1,4 +1,5 @@
-//! Tests the writer's functions against SQLite's own: the same answers, types and errors.
+//! Differential tests: the writer's functions must return the same values, types and errors as SQLite's built-in
+//! functions.
 
 use std::sync::Arc;
 
@@ -8,31 +9,33 @@ use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 
 use crate::ffi::functions;
-use crate::open::Options;
-use crate::write::engine::Context;
+use crate::open::DatabaseOptions;
+use crate::write::engine::WriterContext;
 
-/// Short, so that results come near it.
-const LENGTH_MAX: i32 = 40;
+/// The connections' length limit for values, in bytes. It is small enough that results often approach it.
+const VALUE_LENGTH_MAX: i32 = 40;
 
-/// A connection with our functions, and one with SQLite's.
-fn both() -> (Connection, Connection) {
+/// Returns a connection with the overrides and a plain connection.
+fn open_overridden_and_plain_connections() -> (Connection, Connection) {
     let open = || Connection::open_in_memory().unwrap();
-    let (ours, theirs) = (open(), open());
-    functions::install_functions(&ours, &Arc::new(Context::new(&Options::default()))).unwrap();
-    (ours, theirs)
+    let (overridden, built_in) = (open(), open());
+    functions::install_functions(&overridden, &Arc::new(WriterContext::new(&DatabaseOptions::default()))).unwrap();
+    (overridden, built_in)
 }
 
-fn ask(connection: &Connection, sql: &str, values: &[Value]) -> Result<(String, Value), String> {
+fn query(connection: &Connection, sql: &str, values: &[Value]) -> Result<(String, Value), String> {
     let row = |row: &rusqlite::Row<'_>| Ok((row.get(0)?, row.get(1)?));
     let mut statement = connection.prepare(sql).unwrap();
-    connection.set_limit(Limit::SQLITE_LIMIT_LENGTH, LENGTH_MAX).unwrap();
-    let asked = statement.query_row(params_from_iter(values), row);
-    asked.map_err(|error| error.to_string())
+    connection
+        .set_limit(Limit::SQLITE_LIMIT_LENGTH, VALUE_LENGTH_MAX)
+        .unwrap();
+    let result = statement.query_row(params_from_iter(values), row);
+    result.map_err(|error| error.to_string())
 }
 
-/// Bytes of few kinds: parts repeat, characters are whole or broken, NUL is among them.
-fn bytes() -> impl Strategy<Value = Vec<u8>> {
-    let piece = prop::sample::select(vec![
+/// Generates byte strings from a small alphabet, so that they contain repeats, valid and invalid UTF-8, and NULs.
+fn any_byte_string() -> impl Strategy<Value = Vec<u8>> {
+    let fragment = prop::sample::select(vec![
         &b"a"[..],
         b"b",
         b"ab",
@@ -49,24 +52,25 @@ fn bytes() -> impl Strategy<Value = Vec<u8>> {
         b"\xf8\x88",
         b"\xef\xbf\xbe",
     ]);
-    prop::collection::vec(piece, 0..14).prop_map(|pieces| pieces.concat())
+    prop::collection::vec(fragment, 0..14).prop_map(|fragments| fragments.concat())
 }
 
-/// A value, and how SQL casts it: a text of any bytes comes as a BLOB.
-fn value() -> impl Strategy<Value = (&'static str, Value)> {
+/// Generates a value and the SQL expression that binds it. Arbitrary text is bound as a BLOB and then cast.
+fn any_argument() -> impl Strategy<Value = (&'static str, Value)> {
     prop_oneof![
         1 => Just(("?", Value::Null)),
         1 => (-200_i64..200).prop_map(|number| ("?", Value::Integer(number))),
         1 => (-9_i32..9).prop_map(|number| ("?", Value::Real(f64::from(number) / 4.0))),
         1 => (0_i64..12).prop_map(|length| ("zeroblob(?)", Value::Integer(length))),
-        6 => bytes().prop_map(|bytes| ("CAST(? AS TEXT)", Value::Blob(bytes))),
-        3 => bytes().prop_map(|bytes| ("?", Value::Blob(bytes))),
+        6 => any_byte_string().prop_map(|any_bytes| ("CAST(? AS TEXT)", Value::Blob(any_bytes))),
+        3 => any_byte_string().prop_map(|any_bytes| ("?", Value::Blob(any_bytes))),
     ]
 }
 
-/// The bytes of the answer, since a text may be no UTF-8; and the arguments again, which reading must not change.
-fn check(name: &str, arguments: &[(&'static str, Value)]) {
-    let (ours, theirs) = both();
+/// Compares the results as bytes, because text may be invalid UTF-8. Also checks that the call does not change the
+/// types of its arguments.
+fn assert_matches_sqlite(name: &str, arguments: &[(&'static str, Value)]) {
+    let (overridden, built_in) = open_overridden_and_plain_connections();
     let columns: Vec<String> = (1..=arguments.len()).map(|number| format!("a{number}")).collect();
     let casts: Vec<String> = arguments
         .iter()
@@ -82,30 +86,30 @@ fn check(name: &str, arguments: &[(&'static str, Value)]) {
         columns.join(",")
     );
     let values: Vec<Value> = arguments.iter().map(|(_, value)| value.clone()).collect();
-    let (ours, theirs) = (ask(&ours, &sql, &values), ask(&theirs, &sql, &values));
-    assert_eq!(ours, theirs, "{name} of {arguments:?}");
+    let (overridden, built_in) = (query(&overridden, &sql, &values), query(&built_in, &sql, &values));
+    assert_eq!(overridden, built_in, "{name} of {arguments:?}");
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1500))]
 
     #[test]
-    fn instr_is_sqlites(value in value(), pattern in value()) {
-        check("instr", &[value, pattern]);
+    fn instr_matches_sqlite(value in any_argument(), pattern in any_argument()) {
+        assert_matches_sqlite("instr", &[value, pattern]);
     }
 
     #[test]
-    fn replace_is_sqlites(value in value(), pattern in value(), by in value()) {
-        check("replace", &[value, pattern, by]);
+    fn replace_matches_sqlite(value in any_argument(), pattern in any_argument(), replacement in any_argument()) {
+        assert_matches_sqlite("replace", &[value, pattern, replacement]);
     }
 }
 
 #[test]
-fn a_search_that_is_quadratic_in_sqlite_is_not_here() {
+fn worst_case_search_takes_linear_time() {
     let value = vec![b'a'; 8 << 20];
     let mut pattern = vec![b'a'; 4 << 20];
     pattern.push(b'b');
-    // Four million times four million comparisons otherwise: hours.
-    assert_eq!(super::place_in_text(&value, &pattern), 0);
+    // A naive search would need 4 million × 4 million comparisons, which takes hours.
+    assert_eq!(super::char_position(&value, &pattern), 0);
     assert_eq!(super::replaced_length(&value, &pattern, b""), value.len());
 }

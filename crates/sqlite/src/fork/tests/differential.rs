@@ -1,17 +1,17 @@
-//! Compares random transactions with plain SQLite: what clients are shown, and what stays.
+//! Differential tests that compare the results and final content of random transactions with plain SQLite.
 
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
 use command::request::SessionCounters;
 use command::rows::CellRef;
 
-use super::{Client, Database, content, show, value};
+use super::{TestClient, TestDatabase, dump_content, format_result, format_value};
 use crate::clock;
 use crate::ffi::connection;
-use crate::ffi::statement::{CachedConnection, StatementError, Step};
-use crate::fork::ShownResult;
+use crate::ffi::statement::{CachedConnection, SqlError, StepStatus};
+use crate::fork::ForkStatementResult;
 
-const TRANSACTIONS: usize = 60;
+const TRANSACTIONS_PER_SEED: usize = 60;
 const SCHEMA: &[&str] = &[
     "CREATE TABLE account(id INTEGER PRIMARY KEY, name TEXT UNIQUE, balance INTEGER CHECK(balance>=0))",
     "CREATE TABLE child(id INTEGER PRIMARY KEY, parent INTEGER REFERENCES account(id) DEFERRABLE INITIALLY DEFERRED, \
@@ -23,8 +23,8 @@ const SCHEMA: &[&str] = &[
     "CREATE TRIGGER limited BEFORE INSERT ON account WHEN new.balance>900 BEGIN SELECT RAISE(ABORT, 'too much'); END",
 ];
 
-/// The statements that transactions consist of. `#` is a small number.
-const STATEMENTS: &[&str] = &[
+/// Statement templates for the random transactions. Each `#` is replaced by a random digit.
+const STATEMENT_TEMPLATES: &[&str] = &[
     "INSERT INTO account(name, balance) VALUES('n#', #00)",
     "INSERT INTO account(name, balance) VALUES('n#', #0), ('n#', #0) RETURNING id, name",
     "INSERT OR REPLACE INTO account(name, balance) VALUES('n#', #0)",
@@ -65,9 +65,10 @@ const STATEMENTS: &[&str] = &[
     "INSERT INTO account(id, balance) VALUES('text', 1)",
 ];
 
-/// Further statements, for transactions that ask for no counters: virtual tables change rows of their own, whose number depends on
-/// savepoints.
-const OTHER_STATEMENTS: &[&str] = &[
+/// Additional templates, which are used only in transactions that do not query change counters. Some of these
+/// statements write to virtual tables, which modify their shadow tables. The number of those changes depends on
+/// savepoints, so the counters would differ from plain SQLite's.
+const EXTRA_STATEMENT_TEMPLATES: &[&str] = &[
     "INSERT INTO words(word) VALUES('w# w#')",
     "INSERT INTO words(words) VALUES('optimize')",
     "UPDATE words SET word='w#' WHERE word MATCH 'w#'",
@@ -90,18 +91,18 @@ const OTHER_STATEMENTS: &[&str] = &[
     "INSERT INTO journal(what, new) SELECT 'sorted', id FROM account ORDER BY balance, id",
 ];
 
-/// Runs a statement on plain SQLite, and shows what a client sees of it, like `show`.
-fn run_plain(plain: &CachedConnection, sql: &str) -> String {
-    let run = || -> Result<String, StatementError> {
+/// Runs a statement on plain SQLite, and formats the result like `format_result`.
+fn run_on_plain_sqlite(plain: &CachedConnection, sql: &str) -> String {
+    let run = || -> Result<String, SqlError> {
         let (statement, _) = plain.prepare(sql)?;
         let mut statement = statement.unwrap();
-        statement.release();
+        statement.exclude_from_cache();
         let has_rows = statement.column_count() > 0 || statement.is_readonly();
         let mut execution = statement.begin();
         let mut rows = Vec::new();
-        while execution.step()? == Step::Row {
+        while execution.step()? == StepStatus::Row {
             let cells = execution.row()?.iter().map(|cell| match cell {
-                CellRef::Null => value(None),
+                CellRef::Null => format_value(None),
                 CellRef::Integer(number) => number.to_string(),
                 CellRef::Real(number) => format!("{number:?}"),
                 CellRef::Text(text) => format!("'{}'", String::from_utf8_lossy(text)),
@@ -119,210 +120,230 @@ fn run_plain(plain: &CachedConnection, sql: &str) -> String {
     run().unwrap_or_else(|error| format!("!{} {}", error.code, error.message))
 }
 
-/// Runs a statement on plain SQLite, at the time at which the fork has run it.
-fn repeat(plain: &CachedConnection, sql: &str, clock_us: i64, shown: &ShownResult) -> String {
-    // SQLite draws its own random number: give it ours.
-    let drawn = show(shown);
-    let drawn = match shown.error_code {
+/// Runs a statement on plain SQLite with the timestamp that the fork used.
+fn replay_on_plain_sqlite(
+    plain: &CachedConnection,
+    sql: &str,
+    clock_us: i64,
+    fork_result: &ForkStatementResult,
+) -> String {
+    // Plain SQLite would generate a different random number, so substitute the fork's.
+    let random_value = format_result(fork_result);
+    let random_value = match fork_result.error_code {
         Some(_) => "0",
-        None => drawn.trim_matches(['[', ']']),
+        None => random_value.trim_matches(['[', ']']),
     };
-    clock::at(clock_us, || run_plain(plain, &sql.replace("random()", drawn)))
+    clock::with_sqlite_clock(clock_us, || {
+        run_on_plain_sqlite(plain, &sql.replace("random()", random_value))
+    })
 }
 
-/// Checks whether plain SQLite shows the same as the fork has. The counters of a statement that is no write are those of an earlier
-/// one.
-fn is_equal(sql: &str, shown: &ShownResult, expected: &str) -> bool {
-    let shown = show(shown);
+/// Returns whether the fork's result matches plain SQLite's. Counters are ignored for statements other than DML,
+/// because they are left over from an earlier statement.
+fn results_match(sql: &str, fork_result: &ForkStatementResult, expected: &str) -> bool {
+    let fork_result = format_result(fork_result);
     let is_write = ["INSERT", "UPDATE", "DELETE"].iter().any(|word| sql.starts_with(word));
     let has_counters = |text: &str| !text.starts_with(['[', '!']);
-    shown == expected || !is_write && has_counters(&shown) && has_counters(expected)
+    fork_result == expected || !is_write && has_counters(&fork_result) && has_counters(expected)
 }
 
-/// Runs a statement in the fork and on plain SQLite, and compares what both show. Returns whether the transaction is still open.
-fn run_both(client: &mut Client, plain: &CachedConnection, sql: &str, seed: u64) -> bool {
-    let shown = client.try_run(sql).unwrap();
-    let expected = repeat(plain, sql, client.clock_us, &shown);
+/// Runs a statement in the fork and on plain SQLite, and asserts that the results match. Returns whether the
+/// transaction is still open.
+fn run_on_both_and_compare(client: &mut TestClient, plain: &CachedConnection, sql: &str, seed: u64) -> bool {
+    let fork_result = client.try_run(sql).unwrap();
+    let expected = replay_on_plain_sqlite(plain, sql, client.clock_us, &fork_result);
     assert!(
-        is_equal(sql, &shown, &expected),
+        results_match(sql, &fork_result, &expected),
         "seed {seed}: {sql}: {} instead of {expected}",
-        show(&shown)
+        format_result(&fork_result)
     );
     let is_autocommit = plain.connection().is_autocommit();
-    assert_eq!(shown.ended_transaction, is_autocommit, "seed {seed}: {sql}");
-    !shown.ended_transaction
+    assert_eq!(fork_result.ended_transaction, is_autocommit, "seed {seed}: {sql}");
+    !fork_result.ended_transaction
 }
 
-/// Draws a statement.
-fn statement(statements: &[&str], draw: &mut impl FnMut(usize) -> usize) -> String {
-    let parts = statements[draw(statements.len())].split('#').collect::<Vec<_>>();
-    let rest = parts[1..].iter().map(|part| format!("{}{part}", draw(9) + 1));
+/// Generates a random statement from the templates.
+fn random_statement(statements: &[&str], pick: &mut impl FnMut(usize) -> usize) -> String {
+    let parts = statements[pick(statements.len())].split('#').collect::<Vec<_>>();
+    let rest = parts[1..].iter().map(|part| format!("{}{part}", pick(9) + 1));
     parts[0].to_owned() + &rest.collect::<String>()
 }
 
-/// Opens plain SQLite, and creates the schema there and in `database`.
-fn create(database: &mut Database, seed: u64) -> CachedConnection {
-    let plain = clock::plain_database().unwrap();
+/// Opens a plain SQLite database, and creates the schema in it and in `database`.
+fn create_schema_in_both(database: &mut TestDatabase, seed: u64) -> CachedConnection {
+    let plain = clock::open_plain_database().unwrap();
     plain.execute_batch("PRAGMA foreign_keys=ON; BEGIN").unwrap();
     let plain = CachedConnection::new(plain, 8);
-    let mut client = database.begin();
+    let mut client = database.begin_transaction();
     for sql in SCHEMA {
-        assert!(run_both(&mut client, &plain, sql, seed));
+        assert!(run_on_both_and_compare(&mut client, &plain, sql, seed));
     }
-    assert!(database.apply(&client.entry, true));
+    assert!(database.apply_commit(&client.entry, true));
     plain.connection().execute_batch("COMMIT").unwrap();
     plain
 }
 
-fn compare(seed: u64) {
+fn compare_serial_transactions(seed: u64) {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
-    let mut draw = |below: usize| random.next_u32() as usize % below;
-    let mut database = Database::new();
-    let plain = create(&mut database, seed);
+    let mut pick = |below: usize| random.next_u32() as usize % below;
+    let mut database = TestDatabase::new();
+    let plain = create_schema_in_both(&mut database, seed);
     let counters = SessionCounters {
         last_insert_rowid: plain.connection().last_insert_rowid(),
         changes: plain.connection().changes() as i64,
         total_changes: plain.connection().total_changes() as i64,
     };
-    let mut client = database.begin_with(counters);
+    let mut client = database.begin_transaction_with_counters(counters);
     plain.connection().execute_batch("BEGIN").unwrap();
     let mut committed = 0;
-    for _ in 0..TRANSACTIONS {
+    for _ in 0..TRANSACTIONS_PER_SEED {
         let mut is_open = true;
-        for _ in 0..draw(14) {
-            let sql = statement(STATEMENTS, &mut draw);
-            is_open = run_both(&mut client, &plain, &sql, seed);
+        for _ in 0..pick(14) {
+            let sql = random_statement(STATEMENT_TEMPLATES, &mut pick);
+            is_open = run_on_both_and_compare(&mut client, &plain, &sql, seed);
             if !is_open {
                 break;
             }
         }
         if is_open {
-            let refused = client.fork.check_deferred_foreign_keys().err();
-            let end = if draw(5) == 0 { "ROLLBACK" } else { "COMMIT" };
+            let violation = client.fork.check_deferred_foreign_keys().err();
+            let end = if pick(5) == 0 { "ROLLBACK" } else { "COMMIT" };
             let ended = plain.connection().execute_batch(end);
             if end == "COMMIT" {
-                assert_eq!(refused.is_some(), ended.is_err(), "seed {seed}: {refused:?} {ended:?}");
+                assert_eq!(
+                    violation.is_some(),
+                    ended.is_err(),
+                    "seed {seed}: {violation:?} {ended:?}"
+                );
             }
             if ended.is_err() {
                 plain.connection().execute_batch("ROLLBACK").unwrap();
             } else if end == "COMMIT" {
                 assert!(
-                    database.apply(&client.entry, draw(2) == 0),
+                    database.apply_commit(&client.entry, pick(2) == 0),
                     "seed {seed}: nothing has changed"
                 );
                 committed += 1;
             }
         }
-        assert_eq!(database.content(), content(plain.connection()), "seed {seed}");
-        client = database.begin_with(client.fork.counters());
+        assert_eq!(database.dump_content(), dump_content(plain.connection()), "seed {seed}");
+        client = database.begin_transaction_with_counters(client.fork.counters());
         plain.connection().execute_batch("BEGIN").unwrap();
     }
     assert!(
-        committed > TRANSACTIONS / 4,
+        committed > TRANSACTIONS_PER_SEED / 4,
         "seed {seed}: only {committed} have committed"
     );
 }
 
 #[test]
-fn random_transactions_equal_plain_sqlite() {
+fn random_transactions_match_plain_sqlite() {
     for seed in 0..6 {
-        compare(seed);
+        compare_serial_transactions(seed);
     }
 }
 
-/// A statement that has run in a fork.
-struct Ran {
+/// A statement that was executed in a fork.
+struct ExecutedStatement {
     sql: String,
     clock_us: i64,
-    shown: ShownResult,
+    result: ForkStatementResult,
     counters: SessionCounters,
 }
 
-impl Ran {
-    /// Runs the statement on plain SQLite too. Returns whether its client would have been shown the same there.
+impl ExecutedStatement {
+    /// Replays the statement on plain SQLite, and returns whether the client would have received the same result.
     fn is_repeatable(&self, plain: &CachedConnection) -> bool {
-        let expected = repeat(plain, &self.sql, self.clock_us, &self.shown);
+        let expected = replay_on_plain_sqlite(plain, &self.sql, self.clock_us, &self.result);
         let connection = plain.connection();
-        let counts = ["INSERT", "UPDATE", "DELETE"]
+        let updates_change_count = ["INSERT", "UPDATE", "DELETE"]
             .iter()
             .any(|word| self.sql.starts_with(word));
-        let counts = counts && self.shown.error_code.is_none();
-        is_equal(&self.sql, &self.shown, &expected)
+        let updates_change_count = updates_change_count && self.result.error_code.is_none();
+        results_match(&self.sql, &self.result, &expected)
             && !connection.is_autocommit()
             && connection.last_insert_rowid() == self.counters.last_insert_rowid
-            && (!counts || connection.changes() as i64 == self.counters.changes)
+            && (!updates_change_count || connection.changes() as i64 == self.counters.changes)
     }
 }
 
-/// Runs pairs of transactions side by side, and applies one after the other. The second must commit if plain SQLite, which runs them
-/// in turn, shows the same as its client has seen, and end in a conflict otherwise.
-fn compare_pairs(seed: u64) -> (usize, usize) {
+/// Runs pairs of concurrent transactions and applies them in order. The second transaction must commit if serial
+/// execution on plain SQLite gives the results that its client saw, and must conflict otherwise. Returns the numbers of
+/// commits and conflicts.
+fn compare_concurrent_pairs(seed: u64) -> (usize, usize) {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
-    let mut draw = |below: usize| random.next_u32() as usize % below;
-    let mut database = Database::new();
-    let plain = create(&mut database, seed);
+    let mut pick = |below: usize| random.next_u32() as usize % below;
+    let mut database = TestDatabase::new();
+    let plain = create_schema_in_both(&mut database, seed);
     for sql in [
         "CREATE VIRTUAL TABLE words USING fts5(word)",
         "CREATE VIRTUAL TABLE boxes USING rtree(id, low, high)",
     ] {
-        database.write(sql);
+        database.apply_write(sql);
         plain.connection().execute_batch(sql).unwrap();
     }
-    let statements = [STATEMENTS, OTHER_STATEMENTS].concat();
+    let statements = [STATEMENT_TEMPLATES, EXTRA_STATEMENT_TEMPLATES].concat();
     let (mut committed, mut conflicts) = (0, 0);
-    for _ in 0..TRANSACTIONS {
-        let pair = [database.begin(), database.begin()];
+    for _ in 0..TRANSACTIONS_PER_SEED {
+        let pair = [database.begin_transaction(), database.begin_transaction()];
         let mut is_first = true;
-        let ran = pair.map(|mut client| {
-            let mut shown = Vec::new();
-            for _ in 0..=draw(5) {
-                let sql = statement(&statements, &mut draw);
-                // Plain SQLite has one session, which counts the changes of both.
+        let executed = pair.map(|mut client| {
+            let mut statements_run = Vec::new();
+            for _ in 0..=pick(5) {
+                let sql = random_statement(&statements, &mut pick);
+                // Plain SQLite runs both transactions in one session, so its change counters would differ.
                 if !sql.contains("changes()") {
                     let result = client.try_run(&sql).unwrap();
-                    let is_over = result.ended_transaction;
-                    shown.push(Ran {
+                    let has_ended = result.ended_transaction;
+                    statements_run.push(ExecutedStatement {
                         sql,
                         clock_us: client.clock_us,
-                        shown: result,
+                        result,
                         counters: client.fork.counters(),
                     });
-                    if is_over {
+                    if has_ended {
                         return None;
                     }
                 }
             }
             let may_commit = client.fork.check_deferred_foreign_keys().is_ok();
-            may_commit.then_some((client.entry, shown))
+            may_commit.then_some((client.entry, statements_run))
         });
-        for (entry, shown) in ran.into_iter().flatten() {
-            // These settings end with a transaction here, and with the connection in SQLite.
+        for (entry, statements_run) in executed.into_iter().flatten() {
+            // Quorlite resets these settings after each transaction, while SQLite keeps them for the whole connection.
             let begin = "PRAGMA case_sensitive_like=OFF; PRAGMA recursive_triggers=OFF; BEGIN";
             plain.connection().execute_batch(begin).unwrap();
             connection::set_last_insert_rowid(plain.connection(), 0);
-            let is_same = shown.iter().all(|ran| ran.is_repeatable(&plain));
+            let is_same = statements_run.iter().all(|executed| executed.is_repeatable(&plain));
             let may_commit = is_same && plain.connection().execute_batch("COMMIT").is_ok();
             if !plain.connection().is_autocommit() {
                 plain.connection().execute_batch("ROLLBACK").unwrap();
             }
-            let texts: Vec<_> = shown.iter().map(|ran| (&ran.sql, show(&ran.shown))).collect();
-            assert_eq!(database.apply(&entry, false), may_commit, "seed {seed}: {texts:#?}");
+            let history: Vec<_> = statements_run
+                .iter()
+                .map(|executed| (&executed.sql, format_result(&executed.result)))
+                .collect();
+            assert_eq!(
+                database.apply_commit(&entry, false),
+                may_commit,
+                "seed {seed}: {history:#?}"
+            );
             assert!(
                 may_commit || !is_first,
-                "seed {seed}: nothing has changed before the first"
+                "seed {seed}: the first transaction cannot conflict"
             );
             is_first = false;
             committed += usize::from(may_commit);
             conflicts += usize::from(!may_commit);
         }
-        assert_eq!(database.content(), content(plain.connection()), "seed {seed}");
+        assert_eq!(database.dump_content(), dump_content(plain.connection()), "seed {seed}");
     }
     (committed, conflicts)
 }
 
 #[test]
-fn transactions_side_by_side_commit_if_they_could_have_run_in_turn() {
-    let ended = (100..106).map(compare_pairs);
+fn concurrent_transactions_commit_if_serializable() {
+    let ended = (100..106).map(compare_concurrent_pairs);
     let (committed, conflicts) = ended.fold((0, 0), |sum, ended| (sum.0 + ended.0, sum.1 + ended.1));
     assert!(
         committed > 100 && conflicts > 10,

@@ -1,25 +1,26 @@
-//! Tests the lists against the SQLite that is compiled in, and calls all of its functions.
+//! Checks the function and table restrictions against the bundled SQLite, and calls every function with extreme
+//! arguments.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use command::request::{Kind, Parameter, Statement, Value, WriteRequest};
-use command::rows::{CellRef, Columns, End, RowSink};
+use command::request::{Parameter, RequestKind, Statement, Value, WriteRequest};
+use command::rows::{CellRef, Columns, ResultEnd, RowSink};
 use rusqlite::Connection;
 use rusqlite::limits::Limit;
 
-use crate::limits::{AllowedOn, LINEAR_FUNCTIONS, OTHER_FUNCTIONS, function};
-use crate::open::{Limits, Options, open_reader};
-use crate::read::reader::{Cancel, QueryOptions, Reader};
+use crate::limits::{AllowedOn, LINEAR_FUNCTIONS, OTHER_FUNCTIONS, function_allowed_on};
+use crate::open::{DatabaseOptions, SqlLimits, open_reader};
+use crate::read::reader::{QueryCancelToken, QueryOptions, Reader};
 use crate::write::execute::{RetryState, SavepointPolicy};
-use crate::write::writer::Writer;
+use crate::write::writer::DatabaseWriter;
 
-/// Drops what it is shown, but for failures.
+/// A row sink that discards rows and collects error messages.
 #[derive(Default)]
-struct Failures(Vec<String>);
+struct ErrorCollector(Vec<String>);
 
-impl RowSink for Failures {
+impl RowSink for ErrorCollector {
     fn columns(&mut self, _: &Columns) -> ControlFlow<()> {
         ControlFlow::Continue(())
     }
@@ -28,16 +29,16 @@ impl RowSink for Failures {
         ControlFlow::Continue(())
     }
 
-    fn end(&mut self, end: End, _: Duration) -> ControlFlow<()> {
-        if let End::Failed(text) = end {
+    fn end(&mut self, end: ResultEnd, _: Duration) -> ControlFlow<()> {
+        if let ResultEnd::Failed(text) = end {
             self.0.push(text);
         }
         ControlFlow::Continue(())
     }
 }
 
-/// The functions of a connection, with the numbers of arguments that they take.
-fn functions(connection: &Connection) -> Vec<(String, i64)> {
+/// Lists a connection's functions with their argument counts.
+fn list_functions(connection: &Connection) -> Vec<(String, i64)> {
     let sql = "SELECT DISTINCT name, narg FROM pragma_function_list ORDER BY name, narg";
     let mut statement = connection.prepare(sql).unwrap();
     let rows = statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?))).unwrap();
@@ -64,19 +65,19 @@ fn extreme_values() -> Vec<Option<Value>> {
     std::iter::once(None).chain(values.map(Some)).collect()
 }
 
-/// Calls of the function `name` with each of the values, alone and beside others.
-fn calls(name: &str, arguments: i64) -> Vec<Statement> {
+/// Builds calls to the function `name` with each extreme value, alone and combined with other values.
+fn build_calls(name: &str, arguments: i64) -> Vec<Statement> {
     let counts = if arguments < 0 { 0..=4 } else { arguments..=arguments };
     let values = extreme_values();
     let mut calls = Vec::new();
     for count in counts {
-        let marks = vec!["?"; count as usize].join(",");
+        let placeholders = vec!["?"; count as usize].join(",");
         for first in 0..values.len() {
             for over in ["", " OVER ()"] {
-                // Strides that have no factor in common with the number of values.
-                let picked = (0..count as usize).map(|place| values[(first + place * 3) % values.len()].clone());
+                // The stride of 3 is coprime with the number of values, so each argument gets a different value.
+                let picked = (0..count as usize).map(|position| values[(first + position * 3) % values.len()].clone());
                 calls.push(Statement {
-                    sql: format!("SELECT \"{name}\"({marks}){over}"),
+                    sql: format!("SELECT \"{name}\"({placeholders}){over}"),
                     parameters: picked.map(Parameter::positional).collect(),
                     ..Statement::default()
                 });
@@ -87,50 +88,56 @@ fn calls(name: &str, arguments: i64) -> Vec<Statement> {
 }
 
 #[test]
-fn every_function_of_sqlite_is_listed() {
+fn every_sqlite_function_is_classified_as_linear_restricted_or_other() {
     let connection = Connection::open_in_memory().unwrap();
     let is_listed = |name: &str| {
         let lists = [LINEAR_FUNCTIONS, OTHER_FUNCTIONS];
-        function(name) != AllowedOn::Both || lists.iter().any(|list| list.split(' ').any(|known| known == name))
+        function_allowed_on(name) != AllowedOn::Both
+            || lists.iter().any(|list| list.split(' ').any(|known| known == name))
     };
-    let missing: Vec<String> = functions(&connection)
+    let missing: Vec<String> = list_functions(&connection)
         .into_iter()
         .map(|(name, _)| name)
         .filter(|name| !is_listed(name))
         .collect();
     assert!(
         missing.is_empty(),
-        "decide which connections have them, in limits.rs: {missing:?}"
+        "add these functions to one of the lists in limits.rs: {missing:?}"
     );
 }
 
 #[test]
-fn no_function_breaks_whatever_it_is_given() {
+fn all_functions_survive_extreme_arguments() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("db.sqlite");
-    let options = Options {
-        // Values that are long make the test long.
-        limits: Limits {
+    let options = DatabaseOptions {
+        // Large values would make the test slow.
+        limits: SqlLimits {
             length_max: 10_000_000,
-            ..Limits::default()
+            ..SqlLimits::default()
         },
-        ..Options::default()
+        ..DatabaseOptions::default()
     };
-    let mut writer = Writer::open(&path, &options).unwrap();
+    let mut writer = DatabaseWriter::open(&path, &options).unwrap();
     let reader = open_reader(&path, &options).unwrap();
     reader.set_limit(Limit::SQLITE_LIMIT_LENGTH, 10_000_000).unwrap();
-    let all = functions(&reader);
+    let all = list_functions(&reader);
     let mut reader = Reader::new(reader, Arc::new(Instant::now), Duration::from_secs(60)).unwrap();
     for (name, arguments) in all {
-        let statements = calls(&name, arguments);
-        let mut failures = Failures::default();
+        let statements = build_calls(&name, arguments);
+        let mut failures = ErrorCollector::default();
         reader
-            .query(&statements, &QueryOptions::default(), &mut failures, &Cancel::new())
+            .query(
+                &statements,
+                &QueryOptions::default(),
+                &mut failures,
+                &QueryCancelToken::new(),
+            )
             .unwrap();
-        if function(&name) == AllowedOn::Nobody {
-            let refused = |text: &String| text.contains("not authorized to use function");
+        if function_allowed_on(&name) == AllowedOn::Neither {
+            let rejected = |text: &String| text.contains("not authorized to use function");
             assert!(
-                failures.0.len() == statements.len() && failures.0.iter().all(refused),
+                failures.0.len() == statements.len() && failures.0.iter().all(rejected),
                 "{failures:?}",
                 failures = failures.0
             );
@@ -138,32 +145,37 @@ fn no_function_breaks_whatever_it_is_given() {
         let write = WriteRequest {
             statements,
             atomic: false,
-            kind: Kind::Request as i32,
+            kind: RequestKind::Request as i32,
             clock_us: 1_700_000_000_000_000,
             seed: 7,
             ..WriteRequest::default()
         };
         writer.begin().unwrap();
         writer
-            .run(&write, SavepointPolicy::Careful, RetryState::default())
+            .run(&write, SavepointPolicy::Always, RetryState::default())
             .unwrap();
         writer.rollback().unwrap();
     }
 }
 
 #[test]
-fn a_reader_sees_neither_pages_nor_what_others_were_answered() {
+fn reader_cannot_access_raw_pages_or_stored_replies() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("db.sqlite");
-    let options = Options::default();
-    let _writer = Writer::open(&path, &options).unwrap();
+    let options = DatabaseOptions::default();
+    let _writer = DatabaseWriter::open(&path, &options).unwrap();
     let connection = open_reader(&path, &options).unwrap();
     let mut reader = Reader::new(connection, Arc::new(Instant::now), Duration::from_secs(60)).unwrap();
-    let mut ask = |sql: &str| {
-        let mut failures = Failures::default();
+    let mut query_error = |sql: &str| {
+        let mut failures = ErrorCollector::default();
         let statements = [Statement::new(sql)];
         reader
-            .query(&statements, &QueryOptions::default(), &mut failures, &Cancel::new())
+            .query(
+                &statements,
+                &QueryOptions::default(),
+                &mut failures,
+                &QueryCancelToken::new(),
+            )
             .unwrap();
         failures.0.pop()
     };
@@ -175,13 +187,13 @@ fn a_reader_sees_neither_pages_nor_what_others_were_answered() {
         "sqlite_dbpage",
     ] {
         for columns in ["*", "count(*)"] {
-            let refused = ask(&format!("SELECT {columns} FROM {table}")).unwrap_or_default();
+            let rejected = query_error(&format!("SELECT {columns} FROM {table}")).unwrap_or_default();
             assert!(
-                refused.starts_with("not authorized to read table"),
-                "{table}: {refused}"
+                rejected.starts_with("not authorized to read table"),
+                "{table}: {rejected}"
             );
         }
     }
-    assert_eq!(ask("SELECT idx FROM sqlite_quorlite"), None);
-    assert_eq!(ask("SELECT count(*) FROM dbstat"), None);
+    assert_eq!(query_error("SELECT idx FROM sqlite_quorlite"), None);
+    assert_eq!(query_error("SELECT count(*) FROM dbstat"), None);
 }

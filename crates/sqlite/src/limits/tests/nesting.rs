@@ -1,31 +1,33 @@
-//! Runs the deepest statements that are accepted, on half of the stack that threads have.
+//! Runs the most deeply nested statements that the limits accept, on half of the normal stack size.
 
 use std::thread;
 
 use rusqlite::Connection;
 
-use crate::limits::{GROUP_BYTES, NESTED_BYTES_MAX, STACK_BYTES, check, deepest_view, estimate};
+use crate::limits::{
+    GROUP_STACK_BYTES, NESTING_STACK_BYTES_MAX, STACK_BYTES, check_statement_size, estimate_cost, find_too_deep_view,
+};
 
-/// `middle` within `times` pairs of `open` and `close`.
-fn nested(open: &str, middle: &str, close: &str, times: usize) -> String {
+/// Wraps `middle` in `times` pairs of `open` and `close`.
+fn nest_sql(open: &str, middle: &str, close: &str, times: usize) -> String {
     format!("{}{middle}{}", open.repeat(times), close.repeat(times))
 }
 
-/// The longest text that `build` makes and that is accepted, or nearly so.
-fn longest(build: impl Fn(usize) -> String) -> String {
-    let (mut accepted, mut refused) = (1, 500);
-    while refused - accepted > 5 {
-        let between = usize::midpoint(accepted, refused);
-        match check(&build(between)) {
+/// Searches for approximately the largest statement from `build` that is still accepted.
+fn find_longest_accepted_statement(build: impl Fn(usize) -> String) -> String {
+    let (mut accepted, mut rejected) = (1, 500);
+    while rejected - accepted > 5 {
+        let between = usize::midpoint(accepted, rejected);
+        match check_statement_size(&build(between)) {
             Ok(()) => accepted = between,
-            Err(_) => refused = between,
+            Err(_) => rejected = between,
         }
     }
     build(accepted)
 }
 
-/// Common table expressions, each of which reads the one before it within a long expression.
-fn common_tables(count: usize) -> String {
+/// Builds a chain of common table expressions, each of which reads the previous one inside a long expression.
+fn build_cte_chain(count: usize) -> String {
     let long = "+1".repeat(900);
     let tables: Vec<String> = (1..count)
         .map(|table| format!(",c{table} AS (SELECT (SELECT a FROM c{})  {long} a)", table - 1))
@@ -37,8 +39,8 @@ fn common_tables(count: usize) -> String {
     )
 }
 
-/// Creates as many views as are accepted, each of which reads the one before it, and reads the last. Answers its name.
-fn read_views(connection: &Connection, name: &str, view: impl Fn(&str) -> String) -> String {
+/// Creates the longest accepted chain of views and reads the last view. Returns that view's name.
+fn create_and_read_view_chain(connection: &Connection, name: &str, view: impl Fn(&str) -> String) -> String {
     let create = |number: u64| {
         let below = if number == 0 {
             "t".to_owned()
@@ -47,21 +49,21 @@ fn read_views(connection: &Connection, name: &str, view: impl Fn(&str) -> String
         };
         format!("CREATE VIEW {name}{number} AS {}", view(&below))
     };
-    let each = GROUP_BYTES + estimate(&create(1000), |_| {}).stack_bytes;
-    let count = NESTED_BYTES_MAX / each;
+    let each = GROUP_STACK_BYTES + estimate_cost(&create(1000), |_| {}).stack_bytes;
+    let count = NESTING_STACK_BYTES_MAX / each;
     for number in 0..count {
         connection.execute_batch(&create(number)).unwrap();
-        // SQLite takes at most 1000 views whose columns it does not know yet, and any number of others.
+        // SQLite expands at most 1000 views whose columns it has not resolved yet, but any number of resolved views.
         if number % 900 == 899 || number + 1 == count {
             let _ = connection.prepare(&format!("SELECT a FROM {name}{number}"));
         }
     }
-    assert_eq!(deepest_view(connection).unwrap(), None, "{name}: {count} views");
+    assert_eq!(find_too_deep_view(connection).unwrap(), None, "{name}: {count} views");
     for number in count..count + 3 {
         connection.execute_batch(&create(number)).unwrap();
     }
     assert!(
-        deepest_view(connection).unwrap().is_some(),
+        find_too_deep_view(connection).unwrap().is_some(),
         "{name}: {count} views and 3 more"
     );
     for number in count..count + 3 {
@@ -71,7 +73,7 @@ fn read_views(connection: &Connection, name: &str, view: impl Fn(&str) -> String
 }
 
 #[test]
-fn the_deepest_statements_take_half_of_a_stack() {
+fn deepest_statements_fit_in_half_the_stack() {
     let run = || {
         let connection = Connection::open_in_memory().unwrap();
         connection
@@ -80,18 +82,18 @@ fn the_deepest_statements_take_half_of_a_stack() {
         let long = "+1".repeat(980);
         let percent = "replace(hex(zeroblob(24999)),'00',";
         let statements = [
-            format!("SELECT {}", nested("NOT ", "a FROM t", "", 990)),
-            nested("SELECT max(a) a FROM (", "SELECT a FROM t", ")", 400),
-            nested("SELECT a FROM t UNION ALL ", "SELECT a FROM t", "", 499),
+            format!("SELECT {}", nest_sql("NOT ", "a FROM t", "", 990)),
+            nest_sql("SELECT max(a) a FROM (", "SELECT a FROM t", ")", 400),
+            nest_sql("SELECT a FROM t UNION ALL ", "SELECT a FROM t", "", 499),
             format!(
                 "{} ORDER BY 1",
-                nested("SELECT a FROM t EXCEPT ", "SELECT a FROM t", "", 499)
+                nest_sql("SELECT a FROM t EXCEPT ", "SELECT a FROM t", "", 499)
             ),
             format!("SELECT {percent}'a') LIKE {percent}'%a')"),
             format!("SELECT {percent}'a') GLOB {percent}'*a')"),
-            longest(common_tables),
-            longest(|times| {
-                nested(
+            find_longest_accepted_statement(build_cte_chain),
+            find_longest_accepted_statement(|times| {
+                nest_sql(
                     "SELECT b FROM (SELECT (",
                     "SELECT a FROM t",
                     &format!("){long} b)"),
@@ -100,18 +102,18 @@ fn the_deepest_statements_take_half_of_a_stack() {
             }),
         ];
         for sql in statements {
-            check(&sql).unwrap();
-            // Some are refused by SQLite, once it has gone as deep as it goes.
+            check_statement_size(&sql).unwrap();
+            // SQLite rejects some of these, but only after recursing to its limit.
             if let Ok(mut statement) = connection.prepare(&sql) {
                 let _ = statement.query([]).unwrap().next();
             }
         }
-        read_views(&connection, "plain", |below| format!("SELECT a FROM {below}"));
-        read_views(&connection, "scalar", |below| {
+        create_and_read_view_chain(&connection, "plain", |below| format!("SELECT a FROM {below}"));
+        create_and_read_view_chain(&connection, "scalar", |below| {
             format!("SELECT (SELECT a FROM {below}){long} a")
         });
-        let deepest = read_views(&connection, "nested", |below| {
-            nested("SELECT max(a) a FROM (", &format!("SELECT a FROM {below}"), ")", 80)
+        let deepest = create_and_read_view_chain(&connection, "nested", |below| {
+            nest_sql("SELECT max(a) a FROM (", &format!("SELECT a FROM {below}"), ")", 80)
         });
         for number in 0..990 {
             let below = if number == 0 { &deepest } else { "t" };
@@ -134,11 +136,14 @@ fn the_deepest_statements_take_half_of_a_stack() {
 }
 
 #[test]
-fn only_what_nests_too_deeply_or_is_too_long_is_refused() {
+fn only_too_deep_or_too_long_statements_are_rejected() {
     let rows = ",(1,-2.5e3,'a (text) with, signs',NULL,x'00',?)".repeat(500_000);
-    assert_eq!(check(&format!("INSERT INTO t VALUES(1,2,3,4,5,6){rows}")), Ok(()));
+    assert_eq!(
+        check_statement_size(&format!("INSERT INTO t VALUES(1,2,3,4,5,6){rows}")),
+        Ok(())
+    );
     let columns = ",coalesce(a, b + 1) AS c".repeat(2000);
-    assert_eq!(check(&format!("SELECT 1{columns} FROM t")), Ok(()));
-    assert!(check(&format!("SELECT a IN (1{}) FROM t", ",a".repeat(1_000_000))).is_err());
-    assert!(check(&common_tables(900)).is_err());
+    assert_eq!(check_statement_size(&format!("SELECT 1{columns} FROM t")), Ok(()));
+    assert!(check_statement_size(&format!("SELECT a IN (1{}) FROM t", ",a".repeat(1_000_000))).is_err());
+    assert!(check_statement_size(&build_cte_chain(900)).is_err());
 }

@@ -2,10 +2,10 @@
 
 use rusqlite::Connection;
 
-use super::{Class, Guard, Refusal, classify};
+use super::{ForbiddenStatement, ReadAuthorizer, SqlClass, classify};
 use crate::ffi::statement::CachedConnection;
 
-fn class(sql: &str) -> Class {
+fn classify_sql(sql: &str) -> SqlClass {
     let mut connection = Connection::open_in_memory().unwrap();
     connection
         .execute_batch(
@@ -13,11 +13,11 @@ fn class(sql: &str) -> Class {
              PRAGMA query_only=ON",
         )
         .unwrap();
-    let guard = Guard::install(&mut connection).unwrap();
+    let authorizer = ReadAuthorizer::install(&mut connection).unwrap();
     let cached_connection = CachedConnection::new(connection, 8);
-    let first = classify(&cached_connection, &guard, sql);
+    let first = classify(&cached_connection, &authorizer, sql);
     assert_eq!(
-        classify(&cached_connection, &guard, sql),
+        classify(&cached_connection, &authorizer, sql),
         first,
         "{sql}, when it is cached"
     );
@@ -25,7 +25,7 @@ fn class(sql: &str) -> Class {
 }
 
 #[test]
-fn reads_are_reads() {
+fn classifies_reads() {
     for sql in [
         "SELECT * FROM t",
         "  -- note\n/* another */ select 1",
@@ -48,12 +48,12 @@ fn reads_are_reads() {
         "SELECT 1; SELECT 2; -- note",
         ";;SELECT 1",
     ] {
-        assert_eq!(class(sql), Class::Read, "{sql}");
+        assert_eq!(classify_sql(sql), SqlClass::Read, "{sql}");
     }
 }
 
 #[test]
-fn writes_are_writes() {
+fn classifies_writes() {
     for sql in [
         "INSERT INTO t VALUES(1)",
         "INSERT INTO t VALUES(1) RETURNING a",
@@ -80,12 +80,12 @@ fn writes_are_writes() {
         "ANALYZE",
         "REINDEX",
     ] {
-        assert_eq!(class(sql), Class::Write, "{sql}");
+        assert_eq!(classify_sql(sql), SqlClass::Write, "{sql}");
     }
 }
 
 #[test]
-fn transactions_go_through_the_log_and_attach_is_refused() {
+fn transactions_are_writes_and_attach_is_forbidden() {
     for sql in [
         "BEGIN",
         "begin immediate",
@@ -99,33 +99,45 @@ fn transactions_go_through_the_log_and_attach_is_refused() {
         "/* x */ ; -- y\n BEGIN",
         "\u{feff}BEGIN",
     ] {
-        assert_eq!(class(sql), Class::Write, "{sql}");
+        assert_eq!(classify_sql(sql), SqlClass::Write, "{sql}");
     }
-    assert_eq!(class("ATTACH 'x' || 1 AS y"), Class::Refused(Refusal::Attach));
-    assert_eq!(class("ATTACH 'x' AS y"), Class::Refused(Refusal::Attach));
-    assert_eq!(class("detach y"), Class::Refused(Refusal::Attach));
+    assert_eq!(
+        classify_sql("ATTACH 'x' || 1 AS y"),
+        SqlClass::Forbidden(ForbiddenStatement::Attach)
+    );
+    assert_eq!(
+        classify_sql("ATTACH 'x' AS y"),
+        SqlClass::Forbidden(ForbiddenStatement::Attach)
+    );
+    assert_eq!(
+        classify_sql("detach y"),
+        SqlClass::Forbidden(ForbiddenStatement::Attach)
+    );
 }
 
 #[test]
-fn what_cannot_be_prepared_is_told_apart_from_nothing() {
+fn invalid_sql_is_distinguished_from_empty_sql() {
     for (sql, text) in [
         ("SELEC 1", r#"near "SELEC": syntax error"#),
         ("SELECT * FROM missing", "no such table: missing"),
         ("SELECT 1; SELECT * FROM missing", "no such table: missing"),
     ] {
-        let Class::Unprepared(error) = class(sql) else {
+        let SqlClass::Unprepared(error) = classify_sql(sql) else {
             panic!("{sql} was prepared");
         };
         assert_eq!(error.message, text);
     }
-    assert_eq!(class("CREATE TABLE missing(a); SELECT * FROM missing"), Class::Write);
+    assert_eq!(
+        classify_sql("CREATE TABLE missing(a); SELECT * FROM missing"),
+        SqlClass::Write
+    );
     for sql in ["", "  ", ";", "-- note", "/* note", " ;; /* x */ ;"] {
-        assert_eq!(class(sql), Class::Empty, "{sql:?}");
+        assert_eq!(classify_sql(sql), SqlClass::Empty, "{sql:?}");
     }
 }
 
 #[test]
-fn text_after_nul_is_not_looked_at_for_ever() {
-    assert_eq!(class("SELECT 1\0; SELECT 2"), Class::Read);
-    assert_eq!(class("\0SELECT 1"), Class::Empty);
+fn text_after_nul_is_ignored() {
+    assert_eq!(classify_sql("SELECT 1\0; SELECT 2"), SqlClass::Read);
+    assert_eq!(classify_sql("\0SELECT 1"), SqlClass::Empty);
 }

@@ -1,18 +1,18 @@
-//! Tests which queries run at once, which do not, and what a reader learns of them.
+//! Tests which queries run inline, and how readers learn their cost.
 
 use std::ops::ControlFlow;
 
 use command::request::{Parameter, Statement, Value};
 
-use super::AtOnce;
-use crate::read::reader::tests::reader::{Bench, Record, run};
+use super::InlineOutcome;
+use crate::read::reader::tests::reader::{Fixture, RecordingSink, run_query};
 use crate::read::reader::{QueryOptions, Reader};
 
-fn text(sql: &str) -> Vec<Statement> {
+fn single_statement(sql: &str) -> Vec<Statement> {
     vec![Statement::new(sql)]
 }
 
-fn with(sql: &str, value: i64) -> Vec<Statement> {
+fn statement_with_parameter(sql: &str, value: i64) -> Vec<Statement> {
     let mut statement = Statement::new(sql);
     statement
         .parameters
@@ -20,51 +20,51 @@ fn with(sql: &str, value: i64) -> Vec<Statement> {
     vec![statement]
 }
 
-/// The lines of a query that ran at once.
-fn try_it(reader: &mut Reader, statements: &[Statement], options: &QueryOptions) -> Option<Vec<String>> {
-    let mut sink = Record {
+/// Returns the query's output, or `None` if it did not run inline.
+fn try_inline(reader: &mut Reader, statements: &[Statement], options: &QueryOptions) -> Option<Vec<String>> {
+    let mut sink = RecordingSink {
         lines: Vec::new(),
         on_row: || ControlFlow::Continue(()),
     };
-    if !reader.statement_profiles.all_brief(statements, options) {
+    if !reader.statement_profiles.can_run_inline(statements, options) {
         return None;
     }
-    let outcome = reader.query_at_once(statements, options, &mut sink).unwrap();
-    assert!(reader.is_clean());
-    (outcome == AtOnce::Done).then_some(sink.lines)
+    let outcome = reader.query_inline(statements, options, &mut sink).unwrap();
+    assert!(reader.is_reusable());
+    (outcome == InlineOutcome::Done).then_some(sink.lines)
 }
 
-fn at_once(reader: &mut Reader, statements: &[Statement]) -> Option<Vec<String>> {
-    try_it(reader, statements, &QueryOptions::default())
+fn try_inline_with_defaults(reader: &mut Reader, statements: &[Statement]) -> Option<Vec<String>> {
+    try_inline(reader, statements, &QueryOptions::default())
 }
 
-fn elsewhere(reader: &mut Reader, statements: &[Statement]) -> Vec<String> {
-    run(reader, statements, &QueryOptions::default())
+fn run_without_inlining(reader: &mut Reader, statements: &[Statement]) -> Vec<String> {
+    run_query(reader, statements, &QueryOptions::default())
 }
 
-/// Runs a query as often as it takes to know it.
-fn teach(reader: &mut Reader, statements: &[Statement]) -> Vec<String> {
-    elsewhere(reader, statements);
-    elsewhere(reader, statements)
+/// Runs a query twice, which is enough to profile it.
+fn run_until_profiled(reader: &mut Reader, statements: &[Statement]) -> Vec<String> {
+    run_without_inlining(reader, statements);
+    run_without_inlining(reader, statements)
 }
 
 #[test]
-fn a_text_runs_at_once_from_its_third_time_on() {
-    let bench = Bench::new();
-    let mut reader = bench.reader();
-    let query = with("SELECT nick FROM pet WHERE id=?", 2);
+fn statement_runs_inline_from_its_third_run() {
+    let fixture = Fixture::new();
+    let mut reader = fixture.open_reader();
+    let query = statement_with_parameter("SELECT nick FROM pet WHERE id=?", 2);
     for _ in 0..2 {
-        assert_eq!(at_once(&mut reader, &query), None);
-        elsewhere(&mut reader, &query);
+        assert_eq!(try_inline_with_defaults(&mut reader, &query), None);
+        run_without_inlining(&mut reader, &query);
     }
     let lines = ["nick: varchar(36)", "Rex", "."].map(str::to_owned);
-    assert_eq!(at_once(&mut reader, &query).unwrap(), lines);
+    assert_eq!(try_inline_with_defaults(&mut reader, &query).unwrap(), lines);
 }
 
 #[test]
-fn brief_texts_of_every_kind_answer_as_they_would_elsewhere() {
-    let bench = Bench::new();
-    let mut reader = bench.reader();
+fn inline_results_match_non_inline_results() {
+    let fixture = Fixture::new();
+    let mut reader = fixture.open_reader();
     for sql in [
         "SELECT 1",
         "SELECT upper(nick), coalesce(weight, 0) FROM pet ORDER BY nick DESC LIMIT 5",
@@ -73,15 +73,19 @@ fn brief_texts_of_every_kind_answer_as_they_would_elsewhere() {
         "SELECT json_extract('{\"a\":7}', '$.a')",
         "SELECT id FROM pet WHERE id IN (SELECT id+1 FROM pet)",
     ] {
-        let expected = teach(&mut reader, &text(sql));
-        assert_eq!(at_once(&mut reader, &text(sql)), Some(expected), "{sql}");
+        let expected = run_until_profiled(&mut reader, &single_statement(sql));
+        assert_eq!(
+            try_inline_with_defaults(&mut reader, &single_statement(sql)),
+            Some(expected),
+            "{sql}"
+        );
     }
 }
 
 #[test]
-fn what_may_take_for_ever_in_one_step_never_runs_at_once() {
-    let bench = Bench::new();
-    let mut reader = bench.reader();
+fn statement_with_unbounded_step_never_runs_inline() {
+    let fixture = Fixture::new();
+    let mut reader = fixture.open_reader();
     for sql in [
         "SELECT count(*) FROM pet",
         "SELECT nick FROM pet WHERE nick LIKE 'M%'",
@@ -100,91 +104,102 @@ fn what_may_take_for_ever_in_one_step_never_runs_at_once() {
             if sql.is_empty() {
                 continue;
             }
-            assert_eq!(at_once(&mut reader, &text(sql)), None, "{sql}");
-            elsewhere(&mut reader, &text(sql));
+            assert_eq!(
+                try_inline_with_defaults(&mut reader, &single_statement(sql)),
+                None,
+                "{sql}"
+            );
+            run_without_inlining(&mut reader, &single_statement(sql));
         }
     }
 }
 
 #[test]
-fn a_query_that_uses_up_its_quantum_is_broken_off_until_it_is_short_again() {
-    let bench = Bench::new();
-    bench
+fn query_that_exceeds_quantum_is_not_inlined_until_short_again() {
+    let fixture = Fixture::new();
+    fixture
         .writer
         .execute_batch("CREATE TABLE n(i INTEGER PRIMARY KEY); WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c WHERE i<20000) INSERT INTO n SELECT i FROM c")
         .unwrap();
-    let mut reader = bench.reader();
-    let query = |from| with("SELECT max(+i) FROM n WHERE i>?", from);
-    let short = teach(&mut reader, &query(19_990));
-    assert_eq!(at_once(&mut reader, &query(19_990)), Some(short.clone()));
+    let mut reader = fixture.open_reader();
+    let query = |from| statement_with_parameter("SELECT max(+i) FROM n WHERE i>?", from);
+    let short = run_until_profiled(&mut reader, &query(19_990));
+    assert_eq!(
+        try_inline_with_defaults(&mut reader, &query(19_990)),
+        Some(short.clone())
+    );
 
-    assert_eq!(at_once(&mut reader, &query(0)), None);
-    assert_eq!(at_once(&mut reader, &query(19_990)), None, "it is known to be long");
-    assert_eq!(elsewhere(&mut reader, &query(0)), short);
-    assert_eq!(at_once(&mut reader, &query(19_990)), None);
-    assert_eq!(elsewhere(&mut reader, &query(19_990)), short);
-    assert_eq!(at_once(&mut reader, &query(19_990)), Some(short));
+    assert_eq!(try_inline_with_defaults(&mut reader, &query(0)), None);
+    assert_eq!(
+        try_inline_with_defaults(&mut reader, &query(19_990)),
+        None,
+        "the query is now profiled as long"
+    );
+    assert_eq!(run_without_inlining(&mut reader, &query(0)), short);
+    assert_eq!(try_inline_with_defaults(&mut reader, &query(19_990)), None);
+    assert_eq!(run_without_inlining(&mut reader, &query(19_990)), short);
+    assert_eq!(try_inline_with_defaults(&mut reader, &query(19_990)), Some(short));
 }
 
 #[test]
-fn a_sink_without_room_sends_the_query_elsewhere() {
-    let bench = Bench::new();
-    let mut reader = bench.reader();
-    let query = text("SELECT id FROM pet");
-    teach(&mut reader, &query);
-    let mut sink = Record {
+fn full_sink_aborts_inline_query() {
+    let fixture = Fixture::new();
+    let mut reader = fixture.open_reader();
+    let query = single_statement("SELECT id FROM pet");
+    run_until_profiled(&mut reader, &query);
+    let mut sink = RecordingSink {
         lines: Vec::new(),
         on_row: || ControlFlow::Break(()),
     };
-    let outcome = reader.query_at_once(&query, &QueryOptions::default(), &mut sink);
-    assert_eq!(outcome.unwrap(), AtOnce::Declined);
-    assert_eq!(at_once(&mut reader, &query), None);
+    let outcome = reader.query_inline(&query, &QueryOptions::default(), &mut sink);
+    assert_eq!(outcome.unwrap(), InlineOutcome::Declined);
+    assert_eq!(try_inline_with_defaults(&mut reader, &query), None);
 }
 
 #[test]
-fn several_statements_run_at_once_without_a_transaction_only() {
-    let bench = Bench::new();
-    let mut reader = bench.reader();
-    let both = [text("SELECT 1"), text("SELECT 2")].concat();
-    teach(&mut reader, &both);
-    assert!(at_once(&mut reader, &both).is_some());
+fn multiple_statements_run_inline_only_without_transaction() {
+    let fixture = Fixture::new();
+    let mut reader = fixture.open_reader();
+    let both = [single_statement("SELECT 1"), single_statement("SELECT 2")].concat();
+    run_until_profiled(&mut reader, &both);
+    assert!(try_inline_with_defaults(&mut reader, &both).is_some());
     let options = QueryOptions {
         transaction: true,
         ..QueryOptions::default()
     };
-    assert_eq!(try_it(&mut reader, &both, &options), None);
-    assert!(try_it(&mut reader, &both[..1], &options).is_some());
+    assert_eq!(try_inline(&mut reader, &both, &options), None);
+    assert!(try_inline(&mut reader, &both[..1], &options).is_some());
 }
 
 #[test]
-fn a_new_schema_makes_a_text_unknown_again() {
-    let bench = Bench::new();
-    bench.writer.execute_batch("CREATE VIEW v AS SELECT 7 AS n").unwrap();
-    let mut reader = bench.reader();
-    let query = text("SELECT n FROM v");
-    teach(&mut reader, &query);
-    assert!(at_once(&mut reader, &query).is_some());
-    bench
+fn schema_change_discards_profile() {
+    let fixture = Fixture::new();
+    fixture.writer.execute_batch("CREATE VIEW v AS SELECT 7 AS n").unwrap();
+    let mut reader = fixture.open_reader();
+    let query = single_statement("SELECT n FROM v");
+    run_until_profiled(&mut reader, &query);
+    assert!(try_inline_with_defaults(&mut reader, &query).is_some());
+    fixture
         .writer
         .execute_batch("DROP VIEW v; CREATE VIEW v AS SELECT count(*) AS n FROM pet")
         .unwrap();
-    // The first run finds out.
-    let lines = at_once(&mut reader, &query).unwrap();
+    // The next run detects the schema change.
+    let lines = try_inline_with_defaults(&mut reader, &query).unwrap();
     assert_eq!(lines[1], "2");
-    assert_eq!(at_once(&mut reader, &query), None);
-    teach(&mut reader, &query);
-    assert_eq!(at_once(&mut reader, &query), None);
+    assert_eq!(try_inline_with_defaults(&mut reader, &query), None);
+    run_until_profiled(&mut reader, &query);
+    assert_eq!(try_inline_with_defaults(&mut reader, &query), None);
 }
 
 #[test]
-fn a_lock_is_not_waited_for() {
-    let bench = Bench::new();
-    // Without a WAL a writer locks readers out.
-    bench.writer.execute_batch("PRAGMA journal_mode=DELETE").unwrap();
-    let mut reader = bench.reader();
-    let query = text("SELECT id FROM pet");
-    teach(&mut reader, &query);
-    assert!(at_once(&mut reader, &query).is_some());
-    bench.writer.execute_batch("BEGIN EXCLUSIVE").unwrap();
-    assert_eq!(at_once(&mut reader, &query), None);
+fn inline_query_does_not_wait_for_lock() {
+    let fixture = Fixture::new();
+    // In rollback journal mode, a writer blocks readers.
+    fixture.writer.execute_batch("PRAGMA journal_mode=DELETE").unwrap();
+    let mut reader = fixture.open_reader();
+    let query = single_statement("SELECT id FROM pet");
+    run_until_profiled(&mut reader, &query);
+    assert!(try_inline_with_defaults(&mut reader, &query).is_some());
+    fixture.writer.execute_batch("BEGIN EXCLUSIVE").unwrap();
+    assert_eq!(try_inline_with_defaults(&mut reader, &query), None);
 }

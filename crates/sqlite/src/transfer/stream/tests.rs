@@ -1,6 +1,6 @@
-//! Tests streams of a database, under writes, and what the receiver makes of them.
+//! Tests streaming a database during writes, and verifying it on the receiver.
 
-mod beside;
+mod concurrent;
 
 use std::fs;
 use std::sync::Arc;
@@ -10,43 +10,43 @@ use std::time::{Duration, Instant};
 use command::Position;
 use rusqlite::Connection;
 
-use super::{DatabaseStream, Digest, Incoming, Journal, Sent, SnapshotLimits};
+use super::{DatabaseReceiver, DatabaseStream, JournalMode, SnapshotLimits, StreamDigest, StreamSummary};
 use crate::error::Error;
 use crate::generations::GenerationStore;
-use crate::open::Options;
-use crate::read::reader::{Cancel, Clock};
-use crate::system_tables::{self, State};
+use crate::open::DatabaseOptions;
+use crate::read::reader::{MonotonicClock, QueryCancelToken};
+use crate::system_tables::{self, ReplicaState};
 
-struct Bench {
+struct Fixture {
     dir: tempfile::TempDir,
-    home: GenerationStore,
+    generations: GenerationStore,
     writer: Connection,
     millis: Arc<AtomicU64>,
 }
 
-impl Bench {
+impl Fixture {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let home = GenerationStore::open(dir.path()).unwrap();
-        let writer = Connection::open(home.current().database()).unwrap();
+        let generations = GenerationStore::open(dir.path()).unwrap();
+        let writer = Connection::open(generations.current().database()).unwrap();
         writer
             .execute_batch("PRAGMA journal_mode=WAL; CREATE TABLE t(id INTEGER PRIMARY KEY, a)")
             .unwrap();
-        // A checkpoint that is in the way of a snapshot says so at once.
+        // Make a checkpoint fail immediately if a snapshot blocks it.
         writer.busy_timeout(Duration::ZERO).unwrap();
-        system_tables::create(&writer, &State::default()).unwrap();
-        let bench = Self {
+        system_tables::create(&writer, &ReplicaState::default()).unwrap();
+        let fixture = Self {
             dir,
-            home,
+            generations,
             writer,
             millis: Arc::default(),
         };
-        bench.write(1, 1000);
-        bench
+        fixture.commit_batch(1, 1000);
+        fixture
     }
 
-    /// Writes one batch: rows, and the index, in one transaction.
-    fn write(&self, index: u64, rows: u64) {
+    /// Commits one batch: inserts `rows` rows and updates the applied index in the same transaction.
+    fn commit_batch(&self, index: u64, rows: u64) {
         self.writer
             .execute_batch(&format!(
                 "BEGIN;
@@ -58,25 +58,32 @@ impl Bench {
             .unwrap();
     }
 
-    fn pin(&self, journal: Journal) -> DatabaseStream {
-        let (begun, millis) = (Instant::now(), Arc::clone(&self.millis));
-        let clock = Arc::new(move || begun + Duration::from_millis(millis.load(Ordering::Relaxed)));
-        self.pin_by(clock, journal)
+    fn pin_stream(&self, journal: JournalMode) -> DatabaseStream {
+        let (start, millis) = (Instant::now(), Arc::clone(&self.millis));
+        let clock = Arc::new(move || start + Duration::from_millis(millis.load(Ordering::Relaxed)));
+        self.pin_with_clock(clock, journal)
     }
 
-    fn pin_by(&self, clock: Clock, journal: Journal) -> DatabaseStream {
-        let bounds = SnapshotLimits {
+    fn pin_with_clock(&self, clock: MonotonicClock, journal: JournalMode) -> DatabaseStream {
+        let limits = SnapshotLimits {
             age_max: Duration::from_secs(60),
-            cancel: Cancel::new(),
+            cancel: QueryCancelToken::new(),
         };
-        DatabaseStream::pin(self.home.current(), &Options::default(), clock, bounds, journal).unwrap()
+        DatabaseStream::pin(
+            self.generations.current(),
+            &DatabaseOptions::default(),
+            clock,
+            limits,
+            journal,
+        )
+        .unwrap()
     }
 
-    fn rows(&self) -> i64 {
-        count(&self.writer)
+    fn row_count(&self) -> i64 {
+        count_rows(&self.writer)
     }
 
-    fn checkpoint_is_busy(&self) -> bool {
+    fn try_checkpoint_and_report_busy(&self) -> bool {
         self.writer
             .query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get::<_, i64>(0))
             .unwrap()
@@ -84,7 +91,7 @@ impl Bench {
     }
 }
 
-fn count(connection: &Connection) -> i64 {
+fn count_rows(connection: &Connection) -> i64 {
     connection
         .query_row("SELECT count(*) FROM t", [], |row| row.get(0))
         .unwrap()
@@ -101,14 +108,14 @@ fn read_all(database: &mut DatabaseStream, chunk: usize) -> Vec<u8> {
     }
 }
 
-fn sent(database: &DatabaseStream) -> Sent {
-    Sent {
+fn stream_summary(database: &DatabaseStream) -> StreamSummary {
+    StreamSummary {
         digest: database.digest().unwrap(),
         position: database.position(),
     }
 }
 
-fn open_bytes(bytes: &[u8]) -> (tempfile::TempDir, Connection) {
+fn open_database_from_bytes(bytes: &[u8]) -> (tempfile::TempDir, Connection) {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("copy.sqlite"), bytes).unwrap();
     let copy = Connection::open(dir.path().join("copy.sqlite")).unwrap();
@@ -116,10 +123,10 @@ fn open_bytes(bytes: &[u8]) -> (tempfile::TempDir, Connection) {
 }
 
 #[test]
-fn a_stream_under_writes_is_one_snapshot_at_its_position() {
-    let bench = Bench::new();
-    let rows = bench.rows();
-    let mut database = bench.pin(Journal::Wal);
+fn stream_ignores_writes_after_its_position() {
+    let fixture = Fixture::new();
+    let rows = fixture.row_count();
+    let mut database = fixture.pin_stream(JournalMode::Wal);
     assert_eq!(database.position(), Some(Position { term: 1, index: 1 }));
     let mut bytes = Vec::new();
     let mut buffer = [0; 1000];
@@ -132,191 +139,202 @@ fn a_stream_under_writes_is_one_snapshot_at_its_position() {
         bytes.extend_from_slice(&buffer[..filled]);
         if index < 30 {
             index += 1;
-            bench.write(index, 50);
+            fixture.commit_batch(index, 50);
         }
     }
     assert_eq!(bytes.len() as u64, database.bytes());
     assert_eq!(database.bytes(), database.page_count() * database.page_size() as u64);
     assert_eq!(database.digest().unwrap().hash, xxhash_rust::xxh3::xxh3_64(&bytes));
-    let (_dir, copy) = open_bytes(&bytes);
-    assert_eq!(count(&copy), rows);
-    assert_eq!(system_tables::read(&copy).unwrap().applied.unwrap().index, 1);
-    let verdict: String = copy.query_row("PRAGMA integrity_check", [], |row| row.get(0)).unwrap();
-    assert_eq!(verdict, "ok");
+    let (_dir, copy) = open_database_from_bytes(&bytes);
+    assert_eq!(count_rows(&copy), rows);
+    assert_eq!(system_tables::read_state(&copy).unwrap().applied.unwrap().index, 1);
+    let integrity: String = copy.query_row("PRAGMA integrity_check", [], |row| row.get(0)).unwrap();
+    assert_eq!(integrity, "ok");
 }
 
 #[test]
 fn chunks_of_any_size_give_the_same_bytes() {
-    let bench = Bench::new();
-    let expected = read_all(&mut bench.pin(Journal::Wal), 1 << 20);
+    let fixture = Fixture::new();
+    let expected = read_all(&mut fixture.pin_stream(JournalMode::Wal), 1 << 20);
     for chunk in [1000, 4096, 4097, 100_000] {
         assert!(
-            read_all(&mut bench.pin(Journal::Wal), chunk) == expected,
+            read_all(&mut fixture.pin_stream(JournalMode::Wal), chunk) == expected,
             "chunks of {chunk}"
         );
     }
 }
 
 #[test]
-fn the_header_says_the_journal_that_was_asked_for() {
-    let bench = Bench::new();
-    for (journal, mode, version) in [(Journal::Rollback, "delete", 1), (Journal::Wal, "wal", 2)] {
-        let bytes = read_all(&mut bench.pin(journal), 4096);
+fn header_has_the_requested_journal_mode() {
+    let fixture = Fixture::new();
+    for (journal, mode, version) in [(JournalMode::Rollback, "delete", 1), (JournalMode::Wal, "wal", 2)] {
+        let bytes = read_all(&mut fixture.pin_stream(journal), 4096);
         assert_eq!(bytes[18..20], [version; 2]);
-        let (_dir, copy) = open_bytes(&bytes);
+        let (_dir, copy) = open_database_from_bytes(&bytes);
         let found: String = copy.query_row("PRAGMA journal_mode", [], |row| row.get(0)).unwrap();
         assert_eq!(found, mode);
-        assert_eq!(count(&copy), bench.rows());
+        assert_eq!(count_rows(&copy), fixture.row_count());
     }
 }
 
 #[test]
-fn the_snapshot_is_released_after_the_last_byte() {
-    let bench = Bench::new();
-    let mut database = bench.pin(Journal::Wal);
-    bench.write(2, 10);
-    assert!(bench.checkpoint_is_busy());
+fn snapshot_is_released_after_the_last_byte() {
+    let fixture = Fixture::new();
+    let mut database = fixture.pin_stream(JournalMode::Wal);
+    fixture.commit_batch(2, 10);
+    assert!(fixture.try_checkpoint_and_report_busy());
     read_all(&mut database, 1 << 20);
     assert!(!database.is_pinned());
-    assert!(!bench.checkpoint_is_busy());
+    assert!(!fixture.try_checkpoint_and_report_busy());
 }
 
 #[test]
-fn a_snapshot_is_costly_once_the_wal_outgrows_the_stream_or_it_is_old() {
-    let bench = Bench::new();
-    assert!(!bench.checkpoint_is_busy());
-    let mut database = bench.pin(Journal::Wal);
-    assert!(!database.is_costly(), "nothing is held");
-    bench.write(2, 20);
-    assert!(!database.is_costly(), "a few pages of many");
-    bench.millis.store(29_999, Ordering::Relaxed);
-    assert!(!database.is_costly(), "held for nothing, as long as it may");
-    bench.millis.store(30_000, Ordering::Relaxed);
-    assert!(database.is_costly(), "half of its age");
-    bench.millis.store(0, Ordering::Relaxed);
-    bench.write(3, 2000);
-    assert!(database.is_costly(), "more than there was");
+fn should_spill_once_wal_outgrows_stream_or_snapshot_is_old() {
+    let fixture = Fixture::new();
+    assert!(!fixture.try_checkpoint_and_report_busy());
+    let mut database = fixture.pin_stream(JournalMode::Wal);
+    assert!(!database.should_spill(), "the WAL is empty");
+    fixture.commit_batch(2, 20);
+    assert!(!database.should_spill(), "the WAL is much smaller than the stream");
+    fixture.millis.store(29_999, Ordering::Relaxed);
+    assert!(!database.should_spill(), "just under half of the maximum age");
+    fixture.millis.store(30_000, Ordering::Relaxed);
+    assert!(database.should_spill(), "half of the maximum age");
+    fixture.millis.store(0, Ordering::Relaxed);
+    fixture.commit_batch(3, 2000);
+    assert!(database.should_spill(), "the WAL is larger than the stream");
     read_all(&mut database, 1 << 20);
-    assert!(!database.is_costly(), "nothing is held any more");
+    assert!(!database.should_spill(), "the snapshot has been released");
 }
 
 #[test]
-fn a_spilled_stream_goes_on_where_it_stood_and_holds_no_snapshot() {
+fn spilled_stream_resumes_at_same_offset_and_releases_snapshot() {
     for consumed in [0, 1000, 4096, 50_000] {
-        let bench = Bench::new();
-        let mut plain = bench.pin(Journal::Wal);
+        let fixture = Fixture::new();
+        let mut plain = fixture.pin_stream(JournalMode::Wal);
         let whole = read_all(&mut plain, 1 << 20);
-        let mut database = bench.pin(Journal::Wal);
-        let mut begin = vec![0; consumed];
-        database.read_chunk(&mut begin).unwrap();
-        database.spill(bench.dir.path()).unwrap();
+        let mut database = fixture.pin_stream(JournalMode::Wal);
+        let mut prefix = vec![0; consumed];
+        database.read_chunk(&mut prefix).unwrap();
+        database.spill(fixture.dir.path()).unwrap();
         assert!(!database.is_pinned());
-        // Past the age of a pin, over writes and a checkpoint.
-        bench.millis.store(600_000, Ordering::Relaxed);
-        bench.write(2, 500);
-        assert!(!bench.checkpoint_is_busy());
+        // The stream must survive the snapshot's maximum age, further writes and a checkpoint.
+        fixture.millis.store(600_000, Ordering::Relaxed);
+        fixture.commit_batch(2, 500);
+        assert!(!fixture.try_checkpoint_and_report_busy());
         let rest = read_all(&mut database, 3000);
-        assert!([begin, rest].concat() == whole, "after {consumed}");
+        assert!([prefix, rest].concat() == whole, "after {consumed}");
         assert_eq!(database.digest(), plain.digest());
-        database.spill(bench.dir.path()).unwrap();
+        database.spill(fixture.dir.path()).unwrap();
         assert_eq!(database.digest(), plain.digest());
     }
 }
 
 #[test]
-fn a_spill_leaves_no_name_behind_and_one_that_fails_can_be_tried_again() {
-    let bench = Bench::new();
-    let whole = read_all(&mut bench.pin(Journal::Wal), 1 << 20);
-    let mut database = bench.pin(Journal::Wal);
-    let mut begin = vec![0; 5000];
-    database.read_chunk(&mut begin).unwrap();
+fn spill_leaves_no_file_and_can_be_retried() {
+    let fixture = Fixture::new();
+    let whole = read_all(&mut fixture.pin_stream(JournalMode::Wal), 1 << 20);
+    let mut database = fixture.pin_stream(JournalMode::Wal);
+    let mut prefix = vec![0; 5000];
+    database.read_chunk(&mut prefix).unwrap();
     assert!(matches!(
-        database.spill(&bench.dir.path().join("missing")),
+        database.spill(&fixture.dir.path().join("missing")),
         Err(Error::Io { .. })
     ));
     assert!(database.is_pinned());
     let spills = tempfile::tempdir().unwrap();
     database.spill(spills.path()).unwrap();
     assert_eq!(fs::read_dir(spills.path()).unwrap().count(), 0);
-    assert!([begin, read_all(&mut database, 4096)].concat() == whole);
+    assert!([prefix, read_all(&mut database, 4096)].concat() == whole);
 }
 
 #[test]
-fn a_snapshot_past_its_age_gives_nothing_more() {
-    let bench = Bench::new();
-    let mut database = bench.pin(Journal::Wal);
+fn expired_snapshot_cannot_be_read() {
+    let fixture = Fixture::new();
+    let mut database = fixture.pin_stream(JournalMode::Wal);
     let mut buffer = [0; 4096];
     database.read_chunk(&mut buffer).unwrap();
-    bench.millis.store(60_000, Ordering::Relaxed);
-    assert!(matches!(database.read_chunk(&mut buffer), Err(Error::Expired { .. })));
+    fixture.millis.store(60_000, Ordering::Relaxed);
+    assert!(matches!(
+        database.read_chunk(&mut buffer),
+        Err(Error::SnapshotExpired { .. })
+    ));
     assert_eq!(database.digest(), None);
 }
 
 #[test]
-fn what_arrives_whole_becomes_the_current_generation() {
-    let mut bench = Bench::new();
-    let mut database = bench.pin(Journal::Wal);
+fn received_database_becomes_the_current_generation() {
+    let mut fixture = Fixture::new();
+    let mut database = fixture.pin_stream(JournalMode::Wal);
     let bytes = read_all(&mut database, 4096);
-    let mut incoming = Incoming::new(bench.home.begin().unwrap()).unwrap();
+    let mut receiver = DatabaseReceiver::new(fixture.generations.begin_generation().unwrap()).unwrap();
     for chunk in bytes.chunks(777) {
-        incoming.write(chunk).unwrap();
+        receiver.write(chunk).unwrap();
     }
-    assert_eq!(incoming.bytes(), database.bytes());
-    let building = incoming.finish(sent(&database), &Options::default()).unwrap();
-    let names: Vec<_> = fs::read_dir(building.folder())
+    assert_eq!(receiver.bytes(), database.bytes());
+    let pending = receiver
+        .finish(stream_summary(&database), &DatabaseOptions::default())
+        .unwrap();
+    let names: Vec<_> = fs::read_dir(pending.dir())
         .unwrap()
         .map(|entry| entry.unwrap().file_name())
         .collect();
     assert_eq!(names, ["db.sqlite"]);
-    let generation = bench.home.switch(building).unwrap();
+    let generation = fixture.generations.switch(pending).unwrap();
     let copy = Connection::open(generation.database()).unwrap();
-    assert_eq!(count(&copy), bench.rows());
+    assert_eq!(count_rows(&copy), fixture.row_count());
 }
 
-fn refused(bench: &mut Bench, bytes: &[u8], sent: Sent) -> String {
-    let building = bench.home.begin().unwrap();
-    let folder = building.folder().to_owned();
-    let mut incoming = Incoming::new(building).unwrap();
-    incoming.write(bytes).unwrap();
-    let result = incoming.finish(sent, &Options::default());
-    let Err(error) = result else { panic!("not refused") };
-    assert!(!folder.exists(), "what arrived is removed");
+fn expect_rejection(fixture: &mut Fixture, bytes: &[u8], sent: StreamSummary) -> String {
+    let pending = fixture.generations.begin_generation().unwrap();
+    let dir = pending.dir().to_owned();
+    let mut receiver = DatabaseReceiver::new(pending).unwrap();
+    receiver.write(bytes).unwrap();
+    let result = receiver.finish(sent, &DatabaseOptions::default());
+    let Err(error) = result else {
+        panic!("the database should be rejected")
+    };
+    assert!(!dir.exists(), "the received files should be deleted");
     error.to_string()
 }
 
 #[test]
-fn what_arrives_otherwise_than_it_was_sent_is_refused() {
-    let mut bench = Bench::new();
-    let mut database = bench.pin(Journal::Wal);
+fn digest_or_position_mismatch_is_rejected() {
+    let mut fixture = Fixture::new();
+    let mut database = fixture.pin_stream(JournalMode::Wal);
     let bytes = read_all(&mut database, 4096);
-    let good = sent(&database);
+    let good = stream_summary(&database);
 
-    assert!(refused(&mut bench, &bytes[..bytes.len() - 1], good).contains("were sent"));
+    assert!(expect_rejection(&mut fixture, &bytes[..bytes.len() - 1], good).contains("were sent"));
     let mut flipped = bytes.clone();
     flipped[9000] ^= 1;
-    assert!(refused(&mut bench, &flipped, good).contains("were sent"));
-    let elsewhere = Sent {
+    assert!(expect_rejection(&mut fixture, &flipped, good).contains("were sent"));
+    let wrong_position = StreamSummary {
         position: Some(Position { term: 1, index: 2 }),
         ..good
     };
-    assert!(refused(&mut bench, &bytes, elsewhere).contains("entries through 1.2"));
+    assert!(expect_rejection(&mut fixture, &bytes, wrong_position).contains("entries through 1.2"));
 }
 
 #[test]
-fn what_is_damaged_at_its_source_is_refused() {
-    let mut bench = Bench::new();
-    let mut database = bench.pin(Journal::Wal);
+fn database_corrupted_at_source_is_rejected() {
+    let mut fixture = Fixture::new();
+    let mut database = fixture.pin_stream(JournalMode::Wal);
     let mut bytes = read_all(&mut database, 4096);
     let last = bytes.len() - 4096;
     bytes[last..].fill(0xff);
-    let claim = |bytes: &[u8]| Sent {
-        digest: Digest {
+    let matching_summary = |bytes: &[u8]| StreamSummary {
+        digest: StreamDigest {
             bytes: bytes.len() as u64,
             hash: xxhash_rust::xxh3::xxh3_64(bytes),
         },
         position: database.position(),
     };
-    let reason = refused(&mut bench, &bytes, claim(&bytes));
+    let reason = expect_rejection(&mut fixture, &bytes, matching_summary(&bytes));
     assert!(!reason.contains("were sent"), "{reason}");
-    refused(&mut bench, b"no database at all", claim(b"no database at all"));
+    expect_rejection(
+        &mut fixture,
+        b"no database at all",
+        matching_summary(b"no database at all"),
+    );
 }

@@ -1,4 +1,4 @@
-//! Tests stripped streams: what plain SQLite finds in them, and what it does not.
+//! Tests stripped streams by opening them with plain SQLite.
 
 use std::fs;
 use std::sync::Arc;
@@ -8,19 +8,19 @@ use rusqlite::Connection;
 
 use crate::error::Error;
 use crate::generations::GenerationStore;
-use crate::open::Options;
-use crate::read::reader::Cancel;
-use crate::system_tables::{self, State};
-use crate::transfer::stream::{DatabaseStream, Journal, SnapshotLimits};
+use crate::open::DatabaseOptions;
+use crate::read::reader::QueryCancelToken;
+use crate::system_tables::{self, ReplicaState};
+use crate::transfer::stream::{DatabaseStream, JournalMode, SnapshotLimits};
 
-struct Bench {
+struct Fixture {
     dir: tempfile::TempDir,
-    home: GenerationStore,
+    generations: GenerationStore,
     writer: Connection,
 }
 
-/// Tables of each kind, a schema of several pages, statistics, and free pages.
-const SETUP: &str = "
+/// SQL that creates every kind of table, planner statistics and free pages.
+const SETUP_SQL: &str = "
     CREATE TABLE t(id INTEGER PRIMARY KEY, a, b TEXT); CREATE INDEX t_a ON t(a, b);
     CREATE TABLE w(k TEXT PRIMARY KEY, v) WITHOUT ROWID; CREATE VIRTUAL TABLE f USING fts5(x);
     WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT 3000)
@@ -29,53 +29,64 @@ const SETUP: &str = "
     CREATE TABLE gone AS SELECT * FROM t; DROP TABLE gone;
     ANALYZE";
 
-impl Bench {
-    /// `first` runs in the empty file.
-    fn new(first: &str) -> Self {
+impl Fixture {
+    /// Runs `pragmas` on the empty database before creating any tables.
+    fn new(pragmas: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let home = GenerationStore::open(dir.path()).unwrap();
-        let writer = Connection::open(home.current().database()).unwrap();
+        let generations = GenerationStore::open(dir.path()).unwrap();
+        let writer = Connection::open(generations.current().database()).unwrap();
         writer
-            .execute_batch(&format!("{first}; PRAGMA journal_mode=WAL"))
+            .execute_batch(&format!("{pragmas}; PRAGMA journal_mode=WAL"))
             .unwrap();
-        system_tables::create(&writer, &State::default()).unwrap();
-        writer.execute_batch(SETUP).unwrap();
-        let bench = Self { dir, home, writer };
-        bench.remember("a secret reply", 200);
-        bench
+        system_tables::create(&writer, &ReplicaState::default()).unwrap();
+        writer.execute_batch(SETUP_SQL).unwrap();
+        let fixture = Self {
+            dir,
+            generations,
+            writer,
+        };
+        fixture.store_replies("a secret reply", 200);
+        fixture
     }
 
-    fn run(&self, sql: &str) {
+    fn execute_sql(&self, sql: &str) {
         self.writer.execute_batch(sql).unwrap();
     }
 
-    /// Fills the table of replies.
-    fn remember(&self, reply: &str, count: usize) {
-        self.run(&format!(
+    /// Fills the internal table of stored replies.
+    fn store_replies(&self, reply: &str, count: usize) {
+        self.execute_sql(&format!(
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT {count})
              INSERT INTO sqlite_quorlite_replies SELECT i, i, '{reply}' || hex(zeroblob(i * 10)) FROM n"
         ));
     }
 
-    fn many_tables(&self) {
+    fn create_many_tables(&self) {
         let many: String = (0..300)
             .map(|number| format!("CREATE TABLE many{number}(a, b, c);"))
             .collect();
-        self.run(&many);
+        self.execute_sql(&many);
     }
 
-    fn pin(&self, journal: Journal) -> DatabaseStream {
-        let bounds = SnapshotLimits {
+    fn pin_stripped_stream(&self, journal: JournalMode) -> DatabaseStream {
+        let limits = SnapshotLimits {
             age_max: Duration::from_secs(60),
-            cancel: Cancel::new(),
+            cancel: QueryCancelToken::new(),
         };
         let clock = Arc::new(Instant::now);
-        DatabaseStream::pin_stripped(self.home.current(), &Options::default(), clock, bounds, journal).unwrap()
+        DatabaseStream::pin_stripped(
+            self.generations.current(),
+            &DatabaseOptions::default(),
+            clock,
+            limits,
+            journal,
+        )
+        .unwrap()
     }
 
-    /// Names in the folder of the generations.
-    fn files(&self) -> Vec<String> {
-        let mut names: Vec<String> = fs::read_dir(self.home.current().home())
+    /// Lists the directory that contains the generations.
+    fn list_db_dir(&self) -> Vec<String> {
+        let mut names: Vec<String> = fs::read_dir(self.generations.current().db_dir())
             .unwrap()
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())
             .collect();
@@ -83,11 +94,11 @@ impl Bench {
         names
     }
 
-    /// Compares a copy with what the writer sees, and lets SQLite check it.
-    fn assert_whole(&self, copy: &Connection) {
-        assert_eq!(text(copy, "PRAGMA integrity_check"), "ok");
+    /// Runs an integrity check on `copy`, and compares its content with the writer's database.
+    fn assert_intact(&self, copy: &Connection) {
+        assert_eq!(query_text(copy, "PRAGMA integrity_check"), "ok");
         assert_eq!(
-            text(copy, "SELECT count(*) FROM sqlite_schema WHERE name LIKE '%quorlite%'"),
+            query_text(copy, "SELECT count(*) FROM sqlite_schema WHERE name LIKE '%quorlite%'"),
             "0"
         );
         let schema = "SELECT group_concat(sql, ';') FROM (SELECT sql FROM sqlite_schema \
@@ -99,12 +110,12 @@ impl Bench {
             "SELECT count(*) FROM f('word3')",
             "SELECT group_concat(tbl || idx || stat) FROM sqlite_stat1",
         ] {
-            assert_eq!(text(copy, sql), text(&self.writer, sql), "{sql}");
+            assert_eq!(query_text(copy, sql), query_text(&self.writer, sql), "{sql}");
         }
     }
 }
 
-fn text(connection: &Connection, sql: &str) -> String {
+fn query_text(connection: &Connection, sql: &str) -> String {
     connection
         .query_row(sql, [], |row| row.get::<_, rusqlite::types::Value>(0))
         .map(|value| match value {
@@ -127,7 +138,7 @@ fn read_all(database: &mut DatabaseStream) -> Vec<u8> {
     }
 }
 
-fn open(bytes: &[u8]) -> (tempfile::TempDir, Connection) {
+fn open_copy(bytes: &[u8]) -> (tempfile::TempDir, Connection) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("copy.sqlite");
     fs::write(&path, bytes).unwrap();
@@ -135,109 +146,123 @@ fn open(bytes: &[u8]) -> (tempfile::TempDir, Connection) {
     (dir, copy)
 }
 
-fn has(bytes: &[u8], what: &[u8]) -> bool {
-    bytes.windows(what.len()).any(|window| window == what)
+fn contains_bytes(bytes: &[u8], needle: &[u8]) -> bool {
+    bytes.windows(needle.len()).any(|window| window == needle)
 }
 
 #[test]
-fn a_stripped_stream_is_the_database_without_our_tables() {
-    for first in [
+fn stripped_stream_omits_only_internal_tables() {
+    for pragmas in [
         "",
         "PRAGMA page_size=512",
         "PRAGMA page_size=65536",
         "PRAGMA auto_vacuum=FULL",
         "PRAGMA encoding='UTF-16'",
     ] {
-        let bench = Bench::new(first);
-        for (journal, version) in [(Journal::Wal, 2), (Journal::Rollback, 1)] {
-            let bytes = read_all(&mut bench.pin(journal));
-            assert_eq!(bytes[18..20], [version, version], "{first}");
-            let (_dir, copy) = open(&bytes);
-            bench.assert_whole(&copy);
+        let fixture = Fixture::new(pragmas);
+        for (journal, version) in [(JournalMode::Wal, 2), (JournalMode::Rollback, 1)] {
+            let bytes = read_all(&mut fixture.pin_stripped_stream(journal));
+            assert_eq!(bytes[18..20], [version, version], "{pragmas}");
+            let (_dir, copy) = open_copy(&bytes);
+            fixture.assert_intact(&copy);
         }
     }
 }
 
 #[test]
-fn a_schema_of_many_pages_and_no_free_ones_is_stripped_too() {
-    for first in ["PRAGMA page_size=512", "", "PRAGMA auto_vacuum=INCREMENTAL"] {
-        let bench = Bench::new(first);
-        bench.many_tables();
-        bench.run("VACUUM");
-        let (_dir, copy) = open(&read_all(&mut bench.pin(Journal::Wal)));
-        bench.assert_whole(&copy);
+fn strips_database_with_large_schema_and_empty_freelist() {
+    for pragmas in ["PRAGMA page_size=512", "", "PRAGMA auto_vacuum=INCREMENTAL"] {
+        let fixture = Fixture::new(pragmas);
+        fixture.create_many_tables();
+        fixture.execute_sql("VACUUM");
+        let (_dir, copy) = open_copy(&read_all(&mut fixture.pin_stripped_stream(JournalMode::Wal)));
+        fixture.assert_intact(&copy);
         copy.execute_batch("INSERT INTO many299 VALUES(1, 2, 3); DROP TABLE many7; CREATE TABLE more(a)")
             .unwrap();
-        assert_eq!(text(&copy, "PRAGMA integrity_check"), "ok");
+        assert_eq!(query_text(&copy, "PRAGMA integrity_check"), "ok");
     }
 }
 
 #[test]
-fn what_our_tables_held_is_not_in_the_stream() {
-    let bench = Bench::new("");
-    let plain = fs::read(bench.home.current().database()).unwrap();
-    let wal = fs::read(format!("{}-wal", bench.home.current().database().display())).unwrap();
-    assert!(has(&plain, b"secret") || has(&wal, b"secret"), "it is in the database");
-    assert!(!has(&read_all(&mut bench.pin(Journal::Wal)), b"secret"));
+fn stream_does_not_leak_internal_rows() {
+    let fixture = Fixture::new("");
+    let plain = fs::read(fixture.generations.current().database()).unwrap();
+    let wal = fs::read(format!("{}-wal", fixture.generations.current().database().display())).unwrap();
+    assert!(
+        contains_bytes(&plain, b"secret") || contains_bytes(&wal, b"secret"),
+        "the source database should contain the reply"
+    );
+    assert!(!contains_bytes(
+        &read_all(&mut fixture.pin_stripped_stream(JournalMode::Wal)),
+        b"secret"
+    ));
 }
 
 #[test]
-fn a_stripped_stream_under_writes_is_one_snapshot() {
-    let bench = Bench::new("");
-    let mut database = bench.pin(Journal::Wal);
-    let before = text(&bench.writer, "SELECT sum(a) FROM t");
-    bench.run("UPDATE t SET a=a+1; DELETE FROM sqlite_quorlite_replies; DROP TABLE w; CREATE TABLE other(x)");
-    let (_dir, copy) = open(&read_all(&mut database));
-    assert_eq!(text(&copy, "PRAGMA integrity_check"), "ok");
-    assert_eq!(text(&copy, "SELECT sum(a) FROM t"), before);
-    assert_eq!(text(&copy, "SELECT count(*) FROM w"), "3000");
+fn stripped_stream_ignores_later_writes() {
+    let fixture = Fixture::new("");
+    let mut database = fixture.pin_stripped_stream(JournalMode::Wal);
+    let before = query_text(&fixture.writer, "SELECT sum(a) FROM t");
+    fixture.execute_sql("UPDATE t SET a=a+1; DELETE FROM sqlite_quorlite_replies; DROP TABLE w; CREATE TABLE other(x)");
+    let (_dir, copy) = open_copy(&read_all(&mut database));
+    assert_eq!(query_text(&copy, "PRAGMA integrity_check"), "ok");
+    assert_eq!(query_text(&copy, "SELECT sum(a) FROM t"), before);
+    assert_eq!(query_text(&copy, "SELECT count(*) FROM w"), "3000");
 }
 
 #[test]
-fn no_file_with_a_name_is_left_and_little_is_written() {
-    let bench = Bench::new("");
-    let before = bench.files();
-    let database = bench.pin(Journal::Wal);
-    assert_eq!(bench.files(), before);
+fn stripping_leaves_no_files_behind() {
+    let fixture = Fixture::new("");
+    let before = fixture.list_db_dir();
+    let database = fixture.pin_stripped_stream(JournalMode::Wal);
+    assert_eq!(fixture.list_db_dir(), before);
     drop(database);
-    assert_eq!(bench.files(), before);
+    assert_eq!(fixture.list_db_dir(), before);
 }
 
 #[test]
-fn a_start_removes_what_a_crash_left() {
-    let bench = Bench::new("");
-    let litter = bench.home.current().home().join("scratch-3");
-    fs::create_dir(&litter).unwrap();
-    fs::write(litter.join("stripped.sqlite"), "half").unwrap();
-    drop(bench.writer);
-    GenerationStore::open(bench.dir.path()).unwrap();
-    assert!(!litter.exists());
+fn startup_removes_leftover_scratch_files() {
+    let fixture = Fixture::new("");
+    let leftover = fixture.generations.current().db_dir().join("scratch-3");
+    fs::create_dir(&leftover).unwrap();
+    fs::write(leftover.join("stripped.sqlite"), "half").unwrap();
+    drop(fixture.writer);
+    GenerationStore::open(fixture.dir.path()).unwrap();
+    assert!(!leftover.exists());
 }
 
 #[test]
-fn a_vacuumed_stream_has_no_free_pages_and_a_digest() {
-    let bench = Bench::new("");
-    let mut database = bench.pin(Journal::Rollback);
+fn vacuumed_stream_is_intact_and_has_no_free_pages() {
+    let fixture = Fixture::new("");
+    let mut database = fixture.pin_stripped_stream(JournalMode::Rollback);
     let before = database.bytes();
     database
-        .vacuum(bench.home.current().home(), &Options::default(), Cancel::new())
+        .vacuum(
+            fixture.generations.current().db_dir(),
+            &DatabaseOptions::default(),
+            QueryCancelToken::new(),
+        )
         .unwrap();
     assert!(!database.is_pinned());
     let bytes = read_all(&mut database);
     assert!(bytes.len() as u64 == database.bytes() && database.bytes() < before);
     assert_eq!(bytes[18..20], [1, 1]);
-    let (_dir, copy) = open(&bytes);
-    bench.assert_whole(&copy);
-    assert_eq!(text(&copy, "PRAGMA freelist_count"), "0");
-    assert_eq!(bench.files(), ["1", "current"]);
+    let (_dir, copy) = open_copy(&bytes);
+    fixture.assert_intact(&copy);
+    assert_eq!(query_text(&copy, "PRAGMA freelist_count"), "0");
+    assert_eq!(fixture.list_db_dir(), ["1", "current"]);
 }
 
 #[test]
-fn a_vacuum_ends_when_it_is_cancelled() {
-    let bench = Bench::new("");
-    let mut database = bench.pin(Journal::Rollback);
-    let cancel = Cancel::new();
+fn canceled_vacuum_fails_with_interrupted() {
+    let fixture = Fixture::new("");
+    let mut database = fixture.pin_stripped_stream(JournalMode::Rollback);
+    let cancel = QueryCancelToken::new();
     cancel.cancel();
-    let ended = database.vacuum(bench.home.current().home(), &Options::default(), cancel);
-    assert!(matches!(ended, Err(Error::Interrupted)), "{ended:?}");
+    let result = database.vacuum(
+        fixture.generations.current().db_dir(),
+        &DatabaseOptions::default(),
+        cancel,
+    );
+    assert!(matches!(result, Err(Error::Interrupted)), "{result:?}");
 }

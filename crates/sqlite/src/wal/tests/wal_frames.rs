@@ -1,13 +1,13 @@
-//! Tests that the frames counted are those that SQLite accepts.
+//! Tests that the frame reader accepts exactly the frames that SQLite accepts.
 
 use std::path::PathBuf;
 
 use rusqlite::Connection;
 
-use crate::wal::Frames;
+use crate::wal::WalFrameReader;
 
-/// A database with a WAL of some transactions, and nobody who has it open.
-fn wal() -> (tempfile::TempDir, PathBuf) {
+/// Creates a closed database whose WAL contains several transactions.
+fn create_database_with_wal() -> (tempfile::TempDir, PathBuf) {
     let dir = tempfile::tempdir().unwrap();
     let open = Connection::open(dir.path().join("open")).unwrap();
     open.execute_batch(
@@ -23,14 +23,14 @@ fn wal() -> (tempfile::TempDir, PathBuf) {
     (dir, wal)
 }
 
-fn count(wal: &std::path::Path) -> Option<u32> {
-    Frames::open(wal)
+fn count_valid_frames(wal: &std::path::Path) -> Option<u32> {
+    WalFrameReader::open(wal)
         .unwrap()
-        .map(|mut frames| frames.count(u32::MAX).unwrap())
+        .map(|mut frames| frames.read_valid_frames(u32::MAX).unwrap())
 }
 
-/// Frames that SQLite finds.
-fn taken(dir: &tempfile::TempDir) -> u32 {
+/// Returns the number of frames that SQLite accepts.
+fn sqlite_frame_count(dir: &tempfile::TempDir) -> u32 {
     let db = Connection::open(dir.path().join("db")).unwrap();
     db.set_db_config(rusqlite::config::DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)
         .unwrap();
@@ -39,46 +39,50 @@ fn taken(dir: &tempfile::TempDir) -> u32 {
 }
 
 #[test]
-fn frames_are_counted_as_sqlite_counts_them() {
-    let (dir, wal) = wal();
-    let frames = count(&wal).unwrap();
-    assert_eq!(frames, taken(&dir));
+fn frame_count_matches_sqlite() {
+    let (dir, wal) = create_database_with_wal();
+    let frames = count_valid_frames(&wal).unwrap();
+    assert_eq!(frames, sqlite_frame_count(&dir));
     assert_eq!(frames, 5);
 }
 
 #[test]
-fn a_flipped_bit_ends_them_where_it_stands() {
-    let (dir, wal) = wal();
-    let sound = std::fs::read(&wal).unwrap();
+fn flipped_bit_invalidates_its_frame_and_all_later_frames() {
+    let (dir, wal) = create_database_with_wal();
+    let intact = std::fs::read(&wal).unwrap();
     for frame in 0..5 {
         for at in [0, 5, 9, 17, 23, 24, 2000, 4119] {
-            let mut bytes = sound.clone();
+            let mut bytes = intact.clone();
             bytes[32 + frame * 4120 + at] ^= 4;
             std::fs::write(&wal, &bytes).unwrap();
-            let mut frames = Frames::open(&wal).unwrap().unwrap();
-            assert_eq!(frames.count(u32::MAX).unwrap(), frame as u32, "byte {at}");
+            let mut frames = WalFrameReader::open(&wal).unwrap().unwrap();
+            assert_eq!(frames.read_valid_frames(u32::MAX).unwrap(), frame as u32, "byte {at}");
             assert_eq!(frames.offset(), 32 + frame as u64 * 4120);
-            // SQLite takes whole transactions alone, and the first has two frames.
-            assert_eq!(taken(&dir), if frame == 1 { 0 } else { frame as u32 }, "byte {at}");
+            // SQLite accepts only complete transactions, and the first transaction has two frames.
+            assert_eq!(
+                sqlite_frame_count(&dir),
+                if frame == 1 { 0 } else { frame as u32 },
+                "byte {at}"
+            );
         }
     }
 }
 
 #[test]
-fn a_header_that_sqlite_does_not_take_is_none() {
-    let (dir, wal) = wal();
-    let sound = std::fs::read(&wal).unwrap();
+fn wal_with_invalid_header_is_ignored() {
+    let (dir, wal) = create_database_with_wal();
+    let intact = std::fs::read(&wal).unwrap();
     for at in 0..32 {
-        let mut bytes = sound.clone();
+        let mut bytes = intact.clone();
         bytes[at] ^= 1;
         std::fs::write(&wal, &bytes).unwrap();
-        assert_eq!(count(&wal), None, "byte {at}");
-        assert_eq!(taken(&dir), 0, "byte {at}");
+        assert_eq!(count_valid_frames(&wal), None, "byte {at}");
+        assert_eq!(sqlite_frame_count(&dir), 0, "byte {at}");
     }
-    for bytes in [&sound[..0], &sound[..31]] {
+    for bytes in [&intact[..0], &intact[..31]] {
         std::fs::write(&wal, bytes).unwrap();
-        assert_eq!(count(&wal), None);
+        assert_eq!(count_valid_frames(&wal), None);
     }
     std::fs::remove_file(&wal).unwrap();
-    assert_eq!(count(&wal), None);
+    assert_eq!(count_valid_frames(&wal), None);
 }

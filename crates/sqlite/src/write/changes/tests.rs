@@ -1,45 +1,45 @@
-//! Tests that the captured changes are those that the transaction keeps.
+//! Tests that exactly the committed changes are captured.
 
 use command::changes::{ChangeGroup, ChangeKind};
-use command::request::{Cell, Kind, Statement, Value, WriteRequest};
+use command::request::{Cell, RequestKind, Statement, Value, WriteRequest};
 use prost::Message;
 
-use crate::open::Options;
-use crate::write::execute::{Conclusion, RetryState, SavepointPolicy};
-use crate::write::writer::Writer;
+use crate::open::DatabaseOptions;
+use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::writer::DatabaseWriter;
 
 struct Fixture {
-    writer: Writer,
+    writer: DatabaseWriter,
     _dir: tempfile::TempDir,
 }
 
 impl Fixture {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let mut writer = Writer::open(&dir.path().join("db.sqlite"), &Options::default()).unwrap();
-        writer.capture_changes(true);
+        let mut writer = DatabaseWriter::open(&dir.path().join("db.sqlite"), &DatabaseOptions::default()).unwrap();
+        writer.set_change_capture(true);
         Self { writer, _dir: dir }
     }
 
-    /// Runs one request in a transaction of its own, and returns its groups.
-    fn groups(&mut self, atomic: bool, sql: &[&str]) -> Vec<ChangeGroup> {
+    /// Runs one request in its own transaction and returns its change groups.
+    fn capture_groups(&mut self, atomic: bool, sql: &[&str]) -> Vec<ChangeGroup> {
         let write = WriteRequest {
             statements: sql.iter().map(|sql| Statement::new(*sql)).collect(),
             atomic,
-            kind: Kind::Execute as i32,
+            kind: RequestKind::Execute as i32,
             clock_us: 1_700_000_000_000_000,
             application_tables: true,
             ..WriteRequest::default()
         };
-        let (mut policy, mut state) = (SavepointPolicy::Quick, RetryState::default());
+        let (mut policy, mut state) = (SavepointPolicy::AsNeeded, RetryState::default());
         loop {
             self.writer.begin().unwrap();
             match self.writer.run(&write, policy, std::mem::take(&mut state)).unwrap() {
-                Conclusion::Done(_) => break,
-                Conclusion::NeedsCare => {}
-                Conclusion::RolledBack(left) => state = left,
+                AttemptOutcome::Done(_) => break,
+                AttemptOutcome::NeedsSavepoints => {}
+                AttemptOutcome::RolledBack(retry_state) => state = retry_state,
             }
-            policy = SavepointPolicy::Careful;
+            policy = SavepointPolicy::Always;
             self.writer.rollback().unwrap();
         }
         let mut groups = Vec::new();
@@ -54,13 +54,17 @@ impl Fixture {
         groups
     }
 
-    /// Returns the changes of a request, as text.
-    fn changes(&mut self, atomic: bool, sql: &[&str]) -> Vec<String> {
-        self.groups(atomic, sql).iter().flat_map(show).collect()
+    /// Runs one request and returns its changes, formatted by [`format_changes`].
+    fn capture_changes(&mut self, atomic: bool, sql: &[&str]) -> Vec<String> {
+        self.capture_groups(atomic, sql)
+            .iter()
+            .flat_map(format_changes)
+            .collect()
     }
 }
 
-fn show(group: &ChangeGroup) -> Vec<String> {
+/// Formats each change on one line: `+` for an insert, `-` for a delete, `~` for an update, or a schema change's SQL.
+fn format_changes(group: &ChangeGroup) -> Vec<String> {
     assert_eq!(group.index, 7);
     let change = |change: &command::changes::Change| {
         if change.kind() == ChangeKind::Schema {
@@ -70,7 +74,7 @@ fn show(group: &ChangeGroup) -> Vec<String> {
         let row = |cells: &[Cell]| {
             let cells = table.columns.iter().zip(cells);
             let cells: Vec<String> = cells
-                .map(|(name, cell)| format!("{name}={}", cell_text(cell)))
+                .map(|(name, cell)| format!("{name}={}", format_cell(cell)))
                 .collect();
             format!("({})", cells.join(" "))
         };
@@ -87,7 +91,7 @@ fn show(group: &ChangeGroup) -> Vec<String> {
     group.changes.iter().map(change).collect()
 }
 
-fn cell_text(cell: &Cell) -> String {
+fn format_cell(cell: &Cell) -> String {
     match &cell.value {
         None => "NULL".to_owned(),
         Some(Value::Integer(value)) => value.to_string(),
@@ -98,10 +102,10 @@ fn cell_text(cell: &Cell) -> String {
 }
 
 #[test]
-fn new_tables_and_new_columns_come_with_data() {
-    let mut it = Fixture::new();
+fn captured_rows_reflect_schema_changes_in_the_same_request() {
+    let mut db = Fixture::new();
     assert_eq!(
-        it.changes(
+        db.capture_changes(
             true,
             &[
                 "CREATE TABLE t(id INTEGER PRIMARY KEY, a REAL, b, c AS (a+1), d AS (a+2) STORED)",
@@ -121,34 +125,37 @@ fn new_tables_and_new_columns_come_with_data() {
 }
 
 #[test]
-fn tables_of_applications_are_left_out() {
-    let mut it = Fixture::new();
+fn quorlite_run_tables_are_not_captured() {
+    let mut db = Fixture::new();
     let sql = [
         "CREATE TABLE quorlite_run_log(k INTEGER PRIMARY KEY, body)",
         "INSERT INTO quorlite_run_log(body) VALUES(x'00')",
         "CREATE TABLE quorlite_runs(a)",
         "INSERT INTO quorlite_runs VALUES(1)",
     ];
-    assert_eq!(it.changes(true, &sql), [sql[2], "+quorlite_runs 1 (a=1)"]);
+    assert_eq!(db.capture_changes(true, &sql), [sql[2], "+quorlite_runs 1 (a=1)"]);
 }
 
 #[test]
-fn rows_are_deleted_one_by_one() {
-    let mut it = Fixture::new();
-    it.changes(false, &["CREATE TABLE t(a)", "INSERT INTO t VALUES(1),(2)"]);
-    assert_eq!(it.changes(false, &["DELETE FROM t"]), ["-t 1 (a=1)", "-t 2 (a=2)"]);
-    it.changes(false, &["INSERT INTO t VALUES(1),(2)"]);
-    it.writer.capture_changes(false);
-    assert_eq!(it.changes(false, &["DELETE FROM t"]), [""; 0]);
-    it.writer.capture_changes(true);
-    it.changes(false, &["INSERT INTO t VALUES(3)"]);
-    assert_eq!(it.changes(false, &["DELETE FROM t"]), ["-t 1 (a=3)"]);
+fn every_row_of_a_delete_without_where_is_captured() {
+    let mut db = Fixture::new();
+    db.capture_changes(false, &["CREATE TABLE t(a)", "INSERT INTO t VALUES(1),(2)"]);
+    assert_eq!(
+        db.capture_changes(false, &["DELETE FROM t"]),
+        ["-t 1 (a=1)", "-t 2 (a=2)"]
+    );
+    db.capture_changes(false, &["INSERT INTO t VALUES(1),(2)"]);
+    db.writer.set_change_capture(false);
+    assert_eq!(db.capture_changes(false, &["DELETE FROM t"]), [""; 0]);
+    db.writer.set_change_capture(true);
+    db.capture_changes(false, &["INSERT INTO t VALUES(3)"]);
+    assert_eq!(db.capture_changes(false, &["DELETE FROM t"]), ["-t 1 (a=3)"]);
 }
 
 #[test]
-fn triggers_replacements_and_tables_without_rowids_are_captured() {
-    let mut it = Fixture::new();
-    it.changes(
+fn changes_from_triggers_replace_and_without_rowid_tables_are_captured() {
+    let mut db = Fixture::new();
+    db.capture_changes(
         false,
         &[
             "CREATE TABLE t(k TEXT PRIMARY KEY, v) WITHOUT ROWID",
@@ -158,7 +165,7 @@ fn triggers_replacements_and_tables_without_rowids_are_captured() {
         ],
     );
     assert_eq!(
-        it.changes(
+        db.capture_changes(
             false,
             &[
                 "INSERT INTO t VALUES('a', 2) ON CONFLICT DO UPDATE SET v=excluded.v",
@@ -175,67 +182,74 @@ fn triggers_replacements_and_tables_without_rowids_are_captured() {
 }
 
 #[test]
-fn undone_changes_are_taken_back() {
-    let mut it = Fixture::new();
-    it.changes(false, &["CREATE TABLE t(a UNIQUE)", "CREATE TABLE u(a)"]);
-    // A failed statement, and one that keeps the rows before the failure.
+fn rolled_back_changes_are_discarded() {
+    let mut db = Fixture::new();
+    db.capture_changes(false, &["CREATE TABLE t(a UNIQUE)", "CREATE TABLE u(a)"]);
+    // The request includes a failed statement, and an `OR FAIL` statement that keeps the rows before the failure.
     assert_eq!(
-        it.changes(
+        db.capture_changes(
             false,
             &[
                 "INSERT INTO t VALUES(1)",
                 "INSERT INTO t VALUES(2),(3),(1)",
                 "INSERT OR FAIL INTO t VALUES(4),(1)",
                 "INSERT OR IGNORE INTO t VALUES(5),(1)",
-                // It lacks its parameter, and never runs.
+                // This statement never runs, because its parameter has no value.
                 "INSERT INTO u VALUES(?)",
             ]
         ),
         ["+t 1 (a=1)", "+t 2 (a=4)", "+t 3 (a=5)"]
     );
-    // A failed request, and one that rolls the whole transaction back.
+    // A failed atomic request, then a request that rolls back the whole transaction.
     assert_eq!(
-        it.changes(true, &["INSERT INTO t VALUES(6)", "INSERT INTO t VALUES(1)"]),
+        db.capture_changes(true, &["INSERT INTO t VALUES(6)", "INSERT INTO t VALUES(1)"]),
         [""; 0]
     );
     assert_eq!(
-        it.changes(
+        db.capture_changes(
             false,
             &["INSERT INTO t VALUES(6)", "INSERT OR ROLLBACK INTO t VALUES(1)"]
         ),
         ["+t 4 (a=6)"]
     );
-    assert_eq!(it.changes(false, &["DROP TABLE t"]), ["DROP TABLE t"]);
+    assert_eq!(db.capture_changes(false, &["DROP TABLE t"]), ["DROP TABLE t"]);
 }
 
 #[test]
-fn a_large_entry_comes_in_parts() {
-    let mut it = Fixture::new();
-    it.changes(false, &["CREATE TABLE t(a, b)"]);
+fn large_entry_is_split_into_groups() {
+    let mut db = Fixture::new();
+    db.capture_changes(false, &["CREATE TABLE t(a, b)"]);
     let rows = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<90) \
                 INSERT INTO t SELECT i, zeroblob(100000) FROM n";
-    let groups = it.groups(false, &[rows, "INSERT INTO t VALUES(0, 0)", "INSERT INTO x VALUES(1)"]);
+    let groups = db.capture_groups(false, &[rows, "INSERT INTO t VALUES(0, 0)", "INSERT INTO x VALUES(1)"]);
     let more: Vec<bool> = groups.iter().map(|group| group.has_more).collect();
     assert_eq!(more, [true, true, false]);
-    let rows: Vec<String> = groups.iter().flat_map(show).collect();
+    let rows: Vec<String> = groups.iter().flat_map(format_changes).collect();
     assert_eq!(rows.len(), 91);
     assert_eq!(rows[89], "+t 90 (a=90 b=x'100000')");
-    // Undone, also where it is in a file already.
-    assert_eq!(it.changes(true, &[&rows_of(60), "INSERT INTO x VALUES(1)"]), [""; 0]);
+    // Changes are discarded even after they have spilled to a file.
+    assert_eq!(
+        db.capture_changes(true, &[&large_insert_sql(60), "INSERT INTO x VALUES(1)"]),
+        [""; 0]
+    );
 }
 
 #[test]
-fn a_row_that_is_longer_than_a_part_comes_whole() {
-    let mut it = Fixture::new();
-    it.changes(false, &["CREATE TABLE t(a UNIQUE, b)"]);
-    let undone = "INSERT INTO t VALUES(3, zeroblob(9000000)), (1, 0)";
+fn oversized_row_is_not_split() {
+    let mut db = Fixture::new();
+    db.capture_changes(false, &["CREATE TABLE t(a UNIQUE, b)"]);
+    let failing = "INSERT INTO t VALUES(3, zeroblob(9000000)), (1, 0)";
     let statements = [
         "INSERT INTO t VALUES(1, 1)",
-        undone,
+        failing,
         "INSERT INTO t VALUES(zeroblob(5000000), 2), (4, 4)",
-        undone,
+        failing,
     ];
-    let groups: Vec<Vec<String>> = it.groups(false, &statements).iter().map(show).collect();
+    let groups: Vec<Vec<String>> = db
+        .capture_groups(false, &statements)
+        .iter()
+        .map(format_changes)
+        .collect();
     assert_eq!(
         groups,
         [&["+t 1 (a=1 b=1)", "+t 2 (a=x'5000000' b=2)"][..], &["+t 3 (a=4 b=4)"]]
@@ -243,37 +257,37 @@ fn a_row_that_is_longer_than_a_part_comes_whole() {
 }
 
 #[test]
-fn many_short_rows_come_in_parts() {
-    let mut it = Fixture::new();
-    it.changes(false, &["CREATE TABLE t(a)"]);
+fn many_small_rows_are_split_into_groups() {
+    let mut db = Fixture::new();
+    db.capture_changes(false, &["CREATE TABLE t(a)"]);
     let rows = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<90000) INSERT INTO t SELECT NULL FROM n";
-    let counts: Vec<usize> = it
-        .groups(false, &[rows])
+    let counts: Vec<usize> = db
+        .capture_groups(false, &[rows])
         .iter()
         .map(|group| group.changes.len())
         .collect();
     assert_eq!(counts, [40_000, 40_000, 10_000]);
 }
 
-fn rows_of(count: u32) -> String {
+fn large_insert_sql(count: u32) -> String {
     format!(
         "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<{count}) INSERT INTO t SELECT i, zeroblob(100000) FROM n"
     )
 }
 
 #[test]
-fn a_table_that_a_query_fills_comes_with_its_rows() {
-    let mut it = Fixture::new();
+fn rows_inserted_by_create_table_as_are_captured() {
+    let mut db = Fixture::new();
     let copy = "CREATE TABLE IF NOT EXISTS \"a\"\"b\" AS SELECT 7 AS rowid, 'x' AS name UNION ALL SELECT 3, NULL";
     assert_eq!(
-        it.changes(true, &[copy]),
+        db.capture_changes(true, &[copy]),
         [
             "CREATE TABLE \"a\"\"b\"(rowid,name)",
             "+a\"b 1 (rowid=7 name='x')",
             "+a\"b 2 (rowid=3 name=NULL)"
         ]
     );
-    assert_eq!(it.changes(true, &[copy]), [""; 0]);
-    let undone = ["CREATE TABLE c AS SELECT 1", "INSERT INTO missing VALUES(1)"];
-    assert_eq!(it.changes(true, &undone), [""; 0]);
+    assert_eq!(db.capture_changes(true, &[copy]), [""; 0]);
+    let failing = ["CREATE TABLE c AS SELECT 1", "INSERT INTO missing VALUES(1)"];
+    assert_eq!(db.capture_changes(true, &failing), [""; 0]);
 }

@@ -1,43 +1,43 @@
-//! Tests what the writer answers, statement by statement.
+//! Tests the writer's results for individual statements.
 
 use std::path::Path;
 
-use command::request::{Kind, OutcomeKind, Rows, Statement, Value, WriteReply, WriteRequest};
+use command::request::{OutcomeKind, RequestKind, ResultSet, Statement, Value, WriteReply, WriteRequest};
 
-use super::Writer;
+use super::DatabaseWriter;
 use crate::error::Error;
-use crate::open::{Limits, Options};
-use crate::write::execute::{Conclusion, RetryState, SavepointPolicy};
+use crate::open::{DatabaseOptions, SqlLimits};
+use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 
-mod columns;
-mod damage;
-mod floors;
-mod guards;
+mod alter_column;
+mod corruption;
 mod replies;
+mod restrictions;
 mod settings;
+mod wal_floor;
 
-/// A database in a folder of its own.
+/// A database in a temporary directory.
 struct Fixture {
-    writer: Writer,
+    writer: DatabaseWriter,
     dir: tempfile::TempDir,
-    options: Options,
+    options: DatabaseOptions,
 }
 
 impl Fixture {
     fn new() -> Self {
-        Self::with(Options::default())
+        Self::with_options(DatabaseOptions::default())
     }
 
-    fn with(options: Options) -> Self {
+    fn with_options(options: DatabaseOptions) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let writer = Writer::open(&dir.path().join("db.sqlite"), &options).unwrap();
+        let writer = DatabaseWriter::open(&dir.path().join("db.sqlite"), &options).unwrap();
         Self { writer, dir, options }
     }
 
-    fn limited(limits: Limits) -> Self {
-        Self::with(Options {
+    fn with_limits(limits: SqlLimits) -> Self {
+        Self::with_options(DatabaseOptions {
             limits,
-            ..Options::default()
+            ..DatabaseOptions::default()
         })
     }
 
@@ -48,20 +48,20 @@ impl Fixture {
     fn reopen(self) -> Self {
         let Self { writer, dir, options } = self;
         drop(writer);
-        let writer = Writer::open(&dir.path().join("db.sqlite"), &options).unwrap();
+        let writer = DatabaseWriter::open(&dir.path().join("db.sqlite"), &options).unwrap();
         Self { writer, dir, options }
     }
 
-    /// Runs one write as the apply core would, in a transaction of its own.
+    /// Runs one write in its own transaction, as apply does.
     fn apply(&mut self, write: &WriteRequest) -> WriteReply {
         self.try_apply(write).unwrap()
     }
 
     fn try_apply(&mut self, write: &WriteRequest) -> Result<WriteReply, Error> {
-        if Writer::runs_outside_transaction(write) {
+        if DatabaseWriter::runs_outside_transaction(write) {
             return Ok(self.writer.run_outside_transaction(write)?.reply);
         }
-        let mut savepoint_policy = SavepointPolicy::Quick;
+        let mut savepoint_policy = SavepointPolicy::AsNeeded;
         let mut retry_state = RetryState::default();
         loop {
             self.writer.begin()?;
@@ -69,45 +69,45 @@ impl Fixture {
                 .writer
                 .run(write, savepoint_policy, std::mem::take(&mut retry_state))?
             {
-                Conclusion::Done(ran) => {
-                    self.writer.state_mut().effect = ran.effect;
+                AttemptOutcome::Done(executed) => {
+                    self.writer.state_mut().effect = executed.effect;
                     self.writer.commit()?.unwrap();
-                    return Ok(ran.reply);
+                    return Ok(executed.reply);
                 }
-                Conclusion::NeedsCare => {
+                AttemptOutcome::NeedsSavepoints => {
                     assert_eq!(
                         savepoint_policy,
-                        SavepointPolicy::Quick,
-                        "a careful run needs no more care"
+                        SavepointPolicy::AsNeeded,
+                        "an attempt with savepoints cannot need more savepoints"
                     );
-                    savepoint_policy = SavepointPolicy::Careful;
+                    savepoint_policy = SavepointPolicy::Always;
                 }
-                Conclusion::RolledBack(left) => {
-                    savepoint_policy = SavepointPolicy::Careful;
-                    retry_state = left;
+                AttemptOutcome::RolledBack(next_state) => {
+                    savepoint_policy = SavepointPolicy::Always;
+                    retry_state = next_state;
                 }
             }
             self.writer.rollback()?;
         }
     }
 
-    /// Runs one text on `/db/execute`, and shows its element.
+    /// Runs one SQL string as `/db/execute` would, and formats its result.
     fn execute(&mut self, sql: &str) -> String {
-        show(&self.apply(&write(Kind::Execute, false, &[sql])))
+        format_reply(&self.apply(&make_write_request(RequestKind::Execute, false, &[sql])))
     }
 
-    /// Runs one text on `/db/request`, and shows its element.
+    /// Runs one SQL string as `/db/request` would, and formats its result.
     fn request(&mut self, sql: &str) -> String {
-        show(&self.apply(&write(Kind::Request, false, &[sql])))
+        format_reply(&self.apply(&make_write_request(RequestKind::Request, false, &[sql])))
     }
 
-    /// Runs several texts as one atomic request.
-    fn atomic(&mut self, sql: &[&str]) -> String {
-        show(&self.apply(&write(Kind::Execute, true, sql)))
+    /// Runs several SQL strings as one atomic request.
+    fn execute_atomic(&mut self, sql: &[&str]) -> String {
+        format_reply(&self.apply(&make_write_request(RequestKind::Execute, true, sql)))
     }
 }
 
-fn write(kind: Kind, atomic: bool, sql: &[&str]) -> WriteRequest {
+fn make_write_request(kind: RequestKind, atomic: bool, sql: &[&str]) -> WriteRequest {
     WriteRequest {
         statements: sql.iter().map(|sql| Statement::new(*sql)).collect(),
         atomic,
@@ -118,9 +118,9 @@ fn write(kind: Kind, atomic: bool, sql: &[&str]) -> WriteRequest {
     }
 }
 
-/// A reply on one line: `id/rows` for a write, `[columns: rows]` for rows, `!text` for an error, `!!text` for the whole
-/// request's.
-fn show(reply: &WriteReply) -> String {
+/// Formats a reply on one line, with results separated by ` | `: `last_insert_id/rows_affected` for a write, `[columns:
+/// rows]` for rows, `!message` for a statement error and `!!message` for a request error.
+fn format_reply(reply: &WriteReply) -> String {
     if let Some(failure) = &reply.error {
         return format!("!!{}", failure.message);
     }
@@ -129,14 +129,14 @@ fn show(reply: &WriteReply) -> String {
         .iter()
         .map(|outcome| match outcome.kind.as_ref().unwrap() {
             OutcomeKind::Changes(changes) => format!("{}/{}", changes.last_insert_id, changes.rows_affected),
-            OutcomeKind::Rows(rows) => show_rows(rows),
+            OutcomeKind::Rows(rows) => format_rows(rows),
             OutcomeKind::Error(text) => format!("!{text}"),
         })
         .collect();
     outcomes.join(" | ")
 }
 
-fn show_rows(rows: &Rows) -> String {
+fn format_rows(rows: &ResultSet) -> String {
     let lines: Vec<String> = rows
         .rows
         .iter()
@@ -163,8 +163,8 @@ fn show_rows(rows: &Rows) -> String {
     format!("[{}: {}{error}]", rows.names.join(","), lines.join(";"))
 }
 
-/// Reads through a plain connection.
-fn look(path: &Path, sql: &str) -> String {
+/// Queries one value through a plain SQLite connection.
+fn query_with_plain_sqlite(path: &Path, sql: &str) -> String {
     let connection = rusqlite::Connection::open(path).unwrap();
     connection
         .query_row(sql, [], |row| row.get::<_, rusqlite::types::Value>(0))

@@ -1,7 +1,7 @@
-//! Reads the frames of a file of row changes piece by piece, so that a long one takes no more memory than a short one.
+//! Reads the frames of a change log segment in fixed-size chunks, so that memory use does not depend on the frame size.
 //!
-//! A frame is the length of an encoded [`ChangeGroup`], the group, and the lower half of its XXH3 hash. Both numbers have four bytes,
-//! the lowest first.
+//! A frame consists of the length of an encoded [`ChangeGroup`], the group itself, and the low half of its XXH3 hash.
+//! The length and the hash are 32-bit little-endian integers.
 
 use std::fs::File;
 use std::io;
@@ -12,67 +12,71 @@ use bytes::Buf;
 use command::changes::ChangeGroup;
 use xxhash_rust::xxh3::Xxh3;
 
-/// Bytes that are read from the file at a time.
+/// Size of each read from the file.
 const READ_BYTES: u64 = 32 * 1024;
 
-/// Bytes of a frame without its group.
-const FRAME_BYTES: usize = 8;
+/// Size of a frame's length and hash fields.
+const FRAME_OVERHEAD_BYTES: usize = 8;
 
-/// The frames in a range of a file. As a [`Buf`] it has the bytes of the range that were not read yet.
-pub(super) struct Frames {
+/// Reads frames from a byte range of a file. Its [`Buf`] implementation exposes the unconsumed part of that range.
+pub(super) struct FrameReader {
     file: File,
-    /// The places in the file of the bytes behind `buffer`.
+    /// The file offsets that have not been read into `buffer` yet.
     unread: Range<u64>,
     buffer: Vec<u8>,
-    /// Bytes of `buffer` that were consumed.
-    used: usize,
-    /// The hash of the bytes that were consumed since the current group began.
+    /// Number of bytes consumed from `buffer`.
+    consumed: usize,
+    /// Hash of the bytes consumed since the start of the current group.
     hash: Xxh3,
-    /// The first failure of a read, which a [`Buf`] cannot return. Arbitrary bytes stand for those that were not read.
+    /// The first read error, deferred because [`Buf`] cannot return errors. The buffer's contents are arbitrary after
+    /// an error.
     failure: Option<io::Error>,
 }
 
-/// The bytes of the group in a frame.
-pub(super) type GroupBytes<'f> = bytes::buf::Take<&'f mut Frames>;
+/// The encoded group within a frame.
+pub(super) type GroupBytes<'f> = bytes::buf::Take<&'f mut FrameReader>;
 
-impl Frames {
-    /// Creates a reader of the frames in `range`, which begins with one.
+impl FrameReader {
+    /// Creates a reader for `range`, which must start at a frame boundary.
     pub(super) fn new(file: File, range: Range<u64>) -> Self {
         Self {
             file,
             unread: range,
             buffer: Vec::new(),
-            used: 0,
+            consumed: 0,
             hash: Xxh3::new(),
             failure: None,
         }
     }
 
-    /// Returns the place in the file of the next frame.
-    pub(super) fn place(&self) -> u64 {
-        self.unread.start - (self.buffer.len() - self.used) as u64
+    /// Returns the file offset of the next frame.
+    pub(super) fn offset(&self) -> u64 {
+        self.unread.start - (self.buffer.len() - self.consumed) as u64
     }
 
-    /// Reads through `end` from now on, since the file has grown.
+    /// Extends the range to `end` after the file has grown.
     pub(super) fn extend_to(&mut self, end: u64) {
         self.unread.end = self.unread.end.max(end);
     }
 
-    /// Passes the next group to `decode`, which need not consume all of it, and returns the result. Returns `None` if there is no
-    /// further frame, or if it is damaged or incomplete; no frame behind it can be read then.
+    /// Passes the next group to `decode` and returns the result. `decode` does not have to consume the whole group.
+    ///
+    /// Returns `None` at the end of the range, or if the frame is corrupt or incomplete. No further frames can be read
+    /// after a corrupt or incomplete frame.
     ///
     /// # Errors
     ///
-    /// A failure to read the file. No further frame can be read.
+    /// If the file cannot be read. No further frames can be read after an error.
     pub(super) fn read<T>(&mut self, decode: impl FnOnce(&mut GroupBytes<'_>) -> T) -> io::Result<Option<T>> {
         let decoded = self.read_frame(decode);
         self.failure.take().map_or(Ok(decoded), Err)
     }
 
-    /// Returns the next group without its tables and changes, and whether it has changes or is a reset. See [`Self::read`].
-    pub(super) fn read_head(&mut self) -> io::Result<Option<(ChangeGroup, bool)>> {
+    /// Like [`Self::read`], but decodes only the group's header fields, without tables or changes. Also returns whether
+    /// the group has content, i.e. it contains changes or is a reset marker.
+    pub(super) fn read_group_header(&mut self) -> io::Result<Option<(ChangeGroup, bool)>> {
         let head = self.read(|bytes| {
-            let group = ChangeGroup::decode_head(bytes).ok()?;
+            let group = ChangeGroup::decode_header(bytes).ok()?;
             let has_content = group.is_reset || bytes.has_remaining();
             Some((group, has_content))
         });
@@ -80,20 +84,22 @@ impl Frames {
     }
 
     fn read_frame<T>(&mut self, decode: impl FnOnce(&mut GroupBytes<'_>) -> T) -> Option<T> {
-        let length_max = self.remaining().checked_sub(FRAME_BYTES)?;
-        self.fill();
+        let length_max = self.remaining().checked_sub(FRAME_OVERHEAD_BYTES)?;
+        self.fill_buffer();
         let length = Some(self.get_u32_le() as usize).filter(|length| *length <= length_max)?;
         self.hash.reset();
         let mut bytes = Buf::take(&mut *self, length);
         let decoded = decode(&mut bytes);
+        // The hash covers the whole group, so consume whatever `decode` left. The result is discarded if the hash does
+        // not match.
         bytes.advance(bytes.remaining());
         let hash = self.hash.digest() as u32;
         (self.get_u32_le() == hash).then_some(decoded)
     }
 
-    /// Reads the next piece if the buffer is consumed.
-    fn fill(&mut self) {
-        if self.used < self.buffer.len() {
+    /// Reads the next chunk if the buffer has been consumed.
+    fn fill_buffer(&mut self) {
+        if self.consumed < self.buffer.len() {
             return;
         }
         let length = READ_BYTES.min(self.unread.end.saturating_sub(self.unread.start));
@@ -102,28 +108,28 @@ impl Frames {
             self.failure.get_or_insert(error);
         }
         self.unread.start += length;
-        self.used = 0;
+        self.consumed = 0;
     }
 }
 
-impl Buf for Frames {
+impl Buf for FrameReader {
     fn remaining(&self) -> usize {
-        usize::try_from(self.unread.end.saturating_sub(self.place())).unwrap_or(usize::MAX)
+        usize::try_from(self.unread.end.saturating_sub(self.offset())).unwrap_or(usize::MAX)
     }
 
     fn chunk(&self) -> &[u8] {
-        &self.buffer[self.used..]
+        &self.buffer[self.consumed..]
     }
 
     fn advance(&mut self, mut count: usize) {
-        assert!(count <= self.remaining(), "a frame ends within its file");
+        assert!(count <= self.remaining(), "cannot advance past the end of the segment");
         while count > 0 {
-            let piece = &self.buffer[self.used..];
-            let piece = &piece[..count.min(piece.len())];
-            self.hash.update(piece);
-            self.used += piece.len();
-            count -= piece.len();
-            self.fill();
+            let chunk = &self.buffer[self.consumed..];
+            let chunk = &chunk[..count.min(chunk.len())];
+            self.hash.update(chunk);
+            self.consumed += chunk.len();
+            count -= chunk.len();
+            self.fill_buffer();
         }
     }
 }

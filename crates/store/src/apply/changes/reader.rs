@@ -1,46 +1,47 @@
-//! Reads the kept row changes in their order, for change data capture, the change feed and live queries.
+//! Reads the change log in order, for CDC, the change feed and live queries.
 //!
-//! Invariant: a reader decodes one group at a time, and counts it among the node's memory for reads before it does.
+//! Invariant: a reader decodes one group at a time, and reserves memory from the node's read budget before decoding it.
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
 
-use command::changes::{ChangeGroup, Undecoded};
-use sqlite::limits::HeldMemory;
+use command::changes::{ChangeDecodeError, ChangeGroup};
+use sqlite::limits::MemoryReservation;
 use tokio::sync::watch;
 use tracing::warn;
 
-use crate::apply::changes::frames::{Frames, GroupBytes};
+use crate::apply::changes::frames::{FrameReader, GroupBytes};
 use crate::apply::changes::{ChangeLog, HEADER_BYTES, Segment};
 
-/// A part of the stream of changes.
+/// An item in the change stream.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Kept {
-    /// The changes of an entry, or a part of them.
+pub enum ChangeItem {
+    /// All or part of one entry's changes.
     Group(ChangeGroup),
-    /// The changes of these entries are not kept any more.
+    /// A range of entries whose changes are not available.
     Gap {
-        /// The first of the entries.
+        /// The first missing index.
         from: u64,
-        /// The last one.
+        /// The last missing index, inclusive.
         to: u64,
     },
 }
 
-/// The part of the changes that the caller of a [`ChangeReader`] uses, which decides how much memory they take.
+/// Describes which parts of the changes a [`ChangeReader`]'s caller uses. The selection determines how much memory the
+/// reader reserves.
 pub trait ChangeSelection {
-    /// Returns whether the rows of `table` are read with their values.
-    fn has_values(&self, table: &str) -> bool;
+    /// Returns whether column values should be decoded for the rows of `table`.
+    fn needs_values(&self, table: &str) -> bool;
 
-    /// Returns the bytes of memory, at most, for what the caller makes of `group`.
+    /// Returns an upper bound on the memory that the caller needs to process `group`, in bytes.
     fn output_bytes(&self, group: &ChangeGroup) -> usize;
 }
 
-/// A selection of all changes without their values.
+/// Selects all changes, without column values.
 pub struct WithoutValues;
 
 impl ChangeSelection for WithoutValues {
-    fn has_values(&self, _: &str) -> bool {
+    fn needs_values(&self, _: &str) -> bool {
         false
     }
 
@@ -49,26 +50,26 @@ impl ChangeSelection for WithoutValues {
     }
 }
 
-/// Reads the kept changes in their order, and follows the new ones.
+/// Reads the retained changes in order, and then follows new ones.
 pub struct ChangeReader {
     log: ChangeLog,
     through: watch::Receiver<u64>,
-    /// The last entry of which everything was returned.
+    /// Index of the last entry whose changes have been returned in full.
     position: u64,
-    /// The segment that is being read, and the place of its next frame.
+    /// The current segment and the file offset of the next frame to read.
     cursor: Option<(Segment, u64)>,
-    /// The frames from `cursor` on; `None` until the file is opened.
-    frames: Option<Frames>,
+    /// A frame reader that is positioned at `cursor`. `None` until the file is opened.
+    frames: Option<FrameReader>,
     bytes_read: u64,
 }
 
 impl ChangeLog {
-    /// Returns a reader of all changes after entry `after`.
+    /// Returns a reader for all changes after index `after`.
     pub fn read_after(&self, after: u64) -> ChangeReader {
         let last = self.0.segments.lock().back().copied();
         ChangeReader {
             log: self.clone(),
-            through: self.0.through.subscribe(),
+            through: self.0.last_readable_index.subscribe(),
             position: after,
             cursor: last.filter(|last| last.through <= after).map(|last| (last, last.bytes)),
             frames: None,
@@ -78,25 +79,25 @@ impl ChangeLog {
 }
 
 impl ChangeReader {
-    /// Returns the last entry of which everything was returned.
+    /// Returns the index of the last entry whose changes have been returned in full.
     pub fn position(&self) -> u64 {
         self.position
     }
 
-    /// Waits until there is more to read. Never returns once the node has closed.
-    pub async fn wait(&mut self) {
+    /// Waits until more changes are available. If the node has shut down, waits forever.
+    pub async fn wait_for_changes(&mut self) {
         let position = self.position;
         if self.through.wait_for(|through| *through > position).await.is_err() {
             std::future::pending::<()>().await;
         }
     }
 
-    /// Returns the bytes of the files that were read so far.
+    /// Returns the number of bytes read from segment files so far.
     pub fn bytes_read(&self) -> u64 {
         self.bytes_read
     }
 
-    /// Returns the bytes of the files that are still to be read.
+    /// Returns the number of unread bytes in the segment files.
     pub fn backlog_bytes(&self) -> u64 {
         let segments = self.log.0.segments.lock();
         let unread = segments
@@ -104,11 +105,12 @@ impl ChangeReader {
             .rev()
             .take_while(|segment| segment.through > self.position);
         unread
-            .map(|segment| segment.bytes.saturating_sub(self.place_in(segment).unwrap_or(0)))
+            .map(|segment| segment.bytes.saturating_sub(self.offset_in(segment).unwrap_or(0)))
             .sum()
     }
 
-    /// Skips all kept changes if more than `bytes_max` of them are still to be read. Returns whether it did.
+    /// Skips to the end of the change log if more than `bytes_max` bytes are unread. Returns whether anything was
+    /// skipped.
     pub fn skip_backlog(&mut self, bytes_max: u64) -> bool {
         let last = self.log.0.segments.lock().back().copied();
         let Some(last) = last.filter(|_| self.backlog_bytes() > bytes_max) else {
@@ -118,61 +120,68 @@ impl ChangeReader {
         true
     }
 
-    /// Returns the next changes, or `None` if everything was returned. Reads from a file, and so may wait for the disk.
+    /// Returns the next item, or `None` if the reader has caught up. May block on disk I/O.
     ///
-    /// Sets `memory` to what the changes and the output of `selection` take.
+    /// Resizes `memory` to cover the decoded changes and the output of `selection`.
     ///
     /// # Errors
     ///
-    /// A failure to read a file, or [`ErrorKind::OutOfMemory`] if the node's memory for reads does not suffice. The next call tries the
-    /// same changes again.
-    pub fn read_next(&mut self, selection: &impl ChangeSelection, memory: &mut HeldMemory) -> io::Result<Option<Kept>> {
+    /// An I/O error, or [`ErrorKind::OutOfMemory`] if the node's read memory is exhausted. The next call retries the
+    /// same changes.
+    pub fn read_next(
+        &mut self,
+        selection: &impl ChangeSelection,
+        memory: &mut MemoryReservation,
+    ) -> io::Result<Option<ChangeItem>> {
         loop {
             let (segment, next) = {
                 let segments = self.log.0.segments.lock();
-                let place = segments.iter().rposition(|segment| segment.after <= self.position);
-                let next = segments.get(place.map_or(0, |place| place + 1)).copied();
-                (place.map(|place| segments[place]), next)
+                let i = segments.iter().rposition(|segment| segment.after <= self.position);
+                let next = segments.get(i.map_or(0, |i| i + 1)).copied();
+                (i.map(|i| segments[i]), next)
             };
-            let kept = match (segment, next) {
+            let item = match (segment, next) {
                 (Some(segment), _) if segment.through > self.position => self.read_group(segment, selection, memory)?,
-                (_, Some(next)) if next.after > self.position => Some(self.gap(next.after)),
+                (_, Some(next)) if next.after > self.position => Some(self.skip_to(next.after)),
                 (_, _) => return Ok(None),
             };
-            if kept.is_some() {
-                return Ok(kept);
+            if item.is_some() {
+                return Ok(item);
             }
         }
     }
 
-    /// Returns the place of the next frame, if `segment` is the one that is being read.
-    fn place_in(&self, segment: &Segment) -> Option<u64> {
-        let (current, place) = self.cursor?;
-        ((current.after, current.takeover) == (segment.after, segment.takeover)).then_some(place)
+    /// Returns the offset of the next frame if `segment` is the current segment.
+    fn offset_in(&self, segment: &Segment) -> Option<u64> {
+        let (current, offset) = self.cursor?;
+        ((current.after, current.import_count) == (segment.after, segment.import_count)).then_some(offset)
     }
 
-    fn gap(&mut self, to: u64) -> Kept {
+    fn skip_to(&mut self, to: u64) -> ChangeItem {
         let from = std::mem::replace(&mut self.position, to) + 1;
-        Kept::Gap { from, to }
+        ChangeItem::Gap { from, to }
     }
 
-    /// Reads the next frame of `segment`. Returns `None` if it has nothing new.
+    /// Reads the next frame of `segment`. Returns `None` if the frame is empty or its changes were already returned.
     fn read_group(
         &mut self,
         segment: Segment,
         selection: &impl ChangeSelection,
-        memory: &mut HeldMemory,
-    ) -> io::Result<Option<Kept>> {
-        let path = || segment.path(&self.log.0.folder);
-        // After an error the file is opened anew, at the same frame.
-        let mut frames = match (self.place_in(&segment), self.frames.take()) {
+        memory: &mut MemoryReservation,
+    ) -> io::Result<Option<ChangeItem>> {
+        let path = || segment.path(&self.log.0.dir);
+        // An error leaves `self.frames` empty, so the next call reopens the file at the same frame.
+        let mut frames = match (self.offset_in(&segment), self.frames.take()) {
             (Some(_), Some(frames)) => frames,
-            (place, _) => Frames::new(File::open(path())?, place.unwrap_or(HEADER_BYTES as u64)..segment.bytes),
+            (offset, _) => FrameReader::new(
+                File::open(path())?,
+                offset.unwrap_or(HEADER_BYTES as u64)..segment.bytes,
+            ),
         };
         frames.extend_to(segment.bytes);
-        let (start, mut index) = (frames.place(), 0);
+        let (start, mut index) = (frames.offset(), 0);
         let decoded = frames.read(|bytes| {
-            let mut group = ChangeGroup::decode_head(bytes)?;
+            let mut group = ChangeGroup::decode_header(bytes)?;
             index = group.index;
             if index > self.position {
                 decode_changes(&mut group, bytes, selection, memory)?;
@@ -181,22 +190,23 @@ impl ChangeReader {
         });
         let group = match decoded? {
             Some(Ok(group)) => group,
-            Some(Err(Undecoded::TooLarge)) => {
+            Some(Err(ChangeDecodeError::TooLarge)) => {
                 memory.set(0);
-                let text = format!(
-                    "those of entry {index} take more memory than this node has left for reads: leave out the values of their \
-                     rows, or give the node more memory"
+                let message = format!(
+                    "the changes of entry {index} exceed this node's available read memory; request the changes \
+                     without row values, or give the node more memory"
                 );
-                return Err(io::Error::new(ErrorKind::OutOfMemory, text));
+                return Err(io::Error::new(ErrorKind::OutOfMemory, message));
             }
-            Some(Err(Undecoded::Damaged)) | None => {
-                warn!(file = %path().display(), "row changes are damaged");
+            Some(Err(ChangeDecodeError::Corrupt)) | None => {
+                warn!(file = %path().display(), "change log segment is corrupt");
+                // Frame boundaries are unknown after a corrupt frame, so report the rest of the segment as a gap.
                 self.cursor = Some((segment, segment.bytes));
-                return Ok(Some(self.gap(segment.through)));
+                return Ok(Some(self.skip_to(segment.through)));
             }
         };
-        self.bytes_read += frames.place() - start;
-        (self.cursor, self.frames) = (Some((segment, frames.place())), Some(frames));
+        self.bytes_read += frames.offset() - start;
+        (self.cursor, self.frames) = (Some((segment, frames.offset())), Some(frames));
         if group.index <= self.position || group.index > segment.through {
             return Ok(None);
         }
@@ -204,25 +214,25 @@ impl ChangeReader {
             self.position = group.index;
         }
         let has_content = group.is_reset || !group.changes.is_empty();
-        Ok(has_content.then_some(Kept::Group(group)))
+        Ok(has_content.then_some(ChangeItem::Group(group)))
     }
 }
 
-/// Decodes the changes of `group`, and sets `memory` to what they and the output of `selection` take.
+/// Decodes the changes of `group`, and resizes `memory` to cover them and the output of `selection`.
 fn decode_changes(
     group: &mut ChangeGroup,
     bytes: &mut GroupBytes<'_>,
     selection: &impl ChangeSelection,
-    memory: &mut HeldMemory,
-) -> Result<(), Undecoded> {
+    memory: &mut MemoryReservation,
+) -> Result<(), ChangeDecodeError> {
     let mut total = 0_usize;
     let mut reserve = |bytes| {
         total = total.saturating_add(bytes);
         memory.try_set(total).is_ok()
     };
-    group.decode_changes(bytes, |table| selection.has_values(table), &mut reserve)?;
+    group.decode_changes(bytes, |table| selection.needs_values(table), &mut reserve)?;
     match reserve(selection.output_bytes(group)) {
         true => Ok(()),
-        false => Err(Undecoded::TooLarge),
+        false => Err(ChangeDecodeError::TooLarge),
     }
 }

@@ -1,11 +1,14 @@
-//! Sends the kept row changes to another node along with the database, and takes them over there.
+//! Sends change log segments to another node along with a snapshot, and imports them on the receiver.
+//!
+//! A node that installs a snapshot never applies the entries that the snapshot covers, so it cannot capture their
+//! changes. It copies the sender's segments instead:
 //!
 //! ```text
-//!  DATA_DIR/cdc/812.changes ──► pieces ──► db/8/812.changes, beside the new database ──► cdc/812.changes
-//!                                                            └─ once that is the current one, or at the next start
+//!  DATA_DIR/cdc/812.changes ──► chunks ──► db/8/812.changes, next to the new database ──► cdc/812.changes
+//!                                                            └─ moved when that database is current, or at startup
 //! ```
 //!
-//! Invariant: a database is never given up because of its changes. What is missing of them shows as a gap.
+//! Invariant: a failure to transfer changes never fails the snapshot. Missing changes appear as a gap.
 
 use std::collections::VecDeque;
 use std::fs::{self, File};
@@ -18,62 +21,66 @@ use prost::Message;
 use tracing::warn;
 
 use crate::apply::Applier;
-use crate::apply::changes::{ChangeWriter, EXTENSION, FOLDER, find_segments};
+use crate::apply::changes::{CHANGES_DIR, ChangeWriter, SEGMENT_FILE_EXTENSION, recover_segments};
 
-/// A piece of a file, on its way to another node.
+/// A chunk of a segment file in a snapshot transfer.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct ChangesPiece {
-    /// The entry after which the file begins.
+pub(crate) struct ChangesChunk {
+    /// The index that precedes the segment's first entry. Identifies the file.
     #[prost(uint64, tag = "1")]
     pub after: u64,
-    /// Offset of the piece within the file.
+    /// Offset of the chunk within the file.
     #[prost(uint64, tag = "2")]
     pub offset: u64,
     #[prost(bytes = "bytes", tag = "3")]
     pub bytes: Bytes,
 }
 
-/// Returns the folder of the row changes, beside `databases`, the folder of all databases.
-pub(crate) fn folder_beside(databases: &Path) -> PathBuf {
-    databases.with_file_name(FOLDER)
+/// Returns the change log directory, which is a sibling of the `databases` directory.
+pub(crate) fn changes_dir(databases: &Path) -> PathBuf {
+    databases.with_file_name(CHANGES_DIR)
 }
 
-/// Returns the path in `folder` of the file that begins after entry `after`.
-pub(super) fn path_in(folder: &Path, after: u64) -> PathBuf {
-    folder.join(format!("{after:020}.{EXTENSION}"))
+/// Returns the path of the segment in `dir` that starts after index `after`.
+pub(super) fn segment_path(dir: &Path, after: u64) -> PathBuf {
+    dir.join(format!("{after:020}.{SEGMENT_FILE_EXTENSION}"))
 }
 
-/// Lists the files of changes in `folder` in their order, each with the entry after which it begins.
-pub(super) fn list(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
+/// Lists the segment files in `dir` in log order. Each path is paired with the index that precedes the segment's first
+/// entry.
+pub(super) fn list_segments(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
     let mut files = Vec::new();
-    for found in fs::read_dir(folder)? {
+    for found in fs::read_dir(dir)? {
         let path = found?.path();
-        let is_ours = path.extension().is_some_and(|extension| extension == EXTENSION);
+        let is_segment = path
+            .extension()
+            .is_some_and(|extension| extension == SEGMENT_FILE_EXTENSION);
         let after = path.file_stem().and_then(|name| name.to_str()?.parse().ok());
-        files.extend(after.filter(|_| is_ours).map(|after| (after, path)));
+        files.extend(after.filter(|_| is_segment).map(|after| (after, path)));
     }
     files.sort();
     Ok(files)
 }
 
-/// Returns the entry after which the last file in `folder` begins; 0 if there is none. The files of another node take the
-/// place of this node's own from there on.
-pub(crate) fn last_begin(folder: &Path) -> u64 {
-    let files = list(folder).unwrap_or_default();
+/// Returns the index that precedes the first entry of the last segment in `dir`, or 0 if there are no segments.
+/// Segments that are later received from another node replace the local segments from that index on.
+pub(crate) fn last_segment_start(dir: &Path) -> u64 {
+    let files = list_segments(dir).unwrap_or_default();
     files.last().map_or(0, |(after, _)| *after)
 }
 
-/// The files that are sent to another node.
+/// Reads the segments that are sent to another node.
 pub(crate) struct OutgoingChanges {
     files: VecDeque<(u64, PathBuf)>,
-    /// The file that is being read, the entry after which it begins, and the place in it.
+    /// The file being read, the index that precedes its first entry, and the read offset.
     open: Option<(File, u64, u64)>,
 }
 
 impl OutgoingChanges {
-    /// Finds the files in `folder` with the changes after entry `from` and through entry `to`. The last one may hold more.
-    pub(crate) fn find(folder: &Path, from: u64, to: u64) -> Self {
-        let mut files = list(folder).unwrap_or_default();
+    /// Finds the segments in `dir` that cover the entries after `from`, up to and including `to`. The last segment may
+    /// contain later entries too.
+    pub(crate) fn find(dir: &Path, from: u64, to: u64) -> Self {
+        let mut files = list_segments(dir).unwrap_or_default();
         let first = files.iter().rposition(|(after, _)| *after <= from).unwrap_or(0);
         files.retain(|(after, _)| *after < to);
         Self {
@@ -82,103 +89,108 @@ impl OutgoingChanges {
         }
     }
 
-    /// Reads the next piece, of at most `bytes_max` bytes; `None` at the end. Leaves out what cannot be read.
-    pub(crate) fn next_piece(&mut self, bytes_max: usize) -> Option<ChangesPiece> {
+    /// Reads the next chunk of at most `bytes_max` bytes, or returns `None` at the end. Unreadable data is omitted.
+    pub(crate) fn next_chunk(&mut self, bytes_max: usize) -> Option<ChangesChunk> {
         loop {
             if let Some((file, after, offset)) = &mut self.open {
                 let mut bytes = vec![0; bytes_max];
                 let read = file.read_at(&mut bytes, *offset).unwrap_or_else(|error| {
-                    warn!(%error, "a file of row changes is not sent whole");
+                    warn!(%error, "could not read change log segment; the node that receives the snapshot will have a gap in \
+                         its change feed");
                     0
                 });
                 if read > 0 {
                     bytes.truncate(read);
-                    let piece = ChangesPiece {
+                    let chunk = ChangesChunk {
                         after: *after,
                         offset: *offset,
                         bytes: bytes.into(),
                     };
                     *offset += read as u64;
-                    return Some(piece);
+                    return Some(chunk);
                 }
             }
             let (after, path) = self.files.pop_front()?;
-            // One that has just been removed, since it was too old, is missing on both nodes.
+            // If the file cannot be opened, e.g. because retention has just deleted it, skip the segment. The receiver
+            // sees a gap.
             self.open = File::open(path).ok().map(|file| (file, after, 0));
         }
     }
 }
 
-/// The files that come with a database, until that is the current one.
+/// Stores received segments next to the received database until that database becomes current.
 pub(crate) struct IncomingChanges {
-    /// The folder of the database.
-    folder: PathBuf,
-    /// The file that is being written, and the entry after which it begins.
+    /// The directory of the received database.
+    dir: PathBuf,
+    /// The index that precedes the first entry of the file being written, and the file itself.
     open: Option<(u64, File)>,
     has_failed: bool,
 }
 
 impl IncomingChanges {
-    /// Prepares to write files to `folder`.
-    pub(crate) fn new(folder: &Path) -> Self {
+    /// Creates a receiver that writes to `dir`.
+    pub(crate) fn new(dir: &Path) -> Self {
         Self {
-            folder: folder.to_owned(),
+            dir: dir.to_owned(),
             open: None,
             has_failed: false,
         }
     }
 
-    /// Writes a piece. After a failure the rest is left out.
-    pub(crate) fn write(&mut self, piece: &ChangesPiece) {
+    /// Writes a chunk. After an error, all further chunks are ignored.
+    pub(crate) fn write(&mut self, chunk: &ChangesChunk) {
         if !self.has_failed
-            && let Err(error) = self.try_write(piece)
+            && let Err(error) = self.try_write(chunk)
         {
-            warn!(%error, "the row changes of another node are not kept: the stream of changes has a gap there");
+            warn!(%error, "could not store row changes from another node; the change feed will have a gap");
             self.has_failed = true;
         }
     }
 
-    fn try_write(&mut self, piece: &ChangesPiece) -> io::Result<()> {
+    fn try_write(&mut self, chunk: &ChangesChunk) -> io::Result<()> {
         let file = match &mut self.open {
-            Some((after, file)) if *after == piece.after => file,
+            Some((after, file)) if *after == chunk.after => file,
             open => {
                 &mut open
-                    .insert((piece.after, File::create(path_in(&self.folder, piece.after))?))
+                    .insert((chunk.after, File::create(segment_path(&self.dir, chunk.after))?))
                     .1
             }
         };
-        file.write_all_at(&piece.bytes, piece.offset)
+        file.write_all_at(&chunk.bytes, chunk.offset)
     }
 }
 
 impl ChangeWriter {
-    /// Takes over the files in `folder`, which came with a database that holds everything through entry `applied`. They
-    /// take the place of this node's own from where they begin.
-    fn take_over(&mut self, folder: &Path, applied: u64) -> io::Result<()> {
-        let received = find_segments(folder, applied)?;
+    /// Moves the received segments from `dir` into the change log. They replace all local segments that start at or
+    /// after the first received segment. `applied` is the applied index of the database that was received with the
+    /// segments.
+    fn import_segments(&mut self, dir: &Path, applied: u64) -> io::Result<()> {
+        let received = recover_segments(dir, applied)?;
         let Some(begin) = received.front().map(|first| first.after) else {
             return Ok(());
         };
-        self.takeovers += 1;
-        let home = &self.log.0.folder;
-        fs::create_dir_all(home)?;
+        self.import_count += 1;
+        let log_dir = &self.log.0.dir;
+        fs::create_dir_all(log_dir)?;
         {
             let mut segments = self.log.0.segments.lock();
-            while let Some(own) = segments.pop_back_if(|own| own.after >= begin) {
-                fs::remove_file(own.path(home))?;
+            while let Some(local) = segments.pop_back_if(|local| local.after >= begin) {
+                fs::remove_file(local.path(log_dir))?;
             }
             if let Some(last) = segments.back_mut() {
                 last.through = last.through.min(begin);
             }
             for mut segment in received {
                 let last = segments.back().copied();
-                let path = segment.path(folder);
+                let path = segment.path(dir);
+                // The header refers to the preceding segment on the sender. Rewrite the header to refer to the
+                // preceding segment on this node.
                 segment.groups_before = last.map_or(0, |last| last.groups_before + last.groups);
-                segment.takeover = self.takeovers;
+                segment.import_count = self.import_count;
                 let file = File::options().write(true).open(&path)?;
-                file.write_all_at(&segment.header(last.as_ref()), 0)?;
+                file.write_all_at(&segment.encode_header(last.as_ref()), 0)?;
                 file.sync_data()?;
-                fs::rename(path, segment.path(home))?;
+                fs::rename(path, segment.path(log_dir))?;
                 segments.push_back(segment);
             }
         }
@@ -188,25 +200,25 @@ impl ChangeWriter {
 }
 
 impl Applier {
-    /// Takes over the row changes that came with the current database, if another node has sent it. Must be called whenever
-    /// a database was opened that this node has not written alone.
-    pub(crate) fn take_over_changes(&mut self) {
+    /// Imports the row changes that arrived with the current database, if it came from another node. Must be called
+    /// after opening any database that another node may have written.
+    pub(crate) fn import_changes(&mut self) {
         let (Some(changes), Some(open)) = (&mut self.changes, &self.open) else {
             return;
         };
         let committed = open.writer.committed();
         let applied = committed.applied.map_or(0, |at| at.index);
-        let Some(folder) = open.writer.path().parent() else {
+        let Some(dir) = open.writer.path().parent() else {
             return;
         };
-        // The transaction before may have been cut short.
+        // Discard the uncommitted frames of any transaction that was interrupted on the previous database.
         changes.flush();
-        changes.undo();
-        if let Err(error) = changes.take_over(folder, applied) {
-            warn!(%error, "the row changes of another node are not kept: the stream of changes has a gap there");
-            // The next ones go to another file.
+        changes.rollback();
+        if let Err(error) = changes.import_segments(dir, applied) {
+            warn!(%error, "could not import row changes from another node; the change feed will have a gap");
+            // Make the next write start a new segment.
             changes.file = None;
         }
-        self.resume_changes();
+        self.resume_change_log();
     }
 }

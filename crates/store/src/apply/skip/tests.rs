@@ -1,4 +1,4 @@
-//! Tests which entries are held back, and for how long.
+//! Tests that an entry stays blocked for as long as a request to skip it may still be committed.
 
 use std::sync::Arc;
 
@@ -8,16 +8,20 @@ use tokio::sync::oneshot;
 use super::Skips;
 
 #[tokio::test]
-async fn an_entry_is_held_until_it_is_known_what_became_of_its_skip() {
+async fn entry_stays_blocked_after_caller_is_canceled_until_skip_is_decided() {
     let skips = Arc::<Skips>::default();
     let (decide, decided) = oneshot::channel::<()>();
-    let hold = skips.hold(3).expect("not applied yet");
-    let gave_up = hold.until(decided).now_or_never();
-    assert!(gave_up.is_none(), "nobody has decided");
+    let block = skips
+        .block(3)
+        .expect("entry 3 should be blockable, because it has not been applied");
+    let canceled = block.release_after(decided).now_or_never();
+    assert!(canceled.is_none(), "the skip is still pending");
     assert!(!skips.seal(3, |_| false), "the skip may still be committed");
 
-    decide.send(()).expect("somebody waits");
-    // What was decided is taken note of by a task of its own.
+    decide
+        .send(())
+        .expect("the skip request should still be waiting for the decision");
+    // A spawned task releases the block, so yield until it has run.
     while !skips.seal(3, |_| false) {
         tokio::task::yield_now().await;
     }

@@ -1,34 +1,34 @@
-//! Tests that the kept row changes are those of the applied entries, whatever happens in between.
+//! Tests that the change log matches the applied entries across rollbacks, restarts and crashes.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use command::changes::{Change, ChangeGroup, ChangeKind};
-use command::entry::{Action, SettingsChange};
+use command::entry::{CommandAction, SettingsChange};
 use command::request::{Cell, Value};
-use sqlite::limits::HeldMemory;
+use sqlite::limits::MemoryReservation;
 
-use super::{Entry, Fixture, action, entry, execute};
-use crate::apply::changes::reader::{ChangeSelection, Kept};
+use super::{Entry, Fixture, command_entry, make_execute_request, make_write_entry};
+use crate::apply::changes::reader::{ChangeItem, ChangeSelection};
 use crate::apply::changes::{ChangeLimits, ChangeLog};
 
-const LIMITS: ChangeLimits = ChangeLimits {
+const CHANGE_LIMITS: ChangeLimits = ChangeLimits {
     age_max: Duration::from_secs(3600),
     bytes_max: 0,
 };
 
-fn capture(is_on: bool) -> Action {
-    Action::Change(SettingsChange {
+fn make_capture_setting_action(is_on: bool) -> CommandAction {
+    CommandAction::ChangeSettings(SettingsChange {
         captures_changes: Some(is_on),
         ..SettingsChange::default()
     })
 }
 
-/// A selection of all changes with their values.
+/// Selects all changes, with column values.
 struct WithValues;
 
 impl ChangeSelection for WithValues {
-    fn has_values(&self, _: &str) -> bool {
+    fn needs_values(&self, _: &str) -> bool {
         true
     }
 
@@ -37,164 +37,173 @@ impl ChangeSelection for WithValues {
     }
 }
 
-/// An apply core that keeps its changes in `folder`.
-struct Capturing {
-    it: Fixture,
-    folder: PathBuf,
+/// An applier that writes its change log to `dir`.
+struct CaptureFixture {
+    inner: Fixture,
+    dir: PathBuf,
     log: ChangeLog,
     _dir: tempfile::TempDir,
 }
 
-impl Capturing {
+impl CaptureFixture {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let folder = dir.path().join("cdc");
-        let mut it = Fixture::new();
-        let log = open(&mut it, &folder);
+        let changes_dir = dir.path().join("cdc");
+        let mut fixture = Fixture::new();
+        let log = attach_change_log(&mut fixture, &changes_dir);
         let mut capturing = Self {
-            it,
-            folder,
+            inner: fixture,
+            dir: changes_dir,
             log,
             _dir: dir,
         };
-        capturing.apply(&[action(1, capture(true)), entry(2, execute(&["CREATE TABLE t(a)"]))]);
+        capturing.apply(&[
+            command_entry(1, make_capture_setting_action(true)),
+            make_write_entry(2, make_execute_request(&["CREATE TABLE t(a)"])),
+        ]);
         capturing
     }
 
     fn apply(&mut self, batch: &[Entry]) {
-        self.it.applier().apply(batch).unwrap();
+        self.inner.applier().apply(batch).unwrap();
     }
 
     fn reopen(&mut self) {
-        self.it.reopen();
-        self.log = open(&mut self.it, &self.folder);
+        self.inner.reopen();
+        self.log = attach_change_log(&mut self.inner, &self.dir);
     }
 
-    /// Returns what is kept after an entry, as text.
-    fn kept(&self, after: u64) -> Vec<String> {
+    /// Returns a summary of each change log item after index `after`.
+    fn items_after(&self, after: u64) -> Vec<String> {
         let mut reader = self.log.read_after(after);
-        let mut texts = Vec::new();
-        while let Some(kept) = reader.read_next(&WithValues, &mut HeldMemory::default()).unwrap() {
-            texts.push(match kept {
-                Kept::Gap { from, to } => format!("gap {from}-{to}"),
-                Kept::Group(group) if group.is_reset => format!("{} reset", group.index),
-                Kept::Group(group) => format!("{}:{}", group.index, group.changes.len()),
+        let mut summaries = Vec::new();
+        while let Some(item) = reader
+            .read_next(&WithValues, &mut MemoryReservation::default())
+            .unwrap()
+        {
+            summaries.push(match item {
+                ChangeItem::Gap { from, to } => format!("gap {from}-{to}"),
+                ChangeItem::Group(group) if group.is_reset => format!("{} reset", group.index),
+                ChangeItem::Group(group) => format!("{}:{}", group.index, group.changes.len()),
             });
         }
-        texts
+        summaries
     }
 }
 
-fn open(it: &mut Fixture, folder: &Path) -> ChangeLog {
-    let applied = it.applier().applied().position.map_or(0, |at| at.index);
-    let (log, writer) = ChangeLog::open(folder.to_owned(), LIMITS, applied, std::sync::Arc::default());
-    it.applier().keep_changes(writer);
+fn attach_change_log(fixture: &mut Fixture, dir: &Path) -> ChangeLog {
+    let applied = fixture.applier().applied().position.map_or(0, |at| at.index);
+    let (log, writer) = ChangeLog::open(dir.to_owned(), CHANGE_LIMITS, applied, std::sync::Arc::default());
+    fixture.applier().set_change_writer(writer);
     log
 }
 
-fn insert(index: u64, count: u32) -> Entry {
+fn make_insert_entry(index: u64, count: u32) -> Entry {
     let rows = vec!["(1)"; count as usize].join(",");
-    entry(index, execute(&[&format!("INSERT INTO t VALUES{rows}")]))
+    make_write_entry(index, make_execute_request(&[&format!("INSERT INTO t VALUES{rows}")]))
 }
 
 #[test]
 fn each_entry_has_its_own_group() {
-    let mut it = Capturing::new();
-    it.apply(&[
-        insert(3, 1),
-        insert(4, 2),
-        entry(5, execute(&["SELECT 1"])),
-        // Undone, which runs the batch again entry by entry.
-        entry(
+    let mut fixture = CaptureFixture::new();
+    fixture.apply(&[
+        make_insert_entry(3, 1),
+        make_insert_entry(4, 2),
+        make_write_entry(5, make_execute_request(&["SELECT 1"])),
+        // This entry rolls back the batch, which is then reapplied entry by entry.
+        make_write_entry(
             6,
-            execute(&["INSERT INTO t VALUES(9)", "INSERT OR ROLLBACK INTO nowhere VALUES(1)"]),
+            make_execute_request(&["INSERT INTO t VALUES(9)", "INSERT OR ROLLBACK INTO nowhere VALUES(1)"]),
         ),
-        insert(7, 3),
+        make_insert_entry(7, 3),
     ]);
-    assert_eq!(it.kept(0), ["gap 1-1", "2:1", "3:1", "4:2", "7:3"]);
-    assert_eq!(it.kept(3), ["4:2", "7:3"]);
-    assert_eq!(it.kept(7), [""; 0]);
-    assert_eq!(it.log.count_after(3).unwrap(), 2);
+    assert_eq!(fixture.items_after(0), ["gap 1-1", "2:1", "3:1", "4:2", "7:3"]);
+    assert_eq!(fixture.items_after(3), ["4:2", "7:3"]);
+    assert_eq!(fixture.items_after(7), [""; 0]);
+    assert_eq!(fixture.log.count_after(3).unwrap(), 2);
 }
 
 #[test]
-fn changes_survive_a_restart_and_end_with_the_applied_entry() {
-    let mut it = Capturing::new();
-    it.apply(&[insert(3, 1), insert(4, 1)]);
-    it.reopen();
-    assert_eq!(it.kept(2), ["3:1", "4:1"]);
-    // A crash after the changes were written, and before their transaction was.
-    let file = std::fs::read_dir(&it.folder).unwrap().next().unwrap().unwrap().path();
-    let whole = std::fs::read(&file).unwrap();
-    it.apply(&[insert(5, 2)]);
+fn restart_keeps_changes_up_to_the_applied_index() {
+    let mut fixture = CaptureFixture::new();
+    fixture.apply(&[make_insert_entry(3, 1), make_insert_entry(4, 1)]);
+    fixture.reopen();
+    assert_eq!(fixture.items_after(2), ["3:1", "4:1"]);
+    // Simulate a crash after the changes were written but before their transaction committed.
+    let file = std::fs::read_dir(&fixture.dir).unwrap().next().unwrap().unwrap().path();
+    let original = std::fs::read(&file).unwrap();
+    fixture.apply(&[make_insert_entry(5, 2)]);
     let longer = std::fs::read(&file).unwrap();
-    assert!(longer.len() > whole.len());
-    let (log, _writer) = ChangeLog::open(it.folder.clone(), LIMITS, 4, std::sync::Arc::default());
-    assert_eq!(log.through(), 4);
-    assert_eq!(std::fs::read(&file).unwrap(), whole);
-    // A crash that took the last changes, but not the transaction.
-    std::fs::write(&file, &whole).unwrap();
-    it.reopen();
-    it.apply(&[insert(6, 1)]);
-    assert_eq!(it.kept(2), ["3:1", "4:1", "gap 5-5", "6:1"]);
+    assert!(longer.len() > original.len());
+    let (log, _writer) = ChangeLog::open(fixture.dir.clone(), CHANGE_LIMITS, 4, std::sync::Arc::default());
+    assert_eq!(log.last_index(), 4);
+    assert_eq!(std::fs::read(&file).unwrap(), original);
+    // Simulate a crash that loses the last changes but not their transaction.
+    std::fs::write(&file, &original).unwrap();
+    fixture.reopen();
+    fixture.apply(&[make_insert_entry(6, 1)]);
+    assert_eq!(fixture.items_after(2), ["3:1", "4:1", "gap 5-5", "6:1"]);
 }
 
 #[test]
-fn what_was_not_captured_is_a_gap() {
-    let mut it = Capturing::new();
-    it.apply(&[
-        insert(3, 1),
-        action(4, capture(false)),
-        insert(5, 1),
-        action(6, capture(true)),
-        insert(7, 1),
+fn uncaptured_entries_appear_as_a_gap() {
+    let mut fixture = CaptureFixture::new();
+    fixture.apply(&[
+        make_insert_entry(3, 1),
+        command_entry(4, make_capture_setting_action(false)),
+        make_insert_entry(5, 1),
+        command_entry(6, make_capture_setting_action(true)),
+        make_insert_entry(7, 1),
     ]);
-    assert_eq!(it.kept(2), ["3:1", "gap 5-6", "7:1"]);
-    it.reopen();
-    assert_eq!(it.kept(2), ["3:1", "gap 5-6", "7:1"]);
-    // The oldest file makes room for writes.
-    assert!(it.log.make_room());
-    assert_eq!(it.kept(2), ["gap 3-6", "7:1"]);
-    assert!(!it.log.make_room());
+    assert_eq!(fixture.items_after(2), ["3:1", "gap 5-6", "7:1"]);
+    fixture.reopen();
+    assert_eq!(fixture.items_after(2), ["3:1", "gap 5-6", "7:1"]);
+    // Freeing disk space deletes the oldest segment.
+    assert!(fixture.log.delete_oldest_segment());
+    assert_eq!(fixture.items_after(2), ["gap 3-6", "7:1"]);
+    assert!(!fixture.log.delete_oldest_segment());
 }
 
 #[test]
-fn a_file_that_cannot_be_read_stays_and_is_a_gap() {
-    let mut it = Capturing::new();
-    it.apply(&[insert(3, 1)]);
-    let path = std::fs::read_dir(&it.folder).unwrap().next().unwrap().unwrap().path();
+fn unreadable_segment_is_kept_and_appears_as_a_gap() {
+    let mut fixture = CaptureFixture::new();
+    fixture.apply(&[make_insert_entry(3, 1)]);
+    let path = std::fs::read_dir(&fixture.dir).unwrap().next().unwrap().unwrap().path();
     let mut newer = std::fs::read(&path).unwrap();
     newer[..8].copy_from_slice(b"QLCHANG9");
     std::fs::write(&path, &newer).unwrap();
-    it.reopen();
-    it.apply(&[insert(4, 1)]);
-    assert_eq!(it.kept(0), ["gap 1-3", "4:1"]);
+    fixture.reopen();
+    fixture.apply(&[make_insert_entry(4, 1)]);
+    assert_eq!(fixture.items_after(0), ["gap 1-3", "4:1"]);
     assert_eq!(std::fs::read(&path).unwrap(), newer);
 }
 
 #[test]
-fn a_delete_near_its_budget_ends_alike_on_all_replicas() {
+fn delete_near_step_budget_has_same_result_after_restarts() {
     let rows = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<20000) INSERT INTO t SELECT i FROM n";
     let delete = |index| {
-        let mut write = execute(&["DELETE FROM t"]);
-        // More than it takes to empty the table at once, and less than row by row.
+        let mut write = make_execute_request(&["DELETE FROM t"]);
+        // This budget is enough for SQLite's truncate optimization, but not for deleting row by row, which change
+        // capture requires.
         write.steps_max = 20_000;
-        entry(index, write)
+        make_write_entry(index, write)
     };
-    let mut entries = vec![entry(1, execute(&["CREATE TABLE t(a)"]))];
+    let mut entries = vec![make_write_entry(1, make_execute_request(&["CREATE TABLE t(a)"]))];
     for round in 0..4 {
         let first = 2 + round * 3;
-        entries.push(action(first, capture(round % 2 == 0)));
-        entries.push(entry(first + 1, execute(&[rows])));
+        entries.push(command_entry(first, make_capture_setting_action(round % 2 == 0)));
+        entries.push(make_write_entry(first + 1, make_execute_request(&[rows])));
         entries.push(delete(first + 2));
     }
-    let failures = |it: &mut Fixture, batch: &[Entry]| {
-        let replies = it.applier().apply(batch).unwrap();
-        let errors = replies.iter().map(|reply| super::error_of(reply).map(str::to_owned));
+    let failures = |fixture: &mut Fixture, batch: &[Entry]| {
+        let replies = fixture.applier().apply(batch).unwrap();
+        let errors = replies
+            .iter()
+            .map(|reply| super::first_statement_error(reply).map(str::to_owned));
         errors.collect::<Vec<_>>()
     };
-    let mut together = Fixture::new();
-    let expected = failures(&mut together, &entries);
+    let mut batched = Fixture::new();
+    let expected = failures(&mut batched, &entries);
     let stopped = Some("execute timeout".to_owned());
     assert_eq!((&expected[3], &expected[6]), (&stopped, &None));
     let mut restarted = Fixture::new();
@@ -202,13 +211,13 @@ fn a_delete_near_its_budget_ends_alike_on_all_replicas() {
         assert_eq!(&failures(&mut restarted, std::slice::from_ref(entry))[0], expected);
         restarted.reopen();
     }
-    assert_eq!(restarted.content(), together.content());
+    assert_eq!(restarted.content_hash(), batched.content_hash());
 }
 
 #[test]
-fn a_copy_that_is_built_from_the_changes_equals_the_database() {
-    let mut it = Capturing::new();
-    let rounds = [
+fn replaying_the_changes_reproduces_the_database() {
+    let mut fixture = CaptureFixture::new();
+    let statements = [
         "INSERT INTO t VALUES(1),(2),(3)",
         "CREATE TABLE u(id INTEGER PRIMARY KEY, a TEXT UNIQUE, r REAL, t REFERENCES t(a))",
         "CREATE TABLE k(a TEXT, b, PRIMARY KEY(a, b)) WITHOUT ROWID",
@@ -228,19 +237,27 @@ fn a_copy_that_is_built_from_the_changes_equals_the_database() {
         "CREATE TABLE t(b, a)",
         "INSERT INTO t VALUES(1, 2)",
     ];
-    for (place, sql) in rounds.iter().enumerate() {
-        let mut write = execute(&[sql]);
+    for (i, sql) in statements.iter().enumerate() {
+        let mut write = make_execute_request(&[sql]);
         write.atomic = false;
-        it.apply(&[entry(3 + place as u64, write)]);
-        if place % 5 == 0 {
-            it.reopen();
+        fixture.apply(&[make_write_entry(3 + i as u64, write)]);
+        if i % 5 == 0 {
+            fixture.reopen();
         }
     }
     let copy = rusqlite::Connection::open_in_memory().unwrap();
-    let mut reader = it.log.read_after(1);
-    while let Some(kept) = reader.read_next(&WithValues, &mut HeldMemory::default()).unwrap() {
-        let Kept::Group(group) = kept else { panic!("{kept:?}") };
-        group.changes.iter().for_each(|change| replay(&copy, &group, change));
+    let mut reader = fixture.log.read_after(1);
+    while let Some(item) = reader
+        .read_next(&WithValues, &mut MemoryReservation::default())
+        .unwrap()
+    {
+        let ChangeItem::Group(group) = item else {
+            panic!("{item:?}")
+        };
+        group
+            .changes
+            .iter()
+            .for_each(|change| replay_change(&copy, &group, change));
     }
     for table in ["t", "u", "k"] {
         let sql =
@@ -252,12 +269,17 @@ fn a_copy_that_is_built_from_the_changes_equals_the_database() {
         };
         let sql = sql.replace("{}", columns);
         let copied: Option<String> = copy.query_row(&sql, [], |row| row.get(0)).unwrap();
-        assert_eq!(copied.unwrap_or("NULL".to_owned()), it.it.ask(&sql), "{table}");
+        assert_eq!(
+            copied.unwrap_or("NULL".to_owned()),
+            fixture.inner.query_value(&sql),
+            "{table}"
+        );
     }
 }
 
-/// Makes a change in a copy, as a consumer of the change feed does. Triggers have run already.
-fn replay(copy: &rusqlite::Connection, group: &ChangeGroup, change: &Change) {
+/// Applies a change to a copy of the database, as a change feed consumer would. Triggers are omitted, because their
+/// effects are already in the stream.
+fn replay_change(copy: &rusqlite::Connection, group: &ChangeGroup, change: &Change) {
     if change.kind() == ChangeKind::Schema {
         if !change.sql.starts_with("CREATE TRIGGER") {
             copy.execute_batch(&change.sql).unwrap();
@@ -300,12 +322,12 @@ fn replay(copy: &rusqlite::Connection, group: &ChangeGroup, change: &Change) {
     }
     if change.kind() != ChangeKind::Delete {
         let (names, mut after) = (table.columns.join(","), values(&change.after));
-        let marks = vec!["?"; after.len()].join(",");
+        let placeholders = vec!["?"; after.len()].join(",");
         let sql = match change.new_row_id {
-            0 => format!("INSERT INTO {}({names}) VALUES({marks})", table.name),
+            0 => format!("INSERT INTO {}({names}) VALUES({placeholders})", table.name),
             row_id => {
                 after.push(rusqlite::types::Value::Integer(row_id));
-                format!("INSERT INTO {}({names},rowid) VALUES({marks},?)", table.name)
+                format!("INSERT INTO {}({names},rowid) VALUES({placeholders},?)", table.name)
             }
         };
         copy.execute(&sql, rusqlite::params_from_iter(after)).unwrap();

@@ -1,87 +1,93 @@
-//! Tests how much checkpoints write while a reader holds them up.
+//! Tests how the WAL is fsynced while a reader blocks checkpoints.
 
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use sqlite::disk::{self, Action, FileFaults};
-use sqlite::{Cancel, Content, SnapshotLimits};
+use sqlite::disk::{self, FaultAction, FileFaults};
+use sqlite::{ContentSnapshot, QueryCancelToken, SnapshotLimits};
 
 use super::Fixture;
 
-const START_FRAMES: u32 = 1024;
+const THRESHOLD_FRAMES: u32 = 1024;
 const FRAME_BYTES: u64 = 4096 + 24;
 
-/// Bytes of a WAL that wait for their flush.
+/// Counts WAL writes and fsyncs, and tracks the number of unsynced bytes.
 #[derive(Default)]
-struct Waiting {
-    now: AtomicU64,
-    most: AtomicU64,
+struct WalCounters {
+    unsynced: AtomicU64,
+    unsynced_max: AtomicU64,
     written: AtomicU64,
-    flushes: AtomicU64,
+    syncs: AtomicU64,
 }
 
-impl FileFaults for Waiting {
-    fn on_write(&self, path: &Path, _: u64, data: &[u8]) -> Action {
+impl FileFaults for WalCounters {
+    fn on_write(&self, path: &Path, _: u64, data: &[u8]) -> FaultAction {
         if path.to_string_lossy().ends_with("-wal") {
             let length = data.len() as u64;
             self.written.fetch_add(length, Ordering::Relaxed);
-            let now = self.now.fetch_add(length, Ordering::Relaxed) + length;
-            self.most.fetch_max(now, Ordering::Relaxed);
+            let unsynced = self.unsynced.fetch_add(length, Ordering::Relaxed) + length;
+            self.unsynced_max.fetch_max(unsynced, Ordering::Relaxed);
         }
-        Action::Proceed
+        FaultAction::Proceed
     }
 
-    fn on_sync(&self, path: &Path) -> Action {
+    fn on_sync(&self, path: &Path) -> FaultAction {
         if path.to_string_lossy().ends_with("-wal") {
-            self.now.store(0, Ordering::Relaxed);
-            self.flushes.fetch_add(1, Ordering::Relaxed);
+            self.unsynced.store(0, Ordering::Relaxed);
+            self.syncs.fetch_add(1, Ordering::Relaxed);
         }
-        Action::Proceed
+        FaultAction::Proceed
     }
 }
 
-/// While a reader needs the WAL it is flushed in steps, none for nothing: what the checkpoint after it finds to flush
-/// is bounded, however long the reader has stayed.
+/// While a reader pins the WAL, the WAL is fsynced periodically but not excessively. This bounds the data that the next
+/// checkpoint has to fsync, no matter how long the reader keeps its snapshot open.
 #[test]
-fn a_wal_that_a_reader_needs_is_flushed_as_it_grows() {
-    for beside in [false, true] {
+fn pinned_wal_is_synced_as_it_grows() {
+    for in_background in [false, true] {
         let mut fixture = Fixture::new();
-        let waiting = Arc::new(Waiting::default());
-        let folder = fixture.home.current().home().to_owned();
-        disk::install(&folder, waiting.clone());
+        let counters = Arc::new(WalCounters::default());
+        let dir = fixture.generations.current().db_dir().to_owned();
+        disk::install_faults(&dir, counters.clone());
         fixture.reopen();
-        fixture.applier().checkpoint_at(START_FRAMES);
-        fixture.applier().backfill_beside = beside;
+        fixture.applier().set_checkpoint_threshold(THRESHOLD_FRAMES);
+        fixture.applier().checkpoints_in_background = in_background;
         fixture.execute("CREATE TABLE t(a INTEGER PRIMARY KEY, b)");
-        let bounds = SnapshotLimits {
+        let limits = SnapshotLimits {
             age_max: Duration::from_secs(600),
-            cancel: Cancel::new(),
+            cancel: QueryCancelToken::new(),
         };
-        let reader = Content::pin(fixture.home.current(), &fixture.options, Arc::new(Instant::now), bounds).unwrap();
+        let reader = ContentSnapshot::pin(
+            fixture.generations.current(),
+            &fixture.options,
+            Arc::new(Instant::now),
+            limits,
+        )
+        .unwrap();
 
         for _ in 0..2500 {
             fixture.execute("INSERT INTO t(b) VALUES(zeroblob(3000))");
-            fixture.applier().maintain().unwrap();
-            // As long as the next batch takes, and no longer.
-            fixture.applier().as_open_mut().checkpoints.wait();
+            fixture.applier().advance_checkpoint().unwrap();
+            // Let a background backfill finish before the next batch.
+            fixture.applier().database_mut().checkpoints.wait_for_backfill();
         }
 
-        let frames = waiting.written.load(Ordering::Relaxed) / FRAME_BYTES;
-        let (most, flushes) = (
-            waiting.most.load(Ordering::Relaxed),
-            waiting.flushes.load(Ordering::Relaxed),
+        let frames = counters.written.load(Ordering::Relaxed) / FRAME_BYTES;
+        let (unsynced_max, syncs) = (
+            counters.unsynced_max.load(Ordering::Relaxed),
+            counters.syncs.load(Ordering::Relaxed),
         );
         assert!(
-            most < u64::from(2 * START_FRAMES) * FRAME_BYTES,
-            "{most} bytes of {frames} frames waited"
+            unsynced_max < u64::from(2 * THRESHOLD_FRAMES) * FRAME_BYTES,
+            "{unsynced_max} bytes were unsynced, with {frames} frames written"
         );
         assert!(
-            flushes < frames / u64::from(START_FRAMES / 4),
-            "{flushes} flushes of {frames} frames"
+            syncs < frames / u64::from(THRESHOLD_FRAMES / 4),
+            "{syncs} fsyncs for {frames} frames"
         );
         drop(reader);
-        disk::remove(&folder);
+        disk::remove_faults(&dir);
     }
 }

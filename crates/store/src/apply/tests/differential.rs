@@ -1,22 +1,23 @@
-//! Tests that the same entries give the same content, replies and effects under other batches, restarts and
-//! connections.
+//! Differential tests: the same entries must produce the same content, replies and effect hashes, regardless of batch
+//! boundaries, restarts and connections.
 //!
-//! The entries are drawn from a seed: every feature whose result could depend on what came before on the connection
-//! rather than in the log. Each seed is applied entry by entry, and then a few times in random batches with restarts.
+//! The entries are generated from a seed. They exercise the features whose results could depend on the connection's
+//! history rather than on the log. Each script is applied entry by entry as a reference, and then in random batches
+//! with restarts.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
-use command::request::{ClientKey, KeyOrigin, Kind, WriteRequest};
-use sqlite::{Limits, Options};
+use command::request::{ClientKey, KeyOrigin, RequestKind, WriteRequest};
+use sqlite::{DatabaseOptions, SqlLimits};
 
-use super::{Agreed, Entry, Fixture, entry, keyed, request, timeless};
+use super::{Entry, Fixture, ReplicaState, make_write_entry, make_write_request, with_key, without_timings};
 use crate::apply::thread::InlineApplyPolicy;
 
 const SEEDS: RangeInclusive<u64> = 1..=16;
-const ENTRIES: usize = 160;
+const RANDOM_ENTRIES_PER_SCRIPT: usize = 160;
 
 const SCHEMA: &[&str] = &[
     "CREATE TABLE a(id INTEGER PRIMARY KEY AUTOINCREMENT, at DEFAULT CURRENT_TIMESTAMP, r DEFAULT (random()), v)",
@@ -38,8 +39,8 @@ const SCHEMA: &[&str] = &[
     "CREATE INDEX ai ON a(v)",
 ];
 
-/// `?` stands for a small random number, a new one each time.
-const WRITES: &[&str] = &[
+/// Statement templates. Each `?` is replaced with a new small random number.
+const STATEMENT_TEMPLATES: &[&str] = &[
     "INSERT INTO a(v) VALUES(?)",
     "INSERT INTO a(v) VALUES(datetime('now','localtime')), (randomblob(3)), (random()%?)",
     "INSERT INTO a(v) SELECT last_insert_rowid() + changes() * 1000 + total_changes()",
@@ -68,7 +69,8 @@ const WRITES: &[&str] = &[
     "SELECT changes(), total_changes(), last_insert_rowid()",
     "SELECT group_concat(id) FROM r WHERE x1>?",
     "WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s LIMIT ?00) INSERT INTO a(v) SELECT x FROM s",
-    // Into a table whose triggers write to no virtual table: a write that does has no budget, and would not end.
+    // The target table must have no triggers that write to a virtual table. Such a write has no step budget, so this
+    // endless statement would never finish.
     "WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s) INSERT INTO log SELECT x, x, x FROM s",
     "WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s LIMIT ?0000) SELECT max(x) FROM s",
     "UPDATE a SET v=v+1 WHERE v BETWEEN ? AND ?0",
@@ -118,40 +120,40 @@ const WRITES: &[&str] = &[
     "COMMIT",
 ];
 
-fn draw(random: &mut ChaCha8Rng, below: usize) -> usize {
-    (random.next_u32() as usize) % below
+fn random_below(rng: &mut ChaCha8Rng, below: usize) -> usize {
+    (rng.next_u32() as usize) % below
 }
 
-fn text(random: &mut ChaCha8Rng) -> String {
-    let template = WRITES[draw(random, WRITES.len())];
-    let mut text = String::new();
-    for (place, piece) in template.split('?').enumerate() {
-        if place > 0 {
-            text += &(1 + draw(random, 15)).to_string();
+fn random_sql(rng: &mut ChaCha8Rng) -> String {
+    let template = STATEMENT_TEMPLATES[random_below(rng, STATEMENT_TEMPLATES.len())];
+    let mut sql = String::new();
+    for (i, part) in template.split('?').enumerate() {
+        if i > 0 {
+            sql += &(1 + random_below(rng, 15)).to_string();
         }
-        text += piece;
+        sql += part;
     }
-    text
+    sql
 }
 
-fn write(random: &mut ChaCha8Rng) -> WriteRequest {
-    let texts: Vec<String> = match draw(random, 4) {
-        0 => (0..2 + draw(random, 4)).map(|_| text(random)).collect(),
-        _ => vec![text(random)],
+fn random_write(rng: &mut ChaCha8Rng) -> WriteRequest {
+    let statements: Vec<String> = match random_below(rng, 4) {
+        0 => (0..2 + random_below(rng, 4)).map(|_| random_sql(rng)).collect(),
+        _ => vec![random_sql(rng)],
     };
-    let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
-    let kind = if draw(random, 2) == 0 {
-        Kind::Execute
+    let statements: Vec<&str> = statements.iter().map(String::as_str).collect();
+    let kind = if random_below(rng, 2) == 0 {
+        RequestKind::Execute
     } else {
-        Kind::Request
+        RequestKind::Request
     };
-    let mut write = request(kind, &texts);
-    write.atomic = draw(random, 2) == 0;
-    write.seed = random.next_u64();
-    write.clock_us += i64::from(random.next_u32());
-    if draw(random, 8) == 0 {
-        let key = format!("key {}", draw(random, 5));
-        write = keyed(
+    let mut write = make_write_request(kind, &statements);
+    write.atomic = random_below(rng, 2) == 0;
+    write.seed = rng.next_u64();
+    write.clock_us += i64::from(rng.next_u32());
+    if random_below(rng, 8) == 0 {
+        let key = format!("key {}", random_below(rng, 5));
+        write = with_key(
             write,
             KeyOrigin::Client(ClientKey {
                 key,
@@ -163,79 +165,90 @@ fn write(random: &mut ChaCha8Rng) -> WriteRequest {
     write
 }
 
-fn script(seed: u64) -> Vec<Entry> {
-    let mut random = ChaCha8Rng::seed_from_u64(seed);
-    let schema = SCHEMA.iter().map(|sql| request(Kind::Execute, &[sql]));
+fn generate_script(seed: u64) -> Vec<Entry> {
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    let schema = SCHEMA
+        .iter()
+        .map(|sql| make_write_request(RequestKind::Execute, &[sql]));
     let mut writes: Vec<WriteRequest> = schema.collect();
     if seed.is_multiple_of(3) {
-        // FTS4 does work at commit that depends on the transaction.
-        writes.push(request(Kind::Execute, &["CREATE VIRTUAL TABLE g USING fts4(body)"]));
-        writes.push(request(Kind::Execute, &["INSERT INTO g(g) VALUES('automerge=2')"]));
-        writes.push(request(
-            Kind::Execute,
+        // FTS4 does extra work at commit time, and that work depends on which entries share the transaction.
+        writes.push(make_write_request(
+            RequestKind::Execute,
+            &["CREATE VIRTUAL TABLE g USING fts4(body)"],
+        ));
+        writes.push(make_write_request(
+            RequestKind::Execute,
+            &["INSERT INTO g(g) VALUES('automerge=2')"],
+        ));
+        writes.push(make_write_request(
+            RequestKind::Execute,
             &["CREATE TRIGGER tg AFTER INSERT ON a BEGIN INSERT INTO g VALUES('g ' || new.id || ' ' || new.v); END"],
         ));
     }
-    writes.extend((0..ENTRIES).map(|_| write(&mut random)));
+    writes.extend((0..RANDOM_ENTRIES_PER_SCRIPT).map(|_| random_write(&mut rng)));
     let entries = writes.into_iter().enumerate();
-    entries.map(|(place, write)| entry(place as u64 + 1, write)).collect()
+    entries
+        .map(|(i, write)| make_write_entry(i as u64 + 1, write))
+        .collect()
 }
 
-fn options(seed: u64) -> Options {
-    Options {
+fn options_for_seed(seed: u64) -> DatabaseOptions {
+    DatabaseOptions {
         foreign_keys: seed.is_multiple_of(2),
-        limits: Limits {
+        limits: SqlLimits {
             steps_max: 60_000,
-            ..Limits::default()
+            ..SqlLimits::default()
         },
-        ..Options::default()
+        ..DatabaseOptions::default()
     }
 }
 
-/// Applies the script in batches of at most `batch_max`, with a restart before a batch now and then; small batches at
-/// once, or broken off somewhere and applied again.
-fn apply(entries: &[Entry], options: Options, plan: u64, batch_max: usize) -> Agreed {
-    let mut random = ChaCha8Rng::seed_from_u64(plan);
-    let mut it = Fixture::with(options);
+/// Applies `entries` in random batches of at most `batch_max` entries, with occasional restarts. `plan` seeds these
+/// choices. Small batches are first attempted inline, and some of those attempts are interrupted and reapplied. With a
+/// `batch_max` of 1, there are no restarts or inline attempts.
+fn apply_in_random_batches(entries: &[Entry], options: DatabaseOptions, plan: u64, batch_max: usize) -> ReplicaState {
+    let mut rng = ChaCha8Rng::seed_from_u64(plan);
+    let mut fixture = Fixture::with_options(options);
     let mut replies = BTreeMap::new();
     let mut effects = BTreeMap::new();
     let mut rest = entries;
     while !rest.is_empty() {
-        if batch_max > 1 && draw(&mut random, 4) == 0 {
-            it.reopen();
+        if batch_max > 1 && random_below(&mut rng, 4) == 0 {
+            fixture.reopen();
         }
-        if batch_max > 1 && draw(&mut random, 8) == 0 {
-            it.applier().make_durable().unwrap();
+        if batch_max > 1 && random_below(&mut rng, 8) == 0 {
+            fixture.applier().make_durable().unwrap();
         }
-        let (batch, later) = rest.split_at((1 + draw(&mut random, batch_max)).min(rest.len()));
-        let at_once = match batch_max > 1 {
+        let (batch, later) = rest.split_at((1 + random_below(&mut rng, batch_max)).min(rest.len()));
+        let inline = match batch_max > 1 {
             true => {
-                it.applier().set_inline_policy(InlineApplyPolicy::Scattered(plan));
-                it.applier().apply_at_once(batch).unwrap()
+                fixture.applier().set_inline_policy(InlineApplyPolicy::Random(plan));
+                fixture.applier().try_apply_inline(batch).unwrap()
             }
             false => None,
         };
-        let answered = at_once.unwrap_or_else(|| it.applier().apply(batch).unwrap());
-        assert_eq!(answered.len(), batch.len());
-        for (entry, reply) in batch.iter().zip(answered) {
-            replies.insert(entry.position.index, timeless(reply));
+        let batch_replies = inline.unwrap_or_else(|| fixture.applier().apply(batch).unwrap());
+        assert_eq!(batch_replies.len(), batch.len());
+        for (entry, reply) in batch.iter().zip(batch_replies) {
+            replies.insert(entry.position.index, without_timings(reply));
         }
-        let applied = it.applier().applied();
+        let applied = fixture.applier().applied();
         effects.insert(applied.position.map_or(0, |at| at.index), applied.effect);
         rest = later;
     }
-    Agreed {
-        content: it.content(),
+    ReplicaState {
+        content_hash: fixture.content_hash(),
         effects,
         replies,
     }
 }
 
-fn compare(seed: u64, batch_max: usize, plans: u64) {
-    let entries = script(seed);
-    let one_by_one = apply(&entries, options(seed), 0, 1);
-    for plan in 1..=plans {
-        let other = apply(&entries, options(seed), seed * 100 + plan, batch_max);
+fn assert_batching_is_unobservable(seed: u64, batch_max: usize, plan_count: u64) {
+    let entries = generate_script(seed);
+    let one_by_one = apply_in_random_batches(&entries, options_for_seed(seed), 0, 1);
+    for plan in 1..=plan_count {
+        let other = apply_in_random_batches(&entries, options_for_seed(seed), seed * 100 + plan, batch_max);
         for (index, reply) in &one_by_one.replies {
             assert_eq!(
                 reply,
@@ -250,43 +263,43 @@ fn compare(seed: u64, batch_max: usize, plans: u64) {
                 "seed {seed} plan {plan} entry {index} or before it"
             );
         }
-        assert_eq!(one_by_one.content, other.content, "seed {seed} plan {plan}");
+        assert_eq!(one_by_one.content_hash, other.content_hash, "seed {seed} plan {plan}");
     }
 }
 
 #[test]
-fn batches_and_restarts_do_not_show() {
+fn batching_and_restarts_do_not_change_results() {
     for seed in SEEDS {
-        compare(seed, 12, 2);
+        assert_batching_is_unobservable(seed, 12, 2);
     }
 }
 
 #[test]
-fn one_large_batch_does_not_show() {
+fn large_batches_do_not_change_results() {
     for seed in SEEDS.filter(|seed| seed.is_multiple_of(4)) {
-        compare(seed, ENTRIES, 1);
+        assert_batching_is_unobservable(seed, RANDOM_ENTRIES_PER_SCRIPT, 1);
     }
 }
 
 #[test]
-fn the_script_does_what_it_is_meant_to() {
+fn scripts_trigger_the_expected_errors() {
     let mut errors = Vec::new();
     for seed in SEEDS {
-        let entries = script(seed);
-        let replies = apply(&entries, options(seed), 0, 1).replies;
+        let entries = generate_script(seed);
+        let replies = apply_in_random_batches(&entries, options_for_seed(seed), 0, 1).replies;
         for (index, reply) in replies.range(..=SCHEMA.len() as u64) {
-            assert_eq!(super::error_of(reply), None, "entry {index}");
+            assert_eq!(super::first_statement_error(reply), None, "entry {index}");
         }
         for reply in replies.into_values() {
             errors.extend(reply.error.as_ref().map(|failure| failure.message.clone()));
-            errors.extend(super::error_of(&reply).map(str::to_owned));
+            errors.extend(super::first_statement_error(&reply).map(str::to_owned));
         }
     }
     for expected in [
         "thirteen",
         "fourteen",
         "FOREIGN KEY",
-        "virtual-machine steps",
+        "virtual machine steps",
         "UNIQUE",
         "no such table",
         "TEMP objects",
@@ -294,7 +307,7 @@ fn the_script_does_what_it_is_meant_to() {
         "cannot VACUUM",
         "BEGIN without COMMIT",
         "no transaction is active",
-        "rows of other tables",
+        "rows in other tables",
     ] {
         assert!(
             errors.iter().any(|error| error.contains(expected)),

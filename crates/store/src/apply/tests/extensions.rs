@@ -1,59 +1,62 @@
-//! Tests that each entry runs with the extensions that those before it put in force (D3).
+//! Tests that each entry runs with the extensions enabled by the entries before it (D3).
 
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
 
-use command::entry::{Action, Extension, ExtensionSet, Settings, SettingsChange};
+use command::entry::{ClusterSettings, CommandAction, ExtensionId, ExtensionSet, SettingsChange};
 
-use super::{Fixture, action, entry, error_of, execute};
+use super::{Fixture, command_entry, first_statement_error, make_execute_request, make_write_entry};
 
-const USES: &str = "INSERT INTO t VALUES(uuid())";
+const INSERT_UUID: &str = "INSERT INTO t VALUES(uuid())";
 
-fn built_in(name: &str) -> Extension {
-    Extension {
+fn built_in_extension(name: &str) -> ExtensionId {
+    ExtensionId {
         name: name.to_owned(),
         hashes: BTreeMap::new(),
     }
 }
 
-fn settings() -> Action {
-    Action::Settings(Settings {
+fn initial_settings_action() -> CommandAction {
+    CommandAction::Settings(ClusterSettings {
         sqlite: sqlite::version().to_owned(),
-        ..Settings::default()
+        ..ClusterSettings::default()
     })
 }
 
-fn change(extensions: Vec<Extension>) -> Action {
-    Action::Change(SettingsChange {
+fn set_extensions_action(extensions: Vec<ExtensionId>) -> CommandAction {
+    CommandAction::ChangeSettings(SettingsChange {
         extensions: Some(ExtensionSet { extensions }),
         ..SettingsChange::default()
     })
 }
 
 #[test]
-fn an_entry_has_the_extensions_of_those_before_it() {
-    let mut it = Fixture::new();
-    // One batch.
+fn entry_uses_the_extensions_enabled_before_it() {
+    let mut fixture = Fixture::new();
+    // All entries are in one batch.
     let batch = [
-        action(1, settings()),
-        entry(2, execute(&["CREATE TABLE t(a)"])),
-        entry(3, execute(&[USES])),
-        action(4, change(vec![built_in("uuid"), built_in("vec")])),
-        entry(5, execute(&[USES])),
-        entry(
+        command_entry(1, initial_settings_action()),
+        make_write_entry(2, make_execute_request(&["CREATE TABLE t(a)"])),
+        make_write_entry(3, make_execute_request(&[INSERT_UUID])),
+        command_entry(
+            4,
+            set_extensions_action(vec![built_in_extension("uuid"), built_in_extension("vec")]),
+        ),
+        make_write_entry(5, make_execute_request(&[INSERT_UUID])),
+        make_write_entry(
             6,
-            execute(&[
+            make_execute_request(&[
                 "CREATE VIRTUAL TABLE v USING vec0(a float[2])",
                 "INSERT INTO v(a) VALUES('[1, 2]')",
             ]),
         ),
-        action(7, change(vec![])),
-        entry(8, execute(&[USES])),
-        entry(9, execute(&["DELETE FROM v"])),
+        command_entry(7, set_extensions_action(vec![])),
+        make_write_entry(8, make_execute_request(&[INSERT_UUID])),
+        make_write_entry(9, make_execute_request(&["DELETE FROM v"])),
     ];
-    let replies = it.applier().apply(&batch).unwrap();
-    let errors: Vec<_> = replies.iter().map(error_of).collect();
+    let replies = fixture.applier().apply(&batch).unwrap();
+    let errors: Vec<_> = replies.iter().map(first_statement_error).collect();
     let no_uuid = Some("no such function: uuid");
     assert_eq!(
         errors,
@@ -69,88 +72,92 @@ fn an_entry_has_the_extensions_of_those_before_it() {
             Some("no such module: vec0")
         ]
     );
-    it.reopen();
-    let replies = it.applier().apply(&[
-        action(10, change(vec![built_in("vec")])),
-        entry(11, execute(&["DELETE FROM v"])),
-        entry(12, execute(&[USES])),
+    fixture.reopen();
+    let replies = fixture.applier().apply(&[
+        command_entry(10, set_extensions_action(vec![built_in_extension("vec")])),
+        make_write_entry(11, make_execute_request(&["DELETE FROM v"])),
+        make_write_entry(12, make_execute_request(&[INSERT_UUID])),
     ]);
     let errors: Vec<_> = replies
         .unwrap()
         .iter()
-        .map(|reply| error_of(reply).map(str::to_owned))
+        .map(|reply| first_statement_error(reply).map(str::to_owned))
         .collect();
     assert_eq!(errors, [None, None, no_uuid.map(str::to_owned)]);
-    it.reopen();
-    assert_eq!(it.applier().applied().settings.unwrap().extensions, [built_in("vec")]);
+    fixture.reopen();
+    assert_eq!(
+        fixture.applier().applied().settings.unwrap().extensions,
+        [built_in_extension("vec")]
+    );
 }
 
 #[test]
-fn a_node_without_an_extension_waits() {
-    let mut it = Fixture::new();
-    let library = Extension {
+fn missing_extension_pauses_apply() {
+    let mut fixture = Fixture::new();
+    let library = ExtensionId {
         name: "rot13.so".to_owned(),
         hashes: BTreeMap::from([(sqlite::extensions::platform(), "0f".to_owned())]),
     };
     let batch = [
-        action(1, settings()),
-        entry(2, execute(&["CREATE TABLE t(a)"])),
-        action(3, change(vec![library])),
-        entry(4, execute(&["INSERT INTO t VALUES(1)"])),
+        command_entry(1, initial_settings_action()),
+        make_write_entry(2, make_execute_request(&["CREATE TABLE t(a)"])),
+        command_entry(3, set_extensions_action(vec![library])),
+        make_write_entry(4, make_execute_request(&["INSERT INTO t VALUES(1)"])),
     ];
     let mut replies = Vec::new();
-    let error = it.applier().apply_some(&batch, &mut replies).unwrap_err();
+    let error = fixture.applier().apply_prefix(&batch, &mut replies).unwrap_err();
     assert!(
-        error.may_succeed_later() && error.to_string().contains("rot13.so"),
+        error.is_retryable() && error.to_string().contains("rot13.so"),
         "{error}"
     );
-    assert_eq!((replies.len(), it.next_index()), (3, 4));
-    it.reopen();
-    let write = entry(4, execute(&["INSERT INTO t VALUES(1)"]));
+    assert_eq!((replies.len(), fixture.next_index()), (3, 4));
+    fixture.reopen();
+    let write = make_write_entry(4, make_execute_request(&["INSERT INTO t VALUES(1)"]));
     assert!(
-        it.applier()
+        fixture
+            .applier()
             .apply(&[write])
-            .is_err_and(|error| error.may_succeed_later())
+            .is_err_and(|error| error.is_retryable())
     );
-    // Whoever has lost it for good puts others in force.
+    // If the extension is permanently lost, an operator can still change the enabled set.
     let batch = [
-        action(4, change(vec![])),
-        entry(5, execute(&["INSERT INTO t VALUES(1)"])),
+        command_entry(4, set_extensions_action(vec![])),
+        make_write_entry(5, make_execute_request(&["INSERT INTO t VALUES(1)"])),
     ];
-    let replies = it.applier().apply(&batch).unwrap();
-    assert_eq!(error_of(&replies[1]), None);
+    let replies = fixture.applier().apply(&batch).unwrap();
+    assert_eq!(first_statement_error(&replies[1]), None);
 }
 
-/// A power loss may take one frame of the WAL and leave those behind it. Written again, it is the same frame: then
-/// SQLite would take those behind it for committed as well when the database is opened again within the process.
+/// A power loss can destroy one WAL frame and leave the later frames intact. Reapplying the entry writes an identical
+/// frame, so SQLite would treat the stale frames after it as committed when the process reopens the database.
 #[test]
-fn frames_behind_a_lost_one_do_not_come_back() {
-    let mut it = Fixture::new();
+fn stale_wal_frames_after_a_lost_frame_are_discarded() {
+    let mut fixture = Fixture::new();
     let batches = [
-        action(1, settings()),
-        entry(2, execute(&["CREATE TABLE t(a)"])),
-        entry(3, execute(&["INSERT INTO t VALUES(1)"])),
-        action(4, change(vec![built_in("uuid")])),
-        entry(5, execute(&["INSERT INTO t VALUES(2)"])),
-        entry(6, execute(&["INSERT INTO t VALUES(3)"])),
+        command_entry(1, initial_settings_action()),
+        make_write_entry(2, make_execute_request(&["CREATE TABLE t(a)"])),
+        make_write_entry(3, make_execute_request(&["INSERT INTO t VALUES(1)"])),
+        command_entry(4, set_extensions_action(vec![built_in_extension("uuid")])),
+        make_write_entry(5, make_execute_request(&["INSERT INTO t VALUES(2)"])),
+        make_write_entry(6, make_execute_request(&["INSERT INTO t VALUES(3)"])),
     ];
-    let apply = |it: &mut Fixture, from: usize| {
+    let apply = |fixture: &mut Fixture, from: usize| {
         for batch in &batches[from..] {
-            it.applier().apply(std::slice::from_ref(batch)).unwrap();
+            fixture.applier().apply(std::slice::from_ref(batch)).unwrap();
         }
     };
-    it.applier().apply(&batches[..2]).unwrap();
-    let lost_at = it.applier().wal_bytes();
-    apply(&mut it, 2);
-    let content = it.content();
+    fixture.applier().apply(&batches[..2]).unwrap();
+    let lost_at = fixture.applier().wal_bytes();
+    apply(&mut fixture, 2);
+    let content = fixture.content_hash();
 
-    it.applier = None;
-    let wal = it.home.current().database().with_extension("sqlite-wal");
+    fixture.applier = None;
+    let wal = fixture.generations.current().database().with_extension("sqlite-wal");
     let wal = OpenOptions::new().write(true).open(wal).unwrap();
     wal.write_all_at(&[0; 64], lost_at).unwrap();
-    it.reopen();
-    assert_eq!(it.next_index(), 3);
-    apply(&mut it, 2);
+    fixture.reopen();
+    assert_eq!(fixture.next_index(), 3);
+    apply(&mut fixture, 2);
 
-    assert_eq!((it.next_index(), it.content()), (7, content));
+    assert_eq!((fixture.next_index(), fixture.content_hash()), (7, content));
 }

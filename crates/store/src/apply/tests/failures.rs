@@ -1,4 +1,4 @@
-//! Tests disks that fail and power that is lost: nothing is lost, nothing is answered that did not happen.
+//! Tests that disk failures and power loss never lose data or produce a reply for a write that did not happen.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,73 +10,74 @@ use std::sync::atomic::Ordering::Relaxed;
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
 use parking_lot::Mutex;
-use sqlite::disk::{self, Action, FileFaults};
-use sqlite::{Error, Options};
+use sqlite::disk::{self, FaultAction, FileFaults};
+use sqlite::{DatabaseOptions, Error};
 
-use super::{Entry, Fixture, entry, execute, timeless};
+use super::{Entry, Fixture, make_execute_request, make_write_entry, without_timings};
 
-/// A file as the disk would have it after a power loss, and what was written since the last flush.
+/// A file's durable contents, and the writes since its last fsync.
 #[derive(Default)]
-struct Image {
+struct FileImage {
     flushed: Vec<u8>,
     unflushed: Vec<(u64, Vec<u8>)>,
 }
 
-/// A disk that remembers what was flushed, and fails on demand.
+/// A simulated disk that tracks fsynced data and injects failures.
 #[derive(Default)]
-struct Disk {
-    files: Mutex<BTreeMap<PathBuf, Image>>,
-    /// The suffix of the files whose next operation of a kind fails, and how.
-    fail: Mutex<Option<(&'static str, &'static str, Action)>>,
-    /// Operations of that kind that still succeed.
-    succeeding: AtomicU32,
+struct SimulatedDisk {
+    files: Mutex<BTreeMap<PathBuf, FileImage>>,
+    /// The operation to fail, the suffix of the affected file names, and the failure to inject.
+    failure: Mutex<Option<(&'static str, &'static str, FaultAction)>>,
+    /// Number of matching operations that succeed before the failures start.
+    successes_left: AtomicU32,
 }
 
-impl Disk {
-    fn fail(&self, operation: &'static str, suffix: &'static str, action: Action) {
-        self.fail_after(0, (operation, suffix, action));
+impl SimulatedDisk {
+    fn inject_failure(&self, operation: &'static str, suffix: &'static str, action: FaultAction) {
+        self.inject_failure_after(0, (operation, suffix, action));
     }
 
-    fn fail_after(&self, count: u32, what: (&'static str, &'static str, Action)) {
-        self.succeeding.store(count, Relaxed);
-        *self.fail.lock() = Some(what);
+    fn inject_failure_after(&self, count: u32, what: (&'static str, &'static str, FaultAction)) {
+        self.successes_left.store(count, Relaxed);
+        *self.failure.lock() = Some(what);
     }
 
-    fn heal(&self) {
-        *self.fail.lock() = None;
+    fn clear_failure(&self) {
+        *self.failure.lock() = None;
     }
 
-    fn ask(&self, operation: &str, path: &Path) -> Action {
-        match *self.fail.lock() {
+    fn action_for(&self, operation: &str, path: &Path) -> FaultAction {
+        match *self.failure.lock() {
             Some((what, suffix, action)) if what == operation && path.to_string_lossy().ends_with(suffix) => {
                 let spent = self
-                    .succeeding
-                    .fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1));
-                if spent.is_ok() { Action::Proceed } else { action }
+                    .successes_left
+                    .fetch_update(Relaxed, Relaxed, |remaining| remaining.checked_sub(1));
+                if spent.is_ok() { FaultAction::Proceed } else { action }
             }
-            Some(_) | None => Action::Proceed,
+            Some(_) | None => FaultAction::Proceed,
         }
     }
 
-    /// Leaves in `folder` what a power loss would: what was flushed, and any part of what was not, torn or not.
-    fn power_loss(&self, folder: &Path, random: &mut ChaCha8Rng) {
+    /// Writes the files to `dir` as a power loss would leave them. Fsynced data survives, and each later write is kept,
+    /// lost or torn at random.
+    fn simulate_power_loss(&self, dir: &Path, rng: &mut ChaCha8Rng) {
         for (path, image) in self.files.lock().iter() {
             let mut bytes = image.flushed.clone();
             for (offset, data) in &image.unflushed {
-                let kept = match random.next_u32() % 3 {
+                let kept = match rng.next_u32() % 3 {
                     0 => data.len(),
                     1 => 0,
-                    _ => random.next_u32() as usize % data.len(),
+                    _ => rng.next_u32() as usize % data.len(),
                 };
-                put(&mut bytes, *offset, &data[..kept]);
+                write_at(&mut bytes, *offset, &data[..kept]);
             }
-            let path = folder.join(path.file_name().unwrap());
+            let path = dir.join(path.file_name().unwrap());
             fs::write(path, bytes).unwrap();
         }
     }
 }
 
-fn put(bytes: &mut Vec<u8>, offset: u64, data: &[u8]) {
+fn write_at(bytes: &mut Vec<u8>, offset: u64, data: &[u8]) {
     let end = offset as usize + data.len();
     if !data.is_empty() && bytes.len() < end {
         bytes.resize(end, 0);
@@ -86,14 +87,14 @@ fn put(bytes: &mut Vec<u8>, offset: u64, data: &[u8]) {
     }
 }
 
-impl FileFaults for Disk {
-    fn on_read(&self, path: &Path, _: u64, _: usize) -> Action {
-        self.ask("read", path)
+impl FileFaults for SimulatedDisk {
+    fn on_read(&self, path: &Path, _: u64, _: usize) -> FaultAction {
+        self.action_for("read", path)
     }
 
-    fn on_write(&self, path: &Path, offset: u64, data: &[u8]) -> Action {
-        let action = self.ask("write", path);
-        if action == Action::Proceed {
+    fn on_write(&self, path: &Path, offset: u64, data: &[u8]) -> FaultAction {
+        let action = self.action_for("write", path);
+        if action == FaultAction::Proceed {
             let mut files = self.files.lock();
             let image = files.entry(path.to_owned()).or_default();
             image.unflushed.push((offset, data.to_vec()));
@@ -101,98 +102,104 @@ impl FileFaults for Disk {
         action
     }
 
-    fn on_temporary(&self, folder: &Path) -> Action {
-        self.ask("temporary", folder)
+    fn on_create_temporary_file(&self, dir: &Path) -> FaultAction {
+        self.action_for("temporary", dir)
     }
 
-    fn on_sync(&self, path: &Path) -> Action {
-        match self.ask("sync", path) {
-            // What counts as flushed is remembered here: the real disk need not be waited for.
-            Action::Proceed => Action::Pretend,
+    fn on_sync(&self, path: &Path) -> FaultAction {
+        match self.action_for("sync", path) {
+            // Durability is simulated, so skip the real fsync.
+            FaultAction::Proceed => FaultAction::Pretend,
             action => action,
         }
     }
 
-    fn on_delete(&self, path: &Path) -> Action {
+    fn on_delete(&self, path: &Path) -> FaultAction {
         self.files.lock().remove(path);
-        Action::Proceed
+        FaultAction::Proceed
     }
 
-    fn synced(&self, path: &Path) {
+    fn after_sync(&self, path: &Path) {
         let mut files = self.files.lock();
         let image = files.entry(path.to_owned()).or_default();
         for (offset, data) in std::mem::take(&mut image.unflushed) {
-            put(&mut image.flushed, offset, &data);
+            write_at(&mut image.flushed, offset, &data);
         }
     }
 }
 
-/// A core whose disk is ours.
-struct Faulty {
-    it: Option<Fixture>,
-    disk: Arc<Disk>,
+/// An applier on a simulated disk.
+struct FaultyFixture {
+    fixture: Option<Fixture>,
+    disk: Arc<SimulatedDisk>,
     dir: tempfile::TempDir,
 }
 
-impl Faulty {
+impl FaultyFixture {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let disk = Arc::new(Disk::default());
-        disk::install(dir.path(), Arc::clone(&disk) as Arc<dyn FileFaults>);
-        let it = Some(Fixture::at(dir.path(), Options::default()));
-        Self { it, disk, dir }
+        let disk = Arc::new(SimulatedDisk::default());
+        disk::install_faults(dir.path(), Arc::clone(&disk) as Arc<dyn FileFaults>);
+        let fixture = Some(Fixture::in_dir(dir.path(), DatabaseOptions::default()));
+        Self { fixture, disk, dir }
     }
 
     fn apply(&mut self, entries: &[Entry]) -> Result<usize, Error> {
-        let applier = self.it.as_mut().unwrap().applier();
+        let applier = self.fixture.as_mut().unwrap().applier();
         applier.apply(entries).map(|replies| replies.len())
     }
 
     fn fixture(&mut self) -> &mut Fixture {
-        self.it.as_mut().unwrap()
+        self.fixture.as_mut().unwrap()
     }
 }
 
-impl Drop for Faulty {
+impl Drop for FaultyFixture {
     fn drop(&mut self) {
-        self.it = None;
-        disk::remove(self.dir.path());
+        self.fixture = None;
+        disk::remove_faults(self.dir.path());
     }
 }
 
-fn table() -> Entry {
-    entry(1, execute(&["CREATE TABLE t(id INTEGER PRIMARY KEY, v)"]))
+fn make_create_table_entry() -> Entry {
+    make_write_entry(1, make_execute_request(&["CREATE TABLE t(id INTEGER PRIMARY KEY, v)"]))
 }
 
-fn insert(index: u64, bytes: usize) -> Entry {
-    entry(
+fn make_insert_entry(index: u64, bytes: usize) -> Entry {
+    make_write_entry(
         index,
-        execute(&[&format!("INSERT INTO t(v) VALUES(randomblob({bytes}))")]),
+        make_execute_request(&[&format!("INSERT INTO t(v) VALUES(randomblob({bytes}))")]),
     )
 }
 
 #[test]
-fn a_failed_write_stops_the_core_and_loses_nothing() {
-    let mut faulty = Faulty::new();
-    faulty.apply(&[table(), insert(2, 100)]).unwrap();
-    faulty.disk.fail("write", "-wal", Action::Fail);
-    let error = faulty.apply(&[insert(3, 100), insert(4, 100)]).unwrap_err();
-    assert!(matches!(error, Error::Node { .. }), "{error}");
+fn failed_disk_write_stops_apply_without_data_loss() {
+    let mut faulty = FaultyFixture::new();
+    faulty
+        .apply(&[make_create_table_entry(), make_insert_entry(2, 100)])
+        .unwrap();
+    faulty.disk.inject_failure("write", "-wal", FaultAction::Fail);
+    let error = faulty
+        .apply(&[make_insert_entry(3, 100), make_insert_entry(4, 100)])
+        .unwrap_err();
+    assert!(matches!(error, Error::NodeFailure { .. }), "{error}");
     assert!(error.to_string().contains("-wal"), "{error}");
-    faulty.disk.heal();
+    faulty.disk.clear_failure();
     faulty.fixture().reopen();
     assert_eq!(
         faulty.fixture().next_index(),
         3,
         "neither entry of the failed batch counts as applied"
     );
-    faulty.apply(&[insert(3, 100), insert(4, 100)]).unwrap();
-    assert_eq!(faulty.fixture().ask("SELECT count(*) FROM t"), "Integer(3)");
+    faulty
+        .apply(&[make_insert_entry(3, 100), make_insert_entry(4, 100)])
+        .unwrap();
+    assert_eq!(faulty.fixture().query_value("SELECT count(*) FROM t"), "Integer(3)");
 }
 
-/// Writes that need room of each kind: in the WAL before they commit and when they do, for a new schema, and for what
-/// undoes a statement.
-fn hungry() -> Vec<Entry> {
+/// Returns writes that need disk space in different ways: in the WAL before and during the commit, for a schema change,
+/// and for the statement journal.
+fn space_consuming_entries() -> Vec<Entry> {
     let fill = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT 3000) SELECT x FROM c";
     [
         "CREATE TABLE u(id INTEGER PRIMARY KEY, a UNIQUE, b)".to_owned(),
@@ -205,139 +212,157 @@ fn hungry() -> Vec<Entry> {
     ]
     .iter()
     .zip(2..)
-    .map(|(sql, index)| entry(index, execute(&[sql])))
+    .map(|(sql, index)| make_write_entry(index, make_execute_request(&[sql])))
     .collect()
 }
 
 #[test]
-fn a_batch_without_room_is_applied_once_there_is_some() {
-    let mut healthy = Faulty::new();
-    healthy.apply(&[table()]).unwrap();
-    let entries = hungry();
+fn batch_is_retried_after_disk_full() {
+    let mut healthy = FaultyFixture::new();
+    healthy.apply(&[make_create_table_entry()]).unwrap();
+    let entries = space_consuming_entries();
     let expected = healthy.fixture().applier().apply(&entries).unwrap();
     for (operation, suffix) in [("write", "-wal"), ("temporary", "")] {
         for after in [0, 1, 10, 100, 300, 1000, 3000] {
-            let mut faulty = Faulty::new();
-            faulty.apply(&[table()]).unwrap();
-            let (mut left, mut replies) = (&entries[..], Vec::new());
-            faulty.disk.fail_after(after, (operation, suffix, Action::Full));
-            // Nothing changes as long as there is no room.
+            let mut faulty = FaultyFixture::new();
+            faulty.apply(&[make_create_table_entry()]).unwrap();
+            let (mut remaining, mut replies) = (&entries[..], Vec::new());
+            faulty
+                .disk
+                .inject_failure_after(after, (operation, suffix, FaultAction::Full));
+            // Attempt the batch three times. An attempt may apply some of the entries, and may fail only with a
+            // retryable error. The applied index must always match the replies returned so far.
             for _ in 0..3 {
-                let mut some = Vec::new();
-                let applied = faulty.fixture().applier().apply_some(left, &mut some);
-                assert!(applied.as_ref().is_ok() || applied.is_err_and(|error| error.may_succeed_later()));
-                left = &left[some.len()..];
-                replies.append(&mut some);
+                let mut prefix_replies = Vec::new();
+                let applied = faulty.fixture().applier().apply_prefix(remaining, &mut prefix_replies);
+                assert!(applied.as_ref().is_ok() || applied.is_err_and(|error| error.is_retryable()));
+                remaining = &remaining[prefix_replies.len()..];
+                replies.append(&mut prefix_replies);
                 assert_eq!(faulty.fixture().next_index(), 2 + replies.len() as u64);
             }
-            faulty.disk.heal();
-            faulty.fixture().applier().apply_some(left, &mut Vec::new()).unwrap();
+            faulty.disk.clear_failure();
+            faulty
+                .fixture()
+                .applier()
+                .apply_prefix(remaining, &mut Vec::new())
+                .unwrap();
             for (reply, expected) in replies.into_iter().zip(&expected) {
-                assert_eq!(timeless(reply), timeless(expected.clone()), "{operation} {after}");
+                assert_eq!(
+                    without_timings(reply),
+                    without_timings(expected.clone()),
+                    "{operation} {after}"
+                );
             }
             let (one, other) = (faulty.fixture(), healthy.fixture());
             assert_eq!(one.applier().applied().effect, other.applier().applied().effect);
-            assert_eq!(one.content(), other.content(), "{operation} after {after}");
+            assert_eq!(one.content_hash(), other.content_hash(), "{operation} after {after}");
         }
     }
 }
 
 #[test]
-fn what_an_undone_batch_took_is_given_back() {
-    let mut faulty = Faulty::new();
-    faulty.apply(&[table(), insert(2, 100)]).unwrap();
-    let wal = format!("{}-wal", faulty.fixture().home.current().database().display());
+fn rollback_after_disk_full_frees_wal_space() {
+    let mut faulty = FaultyFixture::new();
+    faulty
+        .apply(&[make_create_table_entry(), make_insert_entry(2, 100)])
+        .unwrap();
+    let wal = format!("{}-wal", faulty.fixture().generations.current().database().display());
     let before = fs::metadata(&wal).unwrap().len();
-    faulty.disk.fail_after(2000, ("write", "-wal", Action::Full));
-    let error = faulty.apply(&[insert(3, 20_000_000)]).unwrap_err();
-    assert!(error.may_succeed_later(), "{error}");
+    faulty
+        .disk
+        .inject_failure_after(2000, ("write", "-wal", FaultAction::Full));
+    let error = faulty.apply(&[make_insert_entry(3, 20_000_000)]).unwrap_err();
+    assert!(error.is_retryable(), "{error}");
     assert_eq!(fs::metadata(&wal).unwrap().len(), before);
-    faulty.disk.heal();
-    faulty.apply(&[insert(3, 20_000_000)]).unwrap();
-    assert_eq!(faulty.fixture().ask("SELECT count(*) FROM t"), "Integer(2)");
+    faulty.disk.clear_failure();
+    faulty.apply(&[make_insert_entry(3, 20_000_000)]).unwrap();
+    assert_eq!(faulty.fixture().query_value("SELECT count(*) FROM t"), "Integer(2)");
 }
 
 #[test]
-fn a_failed_read_is_no_result() {
-    let mut faulty = Faulty::new();
-    let entries: Vec<Entry> = (2..200).map(|index| insert(index, 20_000)).collect();
-    faulty.apply(&[table()]).unwrap();
+fn failed_disk_read_is_a_node_failure() {
+    let mut faulty = FaultyFixture::new();
+    let entries: Vec<Entry> = (2..200).map(|index| make_insert_entry(index, 20_000)).collect();
+    faulty.apply(&[make_create_table_entry()]).unwrap();
     faulty.apply(&entries).unwrap();
     faulty.fixture().reopen();
-    faulty.disk.fail("read", "", Action::Fail);
+    faulty.disk.inject_failure("read", "", FaultAction::Fail);
     let error = faulty
-        .apply(&[entry(200, execute(&["UPDATE t SET v=length(v)"]))])
+        .apply(&[make_write_entry(
+            200,
+            make_execute_request(&["UPDATE t SET v=length(v)"]),
+        )])
         .unwrap_err();
-    assert!(matches!(error, Error::Node { .. }), "{error}");
+    assert!(matches!(error, Error::NodeFailure { .. }), "{error}");
 }
 
 #[test]
-fn a_failed_flush_is_never_retried() {
-    let mut faulty = Faulty::new();
-    faulty.apply(&[table()]).unwrap();
-    faulty.disk.fail("sync", "-wal", Action::Fail);
+fn failed_fsync_is_never_retried() {
+    let mut faulty = FaultyFixture::new();
+    faulty.apply(&[make_create_table_entry()]).unwrap();
+    faulty.disk.inject_failure("sync", "-wal", FaultAction::Fail);
     assert!(faulty.fixture().applier().make_durable().is_err());
-    faulty.disk.heal();
+    faulty.disk.clear_failure();
     let error = faulty.fixture().applier().make_durable().unwrap_err();
     assert!(matches!(error, Error::Poisoned { .. }), "{error}");
 }
 
 #[test]
-fn a_failed_flush_of_a_checkpoint_is_fatal() {
+fn failed_checkpoint_fsync_is_fatal() {
     for suffix in ["-wal", ".sqlite"] {
-        let mut faulty = Faulty::new();
-        faulty.apply(&[table()]).unwrap();
-        faulty.disk.fail("sync", suffix, Action::Fail);
-        let entries: Vec<Entry> = (2..1000).map(|index| insert(index, 20_000)).collect();
+        let mut faulty = FaultyFixture::new();
+        faulty.apply(&[make_create_table_entry()]).unwrap();
+        faulty.disk.inject_failure("sync", suffix, FaultAction::Fail);
+        let entries: Vec<Entry> = (2..1000).map(|index| make_insert_entry(index, 20_000)).collect();
         let error = faulty.apply(&entries).unwrap_err();
-        assert!(matches!(error, Error::Node { .. }), "{error}");
-        faulty.disk.heal();
-        // SQLite itself would try again, and be told that all is well.
-        let error = faulty.fixture().applier().maintain().unwrap_err();
-        assert!(matches!(error, Error::Node { .. }), "{error}");
+        assert!(matches!(error, Error::NodeFailure { .. }), "{error}");
+        faulty.disk.clear_failure();
+        // SQLite alone would retry the fsync, which would falsely report success.
+        let error = faulty.fixture().applier().advance_checkpoint().unwrap_err();
+        assert!(matches!(error, Error::NodeFailure { .. }), "{error}");
     }
 }
 
 #[test]
-fn after_a_power_loss_the_durable_index_is_there() {
+fn durable_entries_survive_power_loss() {
     for seed in 0..20 {
-        let mut random = ChaCha8Rng::seed_from_u64(seed);
-        let mut faulty = Faulty::new();
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let mut faulty = FaultyFixture::new();
         let entries: Vec<Entry> = (2..400)
-            .map(|index| insert(index, random.next_u32() as usize % 20_000))
+            .map(|index| make_insert_entry(index, rng.next_u32() as usize % 20_000))
             .collect();
-        faulty.apply(&[table()]).unwrap();
+        faulty.apply(&[make_create_table_entry()]).unwrap();
         faulty.fixture().applier().make_durable().unwrap();
         let mut durable = 1;
         let mut rest = &entries[..];
-        for _ in 0..20 + random.next_u32() % 40 {
-            let taken = (1 + random.next_u32() as usize % 12).min(rest.len());
+        for _ in 0..20 + rng.next_u32() % 40 {
+            let taken = (1 + rng.next_u32() as usize % 12).min(rest.len());
             faulty.apply(&rest[..taken]).unwrap();
             rest = &rest[taken..];
-            if random.next_u32().is_multiple_of(4) {
+            if rng.next_u32().is_multiple_of(4) {
                 durable = faulty.fixture().applier().make_durable().unwrap().unwrap().index;
             }
         }
         let dir = tempfile::tempdir().unwrap();
-        let mut other = Fixture::at(dir.path(), Options::default());
-        let database = other.home.current().database();
+        let mut other = Fixture::in_dir(dir.path(), DatabaseOptions::default());
+        let database = other.generations.current().database();
         other.applier = None;
         for name in ["-wal", "-shm"] {
             let _ = fs::remove_file(format!("{}{name}", database.display()));
         }
-        faulty.disk.power_loss(database.parent().unwrap(), &mut random);
+        faulty.disk.simulate_power_loss(database.parent().unwrap(), &mut rng);
         other.reopen();
         let next = other.next_index();
         assert!(
             next > durable,
             "seed {seed}: durable through {durable}, but the next entry is {next}"
         );
-        // The log has the rest.
+        // Replay the remaining entries from the log.
         let replayed = &entries[next as usize - 2..];
         let upto = entries.len() - rest.len();
         let replayed = &replayed[..upto + 2 - next as usize];
         other.applier().apply(replayed).unwrap();
-        assert_eq!(other.content(), faulty.fixture().content(), "seed {seed}");
+        assert_eq!(other.content_hash(), faulty.fixture().content_hash(), "seed {seed}");
         assert_eq!(
             other.applier().applied().effect,
             faulty.fixture().applier().applied().effect
@@ -347,17 +372,17 @@ fn after_a_power_loss_the_durable_index_is_there() {
 
 #[test]
 fn the_wal_stays_small_under_steady_writes() {
-    for beside in [false, true] {
-        let mut faulty = Faulty::new();
-        if beside {
-            faulty.fixture().applier().backfill_beside();
+    for in_background in [false, true] {
+        let mut faulty = FaultyFixture::new();
+        if in_background {
+            faulty.fixture().applier().enable_background_checkpoints();
         }
-        faulty.apply(&[table()]).unwrap();
+        faulty.apply(&[make_create_table_entry()]).unwrap();
         let mut largest = 0;
         for index in 2..2000 {
-            faulty.apply(&[insert(index, 10_000)]).unwrap();
+            faulty.apply(&[make_insert_entry(index, 10_000)]).unwrap();
             largest = largest.max(faulty.fixture().applier().wal_bytes());
         }
-        assert!(largest < 40 << 20, "beside {beside}: {largest} bytes");
+        assert!(largest < 40 << 20, "in background {in_background}: {largest} bytes");
     }
 }

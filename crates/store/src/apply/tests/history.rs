@@ -1,90 +1,106 @@
-//! Tests that a connection's past does not show: each case applies the same entries on a connection that lived through
-//! all of them and on one that was opened in between.
+//! Tests that results do not depend on a connection's history. Most tests apply the same entries twice: once on a
+//! single connection, and once with a restart in between.
 
-use command::request::{Kind, Parameter, Value, WriteRequest};
-use sqlite::{Limits, Options};
+use command::request::{Parameter, RequestKind, Value, WriteRequest};
+use sqlite::{DatabaseOptions, SqlLimits};
 
-use super::{Entry, Fixture, entry, execute, request, timeless};
+use super::{Entry, Fixture, make_execute_request, make_write_entry, make_write_request, without_timings};
 
-/// Applies `before`, then `then`, with or without a restart between them. Returns the replies to `then`, and the effect
+/// Applies `before` and then `after`, optionally restarting in between. Returns the replies to `after` and the effect
 /// hash.
-fn answers(options: &Options, before: &[WriteRequest], then: &[WriteRequest], restart: bool) -> String {
-    let mut it = Fixture::with(options.clone());
+fn apply_and_summarize(
+    options: &DatabaseOptions,
+    before: &[WriteRequest],
+    after: &[WriteRequest],
+    restart: bool,
+) -> String {
+    let mut fixture = Fixture::with_options(options.clone());
     for write in before {
-        it.write(write.clone());
+        fixture.apply_write(write.clone());
     }
     if restart {
-        it.reopen();
+        fixture.reopen();
     }
-    let replies: Vec<_> = then.iter().map(|write| timeless(it.write(write.clone()))).collect();
-    let effect = it.applier().applied().effect;
+    let replies: Vec<_> = after
+        .iter()
+        .map(|write| without_timings(fixture.apply_write(write.clone())))
+        .collect();
+    let effect = fixture.applier().applied().effect;
     format!("{replies:?} {effect}")
 }
 
-fn assert_same(options: &Options, before: &[WriteRequest], then: &[WriteRequest]) {
-    let through = answers(options, before, then, false);
-    assert_eq!(through, answers(options, before, then, true));
+fn assert_same_after_restart(options: &DatabaseOptions, before: &[WriteRequest], after: &[WriteRequest]) {
+    let uninterrupted = apply_and_summarize(options, before, after, false);
+    assert_eq!(uninterrupted, apply_and_summarize(options, before, after, true));
 }
 
-fn counting(limit: i64, steps_max: u64) -> WriteRequest {
+fn counting_query(limit: i64, steps_max: u64) -> WriteRequest {
     let sql = "WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s LIMIT ?) SELECT max(x) FROM s";
-    let mut write = request(Kind::Request, &[sql]);
+    let mut write = make_write_request(RequestKind::Request, &[sql]);
     write.statements[0].parameters = vec![Parameter::positional(Value::Integer(limit))];
     write.steps_max = steps_max;
     write
 }
 
 #[test]
-fn a_budget_does_not_depend_on_the_statements_past() {
-    let options = Options::default();
-    let mut both = [false, false];
+fn step_budget_does_not_depend_on_earlier_executions() {
+    let options = DatabaseOptions::default();
+    let mut seen = [false, false];
     for limit in (200..1600).step_by(100) {
-        let past: Vec<WriteRequest> = (0..5).map(|n| counting(150 + n * 37, 0)).collect();
-        let now = [counting(limit, 8192)];
-        assert_same(&options, &past, &now);
-        let stopped = answers(&options, &past, &now, false).contains("execute timeout");
-        both[usize::from(stopped)] = true;
+        let past: Vec<WriteRequest> = (0..5).map(|n| counting_query(150 + n * 37, 0)).collect();
+        let now = [counting_query(limit, 8192)];
+        assert_same_after_restart(&options, &past, &now);
+        let stopped = apply_and_summarize(&options, &past, &now, false).contains("execute timeout");
+        seen[usize::from(stopped)] = true;
     }
-    assert_eq!(both, [true, true], "the limits lie on both sides of the budget");
+    assert_eq!(
+        seen,
+        [true, true],
+        "the row counts must include both a query within the step budget and a query that exceeds it"
+    );
 }
 
 #[test]
-fn statistics_written_by_hand_count_at_once() {
+fn manually_edited_statistics_take_effect_immediately() {
     let before = [
-        execute(&["CREATE TABLE t(a, b)"]),
-        execute(&["CREATE INDEX ta ON t(a)"]),
-        execute(&["CREATE INDEX tb ON t(b)"]),
-        execute(&["INSERT INTO t SELECT value%7, value FROM json_each('[1,2,3,4,5,6,7,8,9,10,11,12,13,14]')"]),
-        execute(&["ANALYZE"]),
-        execute(&["DELETE FROM sqlite_stat4"]),
-        execute(&["UPDATE sqlite_stat1 SET stat = CASE idx WHEN 'ta' THEN '1000000 1' ELSE '1000000 500000' END"]),
+        make_execute_request(&["CREATE TABLE t(a, b)"]),
+        make_execute_request(&["CREATE INDEX ta ON t(a)"]),
+        make_execute_request(&["CREATE INDEX tb ON t(b)"]),
+        make_execute_request(&[
+            "INSERT INTO t SELECT value%7, value FROM json_each('[1,2,3,4,5,6,7,8,9,10,11,12,13,14]')",
+        ]),
+        make_execute_request(&["ANALYZE"]),
+        make_execute_request(&["DELETE FROM sqlite_stat4"]),
+        make_execute_request(&[
+            "UPDATE sqlite_stat1 SET stat = CASE idx WHEN 'ta' THEN '1000000 1' ELSE '1000000 500000' END",
+        ]),
     ];
-    let then = [request(
-        Kind::Request,
+    let after = [make_write_request(
+        RequestKind::Request,
         &["EXPLAIN QUERY PLAN SELECT * FROM t WHERE a=3 AND b=4"],
     )];
-    assert_same(&Options::default(), &before, &then);
-    let undone = [
+    assert_same_after_restart(&DatabaseOptions::default(), &before, &after);
+    let rolled_back = [
         before[..6].to_vec(),
-        vec![execute(&[
+        vec![make_execute_request(&[
             "UPDATE sqlite_stat1 SET stat = CASE idx WHEN 'ta' THEN '1000000 1' ELSE '1000000 500000' END",
             "INSERT INTO nowhere VALUES(1)",
         ])],
     ];
-    assert_same(&Options::default(), &undone.concat(), &then);
+    assert_same_after_restart(&DatabaseOptions::default(), &rolled_back.concat(), &after);
 }
 
 #[test]
-fn statistics_outlive_a_change_of_the_schema_as_they_do_a_restart() {
+fn statistics_are_the_same_after_a_schema_change_and_a_restart() {
     let analyzed = [
-        execute(&["CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE, b UNIQUE)"]),
-        execute(&["CREATE INDEX part ON t(id, b) WHERE id > 7"]),
-        execute(&["INSERT INTO t(a, b) VALUES(1, 2), (3, 4), (5, 6), (7, 8)"]),
-        execute(&["CREATE TABLE other(a)"]),
-        execute(&["ANALYZE"]),
+        make_execute_request(&["CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE, b UNIQUE)"]),
+        make_execute_request(&["CREATE INDEX part ON t(id, b) WHERE id > 7"]),
+        make_execute_request(&["INSERT INTO t(a, b) VALUES(1, 2), (3, 4), (5, 6), (7, 8)"]),
+        make_execute_request(&["CREATE TABLE other(a)"]),
+        make_execute_request(&["ANALYZE"]),
     ];
-    let then = [request(
-        Kind::Request,
+    let after = [make_write_request(
+        RequestKind::Request,
         &["EXPLAIN QUERY PLAN SELECT * FROM t WHERE a IN (1, 2, 3)"],
     )];
     for change in [
@@ -95,139 +111,152 @@ fn statistics_outlive_a_change_of_the_schema_as_they_do_a_restart() {
         "CREATE INDEX more ON t(b, a)",
         "CREATE TABLE more(a)",
     ] {
-        let before = [&analyzed[..], &[execute(&[change])]].concat();
-        assert_same(&Options::default(), &before, &then);
+        let before = [&analyzed[..], &[make_execute_request(&[change])]].concat();
+        assert_same_after_restart(&DatabaseOptions::default(), &before, &after);
     }
 }
 
 #[test]
-fn deferring_foreign_keys_ends_with_its_request() {
-    let options = Options {
+fn defer_foreign_keys_is_scoped_to_its_request() {
+    let options = DatabaseOptions {
         foreign_keys: true,
-        ..Options::default()
+        ..DatabaseOptions::default()
     };
     let before = [
-        execute(&["CREATE TABLE p(id INTEGER PRIMARY KEY)"]),
-        execute(&["CREATE TABLE c(p REFERENCES p(id))"]),
+        make_execute_request(&["CREATE TABLE p(id INTEGER PRIMARY KEY)"]),
+        make_execute_request(&["CREATE TABLE c(p REFERENCES p(id))"]),
     ];
     let child_first = &["INSERT INTO c VALUES(1); INSERT INTO p VALUES(1)"];
-    let mut it = Fixture::with(options);
+    let mut fixture = Fixture::with_options(options);
     for write in before {
-        it.write(write);
+        fixture.apply_write(write);
     }
-    let index = it.next_index();
-    let mut each = execute(&["PRAGMA defer_foreign_keys=ON", child_first[0]]);
-    each.atomic = false;
+    let index = fixture.next_index();
+    let mut non_atomic = make_execute_request(&["PRAGMA defer_foreign_keys=ON", child_first[0]]);
+    non_atomic.atomic = false;
     let batch = [
-        entry(index, execute(&["PRAGMA defer_foreign_keys=ON"])),
-        entry(index + 1, execute(child_first)),
-        entry(index + 2, each),
-        entry(
+        make_write_entry(index, make_execute_request(&["PRAGMA defer_foreign_keys=ON"])),
+        make_write_entry(index + 1, make_execute_request(child_first)),
+        make_write_entry(index + 2, non_atomic),
+        make_write_entry(
             index + 3,
-            execute(&[
+            make_execute_request(&[
                 "PRAGMA defer_foreign_keys=ON",
                 "INSERT INTO c VALUES(1)",
                 "INSERT INTO p VALUES(1)",
             ]),
         ),
     ];
-    let replies = it.applier().apply(&batch).unwrap();
-    let errors: Vec<_> = replies.iter().map(super::error_of).collect();
+    let replies = fixture.applier().apply(&batch).unwrap();
+    let errors: Vec<_> = replies.iter().map(super::first_statement_error).collect();
     let violated = Some("FOREIGN KEY constraint failed");
     assert_eq!(errors, [None, violated, violated, None]);
 }
 
 #[test]
-fn a_budget_that_ends_one_entry_leaves_its_neighbours_alone() {
-    let options = Options {
-        limits: Limits {
+fn exhausted_step_budget_does_not_affect_other_entries() {
+    let options = DatabaseOptions {
+        limits: SqlLimits {
             steps_max: 50_000,
-            ..Limits::default()
+            ..SqlLimits::default()
         },
-        ..Options::default()
+        ..DatabaseOptions::default()
     };
     let endless = "INSERT INTO t WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s) SELECT x FROM s";
-    let mut it = Fixture::with(options);
+    let mut fixture = Fixture::with_options(options);
     let batch = [
-        entry(1, execute(&["CREATE TABLE t(a)"])),
-        entry(2, execute(&["INSERT INTO t VALUES(1)"])),
-        entry(3, execute(&[endless])),
-        entry(4, execute(&["INSERT INTO t VALUES(2)"])),
-        entry(5, execute(&["INSERT INTO t VALUES(3)", endless])),
+        make_write_entry(1, make_execute_request(&["CREATE TABLE t(a)"])),
+        make_write_entry(2, make_execute_request(&["INSERT INTO t VALUES(1)"])),
+        make_write_entry(3, make_execute_request(&[endless])),
+        make_write_entry(4, make_execute_request(&["INSERT INTO t VALUES(2)"])),
+        make_write_entry(5, make_execute_request(&["INSERT INTO t VALUES(3)", endless])),
     ];
-    let replies = it.applier().apply(&batch).unwrap();
-    let errors: Vec<_> = replies.iter().map(super::error_of).collect();
+    let replies = fixture.applier().apply(&batch).unwrap();
+    let errors: Vec<_> = replies.iter().map(super::first_statement_error).collect();
     let is_stopped = |error: &Option<&str>| error.is_some_and(|error| error.starts_with("statement stopped"));
     let stopped: Vec<bool> = errors.iter().map(is_stopped).collect();
     assert_eq!(stopped, [false, false, true, false, true], "{errors:?}");
-    assert_eq!(it.ask("SELECT group_concat(a) FROM t"), "1,2");
+    assert_eq!(fixture.query_value("SELECT group_concat(a) FROM t"), "1,2");
 }
 
-/// Tables that came and went: SQLite keeps their names in an order that depends on how many there have been.
-fn many_tables() -> Vec<WriteRequest> {
+/// Returns writes that create and drop many tables. SQLite's internal order of tables depends on how many tables the
+/// connection has seen.
+fn make_table_churn_writes() -> Vec<WriteRequest> {
     let created = (0..60).map(|n| format!("CREATE TABLE t{n}(a UNIQUE, b REFERENCES nobody(a))"));
     let filled = (0..60).map(|n| format!("INSERT INTO t{n} VALUES(1, 2)"));
     let dropped = (0..60).filter(|n| n % 4 != 0).map(|n| format!("DROP TABLE t{n}"));
-    let texts = created.chain(filled).chain(dropped);
-    let mut before: Vec<WriteRequest> = texts.map(|sql| execute(&[&sql])).collect();
-    before.push(execute(&["CREATE TABLE seen(name)"]));
+    let statements = created.chain(filled).chain(dropped);
+    let mut before: Vec<WriteRequest> = statements.map(|sql| make_execute_request(&[&sql])).collect();
+    before.push(make_execute_request(&["CREATE TABLE seen(name)"]));
     before
 }
 
 #[test]
-fn the_order_of_tables_does_not_show() {
-    for then in [
+fn internal_table_order_is_not_observable() {
+    for after in [
         "ANALYZE",
         "INSERT INTO seen SELECT name FROM pragma_table_list",
         "INSERT INTO seen SELECT \"table\" FROM pragma_foreign_key_check",
     ] {
-        let then = [
-            execute(&[then]),
-            request(Kind::Request, &["SELECT rowid, name FROM seen ORDER BY rowid"]),
-            execute(&["CREATE TABLE IF NOT EXISTS sqlite_stat1(tbl, idx, stat)"]),
-            request(Kind::Request, &["SELECT rowid, tbl FROM sqlite_stat1 ORDER BY rowid"]),
+        let after = [
+            make_execute_request(&[after]),
+            make_write_request(RequestKind::Request, &["SELECT rowid, name FROM seen ORDER BY rowid"]),
+            make_execute_request(&["CREATE TABLE IF NOT EXISTS sqlite_stat1(tbl, idx, stat)"]),
+            make_write_request(
+                RequestKind::Request,
+                &["SELECT rowid, tbl FROM sqlite_stat1 ORDER BY rowid"],
+            ),
         ];
-        assert_same(&Options::default(), &many_tables(), &then);
+        assert_same_after_restart(&DatabaseOptions::default(), &make_table_churn_writes(), &after);
     }
 }
 
 #[test]
-fn modules_that_were_used_before_do_not_show() {
+fn previously_used_virtual_table_modules_are_not_observable() {
     let before = [
-        execute(&["CREATE TABLE seen(name)"]),
-        request(Kind::Request, &["SELECT count(*) FROM pragma_table_info('seen')"]),
+        make_execute_request(&["CREATE TABLE seen(name)"]),
+        make_write_request(
+            RequestKind::Request,
+            &["SELECT count(*) FROM pragma_table_info('seen')"],
+        ),
     ];
-    let then = [
-        execute(&["INSERT INTO seen SELECT name FROM pragma_module_list ORDER BY name"]),
-        request(Kind::Request, &["SELECT name FROM seen"]),
+    let after = [
+        make_execute_request(&["INSERT INTO seen SELECT name FROM pragma_module_list ORDER BY name"]),
+        make_write_request(RequestKind::Request, &["SELECT name FROM seen"]),
     ];
-    assert_same(&Options::default(), &before, &then);
+    assert_same_after_restart(&DatabaseOptions::default(), &before, &after);
 }
 
 #[test]
-fn a_statement_that_fails_by_its_foreign_key_is_not_counted() {
-    let options = Options {
+fn rows_rejected_by_foreign_key_do_not_count_as_changes() {
+    let options = DatabaseOptions {
         foreign_keys: true,
-        ..Options::default()
+        ..DatabaseOptions::default()
     };
-    let mut it = Fixture::with(options);
-    it.execute("CREATE TABLE p(id INTEGER PRIMARY KEY)");
-    it.execute("CREATE TABLE c(id INTEGER PRIMARY KEY, p REFERENCES p(id) DEFERRABLE INITIALLY DEFERRED)");
-    it.execute("INSERT INTO p VALUES(1), (2)");
-    let failed = it.execute("INSERT INTO c(p) VALUES(7), (8), (9)");
-    assert_eq!(super::error_of(&failed), Some("FOREIGN KEY constraint failed"));
-    assert_eq!(it.ask("SELECT changes() || ' ' || total_changes()"), "0 2");
-    // What commits by itself fails by what its commit finds out.
-    let failed = it.execute("INSERT OR FAIL INTO c(id, p) VALUES(1, 7), (1, 8)");
-    assert_eq!(super::error_of(&failed), Some("FOREIGN KEY constraint failed"));
-    assert_eq!(it.ask("SELECT count(*) FROM c"), "Integer(0)");
-    assert_eq!(it.ask("SELECT changes() || ' ' || total_changes()"), "0 2");
+    let mut fixture = Fixture::with_options(options);
+    fixture.execute("CREATE TABLE p(id INTEGER PRIMARY KEY)");
+    fixture.execute("CREATE TABLE c(id INTEGER PRIMARY KEY, p REFERENCES p(id) DEFERRABLE INITIALLY DEFERRED)");
+    fixture.execute("INSERT INTO p VALUES(1), (2)");
+    let failed = fixture.execute("INSERT INTO c(p) VALUES(7), (8), (9)");
+    assert_eq!(
+        super::first_statement_error(&failed),
+        Some("FOREIGN KEY constraint failed")
+    );
+    assert_eq!(fixture.query_value("SELECT changes() || ' ' || total_changes()"), "0 2");
+    // In autocommit mode, the error from the commit takes precedence over the statement's own error.
+    let failed = fixture.execute("INSERT OR FAIL INTO c(id, p) VALUES(1, 7), (1, 8)");
+    assert_eq!(
+        super::first_statement_error(&failed),
+        Some("FOREIGN KEY constraint failed")
+    );
+    assert_eq!(fixture.query_value("SELECT count(*) FROM c"), "Integer(0)");
+    assert_eq!(fixture.query_value("SELECT changes() || ' ' || total_changes()"), "0 2");
 }
 
 #[test]
-fn a_repaired_row_makes_no_room_for_a_violation_of_the_next_entry() {
+fn fixing_foreign_key_violation_does_not_mask_violation_in_next_entry() {
     let apply = |batches: &[usize]| {
-        let mut it = Fixture::new();
+        let mut fixture = Fixture::new();
         for sql in [
             "CREATE TABLE p(id INTEGER PRIMARY KEY)",
             "CREATE TABLE c(p REFERENCES p(id) DEFERRABLE INITIALLY DEFERRED)",
@@ -235,21 +264,21 @@ fn a_repaired_row_makes_no_room_for_a_violation_of_the_next_entry() {
             "CREATE TRIGGER t AFTER INSERT ON c BEGIN INSERT OR IGNORE INTO p VALUES(new.p); END",
             "INSERT INTO d VALUES(4)",
         ] {
-            it.execute(sql);
+            fixture.execute(sql);
         }
-        // SQLite counts the row of before as repaired, and is one below zero then.
+        // The trigger fixes the existing violation, which makes SQLite's deferred violation counter -1.
         let writes = ["INSERT INTO c VALUES(4)", "INSERT INTO d VALUES(99)"];
-        let first = it.next_index();
-        let entries = (first..).zip(writes.map(|sql| execute(&["PRAGMA foreign_keys=ON", sql])));
-        let entries: Vec<Entry> = entries.map(|(index, write)| entry(index, write)).collect();
+        let first = fixture.next_index();
+        let entries = (first..).zip(writes.map(|sql| make_execute_request(&["PRAGMA foreign_keys=ON", sql])));
+        let entries: Vec<Entry> = entries.map(|(index, write)| make_write_entry(index, write)).collect();
         let mut rest = entries.as_slice();
         for count in batches {
-            it.applier().apply(&rest[..*count]).unwrap();
+            fixture.applier().apply(&rest[..*count]).unwrap();
             rest = &rest[*count..];
         }
-        (it.content(), it.ask("SELECT count(*) FROM d"))
+        (fixture.content_hash(), fixture.query_value("SELECT count(*) FROM d"))
     };
-    let together = apply(&[2]);
-    assert_eq!(together, apply(&[1, 1]));
-    assert!(together.1.contains('1'), "{together:?}");
+    let batched = apply(&[2]);
+    assert_eq!(batched, apply(&[1, 1]));
+    assert!(batched.1.contains('1'), "{batched:?}");
 }

@@ -1,19 +1,19 @@
-//! Tests retries: what is remembered, for how long, and what is refused.
+//! Tests idempotency keys: what is stored, when it is evicted, and which retries are rejected.
 
-use command::request::{ClientKey, ForwardKey, KeyOrigin, Kind, WriteReply, WriteRequest};
+use command::request::{ClientKey, ForwardKey, KeyOrigin, RequestKind, WriteReply, WriteRequest};
 
-use super::{Fixture, entry, execute, keyed, request, timeless};
+use super::{Fixture, make_execute_request, make_write_entry, make_write_request, with_key, without_timings};
 
 const SECOND_US: i64 = 1_000_000;
 const START_US: i64 = 1_700_000_000 * SECOND_US;
 
-fn insert(value: u64) -> WriteRequest {
-    execute(&[&format!("INSERT INTO t VALUES({value})")])
+fn make_insert(value: u64) -> WriteRequest {
+    make_execute_request(&[&format!("INSERT INTO t VALUES({value})")])
 }
 
-fn client(write: WriteRequest, key: &str, body_hash: u64) -> WriteRequest {
+fn with_client_key(write: WriteRequest, key: &str, body_hash: u64) -> WriteRequest {
     let key = key.to_owned();
-    keyed(
+    with_key(
         write,
         KeyOrigin::Client(ClientKey {
             key,
@@ -23,266 +23,335 @@ fn client(write: WriteRequest, key: &str, body_hash: u64) -> WriteRequest {
     )
 }
 
-/// A write under the client key `key`, at that second.
-fn at(second: i64, key: ClientKey) -> WriteRequest {
-    let mut write = keyed(insert(1), KeyOrigin::Client(key));
+/// Returns a write with the client key `key`, timestamped `second` seconds after [`START_US`].
+fn keyed_write_at(second: i64, key: ClientKey) -> WriteRequest {
+    let mut write = with_key(make_insert(1), KeyOrigin::Client(key));
     write.clock_us = START_US + second * SECOND_US;
     write
 }
 
-fn named(key: &str) -> ClientKey {
+fn client_key(key: &str) -> ClientKey {
     ClientKey {
         key: key.to_owned(),
         ..ClientKey::default()
     }
 }
 
-fn forward(write: WriteRequest, boot: u64, sequence: u64, issued_at: u64) -> WriteRequest {
+fn with_forward_key(write: WriteRequest, series_id: u64, sequence: u64, issued_at: u64) -> WriteRequest {
     let incarnation = 9;
-    keyed(
+    with_key(
         write,
         KeyOrigin::Forward(ForwardKey {
             incarnation,
-            boot,
+            series_id,
             sequence,
             issued_at,
         }),
     )
 }
 
-fn code(reply: &WriteReply) -> &str {
+fn error_code(reply: &WriteReply) -> &str {
     reply.error.as_ref().map_or("", |failure| failure.code.as_str())
 }
 
-fn table() -> Fixture {
-    let mut it = Fixture::new();
-    it.execute("CREATE TABLE t(a)");
-    it
+fn fixture_with_table() -> Fixture {
+    let mut fixture = Fixture::new();
+    fixture.execute("CREATE TABLE t(a)");
+    fixture
 }
 
 #[test]
-fn a_client_key_answers_its_first_reply_for_ever_after() {
-    let mut it = table();
-    let first = it.write(client(insert(1), "k", 5));
-    assert_eq!(timeless(it.write(client(insert(1), "k", 5))), timeless(first.clone()));
-    it.reopen();
-    assert_eq!(timeless(it.write(client(insert(1), "k", 5))), timeless(first));
-    assert_eq!(code(&it.write(client(insert(2), "k", 6))), "key_reused");
-    assert_eq!(it.ask("SELECT count(*) FROM t"), "Integer(1)");
+fn retry_with_same_client_key_returns_stored_reply() {
+    let mut fixture = fixture_with_table();
+    let first = fixture.apply_write(with_client_key(make_insert(1), "k", 5));
+    assert_eq!(
+        without_timings(fixture.apply_write(with_client_key(make_insert(1), "k", 5))),
+        without_timings(first.clone())
+    );
+    fixture.reopen();
+    assert_eq!(
+        without_timings(fixture.apply_write(with_client_key(make_insert(1), "k", 5))),
+        without_timings(first)
+    );
+    assert_eq!(
+        error_code(&fixture.apply_write(with_client_key(make_insert(2), "k", 6))),
+        "key_reused"
+    );
+    assert_eq!(fixture.query_value("SELECT count(*) FROM t"), "Integer(1)");
 }
 
 #[test]
-fn a_retry_in_the_same_batch_is_answered_too() {
-    let mut it = table();
+fn retry_in_the_same_batch_is_deduplicated() {
+    let mut fixture = fixture_with_table();
     let batch = [
-        entry(2, client(insert(1), "k", 5)),
-        entry(3, client(insert(1), "k", 5)),
-        // Makes the whole batch be undone and run entry by entry.
-        entry(
+        make_write_entry(2, with_client_key(make_insert(1), "k", 5)),
+        make_write_entry(3, with_client_key(make_insert(1), "k", 5)),
+        // This trigger makes entry 5 roll back the batch, which is then reapplied entry by entry.
+        make_write_entry(
             4,
-            execute(&["CREATE TRIGGER r BEFORE INSERT ON t WHEN new.a=9 BEGIN SELECT RAISE(ROLLBACK,'r'); END"]),
+            make_execute_request(&[
+                "CREATE TRIGGER r BEFORE INSERT ON t WHEN new.a=9 BEGIN SELECT RAISE(ROLLBACK,'r'); END",
+            ]),
         ),
-        entry(5, insert(9)),
-        entry(6, client(insert(1), "k", 5)),
-        entry(7, forward(insert(2), 1, 1, 1)),
-        entry(8, forward(insert(2), 1, 1, 1)),
+        make_write_entry(5, make_insert(9)),
+        make_write_entry(6, with_client_key(make_insert(1), "k", 5)),
+        make_write_entry(7, with_forward_key(make_insert(2), 1, 1, 1)),
+        make_write_entry(8, with_forward_key(make_insert(2), 1, 1, 1)),
     ];
-    let replies = it.applier().apply(&batch).unwrap();
-    assert_eq!(timeless(replies[0].clone()), timeless(replies[1].clone()));
-    assert_eq!(timeless(replies[0].clone()), timeless(replies[4].clone()));
+    let replies = fixture.applier().apply(&batch).unwrap();
+    assert_eq!(without_timings(replies[0].clone()), without_timings(replies[1].clone()));
+    assert_eq!(without_timings(replies[0].clone()), without_timings(replies[4].clone()));
     assert_eq!(replies[5], replies[6]);
-    assert_eq!(it.ask("SELECT group_concat(a) FROM t"), "1,2");
+    assert_eq!(fixture.query_value("SELECT group_concat(a) FROM t"), "1,2");
 }
 
 #[test]
-fn failures_are_kept_as_well_and_large_replies_are_not() {
-    let mut it = table();
-    let wrong = || client(execute(&["INSERT INTO nowhere VALUES(1)"]), "w", 1);
-    let first = it.write(wrong());
-    it.execute("CREATE TABLE nowhere(a)");
-    assert_eq!(timeless(it.write(wrong())), timeless(first));
+fn errors_are_stored_but_large_replies_are_not() {
+    let mut fixture = fixture_with_table();
+    let failing = || with_client_key(make_execute_request(&["INSERT INTO nowhere VALUES(1)"]), "w", 1);
+    let first = fixture.apply_write(failing());
+    fixture.execute("CREATE TABLE nowhere(a)");
+    assert_eq!(without_timings(fixture.apply_write(failing())), without_timings(first));
 
     let large = || {
-        let write = request(Kind::Request, &["INSERT INTO t VALUES(zeroblob(20000)) RETURNING a"]);
-        client(write, "l", 1)
+        let write = make_write_request(
+            RequestKind::Request,
+            &["INSERT INTO t VALUES(zeroblob(20000)) RETURNING a"],
+        );
+        with_client_key(write, "l", 1)
     };
-    assert_eq!(code(&it.write(large())), "");
-    assert_eq!(code(&it.write(large())), "reply_not_kept");
-    assert_eq!(it.ask("SELECT count(*) FROM t"), "Integer(1)");
+    assert_eq!(error_code(&fixture.apply_write(large())), "");
+    assert_eq!(error_code(&fixture.apply_write(large())), "reply_not_kept");
+    assert_eq!(fixture.query_value("SELECT count(*) FROM t"), "Integer(1)");
 }
 
 #[test]
-fn a_forwarded_write_runs_once() {
-    let mut it = table();
-    let first = it.write(forward(insert(1), 1, 7, 1));
-    assert_eq!(it.write(forward(insert(1), 1, 7, 1)), first);
-    it.reopen();
-    assert_eq!(code(&it.write(forward(insert(1), 1, 7, 1))), "reply_not_kept");
-    // Sequences may arrive in any order, and a new boot counts from the start again.
-    for (boot, sequence) in [(1, 3), (1, 8), (2, 7), (1, 4096), (1, 4099)] {
+fn retried_forwarded_write_runs_once() {
+    let mut fixture = fixture_with_table();
+    let first = fixture.apply_write(with_forward_key(make_insert(1), 1, 7, 1));
+    assert_eq!(fixture.apply_write(with_forward_key(make_insert(1), 1, 7, 1)), first);
+    fixture.reopen();
+    assert_eq!(
+        error_code(&fixture.apply_write(with_forward_key(make_insert(1), 1, 7, 1))),
+        "reply_not_kept"
+    );
+    // Sequence numbers may arrive in any order, and each series is numbered independently.
+    for (series_id, sequence) in [(1, 3), (1, 8), (2, 7), (1, 4096), (1, 4099)] {
         assert_eq!(
-            code(&it.write(forward(insert(2), boot, sequence, 1))),
+            error_code(&fixture.apply_write(with_forward_key(make_insert(2), series_id, sequence, 1))),
             "",
-            "{boot} {sequence}"
+            "{series_id} {sequence}"
         );
     }
-    assert_eq!(code(&it.write(forward(insert(2), 1, 3, 1))), "unknown");
-    assert_eq!(code(&it.write(forward(insert(2), 1, 8, 1))), "");
-    assert_eq!(it.ask("SELECT count(*) FROM t"), "Integer(6)");
+    assert_eq!(
+        error_code(&fixture.apply_write(with_forward_key(make_insert(2), 1, 3, 1))),
+        "unknown"
+    );
+    assert_eq!(
+        error_code(&fixture.apply_write(with_forward_key(make_insert(2), 1, 8, 1))),
+        ""
+    );
+    assert_eq!(fixture.query_value("SELECT count(*) FROM t"), "Integer(6)");
 }
 
 #[test]
-fn a_key_of_a_node_that_has_missed_much_runs_once() {
-    let mut it = table();
-    let late = || forward(insert(1), 1, 1, 3);
+fn write_forwarded_by_a_lagging_node_runs_once() {
+    let mut fixture = fixture_with_table();
+    let late = || with_forward_key(make_insert(1), 1, 1, 3);
     for index in [1_000_000, 2_000_000] {
         let before = command::Position {
             term: 1,
             index: index - 1,
         };
-        it.applier().as_open_mut().writer.state_mut().applied = Some(before);
-        let reply = it.applier().apply(&[entry(index, late())]).unwrap().remove(0);
-        assert_eq!(code(&reply), "");
+        fixture.applier().database_mut().writer.state_mut().applied = Some(before);
+        let reply = fixture
+            .applier()
+            .apply(&[make_write_entry(index, late())])
+            .unwrap()
+            .remove(0);
+        assert_eq!(error_code(&reply), "");
     }
-    assert_eq!(it.ask("SELECT count(*) FROM t"), "Integer(1)");
+    assert_eq!(fixture.query_value("SELECT count(*) FROM t"), "Integer(1)");
 }
 
 #[test]
-fn of_too_many_series_of_keys_the_one_unused_longest_is_forgotten() {
-    let mut it = table();
-    let first = it.next_index() - 1;
-    for boot in 0..1025 {
-        let now = first + boot;
-        assert_eq!(code(&it.write(forward(insert(boot), boot, 1, now))), "");
+fn least_recently_used_forward_key_window_is_evicted() {
+    let mut fixture = fixture_with_table();
+    let first = fixture.next_index() - 1;
+    for series_id in 0..1025 {
+        let now = first + series_id;
+        assert_eq!(
+            error_code(&fixture.apply_write(with_forward_key(make_insert(series_id), series_id, 1, now))),
+            ""
+        );
     }
-    // Series 0 is forgotten, and with it whether this has run.
-    assert_eq!(code(&it.write(forward(insert(0), 0, 1, first))), "unknown");
-    it.reopen();
-    assert_eq!(code(&it.write(forward(insert(0), 0, 1, first))), "unknown");
-    assert_eq!(code(&it.write(forward(insert(1024), 1024, 1, first))), "reply_not_kept");
-    let now = it.next_index() - 1;
-    assert_eq!(code(&it.write(forward(insert(5000), 0, 2, now))), "");
-    assert_eq!(it.ask("SELECT count(*) FROM t"), "Integer(1026)");
+    // The window of series 0 was evicted, so the outcome of this write is unknown.
+    assert_eq!(
+        error_code(&fixture.apply_write(with_forward_key(make_insert(0), 0, 1, first))),
+        "unknown"
+    );
+    fixture.reopen();
+    assert_eq!(
+        error_code(&fixture.apply_write(with_forward_key(make_insert(0), 0, 1, first))),
+        "unknown"
+    );
+    assert_eq!(
+        error_code(&fixture.apply_write(with_forward_key(make_insert(1024), 1024, 1, first))),
+        "reply_not_kept"
+    );
+    let now = fixture.next_index() - 1;
+    assert_eq!(
+        error_code(&fixture.apply_write(with_forward_key(make_insert(5000), 0, 2, now))),
+        ""
+    );
+    assert_eq!(fixture.query_value("SELECT count(*) FROM t"), "Integer(1026)");
 }
 
 #[test]
-fn a_window_forgets_what_it_has_moved_past() {
-    let mut it = table();
-    it.write(forward(insert(1), 1, 10, 1));
-    it.write(forward(insert(1), 1, 100_000, 1));
-    assert_eq!(code(&it.write(forward(insert(1), 1, 10, 1))), "unknown");
-    // The ring has a place for 99,999 that an older sequence had before.
-    assert_eq!(code(&it.write(forward(insert(1), 1, 99_999, 1))), "");
-    assert_eq!(code(&it.write(forward(insert(1), 1, 99_999, 1))), "");
-    assert_eq!(it.ask("SELECT count(*) FROM t"), "Integer(3)");
+fn forward_key_below_the_window_is_rejected() {
+    let mut fixture = fixture_with_table();
+    fixture.apply_write(with_forward_key(make_insert(1), 1, 10, 1));
+    fixture.apply_write(with_forward_key(make_insert(1), 1, 100_000, 1));
+    assert_eq!(
+        error_code(&fixture.apply_write(with_forward_key(make_insert(1), 1, 10, 1))),
+        "unknown"
+    );
+    // 99,999 reuses a bit in the ring buffer that belonged to an older sequence number.
+    assert_eq!(
+        error_code(&fixture.apply_write(with_forward_key(make_insert(1), 1, 99_999, 1))),
+        ""
+    );
+    assert_eq!(
+        error_code(&fixture.apply_write(with_forward_key(make_insert(1), 1, 99_999, 1))),
+        ""
+    );
+    assert_eq!(fixture.query_value("SELECT count(*) FROM t"), "Integer(3)");
 }
 
 #[test]
-fn tens_of_thousands_of_other_keys_push_none_out() {
-    let mut it = table();
-    it.write(at(0, named("payment-1")));
-    let next = it.next_index();
+fn key_survives_tens_of_thousands_of_other_keys() {
+    let mut fixture = fixture_with_table();
+    fixture.apply_write(keyed_write_at(0, client_key("payment-1")));
+    let next = fixture.next_index();
     let others = (0..34_100).map(|other| {
-        let write = execute(&[]);
-        entry(next + other, client(write, &other.to_string(), 1))
+        let write = make_execute_request(&[]);
+        make_write_entry(next + other, with_client_key(write, &other.to_string(), 1))
     });
     let others: Vec<_> = others.collect();
     for batch in others.chunks(4096) {
-        it.applier().apply(batch).unwrap();
+        fixture.applier().apply(batch).unwrap();
     }
-    it.write(at(20, named("payment-1")));
-    assert_eq!(it.ask("SELECT count(*) FROM t"), "Integer(1)");
+    fixture.apply_write(keyed_write_at(20, client_key("payment-1")));
+    assert_eq!(fixture.query_value("SELECT count(*) FROM t"), "Integer(1)");
 }
 
 #[test]
-fn where_bytes_are_short_replies_go_first() {
-    let mut it = table();
-    // Room for a quarter of this in replies, and for 75 keys.
-    let short = |key: u64| ClientKey {
+fn size_limit_evicts_replies_before_keys() {
+    let mut fixture = fixture_with_table();
+    // A quarter of the size limit is for replies, and the rest fits 75 keys.
+    let size_limited = |key: u64| ClientKey {
         bytes_max: 10_000,
-        ..named(&key.to_string())
+        ..client_key(&key.to_string())
     };
     let write = |key| {
-        let write = request(Kind::Request, &["INSERT INTO t VALUES(1) RETURNING zeroblob(100)"]);
-        keyed(write, KeyOrigin::Client(short(key)))
+        let write = make_write_request(
+            RequestKind::Request,
+            &["INSERT INTO t VALUES(1) RETURNING zeroblob(100)"],
+        );
+        with_key(write, KeyOrigin::Client(size_limited(key)))
     };
     for key in 1..=100 {
-        assert_eq!(code(&it.write(write(key))), "");
+        assert_eq!(error_code(&fixture.apply_write(write(key))), "");
     }
-    let known = it.applier().known_keys();
+    let known = fixture.applier().known_keys();
     assert_eq!((known.count, known.since_index), (75, 26));
-    assert_eq!(code(&it.write(write(100))), "");
-    assert_eq!(code(&it.write(write(26))), "reply_not_kept");
-    assert_eq!(it.ask("SELECT count(*) FROM t"), "Integer(100)");
-    it.write(write(25));
-    assert_eq!(it.ask("SELECT count(*) FROM t"), "Integer(101)", "it is forgotten");
-    it.reopen();
-    let known = it.applier().known_keys();
+    assert_eq!(error_code(&fixture.apply_write(write(100))), "");
+    assert_eq!(error_code(&fixture.apply_write(write(26))), "reply_not_kept");
+    assert_eq!(fixture.query_value("SELECT count(*) FROM t"), "Integer(100)");
+    fixture.apply_write(write(25));
+    assert_eq!(
+        fixture.query_value("SELECT count(*) FROM t"),
+        "Integer(101)",
+        "the key was evicted, so the write ran again"
+    );
+    fixture.reopen();
+    let known = fixture.applier().known_keys();
     assert_eq!((known.count, known.since_index), (75, 27));
 }
 
 #[test]
-fn keys_grow_old_with_the_entries_and_not_with_a_clock_that_jumps() {
-    let brief = |key: &str| ClientKey {
+fn clock_jumps_do_not_expire_keys() {
+    let short_lived = |key: &str| ClientKey {
         age_max_us: 300 * SECOND_US as u64,
-        ..named(key)
+        ..client_key(key)
     };
-    let mut it = table();
-    it.write(at(0, brief("k")));
+    let mut fixture = fixture_with_table();
+    fixture.apply_write(keyed_write_at(0, short_lived("k")));
     let year = 365 * 24 * 3600;
     for second in [year, 10, 2 * year, 20] {
-        it.write(at(second, brief(&format!("after {second}"))));
+        fixture.apply_write(keyed_write_at(second, short_lived(&format!("after {second}"))));
     }
-    it.write(at(30, brief("k")));
-    assert_eq!(it.ask("SELECT count(*) FROM t"), "Integer(5)", "it is known");
-    // Two jumps forth have counted for a minute each, one back for nothing.
+    fixture.apply_write(keyed_write_at(30, short_lived("k")));
+    assert_eq!(
+        fixture.query_value("SELECT count(*) FROM t"),
+        "Integer(5)",
+        "the key is still stored, so the write did not run again"
+    );
+    // The two forward jumps counted as one minute each, and the backward jump as zero.
     for minute in 1..=4 {
-        it.write(at(30 + 60 * minute, brief(&format!("minute {minute}"))));
+        fixture.apply_write(keyed_write_at(
+            30 + 60 * minute,
+            short_lived(&format!("minute {minute}")),
+        ));
     }
-    it.write(at(280, brief("k")));
-    assert_eq!(it.ask("SELECT count(*) FROM t"), "Integer(10)", "it is forgotten");
+    fixture.apply_write(keyed_write_at(280, short_lived("k")));
+    assert_eq!(
+        fixture.query_value("SELECT count(*) FROM t"),
+        "Integer(10)",
+        "the key has expired, so the write ran again"
+    );
 }
 
 #[test]
-fn a_write_that_says_when_it_was_first_sent_is_refused_once_keys_of_that_time_are_gone() {
-    let mut it = table();
+fn write_first_sent_before_the_oldest_key_is_rejected() {
+    let mut fixture = fixture_with_table();
     let sent = |second: i64| START_US + second * SECOND_US;
-    let short = |key: &str| ClientKey {
+    let size_limited = |key: &str| ClientKey {
         bytes_max: 2_000,
-        ..named(key)
+        ..client_key(key)
     };
-    // Nothing was forgotten yet: whatever is not known is new.
+    // No key has been evicted yet, so any unknown key is new.
     let first = ClientKey {
         sent_us: sent(-1000),
-        ..short("first")
+        ..size_limited("first")
     };
-    assert_eq!(code(&it.write(at(0, first.clone()))), "");
+    assert_eq!(error_code(&fixture.apply_write(keyed_write_at(0, first.clone()))), "");
     for second in 1..=30 {
-        it.write(at(second, short(&second.to_string())));
+        fixture.apply_write(keyed_write_at(second, size_limited(&second.to_string())));
     }
-    let known = it.applier().known_keys();
+    let known = fixture.applier().known_keys();
     assert_eq!((known.since_index, known.since_us), (17, sent(16)));
-    assert_eq!(code(&it.write(at(31, first))), "unknown");
+    assert_eq!(error_code(&fixture.apply_write(keyed_write_at(31, first))), "unknown");
     for (key, expected) in [
-        // A client's clock may be ahead by ten seconds.
+        // A client's clock may be up to ten seconds ahead.
         (
             ClientKey {
                 sent_us: sent(25),
-                ..short("a")
+                ..size_limited("a")
             },
             "unknown",
         ),
         (
             ClientKey {
                 sent_us: sent(27),
-                ..short("b")
+                ..size_limited("b")
             },
             "",
         ),
         (
             ClientKey {
                 since_index: 16,
-                ..short("c")
+                ..size_limited("c")
             },
             "unknown",
         ),
@@ -290,25 +359,32 @@ fn a_write_that_says_when_it_was_first_sent_is_refused_once_keys_of_that_time_ar
             ClientKey {
                 since_index: 18,
                 sent_us: sent(0),
-                ..short("d")
+                ..size_limited("d")
             },
             "",
         ),
     ] {
-        assert_eq!(code(&it.write(at(31, key.clone()))), expected, "{key:?}");
+        assert_eq!(
+            error_code(&fixture.apply_write(keyed_write_at(31, key.clone()))),
+            expected,
+            "{key:?}"
+        );
     }
-    // The leader's clock is ahead for a while: what it says of a client's time is safe, and the time of what was kept
-    // then shuts nobody out when the clock is right again.
+    // The leader's clock runs ahead for a while. Keys stored during that time must not cause new writes to be rejected
+    // after the clock is corrected.
     let year = 365 * 24 * 3600;
     for other in 0..30 {
-        it.write(at(year, short(&format!("ahead {other}"))));
+        fixture.apply_write(keyed_write_at(year, size_limited(&format!("ahead {other}"))));
     }
     for second in [500, 520, 540] {
-        assert_eq!(code(&it.write(at(second, short(&format!("right {second}"))))), "");
+        assert_eq!(
+            error_code(&fixture.apply_write(keyed_write_at(second, size_limited(&format!("right {second}"))))),
+            ""
+        );
     }
     let new = ClientKey {
         sent_us: sent(539),
-        ..short("new")
+        ..size_limited("new")
     };
-    assert_eq!(code(&it.write(at(541, new))), "");
+    assert_eq!(error_code(&fixture.apply_write(keyed_write_at(541, new))), "");
 }

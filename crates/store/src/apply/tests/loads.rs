@@ -1,4 +1,5 @@
-//! Tests loads: a file that replaces the database, one that an operator skips, and files that nobody needs.
+//! Tests loads: replacing the database, skipping a load, running out of disk space, and deleting obsolete staging
+//! files.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -7,60 +8,69 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use command::entry::{Action, Chunk, Form, Load};
+use command::entry::{CommandAction, LoadChunk, LoadEntry, LoadFormat};
 use parking_lot::Mutex;
 use sqlite::disk::{self, FileFaults};
-use sqlite::{Building, Cancel, DatabaseStream, Error, GenerationStore, Journal, Options, SnapshotLimits};
+use sqlite::{
+    DatabaseOptions, DatabaseStream, Error, GenerationStore, JournalMode, PendingGeneration, QueryCancelToken,
+    SnapshotLimits,
+};
 
 use super::super::load::Generations;
-use super::super::{Entry, Switched};
-use super::{Fixture, action, execute};
+use super::super::{Entry, GenerationSwitch};
+use super::{Fixture, command_entry, make_execute_request};
 use crate::apply::skip::Skips;
 
-const LOAD: u64 = 7;
+const LOAD_ID: u64 = 7;
 
-/// Generations of `home`; while the next database is built, an operator has the entry at an index passed over.
-struct Interrupted {
-    home: Mutex<GenerationStore>,
+/// Generation storage that announces a skip of entry `skipped` while the next database is being built.
+struct SkippingGenerations {
+    store: Mutex<GenerationStore>,
     skips: Arc<Skips>,
     skipped: Option<u64>,
 }
 
-impl Generations for Interrupted {
-    fn home(&self) -> PathBuf {
-        self.home.lock().current().home().to_owned()
+impl Generations for SkippingGenerations {
+    fn root_dir(&self) -> PathBuf {
+        self.store.lock().current().db_dir().to_owned()
     }
 
-    fn begin(&self) -> Result<Building, Error> {
+    fn begin(&self) -> Result<PendingGeneration, Error> {
         if let Some(index) = self.skipped {
             self.skips.announce(index);
         }
-        self.home.lock().begin()
+        self.store.lock().begin_generation()
     }
 
-    fn switch(&self, building: Building) -> Result<Switched, Error> {
-        let mut home = self.home.lock();
-        let previous = home.current().clone();
-        let current = home.switch(building)?;
-        Ok(Switched { current, previous })
+    fn switch(&self, building: PendingGeneration) -> Result<GenerationSwitch, Error> {
+        let mut store = self.store.lock();
+        let previous = store.current().clone();
+        let current = store.switch(building)?;
+        Ok(GenerationSwitch { current, previous })
     }
 
-    fn is_lone(&self, _: &[u8]) -> bool {
+    fn is_single_node(&self, _: &[u8]) -> bool {
         true
     }
 }
 
-/// The file of a database with one table.
-fn file() -> Bytes {
-    let mut maker = Fixture::new();
-    maker.execute("CREATE TABLE loaded(a)");
-    let bounds = SnapshotLimits {
+/// Returns a database file with one table.
+fn build_database_file() -> Bytes {
+    let mut source = Fixture::new();
+    source.execute("CREATE TABLE loaded(a)");
+    let limits = SnapshotLimits {
         age_max: Duration::from_secs(60),
-        cancel: Cancel::new(),
+        cancel: QueryCancelToken::new(),
     };
     let clock = Arc::new(Instant::now);
-    let mut pinned =
-        DatabaseStream::pin(maker.home.current(), &maker.options, clock, bounds, Journal::Rollback).unwrap();
+    let mut pinned = DatabaseStream::pin(
+        source.generations.current(),
+        &source.options,
+        clock,
+        limits,
+        JournalMode::Rollback,
+    )
+    .unwrap();
     let (mut file, mut chunk) = (Vec::new(), vec![0; 1 << 16]);
     loop {
         match pinned.read_chunk(&mut chunk).unwrap() {
@@ -70,129 +80,142 @@ fn file() -> Bytes {
     }
 }
 
-/// A load of `bytes` in one piece: entries 2 and 3.
-fn whole(form: Form, bytes: Bytes) -> [Entry; 2] {
-    let load = Load {
-        load: LOAD,
+/// Returns entries 2 and 3, which load `bytes` in a single chunk.
+fn make_load_entries(form: LoadFormat, bytes: Bytes) -> [Entry; 2] {
+    let load = LoadEntry {
+        load_id: LOAD_ID,
         bytes: bytes.len() as u64,
         form: form.into(),
-        ..Load::default()
+        ..LoadEntry::default()
     };
-    let chunk = Chunk {
-        load: LOAD,
+    let chunk = LoadChunk {
+        load_id: LOAD_ID,
         offset: 0,
         bytes,
     };
-    [action(2, Action::Chunk(chunk)), action(3, Action::Load(load))]
+    [
+        command_entry(2, CommandAction::Chunk(chunk)),
+        command_entry(3, CommandAction::Load(load)),
+    ]
 }
 
-/// Loads a file at index 3. Returns the code of the failure, and the tables after it.
-fn load(skipped: Option<u64>) -> (String, String) {
+/// Loads a database file at index 3, and announces a skip of entry `skipped` during the load. Returns the error code
+/// and the resulting table names.
+fn run_file_load(skipped: Option<u64>) -> (String, String) {
     let dir = tempfile::tempdir().unwrap();
-    let mut it = Fixture::at(dir.path(), Options::default());
-    it.execute("CREATE TABLE own(a)");
-    let home = GenerationStore::open(dir.path()).unwrap();
-    let skips = it.applier().skips();
-    it.applier().serve_loads(Arc::new(Interrupted {
-        home: Mutex::new(home),
+    let mut fixture = Fixture::in_dir(dir.path(), DatabaseOptions::default());
+    fixture.execute("CREATE TABLE own(a)");
+    let store = GenerationStore::open(dir.path()).unwrap();
+    let skips = fixture.applier().skips();
+    fixture.applier().enable_loads(Arc::new(SkippingGenerations {
+        store: Mutex::new(store),
         skips,
         skipped,
     }));
-    let replies = it.applier().apply(&whole(Form::File, file())).unwrap();
+    let replies = fixture
+        .applier()
+        .apply(&make_load_entries(LoadFormat::File, build_database_file()))
+        .unwrap();
     let code = replies[1]
         .error
         .as_ref()
         .map_or(String::new(), |error| error.code.clone());
-    it.write(execute(&["CREATE TABLE later(a)"]));
-    let tables = it.ask("SELECT group_concat(name) FROM sqlite_schema WHERE name NOT LIKE 'sqlite%'");
+    fixture.apply_write(make_execute_request(&["CREATE TABLE later(a)"]));
+    let tables = fixture.query_value("SELECT group_concat(name) FROM sqlite_schema WHERE name NOT LIKE 'sqlite%'");
     (code, tables)
 }
 
 #[test]
-fn a_file_is_loaded() {
-    assert_eq!(load(None), (String::new(), "loaded,later".to_owned()));
+fn loading_a_file_replaces_the_database() {
+    assert_eq!(run_file_load(None), (String::new(), "loaded,later".to_owned()));
 }
 
 #[test]
-fn a_file_that_is_passed_over_while_it_is_adopted_is_not_loaded() {
-    assert_eq!(load(Some(3)), ("skipped".to_owned(), "own,later".to_owned()));
+fn load_skipped_during_the_swap_has_no_effect() {
+    assert_eq!(run_file_load(Some(3)), ("skipped".to_owned(), "own,later".to_owned()));
 }
 
-/// A disk with room for some more writes of SQLite, and then for none until it is made larger.
+/// A disk that becomes full after a given number of SQLite writes.
 struct SmallDisk {
     writes_left: AtomicI64,
 }
 
 impl FileFaults for SmallDisk {
-    fn on_write(&self, _path: &Path, _offset: u64, _data: &[u8]) -> disk::Action {
+    fn on_write(&self, _path: &Path, _offset: u64, _data: &[u8]) -> disk::FaultAction {
         match self.writes_left.fetch_sub(1, Relaxed) {
-            ..=0 => disk::Action::Full,
-            _ => disk::Action::Proceed,
+            ..=0 => disk::FaultAction::Full,
+            _ => disk::FaultAction::Proceed,
         }
     }
 }
 
 #[test]
-fn a_file_waits_for_room_wherever_that_ends() {
-    let entries = whole(Form::File, file());
-    let mut shortages = 0;
+fn load_can_be_retried_after_disk_full_at_any_write() {
+    let entries = make_load_entries(LoadFormat::File, build_database_file());
+    let mut writes_allowed = 0;
     loop {
         let dir = tempfile::tempdir().unwrap();
         let disk = Arc::new(SmallDisk {
             writes_left: AtomicI64::new(i64::MAX),
         });
-        disk::install(dir.path(), Arc::clone(&disk) as Arc<dyn FileFaults>);
-        let mut it = Fixture::at(dir.path(), Options::default());
-        it.execute("CREATE TABLE own(a)");
-        let skips = it.applier().skips();
-        it.applier().serve_loads(Arc::new(Interrupted {
-            home: Mutex::new(GenerationStore::open(dir.path()).unwrap()),
+        disk::install_faults(dir.path(), Arc::clone(&disk) as Arc<dyn FileFaults>);
+        let mut fixture = Fixture::in_dir(dir.path(), DatabaseOptions::default());
+        fixture.execute("CREATE TABLE own(a)");
+        let skips = fixture.applier().skips();
+        fixture.applier().enable_loads(Arc::new(SkippingGenerations {
+            store: Mutex::new(GenerationStore::open(dir.path()).unwrap()),
             skips,
             skipped: None,
         }));
-        it.applier().apply(&entries[..1]).unwrap();
-        disk.writes_left.store(shortages, Relaxed);
-        let applied = it.applier().apply(&entries[1..]);
+        fixture.applier().apply(&entries[..1]).unwrap();
+        disk.writes_left.store(writes_allowed, Relaxed);
+        let applied = fixture.applier().apply(&entries[1..]);
         disk.writes_left.store(i64::MAX, Relaxed);
-        let is_over = applied.is_ok();
+        let succeeded = applied.is_ok();
         if let Err(error) = applied {
-            assert!(error.may_succeed_later(), "after {shortages} writes: {error}");
-            assert_eq!(it.next_index(), 3, "after {shortages} writes");
-            let replies = it.applier().apply(&entries[1..]).unwrap();
+            assert!(error.is_retryable(), "after {writes_allowed} writes: {error}");
+            assert_eq!(fixture.next_index(), 3, "after {writes_allowed} writes");
+            let replies = fixture.applier().apply(&entries[1..]).unwrap();
             assert_eq!(replies[0].error, None);
         }
-        assert_eq!(it.ask("SELECT name FROM sqlite_schema WHERE name='loaded'"), "loaded");
-        disk::remove(dir.path());
-        if is_over {
+        assert_eq!(
+            fixture.query_value("SELECT name FROM sqlite_schema WHERE name='loaded'"),
+            "loaded"
+        );
+        disk::remove_faults(dir.path());
+        if succeeded {
             break;
         }
-        shortages += 1;
+        writes_allowed += 1;
     }
-    assert!(shortages > 3, "{shortages}");
+    assert!(writes_allowed > 3, "{writes_allowed}");
 }
 
 #[test]
-fn a_restart_keeps_what_was_loaded_until_that_is_durable() {
+fn restart_keeps_staging_files_until_the_load_is_durable() {
     let dir = tempfile::tempdir().unwrap();
-    let mut it = Fixture::new();
-    it.execute("CREATE TABLE own(a)");
-    let serve = |it: &mut Fixture| {
-        let home = Mutex::new(GenerationStore::open(dir.path()).unwrap());
-        let skips = it.applier().skips();
-        it.applier().serve_loads(Arc::new(Interrupted {
-            home,
+    let mut fixture = Fixture::new();
+    fixture.execute("CREATE TABLE own(a)");
+    let enable_loads = |fixture: &mut Fixture| {
+        let store = Mutex::new(GenerationStore::open(dir.path()).unwrap());
+        let skips = fixture.applier().skips();
+        fixture.applier().enable_loads(Arc::new(SkippingGenerations {
+            store,
             skips,
             skipped: None,
         }));
     };
-    serve(&mut it);
+    enable_loads(&mut fixture);
     let text = Bytes::from_static(b"INSERT INTO own VALUES(1)");
-    it.applier().apply(&whole(Form::Text, text)).unwrap();
-    assert_eq!(it.ask("SELECT 'row ' || a FROM own"), "row 1");
-    // As after a kill: all is applied, and nothing flushed.
-    serve(&mut it);
-    it.applier().sweep_loads(&[]).unwrap();
-    assert!(it.applier().has_loads().unwrap());
-    it.applier().make_durable().unwrap();
-    assert!(!it.applier().has_loads().unwrap());
+    fixture
+        .applier()
+        .apply(&make_load_entries(LoadFormat::Sql, text))
+        .unwrap();
+    assert_eq!(fixture.query_value("SELECT 'row ' || a FROM own"), "row 1");
+    // Simulate a restart after the process was killed: all entries are applied, but nothing has been fsynced.
+    enable_loads(&mut fixture);
+    fixture.applier().schedule_load_cleanup(&[]).unwrap();
+    assert!(fixture.applier().has_loads().unwrap());
+    fixture.applier().make_durable().unwrap();
+    assert!(!fixture.applier().has_loads().unwrap());
 }

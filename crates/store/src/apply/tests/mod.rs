@@ -1,17 +1,16 @@
-//! Tests the apply core against itself: the same entries under other batches, restarts and failures.
+//! Tests that the applier produces the same results regardless of batching, restarts and failures.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use command::entry::{Action, Command};
-use command::request::{Key, KeyOrigin, Kind, OutcomeKind, Statement, WriteReply, WriteRequest};
-use sqlite::{Cancel, Content, GenerationStore, Options, SnapshotLimits};
+use command::entry::{Command, CommandAction};
+use command::request::{IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, WriteReply, WriteRequest};
+use sqlite::{ContentSnapshot, DatabaseOptions, GenerationStore, QueryCancelToken, SnapshotLimits};
 
-use super::{Applier, Body, Entry, Position};
+use super::{Applier, Entry, EntryBody, Position};
 
-mod at_once;
 mod changes;
 mod checkpoints;
 mod differential;
@@ -19,37 +18,38 @@ mod entries;
 mod extensions;
 mod failures;
 mod history;
+mod inline;
 mod keys;
 mod loads;
 mod transactions;
 
-/// An apply core on a folder of its own.
+/// An applier with its own data directory.
 struct Fixture {
     applier: Option<Applier>,
-    home: GenerationStore,
-    options: Options,
-    /// Kept for its drop; `None` when the folder is somebody else's.
+    generations: GenerationStore,
+    options: DatabaseOptions,
+    /// Deletes the directory on drop. `None` if the caller owns the directory.
     _dir: Option<tempfile::TempDir>,
 }
 
 impl Fixture {
     fn new() -> Self {
-        Self::with(Options::default())
+        Self::with_options(DatabaseOptions::default())
     }
 
-    fn with(options: Options) -> Self {
+    fn with_options(options: DatabaseOptions) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let mut it = Self::at(dir.path(), options);
-        it._dir = Some(dir);
-        it
+        let mut fixture = Self::in_dir(dir.path(), options);
+        fixture._dir = Some(dir);
+        fixture
     }
 
-    fn at(folder: &Path, options: Options) -> Self {
-        let home = GenerationStore::open(folder).unwrap();
-        let applier = Applier::open(&home.current().database(), &options).unwrap();
+    fn in_dir(dir: &Path, options: DatabaseOptions) -> Self {
+        let generations = GenerationStore::open(dir).unwrap();
+        let applier = Applier::open(&generations.current().database(), &options).unwrap();
         Self {
             applier: Some(applier),
-            home,
+            generations,
             options,
             _dir: None,
         }
@@ -61,7 +61,7 @@ impl Fixture {
 
     fn reopen(&mut self) {
         self.applier = None;
-        self.applier = Some(Applier::open(&self.home.current().database(), &self.options).unwrap());
+        self.applier = Some(Applier::open(&self.generations.current().database(), &self.options).unwrap());
     }
 
     fn next_index(&self) -> u64 {
@@ -69,21 +69,21 @@ impl Fixture {
         applied.position.map_or(1, |at| at.index + 1)
     }
 
-    /// Applies one write as a batch of its own.
-    fn write(&mut self, write: WriteRequest) -> WriteReply {
-        let entry = entry(self.next_index(), write);
+    /// Applies one write in its own batch.
+    fn apply_write(&mut self, write: WriteRequest) -> WriteReply {
+        let entry = make_write_entry(self.next_index(), write);
         let mut replies = self.applier().apply(&[entry]).unwrap();
         assert_eq!(replies.len(), 1);
         replies.remove(0)
     }
 
     fn execute(&mut self, sql: &str) -> WriteReply {
-        self.write(execute(&[sql]))
+        self.apply_write(make_execute_request(&[sql]))
     }
 
-    /// Returns the first cell of a query.
-    fn ask(&mut self, sql: &str) -> String {
-        let reply = self.write(request(Kind::Request, &[sql]));
+    /// Applies `sql` as a log entry, and returns the first column of its first row as text.
+    fn query_value(&mut self, sql: &str) -> String {
+        let reply = self.apply_write(make_write_request(RequestKind::Request, &[sql]));
         let Some(OutcomeKind::Rows(rows)) = reply.outcomes[0].kind.clone() else {
             panic!("{sql}: {reply:?}");
         };
@@ -94,41 +94,47 @@ impl Fixture {
         })
     }
 
-    fn content(&self) -> u64 {
-        let bounds = SnapshotLimits {
+    fn content_hash(&self) -> u64 {
+        let limits = SnapshotLimits {
             age_max: Duration::from_secs(60),
-            cancel: Cancel::new(),
+            cancel: QueryCancelToken::new(),
         };
-        let content = Content::pin(self.home.current(), &self.options, Arc::new(Instant::now), bounds).unwrap();
+        let content = ContentSnapshot::pin(
+            self.generations.current(),
+            &self.options,
+            Arc::new(Instant::now),
+            limits,
+        )
+        .unwrap();
         content.hash(&mut |_| ()).unwrap().hash
     }
 }
 
-/// The state that replicas must agree on after the same entries.
+/// The state that must be identical on replicas that have applied the same entries.
 #[derive(Debug, PartialEq)]
-struct Agreed {
-    content: u64,
-    /// After each batch, by the index of its last entry.
+struct ReplicaState {
+    content_hash: u64,
+    /// The effect hash after each batch, keyed by the batch's last index.
     effects: BTreeMap<u64, u64>,
     replies: BTreeMap<u64, WriteReply>,
 }
 
-fn entry(index: u64, write: WriteRequest) -> Entry {
-    action(index, Action::Write(write))
+fn make_write_entry(index: u64, write: WriteRequest) -> Entry {
+    command_entry(index, CommandAction::Write(write))
 }
 
-fn action(index: u64, action: Action) -> Entry {
+fn command_entry(index: u64, command_action: CommandAction) -> Entry {
     Entry {
         position: Position { term: 1, index },
-        body: Body::Command(Arc::new(Command::new(Some(action)))),
+        body: EntryBody::Command(Arc::new(Command::new(Some(command_action)))),
     }
 }
 
-fn execute(sql: &[&str]) -> WriteRequest {
-    request(Kind::Execute, sql)
+fn make_execute_request(sql: &[&str]) -> WriteRequest {
+    make_write_request(RequestKind::Execute, sql)
 }
 
-fn request(kind: Kind, sql: &[&str]) -> WriteRequest {
+fn make_write_request(kind: RequestKind, sql: &[&str]) -> WriteRequest {
     WriteRequest {
         statements: sql.iter().map(|sql| Statement::new(*sql)).collect(),
         atomic: true,
@@ -139,20 +145,20 @@ fn request(kind: Kind, sql: &[&str]) -> WriteRequest {
     }
 }
 
-fn keyed(mut write: WriteRequest, origin: KeyOrigin) -> WriteRequest {
-    write.key = Some(Key { origin: Some(origin) });
+fn with_key(mut write: WriteRequest, origin: KeyOrigin) -> WriteRequest {
+    write.key = Some(IdempotencyKey { origin: Some(origin) });
     write
 }
 
-/// A reply without the times of the node.
-fn timeless(mut reply: WriteReply) -> WriteReply {
+/// Clears the timings, which differ between nodes.
+fn without_timings(mut reply: WriteReply) -> WriteReply {
     for outcome in &mut reply.outcomes {
         outcome.elapsed_ns = 0;
     }
     reply
 }
 
-fn error_of(reply: &WriteReply) -> Option<&str> {
+fn first_statement_error(reply: &WriteReply) -> Option<&str> {
     reply.outcomes.iter().find_map(|outcome| match &outcome.kind {
         Some(OutcomeKind::Error(text)) => Some(text.as_str()),
         Some(OutcomeKind::Rows(_) | OutcomeKind::Changes(_)) | None => None,

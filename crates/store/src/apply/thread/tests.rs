@@ -1,4 +1,4 @@
-//! Tests that sockets are served while watched work blocks.
+//! Tests that the runtime keeps serving sockets while an inline job blocks.
 
 use std::io::{Read, Write};
 use std::sync::{Arc, mpsc};
@@ -10,21 +10,21 @@ use tokio::net::TcpListener;
 
 use super::Watchdog;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Serves connections: the first byte on each says whether to block until another one has been answered.
-async fn serve(listener: TcpListener, watchdog: Arc<Watchdog>) {
-    let (answered, to_be_answered) = mpsc::channel::<()>();
-    let to_be_answered = Arc::new(parking_lot::Mutex::new(to_be_answered));
+/// Serves one-byte requests. Request `b` blocks its worker until a request `a` has been handled on another connection.
+async fn serve_blocking_requests(listener: TcpListener, watchdog: Arc<Watchdog>) {
+    let (unblock, unblocked) = mpsc::channel::<()>();
+    let unblocked = Arc::new(parking_lot::Mutex::new(unblocked));
     while let Ok((mut socket, _)) = listener.accept().await {
-        let (watchdog, answered, to_be_answered) = (watchdog.clone(), answered.clone(), to_be_answered.clone());
+        let (watchdog, unblock, unblocked) = (watchdog.clone(), unblock.clone(), unblocked.clone());
         tokio::spawn(async move {
             while let Ok(b'b' | b'a') = socket.read_u8().await.inspect(|byte| {
                 if *byte == b'b' {
-                    let _turn = watchdog.begin().unwrap();
-                    to_be_answered.lock().recv_timeout(PATIENCE).unwrap();
+                    let _guard = watchdog.begin_inline_job().unwrap();
+                    unblocked.lock().recv_timeout(TIMEOUT).unwrap();
                 } else {
-                    answered.send(()).unwrap();
+                    unblock.send(()).unwrap();
                 }
             }) {
                 socket.write_u8(b'!').await.unwrap();
@@ -34,7 +34,7 @@ async fn serve(listener: TcpListener, watchdog: Arc<Watchdog>) {
 }
 
 #[test]
-fn sockets_are_served_while_a_piece_blocks() {
+fn sockets_are_served_while_an_inline_job_blocks() {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
@@ -44,42 +44,42 @@ fn sockets_are_served_while_a_piece_blocks() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let watchdog = Arc::new(Watchdog::start().unwrap().unwrap());
-        tokio::spawn(serve(listener, watchdog));
+        tokio::spawn(serve_blocking_requests(listener, watchdog));
         address
     });
-    let ask = move |byte: u8| {
+    let client = move |byte: u8| {
         let mut socket = std::net::TcpStream::connect(address).unwrap();
-        socket.set_read_timeout(Some(PATIENCE)).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
         move || {
             socket.write_all(&[byte]).unwrap();
-            let mut answer = [0];
-            socket.read_exact(&mut answer).unwrap();
+            let mut response = [0];
+            socket.read_exact(&mut response).unwrap();
         }
     };
-    let (mut block, mut answer) = (ask(b'b'), ask(b'a'));
+    let (mut block, mut response) = (client(b'b'), client(b'a'));
     for _ in 0..20 {
-        // Both ways round: the runtime may have either thread wait for the sockets.
+        // Repeat many times, because the blocked worker may or may not be the one that polls the sockets.
         thread::scope(|scope| {
             scope.spawn(&mut block);
-            scope.spawn(&mut answer);
+            scope.spawn(&mut response);
         });
     }
 }
 
 #[test]
-fn one_piece_at_a_time() {
+fn only_one_inline_job_runs_at_a_time() {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .build()
         .unwrap();
     let watchdog = runtime.block_on(async { Watchdog::start().unwrap().unwrap() });
-    let first = watchdog.begin();
-    assert!(first.is_some() && watchdog.begin().is_none());
+    let first = watchdog.begin_inline_job();
+    assert!(first.is_some() && watchdog.begin_inline_job().is_none());
     drop(first);
-    assert!(watchdog.begin().is_some());
-    let alone = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    assert!(watchdog.begin_inline_job().is_some());
+    let single_threaded = tokio::runtime::Builder::new_current_thread().build().unwrap();
     assert!(
-        alone.block_on(async { Watchdog::start().unwrap().is_none() }),
-        "nobody else would serve"
+        single_threaded.block_on(async { Watchdog::start().unwrap().is_none() }),
+        "a single-threaded runtime has no other worker to wake"
     );
 }

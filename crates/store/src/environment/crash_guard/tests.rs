@@ -1,4 +1,4 @@
-//! Tests which ends of a process count against an entry, and when the entry is held.
+//! Tests for which crashes are attributed to an entry, and when the entry is blocked.
 
 use std::io;
 use std::sync::Arc;
@@ -7,68 +7,68 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use log::testing::MemDisk;
 use net::{BoxFuture, Channel, Duplex};
 
-use super::{CrashGuard, Environment, Error, Machine};
+use super::{CrashGuard, Environment, Error, HostMachine};
 use crate::environment::{Clock, Random, Runner, Transport};
 use crate::member::Peer;
 
 const HOUR_US: i64 = 3_600_000_000;
 
-struct Nobody;
+struct NoTransport;
 
-impl Transport for Nobody {
+impl Transport for NoTransport {
     fn connect(&self, _peer: &Peer, _channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
         Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) })
     }
 }
 
 #[derive(Default)]
-struct Hands(AtomicI64);
+struct ManualClock(AtomicI64);
 
-impl Clock for Hands {
+impl Clock for ManualClock {
     fn now_us(&self) -> i64 {
         self.0.load(Ordering::Relaxed)
     }
 }
 
 #[derive(Default)]
-struct Count(AtomicU64);
+struct SequentialRandom(AtomicU64);
 
-impl Random for Count {
+impl Random for SequentialRandom {
     fn next(&self) -> u64 {
         self.0.fetch_add(1, Ordering::Relaxed)
     }
 }
 
-/// A node's files, on which one process after the other starts.
-struct Home {
+/// A node's files, shared by a sequence of simulated processes.
+struct Fixture {
     dir: tempfile::TempDir,
-    clock: Arc<Hands>,
+    clock: Arc<ManualClock>,
     environment: Environment,
 }
 
-impl Home {
+impl Fixture {
     fn new() -> Self {
-        let clock = Arc::<Hands>::default();
+        let clock = Arc::<ManualClock>::default();
         Self {
             dir: tempfile::tempdir().expect("a temporary directory"),
             clock: clock.clone(),
             environment: Environment {
-                transport: Arc::new(Nobody),
+                transport: Arc::new(NoTransport),
                 disk: Arc::new(MemDisk::new()),
                 clock,
-                random: Arc::new(Count::default()),
+                random: Arc::new(SequentialRandom::default()),
                 runner: Runner::Inline,
-                machine: Machine {
-                    boot: "first".to_owned(),
-                    memory: 1 << 30,
+                machine: HostMachine {
+                    boot_id: "first".to_owned(),
+                    memory_bytes: 1 << 30,
                 },
-                guard: Arc::default(),
+                crash_guard: Arc::default(),
             },
         }
     }
 
-    /// Starts a process that finds everything through `applied` in its database.
-    fn start(&self, applied: u64) -> CrashGuard {
+    /// Starts a process whose database has applied all entries through `applied`.
+    fn start_process(&self, applied: u64) -> CrashGuard {
         let guard = CrashGuard::default();
         guard
             .attach(self.dir.path(), &self.environment, applied)
@@ -76,93 +76,102 @@ impl Home {
         guard
     }
 
-    /// Ends two processes while they apply entry 7 alone, and starts the next one.
-    fn crash_twice(&self) -> CrashGuard {
+    /// Crashes two processes while they apply only entry 7, then starts a third.
+    fn crash_twice_and_restart(&self) -> CrashGuard {
         for _ in 0..2 {
-            let guard = self.start(6);
-            assert!(guard.admit(7, 1).is_ok());
-            guard.begin(7, 7);
+            let guard = self.start_process(6);
+            assert!(guard.allowed_batch_len(7, 1).is_ok());
+            guard.begin_batch(7, 7);
         }
-        self.start(6)
+        self.start_process(6)
     }
 }
 
-fn is_held(guard: &CrashGuard, index: u64) -> bool {
-    matches!(guard.admit(index, 1), Err(Error::Held { .. }))
+fn is_blocked(guard: &CrashGuard, index: u64) -> bool {
+    matches!(guard.allowed_batch_len(index, 1), Err(Error::EntryBlocked { .. }))
 }
 
 #[test]
-fn an_entry_is_held_after_two_ends_while_it_ran_alone() {
-    let home = Home::new();
-    home.start(4).begin(5, 9);
-    let guard = home.start(4);
-    assert!(guard.admit(5, 4).is_ok_and(|count| count == 1), "each by itself");
-    assert!(guard.admit(10, 4).is_ok_and(|count| count == 4));
-    guard.begin(7, 7);
-    let guard = home.start(6);
-    assert!(!is_held(&guard, 7), "once is not enough");
-    guard.begin(7, 7);
-    let guard = home.start(6);
-    assert!(is_held(&guard, 7));
-    assert!(is_held(&home.start(6), 7), "a start without an attempt changes nothing");
-    assert!(!is_held(&home.start(7), 8), "it has been applied in the end");
-    assert!(!home.dir.path().join("crash").exists());
+fn entry_is_blocked_after_two_crashes_in_isolation() {
+    let fixture = Fixture::new();
+    fixture.start_process(4).begin_batch(5, 9);
+    let guard = fixture.start_process(4);
+    assert!(
+        guard.allowed_batch_len(5, 4).is_ok_and(|count| count == 1),
+        "entries are applied one at a time"
+    );
+    assert!(guard.allowed_batch_len(10, 4).is_ok_and(|count| count == 4));
+    guard.begin_batch(7, 7);
+    let guard = fixture.start_process(6);
+    assert!(!is_blocked(&guard, 7), "one crash does not block the entry");
+    guard.begin_batch(7, 7);
+    let guard = fixture.start_process(6);
+    assert!(is_blocked(&guard, 7));
+    assert!(
+        is_blocked(&fixture.start_process(6), 7),
+        "a restart without an attempt keeps the entry blocked"
+    );
+    assert!(
+        !is_blocked(&fixture.start_process(7), 8),
+        "the entry was eventually applied"
+    );
+    assert!(!fixture.dir.path().join("crash").exists());
 }
 
 #[test]
-fn other_ends_do_not_count() {
-    let mut home = Home::new();
+fn exits_unrelated_to_the_entry_are_not_counted_as_crashes() {
+    let mut fixture = Fixture::new();
     for _ in 0..3 {
-        // What is committed does not run any more.
-        home.start(6).begin(6, 6);
-        let failed = home.start(6);
-        failed.begin(7, 7);
-        failed.end();
-        let asked = home.start(6);
-        asked.begin(7, 7);
-        asked.expect_end();
-        asked.begin(7, 7);
-        home.start(6).begin(7, 7);
-        home.environment.machine.boot.push('x');
+        // The entry was already applied, so it cannot have caused the crash.
+        fixture.start_process(6).begin_batch(6, 6);
+        let failed = fixture.start_process(6);
+        failed.begin_batch(7, 7);
+        failed.abort_batch();
+        let stopped = fixture.start_process(6);
+        stopped.begin_batch(7, 7);
+        stopped.expect_exit();
+        stopped.begin_batch(7, 7);
+        fixture.start_process(6).begin_batch(7, 7);
+        fixture.environment.machine.boot_id.push('x');
     }
-    assert!(!is_held(&home.start(6), 7));
+    assert!(!is_blocked(&fixture.start_process(6), 7));
 }
 
 #[test]
-fn a_panic_counts_though_the_process_ends_in_order() {
-    let home = Home::new();
+fn apply_panic_counts_as_a_crash_despite_a_clean_shutdown() {
+    let fixture = Fixture::new();
     for _ in 0..2 {
-        let guard = home.start(6);
-        guard.begin(7, 7);
-        guard.note_panic();
-        guard.expect_end();
+        let guard = fixture.start_process(6);
+        guard.begin_batch(7, 7);
+        guard.record_panic();
+        guard.expect_exit();
     }
-    assert!(is_held(&home.start(6), 7));
+    assert!(is_blocked(&fixture.start_process(6), 7));
 }
 
 #[test]
-fn a_held_entry_is_tried_again_when_asked_and_with_more_memory() {
-    let mut home = Home::new();
-    let guard = home.crash_twice();
-    guard.retry(8);
-    assert!(is_held(&guard, 7));
-    guard.retry(7);
-    assert!(guard.admit(7, 5).is_ok_and(|count| count == 1));
-    home.environment.machine.memory *= 2;
-    assert!(!is_held(&home.start(6), 7));
+fn blocked_entry_is_retried_on_request_or_with_more_memory() {
+    let mut fixture = Fixture::new();
+    let guard = fixture.crash_twice_and_restart();
+    guard.allow_retry(8);
+    assert!(is_blocked(&guard, 7));
+    guard.allow_retry(7);
+    assert!(guard.allowed_batch_len(7, 5).is_ok_and(|count| count == 1));
+    fixture.environment.machine.memory_bytes *= 2;
+    assert!(!is_blocked(&fixture.start_process(6), 7));
 }
 
 #[test]
-fn a_held_entry_is_tried_after_an_hour_and_then_daily() {
-    let home = Home::new();
-    assert!(is_held(&home.crash_twice(), 7));
-    home.clock.0.fetch_add(HOUR_US, Ordering::Relaxed);
-    let guard = home.start(6);
-    assert!(!is_held(&guard, 7));
-    guard.begin(7, 7);
-    assert!(is_held(&home.start(6), 7));
-    home.clock.0.fetch_add(23 * HOUR_US, Ordering::Relaxed);
-    assert!(is_held(&home.start(6), 7));
-    home.clock.0.fetch_add(HOUR_US, Ordering::Relaxed);
-    assert!(!is_held(&home.start(6), 7));
+fn blocked_entry_is_retried_after_an_hour_and_then_daily() {
+    let fixture = Fixture::new();
+    assert!(is_blocked(&fixture.crash_twice_and_restart(), 7));
+    fixture.clock.0.fetch_add(HOUR_US, Ordering::Relaxed);
+    let guard = fixture.start_process(6);
+    assert!(!is_blocked(&guard, 7));
+    guard.begin_batch(7, 7);
+    assert!(is_blocked(&fixture.start_process(6), 7));
+    fixture.clock.0.fetch_add(23 * HOUR_US, Ordering::Relaxed);
+    assert!(is_blocked(&fixture.start_process(6), 7));
+    fixture.clock.0.fetch_add(HOUR_US, Ordering::Relaxed);
+    assert!(!is_blocked(&fixture.start_process(6), 7));
 }

@@ -1,17 +1,17 @@
-//! Tests which alarms are remembered.
+//! Tests for the alarm history.
 
-use crate::health::{ALARMS_KEPT, ReplicaHealth};
+use crate::health::{ALARM_HISTORY_MAX, ReplicaHealth};
 
 #[test]
 fn the_latest_alarms_are_kept_in_order() {
     let health = ReplicaHealth::default();
-    assert_eq!(health.soundness().last_alarm, None);
-    for number in 0..=ALARMS_KEPT {
-        health.alarm(number.to_string());
+    assert_eq!(health.summary().last_alarm, None);
+    for number in 0..=ALARM_HISTORY_MAX {
+        health.raise_alarm(number.to_string());
     }
-    let told = health.soundness();
-    assert_eq!(told.alarms, ALARMS_KEPT as u64 + 1);
-    assert_eq!(told.last_alarm, Some(ALARMS_KEPT.to_string()));
-    let earlier: Vec<String> = (1..ALARMS_KEPT).map(|number| number.to_string()).collect();
-    assert_eq!(told.earlier_alarms, earlier);
+    let summary = health.summary();
+    assert_eq!(summary.alarms, ALARM_HISTORY_MAX as u64 + 1);
+    assert_eq!(summary.last_alarm, Some(ALARM_HISTORY_MAX.to_string()));
+    let earlier: Vec<String> = (1..ALARM_HISTORY_MAX).map(|number| number.to_string()).collect();
+    assert_eq!(summary.earlier_alarms, earlier);
 }

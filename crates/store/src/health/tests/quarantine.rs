@@ -1,37 +1,40 @@
-//! Tests the quarantine file: it survives a restart, ends with its generation, and is refused when it is damaged.
+//! Tests for the quarantine file: restarts, generation switches, corruption and write failures.
 
-use statefile::Format;
+use statefile::StateFileFormat;
 
 use crate::error::Error;
 use crate::health::{QUARANTINE_FILE, QUARANTINE_FORMAT, Quarantine, QuarantineRecord};
 
 #[test]
-fn a_restart_finds_it_again() {
+fn quarantine_survives_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let quarantine = Quarantine::open(dir.path(), 3).unwrap();
-    assert!(!quarantine.is_on());
+    assert!(!quarantine.is_active());
     quarantine.enter(3, "it differs");
     assert_eq!(
-        (quarantine.is_on(), quarantine.reason().as_deref()),
+        (quarantine.is_active(), quarantine.reason().as_deref()),
         (true, Some("it differs"))
     );
-    let again = Quarantine::open(dir.path(), 3).unwrap();
-    assert_eq!((again.is_on(), again.reason().as_deref()), (true, Some("it differs")));
-    again.lift().unwrap();
-    assert!(!again.is_on() && again.reason().is_none());
-    assert!(!Quarantine::open(dir.path(), 3).unwrap().is_on());
+    let reopened = Quarantine::open(dir.path(), 3).unwrap();
+    assert_eq!(
+        (reopened.is_active(), reopened.reason().as_deref()),
+        (true, Some("it differs"))
+    );
+    reopened.leave().unwrap();
+    assert!(!reopened.is_active() && reopened.reason().is_none());
+    assert!(!Quarantine::open(dir.path(), 3).unwrap().is_active());
 }
 
 #[test]
-fn another_generation_ends_it() {
+fn new_generation_ends_the_quarantine() {
     let dir = tempfile::tempdir().unwrap();
     Quarantine::open(dir.path(), 3).unwrap().enter(3, "it differs");
-    assert!(!Quarantine::open(dir.path(), 4).unwrap().is_on());
+    assert!(!Quarantine::open(dir.path(), 4).unwrap().is_active());
     assert!(!dir.path().join(QUARANTINE_FILE).exists());
 }
 
 #[test]
-fn the_first_reason_stays() {
+fn entering_quarantine_twice_keeps_the_first_reason() {
     let quarantine = Quarantine::default();
     quarantine.enter(1, "first");
     quarantine.enter(1, "second");
@@ -39,32 +42,35 @@ fn the_first_reason_stays() {
 }
 
 #[test]
-fn a_damaged_file_keeps_the_node_in_quarantine() {
+fn corrupt_file_keeps_the_node_in_quarantine() {
     let dir = tempfile::tempdir().unwrap();
     Quarantine::open(dir.path(), 3).unwrap().enter(3, "it differs");
     let path = dir.path().join(QUARANTINE_FILE);
-    let whole = std::fs::read(&path).unwrap();
-    let flipped = (0..whole.len()).map(|at| {
-        let mut bytes = whole.clone();
+    let original = std::fs::read(&path).unwrap();
+    let flipped = (0..original.len()).map(|at| {
+        let mut bytes = original.clone();
         bytes[at] ^= 1;
         bytes
     });
-    for bytes in flipped.chain([whole[..10].to_vec(), Vec::new()]) {
+    for bytes in flipped.chain([original[..10].to_vec(), Vec::new()]) {
         std::fs::write(&path, bytes).unwrap();
         let quarantine = Quarantine::open(dir.path(), 3).unwrap();
         let reason = quarantine.reason().unwrap();
-        assert!(quarantine.is_on() && reason.contains("remove that file"), "{reason}");
+        assert!(
+            quarantine.is_active() && reason.contains("remove that file"),
+            "{reason}"
+        );
     }
-    // Written again, it is about one generation, as before.
-    Quarantine::open(dir.path(), 3).unwrap().keep(3);
-    assert!(Quarantine::open(dir.path(), 3).unwrap().is_on());
-    assert!(!Quarantine::open(dir.path(), 4).unwrap().is_on());
+    // Once the file is rewritten, it applies to a single generation again.
+    Quarantine::open(dir.path(), 3).unwrap().persist(3);
+    assert!(Quarantine::open(dir.path(), 3).unwrap().is_active());
+    assert!(!Quarantine::open(dir.path(), 4).unwrap().is_active());
 }
 
 #[test]
-fn a_newer_file_is_refused_by_name() {
+fn file_from_a_newer_version_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
-    let next = Format {
+    let next = StateFileFormat {
         version: 2,
         ..QUARANTINE_FORMAT
     };
@@ -72,36 +78,36 @@ fn a_newer_file_is_refused_by_name() {
         .unwrap();
     let error = Quarantine::open(dir.path(), 3).unwrap_err();
     assert!(
-        matches!(&error, Error::Foreign { what, .. } if what.contains("upgrade this node")),
+        matches!(&error, Error::InvalidDataDir { what, .. } if what.contains("upgrade this node")),
         "{error}"
     );
 }
 
 #[test]
-fn a_file_that_the_disk_refused_is_written_later() {
+fn failed_file_write_is_retried() {
     let dir = tempfile::tempdir().unwrap();
     let quarantine = Quarantine::open(dir.path(), 3).unwrap();
-    // In its way.
-    let aside = dir.path().join("quarantine.new");
-    std::fs::create_dir(&aside).unwrap();
+    // A directory at the path of the temporary file makes the write fail.
+    let temp_path = dir.path().join("quarantine.new");
+    std::fs::create_dir(&temp_path).unwrap();
     quarantine.enter(3, "it differs");
-    assert!(quarantine.is_on() && !dir.path().join(QUARANTINE_FILE).exists());
-    std::fs::remove_dir(&aside).unwrap();
-    quarantine.keep(3);
-    assert!(Quarantine::open(dir.path(), 3).unwrap().is_on());
+    assert!(quarantine.is_active() && !dir.path().join(QUARANTINE_FILE).exists());
+    std::fs::remove_dir(&temp_path).unwrap();
+    quarantine.persist(3);
+    assert!(Quarantine::open(dir.path(), 3).unwrap().is_active());
 }
 
 #[test]
-fn it_follows_a_load_to_the_next_generation() {
+fn quarantine_persists_after_a_load_replaces_the_database() {
     let dir = tempfile::tempdir().unwrap();
     let quarantine = Quarantine::open(dir.path(), 3).unwrap();
     quarantine.enter(3, "it differs");
-    quarantine.keep(4);
-    assert!(Quarantine::open(dir.path(), 4).unwrap().is_on());
-    quarantine.lift().unwrap();
-    quarantine.keep(4);
+    quarantine.persist(4);
+    assert!(Quarantine::open(dir.path(), 4).unwrap().is_active());
+    quarantine.leave().unwrap();
+    quarantine.persist(4);
     assert!(
         !dir.path().join(QUARANTINE_FILE).exists(),
-        "nothing is kept once it is over"
+        "no file is written after the quarantine has ended"
     );
 }

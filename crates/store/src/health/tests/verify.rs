@@ -1,25 +1,25 @@
-//! Tests what follows when a verification runs out of time.
+//! Tests for a verification that times out.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use sqlite::read::scheduler::Work;
+use sqlite::read::scheduler::BackgroundWork;
 
 use crate::health::{ReplicaHealth, Verification};
 
 #[test]
-fn a_node_without_time_to_spare_verifies_in_earnest_the_next_time() {
+fn timeout_at_idle_priority_raises_the_verification_priority() {
     let health = Arc::new(ReplicaHealth::default());
-    assert_eq!(health.verifies_as(), Work::Spare);
+    assert_eq!(health.verification_priority(), BackgroundWork::Idle);
     assert!(!health.report().is_suspect);
     let verification = Verification {
         health: health.clone(),
         epoch: 0,
         index: 1,
-        work: Work::Spare,
+        priority: BackgroundWork::Idle,
     };
     let age_max = Duration::from_secs(60);
-    verification.finish(Err(sqlite::Error::Expired { age_max }));
-    assert_eq!(health.verifies_as(), Work::Transfer);
-    assert!(health.report().is_suspect, "it is tried again soon");
+    verification.finish(Err(sqlite::Error::SnapshotExpired { age_max }));
+    assert_eq!(health.verification_priority(), BackgroundWork::Transfer);
+    assert!(health.report().is_suspect, "another verification is requested");
 }

@@ -1,68 +1,74 @@
-//! Tests when the members' extensions come into force.
+//! Tests when available extensions become enabled.
 
 use super::*;
 
-fn built_in(name: &str) -> Extension {
-    Extension {
+fn built_in_extension(name: &str) -> ExtensionId {
+    ExtensionId {
         name: name.to_owned(),
         hashes: BTreeMap::new(),
     }
 }
 
-fn library(hashes: &[(&str, &str)]) -> Extension {
+fn library_extension(hashes: &[(&str, &str)]) -> ExtensionId {
     let hashes = hashes
         .iter()
         .map(|(platform, hash)| ((*platform).to_owned(), (*hash).to_owned()));
-    Extension {
+    ExtensionId {
         name: "x.so".to_owned(),
         hashes: hashes.collect(),
     }
 }
 
 #[test]
-fn what_all_offer_comes_into_force() {
-    let (none, vec) = (Vec::new(), vec![built_in("vec")]);
-    let offers = |offers: [Option<&Vec<Extension>>; 3]| {
+fn extensions_available_on_all_nodes_are_enabled() {
+    let (none, vec) = (Vec::new(), vec![built_in_extension("vec")]);
+    let available = |available: [Option<&Vec<ExtensionId>>; 3]| {
         let names = ["a", "b", "c"];
         names
             .into_iter()
-            .zip(offers.map(Option::<&Vec<_>>::cloned))
+            .zip(available.map(Option::<&Vec<_>>::cloned))
             .collect::<Vec<_>>()
     };
-    let all = offers([Some(&vec), Some(&vec), Some(&vec)]);
-    assert_eq!(agreement(&none, &all), Agreement::Next(vec.clone()));
-    assert_eq!(agreement(&vec, &all), Agreement::Kept);
-    // One that is down keeps nothing that is in force from staying so.
+    let all = available([Some(&vec), Some(&vec), Some(&vec)]);
+    assert_eq!(decide_extensions(&none, &all), ExtensionDecision::Enable(vec.clone()));
+    assert_eq!(decide_extensions(&vec, &all), ExtensionDecision::Keep);
+    // An unreachable node does not affect the extensions that are already enabled.
     assert_eq!(
-        agreement(&vec, &offers([Some(&vec), None, Some(&vec)])),
-        Agreement::Kept
+        decide_extensions(&vec, &available([Some(&vec), None, Some(&vec)])),
+        ExtensionDecision::Keep
     );
-    let Agreement::Waits(why) = agreement(&none, &offers([Some(&vec), None, Some(&none)])) else {
-        panic!("one does not answer");
+    let ExtensionDecision::Wait(reason) = decide_extensions(&none, &available([Some(&vec), None, Some(&none)])) else {
+        panic!("expected to wait for the unreachable node");
     };
     assert_eq!(
-        why,
-        "in force: no extensions, until all nodes are started with the same others; a was started with vec; b does not \
-         answer; c was started with no extensions"
+        reason,
+        "enabled: no extensions; a change requires starting all nodes with the same extensions; a was started with \
+         vec; b is unreachable; c was started with no extensions"
     );
 }
 
 #[test]
-fn libraries_are_the_same_by_platform() {
-    let (x86, arm) = (vec![library(&[("x86", "1")])], vec![library(&[("arm", "2")])]);
-    let both = vec![library(&[("arm", "2"), ("x86", "1")])];
-    let other = vec![library(&[("x86", "3")])];
-    let offers = [("a", Some(x86.clone())), ("b", Some(arm))];
-    assert_eq!(agreement(&x86, &offers), Agreement::Next(both.clone()));
-    assert_eq!(agreement(&both, &offers), Agreement::Kept);
+fn library_hashes_are_compared_per_platform() {
+    let (x86, arm) = (
+        vec![library_extension(&[("x86", "1")])],
+        vec![library_extension(&[("arm", "2")])],
+    );
+    let both = vec![library_extension(&[("arm", "2"), ("x86", "1")])];
+    let other = vec![library_extension(&[("x86", "3")])];
+    let available = [("a", Some(x86.clone())), ("b", Some(arm))];
     assert_eq!(
-        agreement(&both, &[("a", Some(other.clone()))]),
-        Agreement::Next(other.clone())
+        decide_extensions(&x86, &available),
+        ExtensionDecision::Enable(both.clone())
+    );
+    assert_eq!(decide_extensions(&both, &available), ExtensionDecision::Keep);
+    assert_eq!(
+        decide_extensions(&both, &[("a", Some(other.clone()))]),
+        ExtensionDecision::Enable(other.clone())
     );
     assert!(matches!(
-        agreement(&x86, &[("a", Some(x86.clone())), ("b", Some(other))]),
-        Agreement::Waits(_)
+        decide_extensions(&x86, &[("a", Some(x86.clone())), ("b", Some(other))]),
+        ExtensionDecision::Wait(_)
     ));
-    // The name alone does not make a library of one that is built in.
-    assert_eq!(merged([&[built_in("x.so")][..], &x86]), None);
+    // A built-in extension does not match a library with the same name.
+    assert_eq!(merge_extension_lists([&[built_in_extension("x.so")][..], &x86]), None);
 }

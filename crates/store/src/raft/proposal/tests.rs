@@ -1,37 +1,46 @@
-//! Tests that permits are taken and given back: by size, by number, and by whom.
+//! Tests for the size and count limits of the proposal budget.
 
-use super::{Budget, COMMAND_BYTES_MAX, ProposalPermit};
+use super::{COMMAND_BYTES_MAX, ProposalBudget, ProposalPermit};
 use crate::error::Error;
 
 #[test]
-fn a_proposal_that_is_too_large_is_told_from_one_that_comes_too_early() {
-    let budget = Budget::new();
+fn oversized_proposal_and_full_budget_return_different_errors() {
+    let budget = ProposalBudget::new();
     assert!(matches!(
-        budget.take(COMMAND_BYTES_MAX + 1),
+        budget.try_acquire(COMMAND_BYTES_MAX + 1),
         Err(Error::TooLarge { .. })
     ));
-    let large = budget.take(COMMAND_BYTES_MAX).expect("an idle node takes the largest");
-    assert!(matches!(budget.take(COMMAND_BYTES_MAX), Err(Error::Overloaded(_))));
-    let small = budget.take(100).expect("others still have room");
+    let large = budget
+        .try_acquire(COMMAND_BYTES_MAX)
+        .expect("an empty budget fits the largest proposal");
+    assert!(matches!(
+        budget.try_acquire(COMMAND_BYTES_MAX),
+        Err(Error::Overloaded(_))
+    ));
+    let small = budget.try_acquire(100).expect("small proposals still fit");
     drop(large);
-    let _large = budget.take(COMMAND_BYTES_MAX).expect("room was given back");
+    let _large = budget.try_acquire(COMMAND_BYTES_MAX).expect("the permit was released");
     drop(small);
 }
 
 #[test]
-fn small_proposals_are_bounded_by_number() {
-    let budget = Budget::new();
-    let taken: Vec<ProposalPermit> = std::iter::from_fn(|| budget.take(1).ok()).collect();
-    assert!((10_000..20_000).contains(&taken.len()), "{}", taken.len());
-    assert_eq!(budget.taken(), taken.len() as u64, "what was refused does not count");
+fn number_of_small_proposals_is_limited() {
+    let budget = ProposalBudget::new();
+    let permits: Vec<ProposalPermit> = std::iter::from_fn(|| budget.try_acquire(1).ok()).collect();
+    assert!((10_000..20_000).contains(&permits.len()), "{}", permits.len());
+    assert_eq!(
+        budget.acquired_count(),
+        permits.len() as u64,
+        "rejected proposals are not counted"
+    );
 }
 
 #[test]
-fn an_operator_has_room_when_writes_have_none() {
-    let budget = Budget::new();
-    let _writes: Vec<ProposalPermit> = std::iter::from_fn(|| budget.take(1).ok()).collect();
-    let reserved: Vec<ProposalPermit> = std::iter::from_fn(|| budget.take_reserved().ok()).collect();
+fn reserved_slots_remain_when_the_budget_is_exhausted() {
+    let budget = ProposalBudget::new();
+    let _writes: Vec<ProposalPermit> = std::iter::from_fn(|| budget.try_acquire(1).ok()).collect();
+    let reserved: Vec<ProposalPermit> = std::iter::from_fn(|| budget.try_acquire_reserved().ok()).collect();
     assert!((1..1000).contains(&reserved.len()), "{}", reserved.len());
     drop(reserved);
-    budget.take_reserved().expect("given back");
+    budget.try_acquire_reserved().expect("the permits were released");
 }

@@ -1,52 +1,65 @@
-//! Tests a follower that comes back with less than it acknowledged, and one whose log changes while it is compared.
+//! Tests for a follower that restarts with fewer entries than it acknowledged, and for a log that changes during the
+//! check.
 
 use std::cell::Cell;
 
 use command::Position;
-use log::State;
+use log::LogStatus;
 use openraft::impls::leader_id_std::LeaderId;
 
-use crate::raft::log_check::{AckedPositions, Acknowledged, LogConsistencyCheck, Positions};
+use crate::raft::log_check::{AckedIndexes, LogConsistencyCheck, LogView, StartupLogExtent};
 use crate::raft::proposal::{AppendRequest, Vote, log_id};
 
 /// Term of the leader that replaces an entry.
-const TERM: u64 = 3;
+const NEW_LEADER_TERM: u64 = 3;
 
 /// Index of the entry that is replaced.
-const INDEX: u64 = 5;
+const REPLACED_INDEX: u64 = 5;
 
-/// A log in which an uncommitted entry is replaced, and the new one committed, between the second call and the third.
+/// A log that changes during the check. Between the second and third call to its methods, an uncommitted entry is
+/// replaced and the replacement is committed.
 #[derive(Default)]
-struct Changing {
+struct ChangingLog {
     calls: Cell<u64>,
 }
 
-impl Changing {
-    fn is_replaced(&self) -> bool {
+impl ChangingLog {
+    fn count_call_and_check_replaced(&self) -> bool {
         self.calls.replace(self.calls.get() + 1) >= 2
     }
 }
 
-impl Positions for Changing {
-    fn state(&self) -> State {
-        let index = if self.is_replaced() { INDEX } else { INDEX - 1 };
-        State {
-            committed: Some(Position { term: TERM, index }),
-            ..State::default()
+impl LogView for ChangingLog {
+    fn status(&self) -> LogStatus {
+        let index = if self.count_call_and_check_replaced() {
+            REPLACED_INDEX
+        } else {
+            REPLACED_INDEX - 1
+        };
+        LogStatus {
+            committed: Some(Position {
+                term: NEW_LEADER_TERM,
+                index,
+            }),
+            ..LogStatus::default()
         }
     }
 
     fn position_at(&self, index: u64) -> Option<Position> {
-        let term = if self.is_replaced() { TERM } else { TERM - 1 };
+        let term = if self.count_call_and_check_replaced() {
+            NEW_LEADER_TERM
+        } else {
+            NEW_LEADER_TERM - 1
+        };
         Some(Position { term, index })
     }
 }
 
 #[test]
-fn an_entry_that_is_replaced_during_the_comparison_is_not_lost() {
-    let log_check = LogConsistencyCheck::new(Changing::default()).expect("a log without a vote");
+fn entry_replaced_during_the_check_is_not_reported_as_lost() {
+    let log_check = LogConsistencyCheck::new(ChangingLog::default()).expect("a log without a vote");
     let leader_id = LeaderId {
-        term: TERM,
+        term: NEW_LEADER_TERM,
         voted_for: 1,
     };
     let request = AppendRequest {
@@ -55,49 +68,49 @@ fn an_entry_that_is_replaced_during_the_comparison_is_not_lost() {
             committed: true,
         },
         prev_log_id: Some(log_id(Position {
-            term: TERM,
-            index: INDEX,
+            term: NEW_LEADER_TERM,
+            index: REPLACED_INDEX,
         })),
         entries: Vec::new(),
         leader_commit: None,
     };
-    assert_eq!(log_check.check(&request, 0, INDEX - 1), Ok(()));
+    assert_eq!(log_check.check(&request, 0, REPLACED_INDEX - 1), Ok(()));
 }
 
 #[test]
-fn a_log_that_lost_what_was_acknowledged_in_its_term_is_found_at_the_first_word() {
-    assert!(AckedPositions::new(4, 10).check(4, 11).is_err());
-    assert!(AckedPositions::new(4, 10).check(4, 10).is_ok());
-    // A vote of an earlier term: it was flushed before anything was acknowledged in this one.
-    assert!(AckedPositions::new(3, 10).check(4, 5).is_err());
-    // A new leader that has heard nothing yet.
-    assert!(AckedPositions::new(3, 10).check(4, 0).is_ok());
+fn lost_acknowledged_entries_are_detected_on_the_first_request() {
+    assert!(StartupLogExtent::new(4, 10).check(4, 11).is_err());
+    assert!(StartupLogExtent::new(4, 10).check(4, 10).is_ok());
+    // The vote for term 4 was lost. It must have been durable before any entry was acknowledged in that term.
+    assert!(StartupLogExtent::new(3, 10).check(4, 5).is_err());
+    // A new leader that has not received any acknowledgments yet.
+    assert!(StartupLogExtent::new(3, 10).check(4, 0).is_ok());
 }
 
 #[test]
-fn what_was_said_to_an_earlier_leader_or_in_this_process_is_not_compared() {
-    let acked_positions = AckedPositions::new(4, 10);
+fn acks_from_earlier_terms_or_this_process_are_not_checked() {
+    let extent = StartupLogExtent::new(4, 10);
     assert!(
-        acked_positions.check(3, 50).is_ok(),
+        extent.check(3, 50).is_ok(),
         "that leader's entries may have been truncated"
     );
-    assert!(acked_positions.check(4, 10).is_ok());
-    assert!(acked_positions.check(4, 20).is_ok(), "acknowledged by this process");
-    let fresh = AckedPositions::new(4, 10);
+    assert!(extent.check(4, 10).is_ok());
+    assert!(extent.check(4, 20).is_ok(), "acknowledged by this process");
+    let fresh = StartupLogExtent::new(4, 10);
     assert!(fresh.check(3, 50).is_ok());
     assert!(
         fresh.check(4, 11).is_err(),
-        "a leader of a term that is over proves nothing"
+        "a stale leader's request does not complete the check"
     );
 }
 
 #[test]
-fn acknowledgements_count_in_their_own_term() {
-    let acknowledged = Acknowledged::default();
-    acknowledged.note(7, 2, 90);
-    acknowledged.note(7, 2, 80);
-    assert_eq!(acknowledged.by(7, 2), 90);
-    assert_eq!((acknowledged.by(7, 3), acknowledged.by(8, 2)), (0, 0));
-    acknowledged.note(7, 3, 5);
-    assert_eq!((acknowledged.by(7, 3), acknowledged.by(7, 2)), (5, 0));
+fn acknowledgments_are_tracked_per_term() {
+    let acknowledged = AckedIndexes::default();
+    acknowledged.record(7, 2, 90);
+    acknowledged.record(7, 2, 80);
+    assert_eq!(acknowledged.acked_index(7, 2), 90);
+    assert_eq!((acknowledged.acked_index(7, 3), acknowledged.acked_index(8, 2)), (0, 0));
+    acknowledged.record(7, 3, 5);
+    assert_eq!((acknowledged.acked_index(7, 3), acknowledged.acked_index(7, 2)), (5, 0));
 }

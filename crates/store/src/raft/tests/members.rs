@@ -1,4 +1,4 @@
-//! Tests membership on a lone node: changes that a leader left half-way, and who counts as heard.
+//! Tests for membership changes, promotion and leader contact on a single-node cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -14,62 +14,64 @@ use openraft::{EntryPayload, ServerState};
 use tempfile::TempDir;
 
 use crate::config::Config;
-use crate::environment::{Clock, Environment, Machine, Random, Runner, Transport};
+use crate::environment::{Clock, Environment, HostMachine, Random, Runner, Transport};
 use crate::member::Peer;
 use crate::node::Node;
 use crate::raft::codec::VoteMessage;
-use crate::raft::messages::{self, AppendAsk, ControlAnswer, ControlAnswerKind, ControlAsk, ControlAskKind, Open};
-use crate::raft::proposal::{Membership, Record, StoredMembership, TypeConfig, log_id};
-use crate::raft::{Metrics, membership};
+use crate::raft::messages::{
+    self, AppendMessage, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind, StreamHeader,
+};
+use crate::raft::proposal::{MemberRecord, Membership, StoredMembership, TypeConfig, log_id};
+use crate::raft::{RaftMetrics, membership};
 
-pub(super) const PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A transport that reaches no peer.
-struct Nowhere;
+/// A transport whose connections always fail.
+struct NoTransport;
 
-impl Transport for Nowhere {
+impl Transport for NoTransport {
     fn connect(&self, _peer: &Peer, _channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
         Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) })
     }
 }
 
-struct Zero;
+struct ZeroClock;
 
-impl Clock for Zero {
+impl Clock for ZeroClock {
     fn now_us(&self) -> i64 {
         0
     }
 }
 
-struct Counter(AtomicU64);
+struct SequentialRandom(AtomicU64);
 
-impl Random for Counter {
+impl Random for SequentialRandom {
     fn next(&self) -> u64 {
         self.0.fetch_add(1, Ordering::Relaxed)
     }
 }
 
-/// Starts a cluster of one node, which leads.
-pub(super) async fn lone() -> (TempDir, Node) {
+/// Starts a single-node cluster and waits until it is ready.
+pub(super) async fn start_single_node() -> (TempDir, Node) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let config = Config::new(dir.path().to_owned(), "a".to_owned(), "a:4002".to_owned());
     let environment = Environment {
-        transport: Arc::new(Nowhere),
+        transport: Arc::new(NoTransport),
         disk: Arc::new(log::FsDisk::new(dir.path().join("log")).expect("a log directory")),
-        clock: Arc::new(Zero),
-        random: Arc::new(Counter(AtomicU64::new(7))),
+        clock: Arc::new(ZeroClock),
+        random: Arc::new(SequentialRandom(AtomicU64::new(7))),
         runner: Runner::Threads,
-        machine: Machine::default(),
-        guard: Arc::default(),
+        machine: HostMachine::default(),
+        crash_guard: Arc::default(),
     };
     let node = Node::open(config, environment).await.expect("a new node");
     node.initialize(vec![node.peer().clone()]).await.expect("a new cluster");
-    node.ready(PATIENCE).await.expect("ready");
+    node.wait_ready(TIMEOUT).await.expect("ready");
     (dir, node)
 }
 
-fn record(name: &str, voter: bool) -> Record {
-    Record {
+fn make_member_record(name: &str, voter: bool) -> MemberRecord {
+    MemberRecord {
         name: name.to_owned(),
         address: format!("{name}:4002"),
         voter,
@@ -78,8 +80,8 @@ fn record(name: &str, voter: bool) -> Record {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_that_a_leader_left_half_way_is_finished() {
-    let (_dir, node) = lone().await;
+async fn leader_completes_an_abandoned_joint_configuration() {
+    let (_dir, node) = start_single_node().await;
     let me = node.peer().id.0;
     let raft_node = &node.inner.raft_node;
     let both = vec![BTreeSet::from([me]), BTreeSet::from([me])];
@@ -90,28 +92,38 @@ async fn a_change_that_a_leader_left_half_way_is_finished() {
         .append_membership(joint, EntryPayload::Blank, [])
         .await
         .expect("a joint membership");
-    let uniform = raft_node.until(|metrics| {
+    let uniform = raft_node.wait_for_metrics(|metrics| {
         let sets = metrics.membership_config.membership().get_joint_config().len();
         (sets == 1 && metrics.membership_config == metrics.committed_membership_config).then_some(())
     });
-    tokio::time::timeout(PATIENCE, uniform).await.expect("finished in time");
+    tokio::time::timeout(TIMEOUT, uniform).await.expect("finished in time");
     assert_eq!(node.members().len(), 1);
 }
 
-/// Sends a heartbeat of `term` from a node that is no member. Returns the answer.
-async fn heartbeat(node: &Node, term: u64) -> ControlAnswerKind {
-    let (to, ask) = tokio::sync::mpsc::channel(4);
-    let (answer, mut from) = tokio::sync::mpsc::channel(4);
+/// Sends a heartbeat for `term` from a non-member node, and returns the response.
+async fn send_heartbeat(node: &Node, term: u64) -> ControlResponseKind {
+    let (to, requests) = tokio::sync::mpsc::channel(4);
+    let (response, mut from) = tokio::sync::mpsc::channel(4);
     let serving = node.clone();
-    tokio::spawn(async move { serving.accept(Channel::Control, Duplex { tx: answer, rx: ask }).await });
-    let open = Open {
-        version: messages::VERSION,
+    tokio::spawn(async move {
+        serving
+            .serve_peer_stream(
+                Channel::Control,
+                Duplex {
+                    tx: response,
+                    rx: requests,
+                },
+            )
+            .await
+    });
+    let header = StreamHeader {
+        version: messages::PROTOCOL_VERSION,
         from: 99,
         to: node.peer().id.0,
-        process: 1,
+        process_id: 1,
     };
-    to.send(messages::frame(&open)).await.expect("open");
-    let heartbeat = AppendAsk {
+    to.send(messages::encode_frame(&header)).await.expect("open");
+    let heartbeat = AppendMessage {
         vote: Some(VoteMessage {
             term,
             node: 99,
@@ -122,72 +134,87 @@ async fn heartbeat(node: &Node, term: u64) -> ControlAnswerKind {
         entries: Vec::new(),
         acknowledged: 0,
     };
-    let kind = Some(ControlAskKind::Heartbeat(heartbeat));
-    to.send(messages::frame(&ControlAsk { sequence: 1, kind }))
+    let kind = Some(ControlRequestKind::Heartbeat(heartbeat));
+    to.send(messages::encode_frame(&ControlRequest { sequence: 1, kind }))
         .await
         .expect("open");
-    let answer: ControlAnswer = messages::read(from.recv().await.expect("an answer")).expect("readable");
-    assert_eq!(answer.sequence, 1);
-    answer.kind.expect("a known kind")
+    let response: ControlResponse = messages::decode_frame(from.recv().await.expect("a response")).expect("readable");
+    assert_eq!(response.sequence, 1);
+    response.kind.expect("a known kind")
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_of_a_term_that_is_over_is_not_heard() {
-    let (_dir, node) = lone().await;
-    heartbeat(&node, 0).await;
-    assert!(node.inner.raft_node.last_heard().at.is_none());
+async fn stale_heartbeat_does_not_count_as_leader_contact() {
+    let (_dir, node) = start_single_node().await;
+    send_heartbeat(&node, 0).await;
+    assert!(node.inner.raft_node.last_leader_contact().at.is_none());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_term_that_no_elections_can_reach_is_refused() {
-    let (_dir, node) = lone().await;
+async fn implausibly_high_term_is_rejected() {
+    let (_dir, node) = start_single_node().await;
     let own = node.status().term;
     for term in [u64::MAX, own + (1 << 32) + 1] {
-        let ControlAnswerKind::Failed(why) = heartbeat(&node, term).await else {
-            panic!("refused");
+        let ControlResponseKind::Failed(reason) = send_heartbeat(&node, term).await else {
+            panic!("expected the heartbeat to be rejected");
         };
-        assert!(why.contains("too far ahead"), "{why}");
+        assert!(reason.contains("too far ahead"), "{reason}");
     }
-    assert!(node.leads() && node.status().term == own);
+    assert!(node.is_active_leader() && node.status().term == own);
 }
 
-/// Returns the metrics of a leader whose cluster has one voter and one learner that is to vote.
-fn metrics(matched: Option<u64>, answered: Option<Duration>) -> Metrics {
+/// Returns a leader's metrics for a cluster with one voter and one learner awaiting promotion. `matched` is the
+/// learner's match index, and `last_response` is how long ago the learner last responded.
+fn make_leader_metrics(matched: Option<u64>, last_response: Option<Duration>) -> RaftMetrics {
     let at = |index| log_id(Position { term: 1, index });
-    let nodes = BTreeMap::from([(1, record("a", true)), (2, record("b", true))]);
+    let nodes = BTreeMap::from([(1, make_member_record("a", true)), (2, make_member_record("b", true))]);
     let members = Membership::new(vec![BTreeSet::from([1])], nodes).expect("valid");
-    let mut metrics = Metrics::new_initial(1);
+    let mut metrics = RaftMetrics::new_initial(1);
     metrics.state = ServerState::Leader;
     metrics.current_leader = Some(1);
     metrics.last_log_index = Some(10_000);
     metrics.membership_config = Arc::new(StoredMembership::new(Some(at(3)), members));
     metrics.replication = Some(BTreeMap::from([(2, matched.map(at))]));
-    let then = answered.map(|ago| SerdeInstant::new(TypeConfig::now() - ago));
+    let then = last_response.map(|ago| SerdeInstant::new(TypeConfig::now() - ago));
     metrics.heartbeat = Some(BTreeMap::from([(2, then)]));
     metrics
 }
 
 #[test]
-fn a_learner_is_promoted_once_it_has_caught_up_and_answers() {
+fn learner_is_promoted_when_caught_up_and_reachable() {
     let now = Some(Duration::ZERO);
-    assert_eq!(membership::promotable(&metrics(Some(9_999), now)), Some(2));
-    assert_eq!(membership::promotable(&metrics(Some(100), now)), None, "it lags");
-    assert_eq!(membership::promotable(&metrics(None, now)), None, "it has nothing");
-    assert_eq!(membership::promotable(&metrics(Some(9_999), None)), None);
-    let silent = Some(Duration::from_secs(5));
     assert_eq!(
-        membership::promotable(&metrics(Some(9_999), silent)),
+        membership::find_promotable_learner(&make_leader_metrics(Some(9_999), now)),
+        Some(2)
+    );
+    assert_eq!(
+        membership::find_promotable_learner(&make_leader_metrics(Some(100), now)),
         None,
-        "it is gone"
+        "the learner is lagging"
+    );
+    assert_eq!(
+        membership::find_promotable_learner(&make_leader_metrics(None, now)),
+        None,
+        "the learner has no entries"
+    );
+    assert_eq!(
+        membership::find_promotable_learner(&make_leader_metrics(Some(9_999), None)),
+        None
+    );
+    let long_ago = Some(Duration::from_secs(5));
+    assert_eq!(
+        membership::find_promotable_learner(&make_leader_metrics(Some(9_999), long_ago)),
+        None,
+        "the learner is unreachable"
     );
 }
 
 #[test]
-fn a_leader_that_its_log_removes_changes_no_membership() {
-    let mut metrics = metrics(None, None);
-    assert!(membership::may_change(&metrics));
-    // It was elected all the same, and will lead until its removal is committed.
+fn removed_leader_cannot_change_the_membership() {
+    let mut metrics = make_leader_metrics(None, None);
+    assert!(membership::may_change_membership(&metrics));
+    // A non-voter can still be elected, and remains the leader until its removal is committed.
     metrics.id = 2;
     metrics.current_leader = Some(2);
-    assert!(!membership::may_change(&metrics));
+    assert!(!membership::may_change_membership(&metrics));
 }

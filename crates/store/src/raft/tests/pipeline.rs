@@ -1,10 +1,10 @@
-//! Tests that a pipelined stream holds itself back, and goes on when it is answered.
+//! Tests for flow control on pipelined append streams.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use command::Position;
-use command::entry::{Action, Command};
+use command::entry::{Command, CommandAction};
 use command::request::{Statement, WriteRequest};
 use futures_util::{Stream, stream};
 use net::Duplex;
@@ -16,20 +16,20 @@ use tokio::sync::mpsc;
 
 use crate::environment::tests;
 use crate::health::ReplicaHealth;
-use crate::raft::messages::{self, AppendAnswer, AppendAsk, AppendKind};
-use crate::raft::network::{Follower, Pipeline};
+use crate::raft::messages::{self, AppendKind, AppendMessage, AppendResponse};
+use crate::raft::network::{AppendPipeline, FollowerProgress};
 use crate::raft::progress::NodeProgress;
-use crate::raft::proposal::{Entry, Proposal, TypeConfig, Vote, log_id};
+use crate::raft::proposal::{Proposal, RaftEntry, TypeConfig, Vote, log_id};
 
-/// Returns a request with one entry of about `bytes`.
-fn request(index: u64, bytes: usize) -> AppendEntriesRequest<TypeConfig> {
+/// Returns an append request with one entry at `index`, whose size is about `bytes`.
+fn make_append_request(index: u64, bytes: usize) -> AppendEntriesRequest<TypeConfig> {
     let write = WriteRequest {
         statements: vec![Statement::new("x".repeat(bytes))],
         ..WriteRequest::default()
     };
-    let entry = Entry {
+    let entry = RaftEntry {
         log_id: log_id(Position { term: 1, index }),
-        payload: EntryPayload::Normal(Proposal::new(Command::new(Some(Action::Write(write))))),
+        payload: EntryPayload::Normal(Proposal::new(Command::new(Some(CommandAction::Write(write))))),
     };
     AppendEntriesRequest {
         vote: Vote {
@@ -42,67 +42,70 @@ fn request(index: u64, bytes: usize) -> AppendEntriesRequest<TypeConfig> {
     }
 }
 
-fn success() -> Bytes {
-    messages::frame(&AppendAnswer {
+fn make_success_response() -> Bytes {
+    messages::encode_frame(&AppendResponse {
         kind: AppendKind::Success.into(),
         position: None,
         vote: None,
     })
 }
 
-/// Starts a stream to node 2, for which the log is kept from `keep_from` on.
-fn start<S>(
-    keep_from: u64,
+/// Starts a pipeline to node 2, with the log retained from index `retain_from`.
+fn start_pipeline<S>(
+    retain_from: u64,
     first: &AppendEntriesRequest<TypeConfig>,
     rest: S,
     tx: mpsc::Sender<Bytes>,
     rx: mpsc::Receiver<Bytes>,
-) -> Pipeline
+) -> AppendPipeline
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
 {
-    let progress = Arc::new(NodeProgress::new(ReplicaHealth::default(), Arc::new(tests::Still)));
-    progress.stop_keeping(keep_from);
-    let follower = Follower {
+    let progress = Arc::new(NodeProgress::new(
+        ReplicaHealth::default(),
+        Arc::new(tests::FrozenClock),
+    ));
+    progress.set_retain_from(retain_from);
+    let follower = FollowerProgress {
         id: 2,
         term: 1,
         acknowledged: Arc::default(),
         progress,
     };
-    Pipeline::start(
+    AppendPipeline::start(
         follower,
-        messages::frame(&AppendAsk::from(first)),
+        messages::encode_frame(&AppendMessage::from(first)),
         rest,
         Duplex { tx, rx },
     )
 }
 
 #[tokio::test]
-async fn a_follower_for_which_the_log_is_kept_no_longer_is_given_up() {
+async fn stream_fails_when_the_follower_is_behind_the_retained_log() {
     let matched = |index| {
-        messages::frame(&AppendAnswer {
+        messages::encode_frame(&AppendResponse {
             kind: AppendKind::Success.into(),
             position: Some(Position { term: 1, index }),
             vote: None,
         })
     };
     let (to_peer, mut peer) = mpsc::channel(64);
-    let (answers, from_peer) = mpsc::channel(64);
-    let rest = stream::iter([request(101, 10)]);
-    let mut pipeline = start(100, &request(100, 10), rest, to_peer, from_peer);
-    assert_eq!(drain(&mut peer).await.0, 2);
-    answers.send(matched(100)).await.expect("open");
-    assert!(pipeline.next().await.expect("answered").is_ok());
-    answers.send(matched(99)).await.expect("open");
-    let given_up = pipeline.next().await.expect("answered");
-    assert!(matches!(given_up, Err(RPCError::Unreachable(_))), "{given_up:?}");
+    let (responses, from_peer) = mpsc::channel(64);
+    let rest = stream::iter([make_append_request(101, 10)]);
+    let mut pipeline = start_pipeline(100, &make_append_request(100, 10), rest, to_peer, from_peer);
+    assert_eq!(drain_frames(&mut peer).await.0, 2);
+    responses.send(matched(100)).await.expect("open");
+    assert!(pipeline.next().await.expect("a response").is_ok());
+    responses.send(matched(99)).await.expect("open");
+    let result = pipeline.next().await.expect("a response");
+    assert!(matches!(result, Err(RPCError::Unreachable(_))), "{result:?}");
     assert!(pipeline.next().await.is_none());
 }
 
-/// Takes frames until no more come by themselves. Returns their number and their bytes.
-async fn drain(rx: &mut mpsc::Receiver<Bytes>) -> (usize, usize) {
+/// Receives frames until the sender stalls. Returns the number of frames and their total size.
+async fn drain_frames(rx: &mut mpsc::Receiver<Bytes>) -> (usize, usize) {
     let (mut frames, mut bytes) = (0, 0);
-    // The pump runs between two looks: on this runtime nothing else does.
+    // Each yield lets the send task run, because it is the only other task on this runtime.
     for _ in 0..10_000 {
         tokio::task::yield_now().await;
         while let Ok(frame) = rx.try_recv() {
@@ -114,50 +117,53 @@ async fn drain(rx: &mut mpsc::Receiver<Bytes>) -> (usize, usize) {
 }
 
 #[tokio::test]
-async fn what_a_peer_leaves_unanswered_is_bounded_in_bytes() {
+async fn bytes_in_flight_are_bounded() {
     let (to_peer, mut peer) = mpsc::channel(64);
-    let (answers, from_peer) = mpsc::channel(64);
-    let endless = stream::iter((2..).map(|index| request(index, 500_000)));
-    let mut pipeline = start(0, &request(1, 500_000), endless, to_peer, from_peer);
-    let (frames, bytes) = drain(&mut peer).await;
+    let (responses, from_peer) = mpsc::channel(64);
+    let endless = stream::iter((2..).map(|index| make_append_request(index, 500_000)));
+    let mut pipeline = start_pipeline(0, &make_append_request(1, 500_000), endless, to_peer, from_peer);
+    let (frames, bytes) = drain_frames(&mut peer).await;
     assert!((4..=9).contains(&frames), "{frames} frames");
     assert!(bytes <= 5_000_000, "{bytes} bytes are in flight");
 
     for _ in 0..3 {
-        answers.send(success()).await.expect("open");
-        assert!(pipeline.next().await.expect("answered").is_ok());
+        responses.send(make_success_response()).await.expect("open");
+        assert!(pipeline.next().await.expect("a response").is_ok());
     }
-    let (more, _) = drain(&mut peer).await;
-    assert_eq!(more, 3, "each answer lets one more go");
+    let (more, _) = drain_frames(&mut peer).await;
+    assert_eq!(more, 3, "each response admits one more request");
 }
 
 #[tokio::test]
-async fn a_request_beyond_the_window_goes_alone() {
+async fn request_larger_than_the_window_is_sent_alone() {
     let (to_peer, mut peer) = mpsc::channel(64);
-    let (answers, from_peer) = mpsc::channel(64);
-    let rest = stream::iter([request(2, 10), request(3, 10)]);
-    let mut pipeline = start(0, &request(1, 6_000_000), rest, to_peer, from_peer);
-    assert_eq!(drain(&mut peer).await.0, 1);
-    answers.send(success()).await.expect("open");
-    assert!(pipeline.next().await.expect("answered").is_ok());
-    assert_eq!(drain(&mut peer).await.0, 2);
+    let (responses, from_peer) = mpsc::channel(64);
+    let rest = stream::iter([make_append_request(2, 10), make_append_request(3, 10)]);
+    let mut pipeline = start_pipeline(0, &make_append_request(1, 6_000_000), rest, to_peer, from_peer);
+    assert_eq!(drain_frames(&mut peer).await.0, 1);
+    responses.send(make_success_response()).await.expect("open");
+    assert!(pipeline.next().await.expect("a response").is_ok());
+    assert_eq!(drain_frames(&mut peer).await.0, 2);
     for _ in 0..2 {
-        answers.send(success()).await.expect("open");
-        assert!(pipeline.next().await.expect("answered").is_ok());
+        responses.send(make_success_response()).await.expect("open");
+        assert!(pipeline.next().await.expect("a response").is_ok());
     }
-    assert!(pipeline.next().await.is_none(), "all is sent and answered");
+    assert!(
+        pipeline.next().await.is_none(),
+        "the stream ends after the last response"
+    );
 }
 
 #[tokio::test]
-async fn an_answer_to_nothing_breaks_the_stream() {
+async fn unsolicited_response_fails_the_stream() {
     let (to_peer, mut peer) = mpsc::channel(64);
-    let (answers, from_peer) = mpsc::channel(64);
-    let mut pipeline = start(0, &request(1, 10), stream::pending(), to_peer, from_peer);
-    assert_eq!(drain(&mut peer).await.0, 1);
+    let (responses, from_peer) = mpsc::channel(64);
+    let mut pipeline = start_pipeline(0, &make_append_request(1, 10), stream::pending(), to_peer, from_peer);
+    assert_eq!(drain_frames(&mut peer).await.0, 1);
     for _ in 0..2 {
-        answers.send(success()).await.expect("open");
+        responses.send(make_success_response()).await.expect("open");
     }
-    assert!(pipeline.next().await.expect("answered").is_ok());
-    assert!(pipeline.next().await.expect("refused").is_err());
+    assert!(pipeline.next().await.expect("a response").is_ok());
+    assert!(pipeline.next().await.expect("an error").is_err());
     assert!(pipeline.next().await.is_none());
 }

@@ -1,14 +1,14 @@
-//! Tests that the openraft settings whose defaults are wrong for us are set.
+//! Tests that unsuitable openraft defaults are overridden.
 
 use std::time::Duration;
 
 use openraft::SnapshotPolicy;
 
-use crate::raft::config;
+use crate::raft::make_openraft_config;
 
 #[test]
-fn pre_vote_is_on_and_leaders_are_not_restored() {
-    let config = config(Duration::from_millis(50), Duration::from_millis(400));
+fn config_enables_pre_vote_and_disables_leader_restore() {
+    let config = make_openraft_config(Duration::from_millis(50), Duration::from_millis(400));
     assert_eq!(config.enable_pre_vote, Some(true));
     assert_eq!(config.enable_leader_restore, Some(false));
     assert_eq!(config.snapshot_policy, SnapshotPolicy::Never);
@@ -17,8 +17,8 @@ fn pre_vote_is_on_and_leaders_are_not_restored() {
 }
 
 #[test]
-fn timings_stay_valid_however_small() {
-    let config = config(Duration::from_millis(5), Duration::from_millis(5));
+fn very_short_timeouts_produce_a_valid_config() {
+    let config = make_openraft_config(Duration::from_millis(5), Duration::from_millis(5));
     assert!(config.heartbeat_interval < config.election_timeout_min);
     assert!(config.election_timeout_min < config.election_timeout_max);
     assert!(config.validate().is_ok());

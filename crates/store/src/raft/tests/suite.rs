@@ -1,4 +1,4 @@
-//! Runs openraft's own suite for log stores and state machines, on real files, and openraft's start on a node in quarantine.
+//! Runs openraft's storage test suite on real files, and tests openraft's startup on a quarantined node.
 
 use std::io;
 use std::sync::Arc;
@@ -13,30 +13,32 @@ use tempfile::TempDir;
 
 use crate::apply::Applier;
 use crate::apply::thread::Executor;
-use crate::config::{Config, Flags};
+use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
 use crate::environment::{Runner, tests};
 use crate::health::ReplicaHealth;
 use crate::member::NodeId;
-use crate::raft::log_storage::{Durable, LogStorage};
+use crate::raft::log_storage::{DatabaseSync, LogStorage};
 use crate::raft::progress::NodeProgress;
-use crate::raft::proposal::{Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig, log_id, position};
+use crate::raft::proposal::{LogId, RaftEntry, SnapshotMeta, StoredMembership, TypeConfig, log_id, position};
 use crate::raft::snapshot::{Snapshot, SnapshotData};
-use crate::raft::state_machine::{EntrySource, StateMachine, applicable};
+use crate::raft::state_machine::{EntrySource, StateMachine, to_apply_entry};
 
-/// The suite purges what it never applied, which the database would rightly refuse.
-struct Anything;
+/// A [`DatabaseSync`] that allows any purge. openraft's suite purges entries that it never applied, which the real
+/// database would reject.
+struct NoopSync;
 
-impl Durable for Anything {
-    fn through(&self, _at: Position) -> BoxFuture<'_, io::Result<()>> {
+impl DatabaseSync for NoopSync {
+    fn make_durable(&self, _at: Position) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(async { Ok(()) })
     }
 }
 
-/// The suite leaves out entries, which apply rightly refuses. This state machine applies blank ones in their places.
-struct WithoutGaps(StateMachine);
+/// A state machine wrapper that fills index gaps with blank entries. openraft's suite skips indexes, which apply would
+/// reject.
+struct GapFillingStateMachine(StateMachine);
 
-impl RaftStateMachine<TypeConfig> for WithoutGaps {
+impl RaftStateMachine<TypeConfig> for GapFillingStateMachine {
     type SnapshotData = SnapshotData;
     type SnapshotBuilder = <StateMachine as RaftStateMachine<TypeConfig>>::SnapshotBuilder;
 
@@ -49,7 +51,7 @@ impl RaftStateMachine<TypeConfig> for WithoutGaps {
         while let Some((entry, responder)) = entries.next().await.transpose()? {
             if let Some(Position { term, index }) = last {
                 let missing = index + 1..entry.log_id.index;
-                filled.extend(missing.map(|index| Ok((blank(Position { term, index }), None))));
+                filled.extend(missing.map(|index| Ok((make_blank_entry(Position { term, index }), None))));
             }
             last = Some(position(&entry.log_id));
             filled.push(Ok((entry, responder)));
@@ -74,28 +76,28 @@ impl RaftStateMachine<TypeConfig> for WithoutGaps {
     }
 }
 
-fn blank(at: Position) -> Entry {
-    Entry {
+fn make_blank_entry(at: Position) -> RaftEntry {
+    RaftEntry {
         log_id: log_id(at),
         payload: EntryPayload::Blank,
     }
 }
 
-struct Builder;
+struct FixtureBuilder;
 
-impl StoreBuilder<TypeConfig, LogStorage, WithoutGaps, TempDir> for Builder {
-    async fn build(&self) -> Result<(TempDir, LogStorage, WithoutGaps), StorageError<TypeConfig>> {
+impl StoreBuilder<TypeConfig, LogStorage, GapFillingStateMachine, TempDir> for FixtureBuilder {
+    async fn build(&self) -> Result<(TempDir, LogStorage, GapFillingStateMachine), StorageError<TypeConfig>> {
         let Fixture {
             dir,
             log,
             state_machine,
             ..
         } = Fixture::new();
-        Ok((dir, log, WithoutGaps(state_machine)))
+        Ok((dir, log, GapFillingStateMachine(state_machine)))
     }
 }
 
-/// A log and a state machine on new files.
+/// A log and a state machine in a temporary directory.
 struct Fixture {
     log: LogStorage,
     state_machine: StateMachine,
@@ -108,20 +110,23 @@ impl Fixture {
     fn new() -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let disk = Arc::new(log::FsDisk::new(dir.path().join("log")).expect("a log directory"));
-        let (log, flusher) = log::open(disk, log::Options::default()).expect("a new log");
+        let (log, flusher) = log::open(disk, log::LogOptions::default()).expect("a new log");
         flusher.spawn();
         let config = Config::new(dir.path().to_owned(), "a".to_owned(), "a:4002".to_owned());
         let databases = Arc::new(Databases::open(&config, Runner::Inline).expect("a new database"));
         let applier = Applier::open(&databases.path(), databases.options()).expect("a writer");
         let executor = Executor::start(applier, Runner::Threads, None).expect("a thread");
-        let progress = Arc::new(NodeProgress::new(ReplicaHealth::default(), Arc::new(tests::Still)));
-        let log = LogStorage::new(log, Arc::new(Anything), Arc::default(), 0, Arc::default());
+        let progress = Arc::new(NodeProgress::new(
+            ReplicaHealth::default(),
+            Arc::new(tests::FrozenClock),
+        ));
+        let log = LogStorage::new(log, Arc::new(NoopSync), Arc::default(), 0, Arc::default());
         let entry_source = EntrySource {
             id: NodeId(1),
             log: log.clone(),
             runner: Runner::Threads,
         };
-        let flags = Flags::new(&config);
+        let flags = FlagSettings::new(&config);
         let state_machine = StateMachine::new(executor, databases.clone(), progress.clone(), flags, entry_source);
         Self {
             log,
@@ -135,30 +140,34 @@ impl Fixture {
 
 #[tokio::test]
 async fn log_and_state_machine_pass_openrafts_suite() {
-    Suite::test_all(Builder).await.expect("openraft's storage suite");
+    Suite::test_all(FixtureBuilder).await.expect("openraft's storage suite");
 }
 
 #[tokio::test]
-async fn a_node_that_starts_in_quarantine_applies_the_entries_that_its_new_database_lacks() {
-    let mut it = Fixture::new();
+async fn node_that_starts_in_quarantine_catches_up_after_resync() {
+    let mut fixture = Fixture::new();
     let at = |index| Position { term: 1, index };
-    let blank = |index| blank(at(index));
-    it.log.blocking_append((0..=5).map(blank)).await.expect("appended");
-    it.log.save_committed(Some(log_id(at(5)))).await.expect("saved");
-    it.state_machine.replay().await.expect("applied");
-    it.log.blocking_append((6..=9).map(blank)).await.expect("appended");
-    it.log.save_committed(Some(log_id(at(9)))).await.expect("saved");
-    let generation = it.databases.current().number();
-    it.progress.health.quarantine.enter(generation, "for this test");
-    let mut start = StorageHelper::new(&mut it.log, &mut it.state_machine).with_id(1_u64);
+    let blank = |index| make_blank_entry(at(index));
+    fixture.log.blocking_append((0..=5).map(blank)).await.expect("appended");
+    fixture.log.save_committed(Some(log_id(at(5)))).await.expect("saved");
+    fixture.state_machine.replay_committed().await.expect("applied");
+    fixture.log.blocking_append((6..=9).map(blank)).await.expect("appended");
+    fixture.log.save_committed(Some(log_id(at(9)))).await.expect("saved");
+    let generation = fixture.databases.current().number();
+    fixture.progress.health.quarantine.enter(generation, "for this test");
+    let mut start = StorageHelper::new(&mut fixture.log, &mut fixture.state_machine).with_id(1_u64);
     start.get_initial_state().await.expect("started");
 
-    // The leader has applied less than is committed: it holds entry 8, say.
-    let building = it.databases.begin().expect("a new generation");
-    let mut leader = Applier::open(&building.database(), it.databases.options()).expect("a writer");
-    let entries: Vec<_> = (0..=7).map(|index| applicable(&blank(index))).collect();
+    // The leader's applied index is behind the commit index, e.g. because entry 8 is blocked there.
+    let pending = fixture.databases.begin_generation().expect("a new generation");
+    let mut leader = Applier::open(&pending.database(), fixture.databases.options()).expect("a writer");
+    let entries: Vec<_> = (0..=7).map(|index| to_apply_entry(&blank(index))).collect();
     leader.apply(&entries).expect("applied");
     drop(leader);
-    it.state_machine.seed(building, at(7)).await.expect("re-seeded");
-    assert_eq!(*it.progress.applied.borrow(), 9);
+    fixture
+        .state_machine
+        .install_resync(pending, at(7))
+        .await
+        .expect("resynced");
+    assert_eq!(*fixture.progress.applied.borrow(), 9);
 }

@@ -1,17 +1,17 @@
-//! Tests under which identity a process starts, depending on what its directory holds.
+//! Tests for choosing a process's identity from the contents of its data directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use super::*;
-use crate::raft::proposal::Record;
+use crate::raft::proposal::MemberRecord;
 
-fn identity(id: u64, address: &str, former: Option<u64>) -> Identity {
-    Identity {
+fn make_identity(id: u64, address: &str, former: Option<u64>) -> NodeIdentity {
+    NodeIdentity {
         id,
         address: address.to_owned(),
         salt: 1,
-        former: former.map(|id| Former {
+        former: former.map(|id| FormerIdentity {
             id,
             name: "n1".to_owned(),
             address: "old".to_owned(),
@@ -20,11 +20,11 @@ fn identity(id: u64, address: &str, former: Option<u64>) -> Identity {
     }
 }
 
-/// Members as identity and address, the first so many of them voters; node 1 is called n1.
-fn membership(members: &[(u64, &str)], voters: usize) -> Membership {
+/// Builds a membership from IDs and addresses. The first `voters` members are voters, and node 1 is named `n1`.
+fn make_membership(members: &[(u64, &str)], voters: usize) -> Membership {
     let ids: BTreeSet<u64> = members.iter().take(voters).map(|(id, _)| *id).collect();
     let record = |(id, address): &(u64, &str)| {
-        let record = Record {
+        let record = MemberRecord {
             name: format!("n{id}"),
             address: (*address).to_owned(),
             voter: ids.contains(id),
@@ -32,73 +32,99 @@ fn membership(members: &[(u64, &str)], voters: usize) -> Membership {
         };
         (*id, record)
     };
-    let nodes: BTreeMap<u64, Record> = members.iter().map(record).collect();
+    let nodes: BTreeMap<u64, MemberRecord> = members.iter().map(record).collect();
     Membership::new(vec![ids.clone()], nodes).expect("all voters are members")
 }
 
-fn started(identity: &Identity, membership: Option<&Membership>, name: &str, address: &str) -> Claim {
+fn decide_identity_for(
+    identity: &NodeIdentity,
+    membership: Option<&Membership>,
+    name: &str,
+    address: &str,
+) -> IdentityDecision {
     let config = Config::new(PathBuf::new(), name.to_owned(), address.to_owned());
-    claim(identity, membership, &config)
+    decide_identity(identity, membership, &config)
 }
 
 #[test]
-fn a_member_is_itself_only_where_it_was_one() {
-    let three = membership(&[(1, "old"), (2, "b"), (3, "c")], 3);
-    let before = Former {
+fn member_keeps_its_identity_only_at_the_same_address() {
+    let three = make_membership(&[(1, "old"), (2, "b"), (3, "c")], 3);
+    let before = FormerIdentity {
         id: 1,
         name: "n1".to_owned(),
         address: "old".to_owned(),
     };
-    let first = identity(1, "old", None);
-    assert_eq!(started(&first, Some(&three), "n1", "old"), Claim::Member(1));
-    let copied = started(&first, Some(&three), "n1", "new");
-    assert_eq!(copied, Claim::New(Some(before.clone())));
+    let first = make_identity(1, "old", None);
     assert_eq!(
-        started(&first, Some(&three), "n9", "new"),
+        decide_identity_for(&first, Some(&three), "n1", "old"),
+        IdentityDecision::Member(1)
+    );
+    let copied = decide_identity_for(&first, Some(&three), "n1", "new");
+    assert_eq!(copied, IdentityDecision::New(Some(before.clone())));
+    assert_eq!(
+        decide_identity_for(&first, Some(&three), "n9", "new"),
         copied,
-        "whatever it is called"
+        "the name makes no difference"
     );
     assert_eq!(
-        started(&first, Some(&three), "n9", "old"),
-        Claim::Renamed("n1".to_owned())
+        decide_identity_for(&first, Some(&three), "n9", "old"),
+        IdentityDecision::Renamed("n1".to_owned())
     );
 
-    // It has drawn another identity, and is not taken in yet.
-    let drawn = identity(9, "new", Some(1));
-    assert_eq!(started(&drawn, Some(&three), "n1", "new"), Claim::Drawn);
+    // The node has generated a new identity, but has not joined with it yet.
+    let generated = make_identity(9, "new", Some(1));
     assert_eq!(
-        started(&drawn, Some(&three), "n1", "old"),
-        Claim::Member(1),
-        "back again"
+        decide_identity_for(&generated, Some(&three), "n1", "new"),
+        IdentityDecision::NotJoined
     );
-    assert_eq!(started(&drawn, Some(&three), "n1", "third"), Claim::New(Some(before)));
-    // It is.
-    let replaced = membership(&[(2, "b"), (3, "c"), (9, "new")], 3);
-    assert_eq!(started(&drawn, Some(&replaced), "n9", "new"), Claim::Member(9));
+    assert_eq!(
+        decide_identity_for(&generated, Some(&three), "n1", "old"),
+        IdentityDecision::Member(1),
+        "back at the old address"
+    );
+    assert_eq!(
+        decide_identity_for(&generated, Some(&three), "n1", "third"),
+        IdentityDecision::New(Some(before))
+    );
+    // The node has joined with its new identity.
+    let replaced = make_membership(&[(2, "b"), (3, "c"), (9, "new")], 3);
+    assert_eq!(
+        decide_identity_for(&generated, Some(&replaced), "n9", "new"),
+        IdentityDecision::Member(9)
+    );
     assert!(matches!(
-        started(&drawn, Some(&replaced), "n9", "old"),
-        Claim::New(Some(_))
+        decide_identity_for(&generated, Some(&replaced), "n9", "old"),
+        IdentityDecision::New(Some(_))
     ));
 }
 
 #[test]
-fn an_only_voter_moves_and_may_be_renamed() {
-    let lone = membership(&[(1, "old"), (2, "replica")], 1);
-    let first = identity(1, "old", None);
-    let moved = started(&first, Some(&lone), "n9", "new");
-    assert!(matches!(moved, Claim::Moved(before) if before.address == "old"));
-    assert_eq!(started(&first, Some(&lone), "n9", "old"), Claim::Member(1));
-    // Its replica is none.
+fn only_voter_can_be_moved_and_renamed() {
+    let single_voter = make_membership(&[(1, "old"), (2, "replica")], 1);
+    let first = make_identity(1, "old", None);
+    let moved = decide_identity_for(&first, Some(&single_voter), "n9", "new");
+    assert!(matches!(moved, IdentityDecision::Moved(before) if before.address == "old"));
+    assert_eq!(
+        decide_identity_for(&first, Some(&single_voter), "n9", "old"),
+        IdentityDecision::Member(1)
+    );
+    // A read replica is not the only voter, so it gets a new identity when it moves.
     assert!(matches!(
-        started(&identity(2, "replica", None), Some(&lone), "n2", "new"),
-        Claim::New(Some(_))
+        decide_identity_for(&make_identity(2, "replica", None), Some(&single_voter), "n2", "new"),
+        IdentityDecision::New(Some(_))
     ));
 }
 
 #[test]
-fn who_was_never_a_member_belongs_to_its_address_too() {
-    // It may have promised to found a cluster.
-    let first = identity(1, "old", None);
-    assert_eq!(started(&first, None, "n1", "old"), Claim::Drawn);
-    assert_eq!(started(&first, None, "n1", "new"), Claim::New(None));
+fn non_member_identity_is_also_bound_to_its_address() {
+    // The node may already have committed to bootstrapping a cluster with this identity.
+    let first = make_identity(1, "old", None);
+    assert_eq!(
+        decide_identity_for(&first, None, "n1", "old"),
+        IdentityDecision::NotJoined
+    );
+    assert_eq!(
+        decide_identity_for(&first, None, "n1", "new"),
+        IdentityDecision::New(None)
+    );
 }

@@ -1,28 +1,44 @@
-//! Tests the tables.
+//! Tests the Markdown and JSON reports.
 
 use super::*;
 
-fn options(words: &[&str]) -> Options {
-    Options::parse(words).unwrap()
+fn parse_options(args: &[&str]) -> RunnerOptions {
+    RunnerOptions::parse(args).unwrap()
 }
 
-/// Two rounds of one load; all others failed.
-fn samples() -> Samples {
+/// Returns two rounds of samples for one scenario and its baseline. All other scenarios failed or did not run.
+fn example_samples() -> Samples {
     let mut samples = Samples::default();
-    for (value, floor) in [(30_000.0, 40_000.0), (20_000.0, 40_000.0)] {
-        samples.add("durable writes, 64 clients", Measure::Main, value, Some(floor));
-        samples.add("durable writes, 64 clients", Measure::P99, 2.5, Some(1.25));
-        samples.add("durable writes, 64 clients", Measure::Bytes, 1500.0, Some(1000.0));
-        samples.add("bare write server, 64 clients", Measure::Main, floor, None);
+    for (value, baseline) in [(30_000.0, 40_000.0), (20_000.0, 40_000.0)] {
+        samples.add(
+            "durable writes, 64 clients",
+            BenchMetric::Primary,
+            value,
+            Some(baseline),
+        );
+        samples.add("durable writes, 64 clients", BenchMetric::P99, 2.5, Some(1.25));
+        samples.add(
+            "durable writes, 64 clients",
+            BenchMetric::BytesPerRow,
+            1500.0,
+            Some(1000.0),
+        );
+        samples.add("bare write server, 64 clients", BenchMetric::Primary, baseline, None);
     }
-    samples.miss("durable writes, 256 clients", "leader not found");
-    samples.miss(rows::RESTART, "the server ended with exit status: 1: lock | held");
+    samples.record_failure("durable writes, 256 clients", "leader not found");
+    samples.record_failure(
+        scenarios::RESTART_TITLE,
+        "the server exited with exit status: 1: lock | held",
+    );
     samples
 }
 
 #[test]
-fn a_load_stands_beside_its_floor_and_rqlite() {
-    let text = markdown(&options(&["--quorlited", "/x", "--only", "durable"]), &samples());
+fn scenario_is_compared_with_its_baseline_and_rqlite() {
+    let text = format_markdown(
+        &parse_options(&["--quorlited", "/x", "--only", "durable"]),
+        &example_samples(),
+    );
     let line = text
         .lines()
         .find(|line| line.starts_with("| durable writes, 64 clients"))
@@ -34,19 +50,19 @@ fn a_load_stands_beside_its_floor_and_rqlite() {
     assert!(text.contains("| bare write server, 64 clients | 40,000 |"), "{text}");
     assert!(
         text.contains(
-            "| durable writes, 64 clients | n/a: the server does not tell | – | – | 1,500 | 1,000 | 1.50 x |"
+            "| durable writes, 64 clients | n/a: not reported by the server | – | – | 1,500 | 1,000 | 1.50 x |"
         )
     );
 }
 
 #[test]
-fn what_is_missing_says_why() {
-    let text = markdown(&options(&["--quorlited", "/x"]), &samples());
+fn missing_results_show_a_reason() {
+    let text = format_markdown(&parse_options(&["--quorlited", "/x"]), &example_samples());
     assert!(
         text.contains("| durable writes, 256 clients | 12,720 | n/a: leader not found |"),
         "{text}"
     );
-    assert!(text.contains("n/a: the server ended with exit status"), "{text}");
+    assert!(text.contains("n/a: the server exited with exit status"), "{text}");
     assert!(
         text.contains("| point reads, level none, 64 clients | 17,564 | n/a: not measured |"),
         "{text}"
@@ -54,32 +70,32 @@ fn what_is_missing_says_why() {
 }
 
 #[test]
-fn without_a_server_there_are_only_floors() {
-    let text = markdown(&options(&[]), &samples());
+fn only_baselines_are_shown_without_a_server() {
+    let text = format_markdown(&parse_options(&[]), &example_samples());
     assert!(text.contains("bare write server") && !text.contains("rqlite"), "{text}");
 }
 
 #[test]
-fn json_holds_every_turn() {
-    let json = json(&options(&[]), &samples());
-    let figures = json["figures"].as_array().unwrap();
-    let main = figures
+fn json_report_contains_every_sample_and_failure() {
+    let json = format_json(&parse_options(&[]), &example_samples());
+    let results = json["results"].as_array().unwrap();
+    let main = results
         .iter()
-        .find(|figure| figure["row"] == "durable writes, 64 clients")
+        .find(|result| result["row"] == "durable writes, 64 clients")
         .unwrap();
-    assert_eq!(main["turns"], json!([[30_000.0, 40_000.0], [20_000.0, 40_000.0]]));
+    assert_eq!(main["samples"], json!([[30_000.0, 40_000.0], [20_000.0, 40_000.0]]));
     assert_eq!(main["ratio"], 0.625);
     assert_eq!(json["missing"]["durable writes, 256 clients"], "leader not found");
 }
 
 #[test]
-fn thousands_are_set_apart() {
+fn numbers_have_thousands_separators() {
     for (value, digits, text) in [
         (0.0, 0, "0"),
         (999.6, 0, "1,000"),
         (1_234_567.0, 0, "1,234,567"),
         (1234.5, 1, "1,234.5"),
     ] {
-        assert_eq!(grouped(value, digits), text);
+        assert_eq!(format_number(value, digits), text);
     }
 }

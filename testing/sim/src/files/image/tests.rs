@@ -1,33 +1,37 @@
-//! Tests what a power loss may and may not do to a file.
+//! Tests which file contents can survive a power loss.
 
-use super::Image;
-use crate::chance::Chance;
-use crate::rot::Blow;
+use super::FileImage;
+use crate::bit_rot::CorruptionKind;
+use crate::rng::SeededRng;
 
-/// Every survivor that a few hundred losses of power leave of `image`.
-fn survivors(image: &Image) -> Vec<Vec<u8>> {
-    let mut chance = Chance::new(1, "image");
+/// Returns the contents of `image` after each of 400 independent power losses.
+fn contents_after_power_losses(image: &FileImage) -> Vec<Vec<u8>> {
+    let mut rng = SeededRng::new(1, "image");
     let lose = |_| {
         let mut image = image.clone();
-        image.lose_power(&mut chance);
+        image.lose_power(&mut rng);
         image.current().to_vec()
     };
     (0..400).map(lose).collect()
 }
 
 #[test]
-fn flushed_bytes_survive() {
-    let mut image = Image::default();
+fn synced_bytes_survive_power_loss() {
+    let mut image = FileImage::default();
     image.write(0, &[1; 2000]);
-    image.flush();
-    assert!(survivors(&image).iter().all(|bytes| bytes == &[1; 2000]));
+    image.sync();
+    assert!(
+        contents_after_power_losses(&image)
+            .iter()
+            .all(|bytes| bytes == &[1; 2000])
+    );
 }
 
 #[test]
-fn unflushed_bytes_are_dropped_kept_and_torn_between_sectors() {
-    let mut image = Image::flushed(vec![1; 1024]);
+fn unsynced_writes_are_dropped_kept_or_torn_at_sector_boundaries() {
+    let mut image = FileImage::synced(vec![1; 1024]);
     image.write(0, &[2; 1024]);
-    let survivors = survivors(&image);
+    let survivors = contents_after_power_losses(&image);
     let mixed = [vec![1; 512], vec![2; 512]].concat();
     for expected in [vec![1; 1024], vec![2; 1024], mixed] {
         assert!(survivors.contains(&expected));
@@ -37,11 +41,11 @@ fn unflushed_bytes_are_dropped_kept_and_torn_between_sectors() {
 }
 
 #[test]
-fn a_cut_that_was_not_flushed_may_be_undone_and_what_grew_is_zero_or_written() {
-    let mut image = Image::flushed(vec![1; 512]);
+fn unsynced_truncation_can_be_lost_and_growth_is_zeroed_or_written() {
+    let mut image = FileImage::synced(vec![1; 512]);
     image.resize(0);
     image.write(512, &[3; 512]);
-    let survivors = survivors(&image);
+    let survivors = contents_after_power_losses(&image);
     assert!(survivors.contains(&vec![1; 512]));
     assert!(survivors.contains(&vec![]));
     assert!(survivors.contains(&[vec![0; 512], vec![3; 512]].concat()));
@@ -49,35 +53,35 @@ fn a_cut_that_was_not_flushed_may_be_undone_and_what_grew_is_zero_or_written() {
 }
 
 #[test]
-fn what_a_failed_flush_left_is_not_saved_by_the_next() {
-    let mut image = Image::flushed(vec![1; 512]);
+fn sync_after_a_failed_sync_does_not_make_data_durable() {
+    let mut image = FileImage::synced(vec![1; 512]);
     image.write(0, &[2; 512]);
-    image.abandon();
-    image.flush();
-    assert!(survivors(&image).contains(&vec![1; 512]));
+    image.fail_sync();
+    image.sync();
+    assert!(contents_after_power_losses(&image).contains(&vec![1; 512]));
 }
 
 #[test]
-fn damage_is_back_where_power_loss_takes_all_that_was_written_over_it() {
-    let mut image = Image::flushed((0..8192).map(|at| u8::from(at >= 4096)).collect());
-    assert!(!image.is_scarred());
-    assert!(image.strike(Blow::Block, &mut Chance::new(1, "scar")));
-    let damaged = image.flushed.clone();
+fn corruption_reappears_if_power_loss_drops_the_overwrite() {
+    let mut image = FileImage::synced((0..8192).map(|at| u8::from(at >= 4096)).collect());
+    assert!(!image.is_corrupt());
+    assert!(image.corrupt(CorruptionKind::MisdirectedWrite, &mut SeededRng::new(1, "scar")));
+    let corrupted = image.synced.clone();
     let new = [7; 8192];
     image.write(0, &new);
-    let (mut back, mut gone) = (0, 0);
+    let (mut still_corrupt, mut overwritten) = (0, 0);
     for seed in 0..300 {
         let mut survivor = image.clone();
-        survivor.lose_power(&mut Chance::new(seed, "scar"));
-        if survivor.flushed == damaged {
-            assert!(survivor.is_scarred(), "seed {seed}");
-            back += 1;
-        } else if survivor.flushed == new {
-            assert!(!survivor.is_scarred(), "seed {seed}");
-            gone += 1;
+        survivor.lose_power(&mut SeededRng::new(seed, "scar"));
+        if survivor.synced == corrupted {
+            assert!(survivor.is_corrupt(), "seed {seed}");
+            still_corrupt += 1;
+        } else if survivor.synced == new {
+            assert!(!survivor.is_corrupt(), "seed {seed}");
+            overwritten += 1;
         }
     }
-    assert!(back > 0 && gone > 0, "{back} {gone}");
-    image.flush();
-    assert!(!image.is_scarred());
+    assert!(still_corrupt > 0 && overwritten > 0, "{still_corrupt} {overwritten}");
+    image.sync();
+    assert!(!image.is_corrupt());
 }

@@ -2431,7 +2431,7 @@ some(l=>l(e,t,i,s,r))||e.dispatch(r()),!0}});function Sb(n,e){let t=n.shadowRoot
 r=se.define({create:l=>Hf(l,e.statements),update:(l,a)=>a.docChanged||a.selection?Hf(a.state,e.statements):l,provide:l=>Wi.from(l)}),o=new D({root:t,parent:t,state:U.
 create({doc:e.text,extensions:[_e.highest(gi.of(Object.entries(e.keys).map(([l,a])=>({key:l,run:a})))),Eh(),r,a0,Lc(),Mh(),Dh(),sc(),bc(),vc({icons:!1}),i.of(s(
 {})),ec(o0),l0,h0,matchMedia("(max-width: 760px)").matches?D.lineWrapping:[],Bh("SELECT \u2026"),gi.of([...kc,...Qo,...ff,...Fc]),D.contentAttributes.of({"aria-\
-label":"SQL",tabindex:"0",autocapitalize:"off",spellcheck:"false"}),D.updateListener.of(l=>{(l.docChanged||l.selectionSet)&&e.changed(l.state.doc.toString(),l.state.
-selection.main.head)})]})});return{text:()=>o.state.doc.toString(),selection:()=>o.state.selection.main,write:l=>o.dispatch({changes:{from:0,to:o.state.doc.length,
-insert:l},selection:{anchor:l.length}}),focus:()=>o.focus(),know:l=>o.dispatch({effects:i.reconfigure(s(l))}),blame:l=>o.dispatch({effects:Wf.of(l)}),end:()=>o.
-destroy()}}export{Sb as mount};
+label":"SQL",tabindex:"0",autocapitalize:"off",spellcheck:"false"}),D.updateListener.of(l=>{(l.docChanged||l.selectionSet)&&e.onChange(l.state.doc.toString(),l.
+state.selection.main.head)})]})});return{text:()=>o.state.doc.toString(),selection:()=>o.state.selection.main,setText:l=>o.dispatch({changes:{from:0,to:o.state.
+doc.length,insert:l},selection:{anchor:l.length}}),focus:()=>o.focus(),setSchema:l=>o.dispatch({effects:i.reconfigure(s(l))}),markErrorLine:l=>o.dispatch({effects:Wf.
+of(l)}),destroy:()=>o.destroy()}}export{Sb as mountEditor};

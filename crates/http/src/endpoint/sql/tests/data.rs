@@ -1,48 +1,48 @@
-//! Writes and reads as clients see them.
+//! Tests writes and reads through the HTTP API.
 
 use hyper::Method;
 
-use crate::tests::World;
+use crate::tests::TestServer;
 
 const OK: u16 = 200;
 
-/// Counts up to `rows`.
-fn rows(rows: u32) -> String {
-    format!("WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM c WHERE n<{rows}) SELECT n FROM c")
+/// Returns a query that counts from 1 to `row_count`.
+fn counting_query(row_count: u32) -> String {
+    format!("WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM c WHERE n<{row_count}) SELECT n FROM c")
 }
 
-async fn world() -> World {
-    let world = World::leading().await;
-    let created = world
+async fn start_server_with_table() -> TestServer {
+    let server = TestServer::start_leader().await;
+    let created = server
         .post("/db/execute", r#"["CREATE TABLE t(a INTEGER PRIMARY KEY)"]"#)
         .await;
     assert_eq!((created.status, created.body.as_str()), (OK, r#"{"results":[{}]}"#));
-    world
+    server
 }
 
-async fn count(world: &World) -> String {
-    let counted = world.get("/db/query?q=SELECT+count(*)+FROM+t").await.body;
+async fn count_rows(server: &TestServer) -> String {
+    let counted = server.get("/db/query?q=SELECT+count(*)+FROM+t").await.body;
     let (_, values) = counted.split_once("\"values\":").unwrap();
     values.trim_matches(['[', ']', '}', '{']).to_owned()
 }
 
 #[tokio::test]
-async fn a_write_on_the_leader() {
-    let world = world().await;
-    let answered = world
+async fn write_on_the_leader_returns_its_result_and_index() {
+    let server = start_server_with_table().await;
+    let response = server
         .post("/db/execute?raft_index", "[[\"INSERT INTO t VALUES(?)\", 7]]")
         .await;
-    let index = answered.header("x-quorlite-index").unwrap();
+    let index = response.header("x-quorlite-index").unwrap();
     assert_eq!(
-        answered.body,
+        response.body,
         format!(r#"{{"results":[{{"last_insert_id":7,"rows_affected":1}}],"raft_index":{index}}}"#)
     );
-    assert_eq!(answered.header("content-type"), Some("application/json; charset=utf-8"));
-    assert_eq!(answered.header("x-rqlite-served-by"), Some("here:4001"));
+    assert_eq!(response.header("content-type"), Some("application/json; charset=utf-8"));
+    assert_eq!(response.header("x-rqlite-served-by"), Some("here:4001"));
 }
 
 #[tokio::test]
-async fn who_says_that_a_write_is_atomic() {
+async fn atomic_and_transaction_parameters_override_the_default_atomicity() {
     for (by_default, target, is_atomic) in [
         (true, "/db/execute", true),
         (true, "/db/execute?atomic=false", false),
@@ -53,29 +53,29 @@ async fn who_says_that_a_write_is_atomic() {
         (false, "/db/request?transaction", true),
         (false, "/db/request", false),
     ] {
-        let world = World::leading_with(|api, _| api.atomic_requests = by_default).await;
-        world
+        let server = TestServer::start_leader_with(|api, _| api.atomic_requests = by_default).await;
+        server
             .post("/db/execute", r#"["CREATE TABLE t(a INTEGER PRIMARY KEY)"]"#)
             .await;
-        world
+        server
             .post(target, r#"["INSERT INTO t VALUES(1)", "INSERT INTO t VALUES(1)"]"#)
             .await;
-        let left = if is_atomic { "0" } else { "1" };
-        assert_eq!(count(&world).await, left, "{by_default} {target}");
+        let remaining = if is_atomic { "0" } else { "1" };
+        assert_eq!(count_rows(&server).await, remaining, "{by_default} {target}");
     }
 }
 
 #[tokio::test]
-async fn a_key_of_the_client_makes_a_retry_harmless() {
-    let world = world().await;
+async fn retry_with_same_idempotency_key_returns_stored_response() {
+    let server = start_server_with_table().await;
     let insert = async |key: &str, body: &str| {
         let headers = [("Idempotency-Key", key)];
-        world.send(Method::POST, "/db/execute", &headers, body).await
+        server.send(Method::POST, "/db/execute", &headers, body).await
     };
     let body = r#"["INSERT INTO t DEFAULT VALUES"]"#;
     let first = insert("k", body).await;
     assert_eq!(insert("k", body).await.body, first.body);
-    assert_eq!(count(&world).await, "1");
+    assert_eq!(count_rows(&server).await, "1");
     let reused = insert("k", r#"["DELETE FROM t"]"#).await;
     assert_eq!(reused.status, 422);
     assert!(reused.body.ends_with(r#""code":"key_reused"}"#), "{}", reused.body);
@@ -85,20 +85,20 @@ async fn a_key_of_the_client_makes_a_retry_harmless() {
 }
 
 #[tokio::test]
-async fn blocked_pragmas_refuse_the_request_before_any_leader_is_looked_for() {
-    let world = World::without_leader().await;
+async fn disallowed_pragmas_are_rejected_even_without_a_leader() {
+    let server = TestServer::without_leader().await;
     for target in ["/db/execute", "/db/query", "/db/request", "/db/query?associative"] {
-        let answered = world
+        let response = server
             .post(target, "[\"SELECT 1\", \" pragma journal_mode = off\"]")
             .await;
-        assert_eq!(answered.status, OK);
-        assert_eq!(answered.body, r#"{"results":[],"error":"disallowed pragma"}"#);
+        assert_eq!(response.status, OK);
+        assert_eq!(response.body, r#"{"results":[],"error":"disallowed pragma"}"#);
     }
 }
 
 #[tokio::test]
-async fn without_a_leader() {
-    let world = World::without_leader().await;
+async fn requests_report_a_missing_leader() {
+    let server = TestServer::without_leader().await;
     for (target, status) in [
         ("/db/execute", 503),
         ("/db/execute?redirect", 500),
@@ -107,123 +107,125 @@ async fn without_a_leader() {
         ("/db/request", 503),
         ("/db/query?level=none", OK),
     ] {
-        let answered = world.post(target, "[\"SELECT 1\"]").await;
-        assert_eq!(answered.status, status, "{target}");
+        let response = server.post(target, "[\"SELECT 1\"]").await;
+        assert_eq!(response.status, status, "{target}");
         if status != OK {
-            assert_eq!(answered.body, "leader not found\n");
-            assert_eq!(answered.header("retry-after"), (status == 503).then_some("1"));
+            assert_eq!(response.body, "leader not found\n");
+            assert_eq!(response.header("retry-after"), (status == 503).then_some("1"));
         }
     }
 }
 
 #[tokio::test]
-async fn before_the_store_is_open() {
-    let world = World::closed();
+async fn requests_fail_until_the_store_is_open() {
+    let server = TestServer::with_unopened_store();
     for target in ["/db/execute", "/db/query", "/db/request"] {
-        let answered = world.post(target, "[\"SELECT 1\"]").await;
+        let response = server.post(target, "[\"SELECT 1\"]").await;
         assert_eq!(
-            (answered.status, answered.body.as_str(), answered.header("retry-after")),
+            (response.status, response.body.as_str(), response.header("retry-after")),
             (503, "store not open\n", Some("1"))
         );
     }
 }
 
 #[tokio::test]
-async fn reads_stream_their_rows() {
-    let world = World::leading().await;
-    let body = format!("[\"{}\", \"\", \"SELECT * FROM nowhere\"]", rows(2));
-    let answered = world.post("/db/query", &body).await;
+async fn large_results_are_streamed_and_small_results_are_buffered() {
+    let server = TestServer::start_leader().await;
+    let body = format!("[\"{}\", \"\", \"SELECT * FROM nowhere\"]", counting_query(2));
+    let response = server.post("/db/query", &body).await;
     assert_eq!(
-        answered.body,
+        response.body,
         r#"{"results":[{"columns":["n"],"types":["integer"],"values":[[1],[2]]},{"error":"no such table: nowhere"}]}"#
     );
     assert_eq!(
-        answered.header("content-length"),
-        Some(answered.body.len().to_string().as_str())
+        response.header("content-length"),
+        Some(response.body.len().to_string().as_str())
     );
 
-    let long = world.post("/db/query", &format!("[\"{}\"]", rows(100_000))).await;
+    let long = server
+        .post("/db/query", &format!("[\"{}\"]", counting_query(100_000)))
+        .await;
     assert_eq!(long.header("content-length"), None);
     let tree: serde_json::Value = serde_json::from_str(&long.body).unwrap();
     assert_eq!(tree["results"][0]["values"].as_array().unwrap().len(), 100_000);
 }
 
 #[tokio::test]
-async fn a_read_that_fails_after_rows_have_left() {
-    let world = World::leading().await;
-    // The last row has no absolute value.
-    let text = rows(100_000).replace(
+async fn read_error_follows_the_rows_already_sent() {
+    let server = TestServer::start_leader().await;
+    // `abs` overflows on the last row.
+    let text = counting_query(100_000).replace(
         "SELECT n FROM",
         "SELECT abs(iif(n=100000, -9223372036854775807-1, n)) AS n FROM",
     );
-    let answered = world.post("/db/query", &format!("[\"{text}\"]")).await;
-    assert_eq!(answered.status, OK);
-    let tree: serde_json::Value = serde_json::from_str(&answered.body).unwrap();
+    let response = server.post("/db/query", &format!("[\"{text}\"]")).await;
+    assert_eq!(response.status, OK);
+    let tree: serde_json::Value = serde_json::from_str(&response.body).unwrap();
     assert_eq!(tree["results"][0]["values"].as_array().unwrap().len(), 99_999);
     assert_eq!(tree["results"][0]["error"], "integer overflow");
 }
 
 #[tokio::test]
-async fn infinity_is_a_failure_of_the_answer() {
-    let world = World::leading().await;
-    let answered = world.get("/db/query?q=SELECT+9e999").await;
-    assert_eq!(answered.status, 500);
-    assert_eq!(answered.body, "json: unsupported value: +Inf\n");
+async fn infinite_value_in_a_result_returns_status_500() {
+    let server = TestServer::start_leader().await;
+    let response = server.get("/db/query?q=SELECT+9e999").await;
+    assert_eq!(response.status, 500);
+    assert_eq!(response.body, "json: unsupported value: +Inf\n");
 }
 
 #[tokio::test]
-async fn a_client_that_goes_away_cancels_its_query() {
-    let world = World::leading().await;
+async fn client_disconnect_cancels_its_query() {
+    let server = TestServer::start_leader().await;
     let endless = "WITH+RECURSIVE+c(n)+AS+(SELECT+1+UNION+ALL+SELECT+n%2B1+FROM+c)+SELECT+sum(n)+FROM+c";
-    let client = world.begin(&format!("/db/query?q={endless}")).await;
-    world.until(|service| service.reads().queries.count() == 1).await;
+    let client = server.start_get(&format!("/db/query?q={endless}")).await;
+    server.wait_until(|service| service.reads().queries.count() == 1).await;
     drop(client);
-    world.until(|service| service.reads().queries.count() == 0).await;
+    server.wait_until(|service| service.reads().queries.count() == 0).await;
 }
 
 #[tokio::test]
-async fn texts_instead_of_json() {
-    let world = World::leading().await;
+async fn plain_text_bodies_are_parsed_as_sql() {
+    let server = TestServer::start_leader().await;
     let plain = &[("content-type", "text/plain; charset=utf-8")];
-    let answered = world.send(Method::POST, "/db/query", plain, "SELECT 7").await;
-    assert!(answered.body.contains(r#""values":[[7]]"#), "{}", answered.body);
+    let response = server.send(Method::POST, "/db/query", plain, "SELECT 7").await;
+    assert!(response.body.contains(r#""values":[[7]]"#), "{}", response.body);
     for (method, target) in [
         (Method::POST, "/db/query"),
         (Method::POST, "/db/execute"),
         (Method::GET, "/db/query"),
     ] {
-        let answered = world.send(method, target, plain, "").await;
-        assert_eq!((answered.status, answered.body.as_str()), (OK, r#"{"results":[]}"#));
+        let response = server.send(method, target, plain, "").await;
+        assert_eq!((response.status, response.body.as_str()), (OK, r#"{"results":[]}"#));
     }
     let form = &[("content-type", "application/x-www-form-urlencoded")];
-    let answered = world.send(Method::POST, "/db/query", form, "[\"SELECT 7\"]").await;
-    assert!(answered.body.contains("[[7]]"), "{}", answered.body);
+    let response = server.send(Method::POST, "/db/query", form, "[\"SELECT 7\"]").await;
+    assert!(response.body.contains("[[7]]"), "{}", response.body);
     assert_eq!(
-        world.get("/db/query?q=%ff").await.body,
+        server.get("/db/query?q=%ff").await.body,
         r#"{"results":[],"error":"string field contains invalid UTF-8"}"#
     );
     assert_eq!(
-        world.send(Method::POST, "/db/request", plain, "SELECT 7").await.status,
+        server.send(Method::POST, "/db/request", plain, "SELECT 7").await.status,
         400
     );
 }
 
 #[tokio::test]
-async fn a_strong_read_has_an_index() {
-    let world = World::leading().await;
-    let answered = world.post("/db/query?level=strong&raft_index", "[\"SELECT 1\"]").await;
-    assert!(answered.body.contains(r#"]]}],"raft_index":"#), "{}", answered.body);
+async fn strong_read_reports_its_raft_index() {
+    let server = TestServer::start_leader().await;
+    let response = server.post("/db/query?level=strong&raft_index", "[\"SELECT 1\"]").await;
+    assert!(response.body.contains(r#"]]}],"raft_index":"#), "{}", response.body);
 }
 
 #[tokio::test]
-async fn requests_go_through_the_log_only_if_they_must() {
-    let world = world().await;
-    let index = async |body: &str| {
-        let answered = world.post("/db/request", body).await;
-        answered.header("x-quorlite-index").is_some()
+async fn mixed_requests_use_the_log_only_for_writes() {
+    let server = start_server_with_table().await;
+    let uses_log = async |body: &str| {
+        let response = server.post("/db/request", body).await;
+        response.header("x-quorlite-index").is_some()
     };
-    assert!(!index("[\"SELECT 1\"]").await);
-    assert!(index("[\"SELECT 1\", \"INSERT INTO t VALUES(1)\"]").await);
-    assert!(index("[\"WITH x AS (SELECT 2) INSERT INTO t SELECT * FROM x\"]").await);
-    assert!(!index("[\"WITH x AS (SELECT 2) SELECT * FROM x\"]").await);
+    assert!(!uses_log("[\"SELECT 1\"]").await);
+    assert!(uses_log("[\"SELECT 1\", \"INSERT INTO t VALUES(1)\"]").await);
+    assert!(uses_log("[\"WITH x AS (SELECT 2) INSERT INTO t SELECT * FROM x\"]").await);
+    assert!(!uses_log("[\"WITH x AS (SELECT 2) SELECT * FROM x\"]").await);
 }

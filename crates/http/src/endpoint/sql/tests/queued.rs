@@ -1,68 +1,78 @@
-//! Queued writes, as a client sees them.
+//! Tests queued writes through the HTTP API.
 
 use std::time::Duration;
 
 use service::queue::BODY_BYTES_MAX;
 
-use crate::tests::{Answered, World};
+use crate::tests::{TestResponse, TestServer};
 
-fn sequence(answer: &Answered) -> u64 {
-    let body: serde_json::Value = serde_json::from_str(&answer.body).unwrap();
+fn sequence_number(response: &TestResponse) -> u64 {
+    let body: serde_json::Value = serde_json::from_str(&response.body).unwrap();
     body["sequence_number"].as_u64().unwrap()
 }
 
-async fn create(world: &World) {
-    let created = world
+async fn create_table(server: &TestServer) {
+    let created = server
         .post("/db/execute", r#"["CREATE TABLE t(a INTEGER PRIMARY KEY, b)"]"#)
         .await;
     assert_eq!(created.status, 200);
 }
 
-/// Returns the contents of the table, in the order in which the rows were inserted.
-async fn held(world: &World) -> String {
-    let held = world
+/// Returns the contents of the table in insertion order.
+async fn table_contents(server: &TestServer) -> String {
+    let contents = server
         .get("/db/query?q=SELECT+group_concat(b,'')+FROM+(SELECT+b+FROM+t+ORDER+BY+a)")
         .await;
-    let (_, values) = held.body.split_once("\"values\":[[").unwrap();
+    let (_, values) = contents.body.split_once("\"values\":[[").unwrap();
     values.trim_matches([']', '}', '"']).to_owned()
 }
 
 #[tokio::test]
-async fn requests_leave_together_in_their_order() {
-    let world = World::leading_with(|_, service| {
+async fn queued_writes_are_batched_and_applied_in_order() {
+    let server = TestServer::start_leader_with(|_, service| {
         service.queue.timeout = Duration::from_secs(3600);
         service.queue.batch_size = 5;
     })
     .await;
-    create(&world).await;
+    create_table(&server).await;
     let mut last = 0;
     for n in 0..4 {
         let body = format!("[[\"INSERT INTO t(b) VALUES(?)\", {n}]]");
-        let answer = world.post("/db/execute?queue", &body).await;
-        assert_eq!(answer.status, 200);
-        assert_eq!(answer.header("x-quorlite-durable"), Some("false"));
-        assert_eq!(answer.header("x-rqlite-served-by"), None);
-        let number = sequence(&answer);
-        assert_eq!(answer.body, format!("{{\"results\":[],\"sequence_number\":{number}}}"));
-        assert!(last == 0 || number == last + 1, "{number} behind {last}");
+        let response = server.post("/db/execute?queue", &body).await;
+        assert_eq!(response.status, 200);
+        assert_eq!(response.header("x-quorlite-durable"), Some("false"));
+        assert_eq!(response.header("x-rqlite-served-by"), None);
+        let number = sequence_number(&response);
+        assert_eq!(
+            response.body,
+            format!("{{\"results\":[],\"sequence_number\":{number}}}")
+        );
+        assert!(
+            last == 0 || number == last + 1,
+            "sequence number {number} does not follow {last}"
+        );
         last = number;
     }
-    assert_eq!(held(&world).await, "null", "a batch left before it was full");
+    assert_eq!(
+        table_contents(&server).await,
+        "null",
+        "the batch was flushed before it was full"
+    );
     let body = r#"[["INSERT INTO t(b) VALUES(?)", 4], "INSERT INTO t(b) VALUES('.')"]"#;
-    let answer = world.post("/db/execute?queue&wait", body).await;
-    assert_eq!((answer.status, answer.header("x-quorlite-durable")), (200, None));
-    assert!(answer.header("x-quorlite-index").is_some());
-    assert_eq!(held(&world).await, "01234.");
+    let response = server.post("/db/execute?queue&wait", body).await;
+    assert_eq!((response.status, response.header("x-quorlite-durable")), (200, None));
+    assert!(response.header("x-quorlite-index").is_some());
+    assert_eq!(table_contents(&server).await, "01234.");
 }
 
 #[tokio::test]
-async fn what_a_request_sets_does_not_hold_for_the_next_of_its_batch() {
-    let world = World::leading_with(|_, service| {
+async fn pragmas_do_not_leak_to_later_requests_in_a_batch() {
+    let server = TestServer::start_leader_with(|_, service| {
         service.queue.timeout = Duration::from_secs(3600);
         service.queue.batch_size = 3;
     })
     .await;
-    let created = world.post(
+    let created = server.post(
         "/db/execute",
         r#"["CREATE TABLE t(a INTEGER PRIMARY KEY, b CHECK(b<5))"]"#,
     );
@@ -75,18 +85,18 @@ async fn what_a_request_sets_does_not_hold_for_the_next_of_its_batch() {
         ("queue", r#"["INSERT INTO t(b) VALUES(7)"]"#),
         ("queue&wait", r#"["INSERT INTO t(b) VALUES(2)"]"#),
     ] {
-        assert_eq!(world.post(&format!("/db/execute?{query}"), body).await.status, 200);
+        assert_eq!(server.post(&format!("/db/execute?{query}"), body).await.status, 200);
     }
-    assert_eq!(held(&world).await, "162");
+    assert_eq!(table_contents(&server).await, "162");
 }
 
 #[tokio::test]
-async fn marks_wait_and_write_nothing() {
-    let world = World::leading().await;
+async fn empty_statement_list_is_accepted_only_with_the_wait_parameter() {
+    let server = TestServer::start_leader().await;
     for body in ["[]", "null", " null\n"] {
-        let answer = world.post("/db/execute?queue&wait", body).await;
-        assert_eq!(answer.status, 200, "{}", answer.body);
-        assert!(sequence(&answer) > 0);
+        let response = server.post("/db/execute?queue&wait", body).await;
+        assert_eq!(response.status, 200, "{}", response.body);
+        assert!(sequence_number(&response) > 0);
     }
     for (body, status, text) in [
         ("[]", 400, "no statements: "),
@@ -98,66 +108,72 @@ async fn marks_wait_and_write_nothing() {
             r#"{"results":[],"error":"disallowed pragma"}"#,
         ),
     ] {
-        let answer = world.post("/db/execute?queue", body).await;
-        assert_eq!(answer.status, status);
-        assert!(answer.body.starts_with(text), "{}", answer.body);
+        let response = server.post("/db/execute?queue", body).await;
+        assert_eq!(response.status, status);
+        assert!(response.body.starts_with(text), "{}", response.body);
     }
 }
 
 #[tokio::test]
-async fn a_batch_that_cannot_succeed_holds_nobody_up() {
-    let world = World::leading_with(|_, service| service.queue.transaction = true).await;
-    create(&world).await;
+async fn failed_batch_does_not_block_the_queue() {
+    let server = TestServer::start_leader_with(|_, service| service.queue.transaction = true).await;
+    create_table(&server).await;
     let twice = r#"["INSERT INTO t VALUES(1, 'a')", "INSERT INTO t VALUES(1, 'a')"]"#;
-    assert_eq!(world.post("/db/execute?queue&wait", twice).await.status, 200);
-    assert_eq!(held(&world).await, "null", "one transaction for each batch");
-    let answer = world
+    assert_eq!(server.post("/db/execute?queue&wait", twice).await.status, 200);
+    assert_eq!(
+        table_contents(&server).await,
+        "null",
+        "each batch should be one transaction"
+    );
+    let response = server
         .post("/db/execute?queue&wait", r#"["INSERT INTO t VALUES(1, 'b')"]"#)
         .await;
-    assert_eq!(answer.status, 200);
-    assert_eq!(held(&world).await, "b");
+    assert_eq!(response.status, 200);
+    assert_eq!(table_contents(&server).await, "b");
 }
 
 #[tokio::test]
-async fn waiting_ends_when_the_client_says() {
-    let world = World::without_leader().await;
-    let answer = world.post("/db/execute?queue", "[\"a\"]").await;
-    assert_eq!((answer.status, answer.body.as_str()), (503, "leader not found\n"));
+async fn waiting_for_a_queued_write_times_out_but_the_write_stays_queued() {
+    let server = TestServer::without_leader().await;
+    let response = server.post("/db/execute?queue", "[\"a\"]").await;
+    assert_eq!((response.status, response.body.as_str()), (503, "leader not found\n"));
     let create = r#"["CREATE TABLE t(a INTEGER PRIMARY KEY, b)"]"#;
-    let answer = world.post("/db/execute?queue&noleader&wait&timeout=20ms", create).await;
-    assert_eq!((answer.status, answer.body.as_str()), (408, "queue wait timeout\n"));
-    // It stays queued.
-    world.node.as_ref().unwrap().lead().await;
+    let response = server
+        .post("/db/execute?queue&noleader&wait&timeout=20ms", create)
+        .await;
+    assert_eq!((response.status, response.body.as_str()), (408, "queue wait timeout\n"));
+    // The write stays queued after the timeout.
+    server.node.as_ref().unwrap().bootstrap().await;
     let insert = r#"["INSERT INTO t(b) VALUES('b')"]"#;
-    assert_eq!(world.post("/db/execute?queue&wait", insert).await.status, 200);
-    assert_eq!(held(&world).await, "b");
+    assert_eq!(server.post("/db/execute?queue&wait", insert).await.status, 200);
+    assert_eq!(table_contents(&server).await, "b");
 }
 
 #[tokio::test]
-async fn a_full_queue_holds_requests_back_and_then_refuses() {
-    let world = World::without_leader_with(|_, service| service.queue.capacity = 1).await;
-    // Nobody leads: one batch is being tried, one request waits, a third finds no place.
+async fn full_queue_delays_and_then_rejects_requests() {
+    let server = TestServer::without_leader_with(|_, service| service.queue.capacity = 1).await;
+    // Without a leader, one batch is being retried and one request waits in the queue, so a third request does not fit.
     for _ in 0..2 {
-        let answer = world.post("/db/execute?queue&noleader&timeout=5s", "[\"a\"]").await;
-        assert_eq!(answer.status, 200);
+        let response = server.post("/db/execute?queue&noleader&timeout=5s", "[\"a\"]").await;
+        assert_eq!(response.status, 200);
     }
-    let answer = world.post("/db/execute?queue&noleader&timeout=20ms", "[\"b\"]").await;
-    assert_eq!(answer.status, 503);
-    assert_eq!(answer.header("retry-after"), Some("1"));
-    assert_eq!(answer.body, "too many queued writes; try again later\n");
+    let response = server.post("/db/execute?queue&noleader&timeout=20ms", "[\"b\"]").await;
+    assert_eq!(response.status, 503);
+    assert_eq!(response.header("retry-after"), Some("1"));
+    assert_eq!(response.body, "too many queued writes; try again later\n");
 }
 
 #[tokio::test]
-async fn bodies_share_a_bounded_room() {
-    let world = World::without_leader().await;
+async fn queue_memory_is_bounded() {
+    let server = TestServer::without_leader().await;
     let large = format!("[\"{}\"]", "x".repeat(BODY_BYTES_MAX));
-    let answer = world.post("/db/execute?queue&noleader", &large).await;
-    assert_eq!(answer.status, 413);
+    let response = server.post("/db/execute?queue&noleader", &large).await;
+    assert_eq!(response.status, 413);
     let large = format!("[\"{}\"]", "x".repeat(BODY_BYTES_MAX - 4096));
-    let mut taken = 0;
-    while world.post("/db/execute?queue&noleader", &large).await.status == 200 {
-        taken += 1;
-        assert!(taken <= 8, "there is always room");
+    let mut accepted = 0;
+    while server.post("/db/execute?queue&noleader", &large).await.status == 200 {
+        accepted += 1;
+        assert!(accepted <= 8, "the queue never filled up");
     }
-    assert_eq!(taken, 4);
+    assert_eq!(accepted, 4);
 }

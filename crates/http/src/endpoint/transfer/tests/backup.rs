@@ -1,27 +1,27 @@
-//! Backups of a real node.
+//! Tests backups of a real node.
 
 use std::io::Read;
 
 use flate2::read::GzDecoder;
 
-use crate::tests::World;
+use crate::tests::TestServer;
 
-async fn world() -> World {
-    let world = World::leading().await;
-    let created = world
+async fn start_server_with_tables() -> TestServer {
+    let server = TestServer::start_leader().await;
+    let created = server
         .post(
             "/db/execute",
             r#"["CREATE TABLE a(x)", "CREATE TABLE b(x)", "INSERT INTO a VALUES(7)"]"#,
         )
         .await;
     assert_eq!(created.status, 200);
-    world
+    server
 }
 
 #[tokio::test]
-async fn each_form_has_its_content_type() {
-    let world = world().await;
-    for (query, begin, content_type) in [
+async fn each_format_has_its_content_type() {
+    let server = start_server_with_tables().await;
+    for (query, prefix, content_type) in [
         ("", "SQLite format 3\0", "application/octet-stream"),
         ("?fmt=binary", "SQLite format 3\0", "application/octet-stream"),
         ("?fmt=delete", "SQLite format 3\0", "application/octet-stream"),
@@ -29,68 +29,68 @@ async fn each_form_has_its_content_type() {
         ("?noleader", "SQLite format 3\0", "application/octet-stream"),
         ("?fmt=sql", "PRAGMA foreign_keys=OFF;", "application/sql"),
     ] {
-        let answered = world.get(&format!("/db/backup{query}")).await;
-        assert_eq!(answered.status, 200, "{query}");
-        assert_eq!(answered.header("content-type"), Some(content_type), "{query}");
-        assert!(answered.bytes.starts_with(begin.as_bytes()), "{query}");
+        let response = server.get(&format!("/db/backup{query}")).await;
+        assert_eq!(response.status, 200, "{query}");
+        assert_eq!(response.header("content-type"), Some(content_type), "{query}");
+        assert!(response.bytes.starts_with(prefix.as_bytes()), "{query}");
     }
-    let text = world.get("/db/backup?fmt=sql&tables=a,%20,").await.body;
+    let text = server.get("/db/backup?fmt=sql&tables=a,%20,").await.body;
     assert!(text.contains("INSERT INTO") && !text.contains("TABLE b"), "{text}");
-    let mistyped = world.get("/db/backup?fmt=sql&tables=a,nowhere").await;
+    let mistyped = server.get("/db/backup?fmt=sql&tables=a,nowhere").await;
     assert_eq!(mistyped.status, 400, "{}", mistyped.body);
     assert!(
-        mistyped.body.contains("no such table: nowhere; there are a, b"),
+        mistyped.body.contains("no such table: nowhere; available tables: a, b"),
         "{}",
         mistyped.body
     );
-    let refused = world.get("/db/backup?at=7").await;
+    let rejected = server.get("/db/backup?at=7").await;
     assert!(
-        refused.status == 400 && refused.body.contains("no archive is kept here"),
+        rejected.status == 400 && rejected.body.contains("log archiving is not enabled"),
         "{}",
-        refused.body
+        rejected.body
     );
-    let status = world.get("/status?key=last_backup_time").await;
+    let status = server.get("/status?key=last_backup_time").await;
     assert!(status.body.contains("20"), "{}", status.body);
 }
 
 #[tokio::test]
-async fn a_compressed_backup_is_the_same_in_gzip() {
-    let world = world().await;
-    let answered = world.get("/db/backup?fmt=sql&compress").await;
-    assert_eq!(answered.header("content-type"), Some("application/sql"));
-    assert_eq!(answered.header("content-encoding"), None);
+async fn compressed_backup_matches_the_uncompressed_backup() {
+    let server = start_server_with_tables().await;
+    let response = server.get("/db/backup?fmt=sql&compress").await;
+    assert_eq!(response.header("content-type"), Some("application/sql"));
+    assert_eq!(response.header("content-encoding"), None);
     let mut plain = String::new();
-    GzDecoder::new(&answered.bytes[..]).read_to_string(&mut plain).unwrap();
-    assert_eq!(plain, world.get("/db/backup?fmt=sql").await.body);
+    GzDecoder::new(&response.bytes[..]).read_to_string(&mut plain).unwrap();
+    assert_eq!(plain, server.get("/db/backup?fmt=sql").await.body);
 }
 
 #[tokio::test]
-async fn what_does_not_go_together_is_refused() {
-    let world = World::leading().await;
+async fn vacuum_with_sql_or_delete_format_is_rejected() {
+    let server = TestServer::start_leader().await;
     for query in ["vacuum&fmt=sql", "vacuum&fmt=delete"] {
-        let answered = world.get(&format!("/db/backup?{query}")).await;
-        assert_eq!((answered.status, &*answered.body), (500, "invalid backup format\n"));
+        let response = server.get(&format!("/db/backup?{query}")).await;
+        assert_eq!((response.status, &*response.body), (500, "invalid backup format\n"));
     }
 }
 
 #[tokio::test]
-async fn what_there_is_not_is_refused() {
-    let world = World::leading().await;
+async fn unknown_format_and_tables_without_sql_format_are_rejected() {
+    let server = TestServer::start_leader().await;
     for (query, text) in [
         (
             "fmt=csv",
-            "fmt \"csv\" is not known; there are binary, delete and sql\n",
+            "unknown fmt \"csv\"; valid formats are binary, delete and sql\n",
         ),
-        ("tables=a", "tables selects what a dump holds: it needs fmt=sql\n"),
+        ("tables=a", "the tables parameter requires fmt=sql\n"),
     ] {
-        let answered = world.get(&format!("/db/backup?{query}")).await;
-        assert_eq!((answered.status, &*answered.body), (400, text));
+        let response = server.get(&format!("/db/backup?{query}")).await;
+        assert_eq!((response.status, &*response.body), (400, text));
     }
 }
 
 #[tokio::test]
-async fn without_a_leader_only_the_node_itself_can_be_copied() {
-    let world = World::without_leader().await;
-    assert_eq!(world.get("/db/backup").await.status, 503);
-    assert_eq!(world.get("/db/backup?noleader").await.status, 200);
+async fn backup_without_a_leader_requires_the_noleader_parameter() {
+    let server = TestServer::without_leader().await;
+    assert_eq!(server.get("/db/backup").await.status, 503);
+    assert_eq!(server.get("/db/backup?noleader").await.status, 200);
 }

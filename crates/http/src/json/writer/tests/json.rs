@@ -1,15 +1,15 @@
-//! Texts, byte for byte.
+//! Byte-exact tests of JSON output.
 
-use crate::json::writer::{Pretty, Writer, push_string};
+use crate::json::writer::{JsonWriter, Pretty, push_string};
 
-fn string(text: &[u8]) -> String {
+fn encode_string(text: &[u8]) -> String {
     let mut out = Vec::new();
     push_string(&mut out, text);
     String::from_utf8(out).unwrap()
 }
 
 #[test]
-fn strings_escape_as_go_does() {
+fn strings_are_escaped_as_in_go() {
     for (text, json) in [
         (&b""[..], r#""""#),
         (b"plain", r#""plain""#),
@@ -24,12 +24,12 @@ fn strings_escape_as_go_does() {
         (b"\xc3\xa9\xff\xc3\xa9", "\"é\\ufffdé\""),
         (b"\xed\xa0\x80", r#""\ufffd\ufffd\ufffd""#),
     ] {
-        assert_eq!(string(text), json, "{text:?}");
+        assert_eq!(encode_string(text), json, "{text:?}");
     }
 }
 
-fn sample(pretty: Pretty) -> String {
-    let mut json = Writer::new(pretty);
+fn write_sample_document(pretty: Pretty) -> String {
+    let mut json = JsonWriter::new(pretty);
     json.begin_object();
     json.key("a");
     json.begin_array();
@@ -52,12 +52,15 @@ fn sample(pretty: Pretty) -> String {
 }
 
 #[test]
-fn compact_has_no_white_space() {
-    assert_eq!(sample(Pretty::No), r#"{"a":[1,[],{},"x"],"b":{"c":null,"d":true}}"#);
+fn compact_output_has_no_whitespace() {
+    assert_eq!(
+        write_sample_document(Pretty::No),
+        r#"{"a":[1,[],{},"x"],"b":{"c":null,"d":true}}"#
+    );
 }
 
 #[test]
-fn pretty_indents_by_four() {
+fn pretty_output_is_indented_by_four_spaces() {
     let expected = r#"{
     "a": [
         1,
@@ -70,12 +73,12 @@ fn pretty_indents_by_four() {
         "d": true
     }
 }"#;
-    assert_eq!(sample(Pretty::Yes), expected);
+    assert_eq!(write_sample_document(Pretty::Yes), expected);
 }
 
 #[test]
-fn a_rewound_element_leaves_no_trace() {
-    let mut json = Writer::new(Pretty::No);
+fn rewind_discards_output_written_since_the_mark() {
+    let mut json = JsonWriter::new(Pretty::No);
     json.begin_array();
     let mark = json.mark();
     json.begin_object();
@@ -91,8 +94,8 @@ fn a_rewound_element_leaves_no_trace() {
 }
 
 #[test]
-fn trees_are_written_in_the_order_of_keys() {
-    let mut json = Writer::new(Pretty::No);
+fn serde_json_objects_are_written_in_key_order() {
+    let mut json = JsonWriter::new(Pretty::No);
     json.tree(&serde_json::json!({"b": 1.0, "a": [null, true, "<"], "c": 18446744073709551615u64, "d": -1}));
     assert_eq!(
         String::from_utf8(json.out).unwrap(),

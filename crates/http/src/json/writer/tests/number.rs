@@ -1,15 +1,15 @@
-//! The forms, and that each reads back.
+//! Tests that doubles are formatted as in Go and round-trip.
 
-use crate::json::writer::push;
+use crate::json::writer::push_float;
 
-fn text(value: f64) -> String {
+fn format_double(value: f64) -> String {
     let mut out = Vec::new();
-    push(&mut out, value);
+    push_float(&mut out, value);
     String::from_utf8(out).unwrap()
 }
 
 #[test]
-fn forms_are_those_of_go() {
+fn doubles_are_formatted_as_in_go() {
     for (value, expected) in [
         (0.0, "0"),
         (-0.0, "-0"),
@@ -37,18 +37,18 @@ fn forms_are_those_of_go() {
         (9007199254740993.0, "9007199254740992"),
         (2e3, "2000"),
     ] {
-        assert_eq!(text(value), expected);
+        assert_eq!(format_double(value), expected);
     }
 }
 
 #[test]
-fn every_form_reads_back() {
+fn doubles_round_trip() {
     let mut bits: u64 = 0x9E37_79B9_7F4A_7C15;
     for _ in 0..20_000 {
         bits = bits.wrapping_mul(6364136223846793005).wrapping_add(1442695040888963407);
         let value = f64::from_bits(bits);
         if value.is_finite() {
-            assert_eq!(text(value).parse::<f64>().unwrap().to_bits(), value.to_bits());
+            assert_eq!(format_double(value).parse::<f64>().unwrap().to_bits(), value.to_bits());
         }
     }
 }

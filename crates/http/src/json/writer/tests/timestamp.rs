@@ -1,9 +1,9 @@
-//! The specification's table, and its edges.
+//! Tests rqlite-compatible timestamp conversion, including edge cases.
 
-use crate::json::writer::{OutOfRange, time_from_integer, time_from_text};
+use crate::json::writer::{TimeOutOfRange, format_integer_timestamp, format_text_timestamp};
 
 #[test]
-fn texts() {
+fn converts_text_timestamps() {
     for (stored, returned) in [
         ("2031-05-06", "2031-05-06T00:00:00Z"),
         ("2031-05-06 07:08", "2031-05-06T07:08:00Z"),
@@ -21,12 +21,12 @@ fn texts() {
         ("0000-01-01", "0000-01-01T00:00:00Z"),
         ("9999-12-31 23:59:59.999999999", "9999-12-31T23:59:59.999999999Z"),
     ] {
-        assert_eq!(time_from_text(stored.as_bytes()), returned, "{stored}");
+        assert_eq!(format_text_timestamp(stored.as_bytes()), returned, "{stored}");
     }
 }
 
 #[test]
-fn unreadable_texts_are_the_year_one() {
+fn unparsable_text_becomes_the_zero_time() {
     for stored in [
         "",
         "Z",
@@ -50,13 +50,17 @@ fn unreadable_texts_are_the_year_one() {
         "12031-05-06",
         "2031/05/06",
     ] {
-        assert_eq!(time_from_text(stored.as_bytes()), "0001-01-01T00:00:00Z", "{stored}");
+        assert_eq!(
+            format_text_timestamp(stored.as_bytes()),
+            "0001-01-01T00:00:00Z",
+            "{stored}"
+        );
     }
-    assert_eq!(time_from_text(b"\xff"), "0001-01-01T00:00:00Z");
+    assert_eq!(format_text_timestamp(b"\xff"), "0001-01-01T00:00:00Z");
 }
 
 #[test]
-fn integers() {
+fn converts_integer_timestamps() {
     for (value, returned) in [
         (0, "1970-01-01T00:00:00Z"),
         (1_900_000_000, "2030-03-17T17:46:40Z"),
@@ -68,12 +72,12 @@ fn integers() {
         (-1_000_000_000_001, "1938-04-24T22:13:19.999Z"),
         (951_782_400, "2000-02-29T00:00:00Z"),
     ] {
-        assert_eq!(time_from_integer(value).unwrap(), returned, "{value}");
+        assert_eq!(format_integer_timestamp(value).unwrap(), returned, "{value}");
     }
 }
 
 #[test]
-fn years_beyond_the_calendar_are_errors() {
+fn out_of_range_years_are_errors() {
     for value in [
         1_000_000_000_000,
         253_402_300_800,
@@ -82,10 +86,10 @@ fn years_beyond_the_calendar_are_errors() {
         i64::MAX,
         i64::MIN,
     ] {
-        assert_eq!(time_from_integer(value), Err(OutOfRange), "{value}");
+        assert_eq!(format_integer_timestamp(value), Err(TimeOutOfRange), "{value}");
     }
     assert_eq!(
-        OutOfRange.to_string(),
+        TimeOutOfRange.to_string(),
         "Time.MarshalText: year outside of range [0,9999]"
     );
 }

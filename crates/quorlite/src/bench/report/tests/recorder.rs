@@ -1,4 +1,4 @@
-//! Tests of the recorder.
+//! Tests the recorder.
 
 use super::super::*;
 
@@ -6,44 +6,44 @@ fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-fn write(sent: u64, answered: u64, node: usize) -> Success {
-    Success {
+fn completed_write(sent: u64, completed: u64, node: usize) -> CompletedRequest {
+    CompletedRequest {
         sent: ms(sent),
-        answered: ms(answered),
+        completed: ms(completed),
         rows: 2,
         bytes: 10,
-        wrote: true,
+        is_write: true,
         node,
     }
 }
 
 #[test]
-fn the_warmup_is_not_counted_and_the_last_answers_are_latencies_only() {
+fn throughput_excludes_warmup_and_late_responses() {
     let mut recorder = Recorder::new(ms(100), Some(ms(1100)));
-    recorder.success(write(10, 90, 0));
-    recorder.success(write(90, 110, 0));
-    recorder.success(write(1000, 1100, 0));
-    recorder.success(write(1050, 1500, 0));
+    recorder.record_success(completed_write(10, 90, 0));
+    recorder.record_success(completed_write(90, 110, 0));
+    recorder.record_success(completed_write(1000, 1100, 0));
+    recorder.record_success(completed_write(1050, 1500, 0));
     assert_eq!((recorder.requests, recorder.rows, recorder.bytes), (2, 4, 20));
     assert_eq!((recorder.latencies.count(), recorder.latencies.max()), (3, ms(450)));
     assert_eq!(recorder.elapsed(), ms(1000));
 }
 
 #[test]
-fn without_an_end_the_last_answer_is_the_end() {
+fn measurement_without_fixed_end_stops_at_the_last_response() {
     let mut recorder = Recorder::new(Duration::ZERO, None);
-    recorder.success(write(0, 700, 0));
-    recorder.success(write(0, 300, 0));
+    recorder.record_success(completed_write(0, 700, 0));
+    recorder.record_success(completed_write(0, 300, 0));
     assert_eq!((recorder.elapsed(), recorder.requests), (ms(700), 2));
 }
 
 #[test]
-fn windows_show_when_a_stall_began() {
+fn timeline_counts_requests_in_the_window_in_which_they_were_sent() {
     let mut recorder = Recorder::new(ms(100), Some(ms(1100)));
-    recorder.success(write(120, 121, 0));
-    recorder.success(write(340, 840, 0));
-    recorder.failure(ms(399), &Failure::Lost("x".to_owned()));
-    recorder.failure(ms(50), &Failure::Lost("y".to_owned()));
+    recorder.record_success(completed_write(120, 121, 0));
+    recorder.record_success(completed_write(340, 840, 0));
+    recorder.record_failure(ms(399), &BenchFailure::ConnectionLost("x".to_owned()));
+    recorder.record_failure(ms(50), &BenchFailure::ConnectionLost("y".to_owned()));
     let shown: Vec<_> = recorder
         .windows
         .iter()
@@ -54,21 +54,21 @@ fn windows_show_when_a_stall_began() {
 }
 
 #[test]
-fn failures_are_counted_by_kind_with_the_first_text() {
+fn failures_are_counted_by_kind_and_keep_the_first_message() {
     let mut recorder = Recorder::new(Duration::ZERO, None);
     for text in ["leader not found", "other"] {
-        recorder.failure(
+        recorder.record_failure(
             ms(1),
-            &Failure::Status {
+            &BenchFailure::Status {
                 status: 503,
                 text: text.to_owned(),
             },
         );
     }
-    recorder.failure(ms(1), &Failure::Connect("refused".to_owned()));
+    recorder.record_failure(ms(1), &BenchFailure::Connect("refused".to_owned()));
     assert_eq!(
         recorder.failures["status 503"],
-        Count {
+        FailureCount {
             count: 2,
             first: "status 503: leader not found".to_owned()
         }
@@ -77,20 +77,20 @@ fn failures_are_counted_by_kind_with_the_first_text() {
 }
 
 #[test]
-fn the_longest_silence_is_between_acknowledged_writes_of_all_clients() {
+fn longest_gap_considers_acknowledged_writes_from_all_clients() {
     let mut recorder = Recorder::new(Duration::ZERO, None);
-    for (answered, node) in [(10, 0), (20, 0), (1520, 2), (1530, 1), (1900, 1)] {
-        recorder.success(write(5, answered, node));
-        recorder.failure(ms(answered), &Failure::Connect(String::new()));
+    for (completed, node) in [(10, 0), (20, 0), (1520, 2), (1530, 1), (1900, 1)] {
+        recorder.record_success(completed_write(5, completed, node));
+        recorder.record_failure(ms(completed), &BenchFailure::Connect(String::new()));
     }
-    recorder.success(Success {
-        wrote: false,
-        ..write(0, 9000, 0)
+    recorder.record_success(CompletedRequest {
+        is_write: false,
+        ..completed_write(0, 9000, 0)
     });
     let gap = recorder.gap.unwrap();
     assert_eq!(
         gap,
-        Gap {
+        WriteGap {
             from: (ms(20), 0),
             until: (ms(1520), 2)
         }
@@ -99,9 +99,9 @@ fn the_longest_silence_is_between_acknowledged_writes_of_all_clients() {
 }
 
 #[test]
-fn a_broken_off_run_ends_at_its_last_answer() {
+fn aborted_run_ends_at_the_last_response() {
     let mut recorder = Recorder::new(Duration::ZERO, Some(ms(5000)));
-    recorder.success(write(0, 400, 0));
-    recorder.cut();
+    recorder.record_success(completed_write(0, 400, 0));
+    recorder.end_measurement_early();
     assert_eq!(recorder.elapsed(), ms(400));
 }

@@ -1,27 +1,27 @@
-//! Tests of the table, of the JSON, and of the conditions for a result.
+//! Tests the table and JSON formats, and when a run counts as valid.
 
 use super::super::*;
 
-fn options(line: &str) -> Options {
+fn parse_options(line: &str) -> BenchOptions {
     let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-    Options::parse(&words).unwrap().unwrap()
+    BenchOptions::parse(&words).unwrap().unwrap()
 }
 
 fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-/// Records a hundred writes, one every 10 ms, each answered in 2 ms, and one silence of 500 ms after the 50th.
-fn recorder() -> Recorder {
+/// Records 100 writes, 10 ms apart and with 2 ms latency, with a 500 ms pause after the 50th.
+fn sample_recorder() -> Recorder {
     let mut recorder = Recorder::new(Duration::ZERO, Some(ms(1500)));
     for step in 0..100 {
         let sent = ms(step * 10 + if step < 50 { 0 } else { 500 });
-        recorder.success(Success {
+        recorder.record_success(CompletedRequest {
             sent,
-            answered: sent + ms(2),
+            completed: sent + ms(2),
             rows: 1,
             bytes: 50,
-            wrote: true,
+            is_write: true,
             node: 0,
         });
     }
@@ -29,9 +29,9 @@ fn recorder() -> Recorder {
 }
 
 #[test]
-fn the_table_shows_rate_percentiles_and_gap() {
-    let options = options("write -c 8 --failover-trace --timeline");
-    let recorder = recorder();
+fn table_shows_rate_latency_and_write_gap() {
+    let options = parse_options("write -c 8 --failover-trace --timeline");
+    let recorder = sample_recorder();
     let text = Report {
         options: &options,
         recorder: &recorder,
@@ -40,12 +40,12 @@ fn the_table_shows_rate_percentiles_and_gap() {
         drain: None,
         verified: None,
     }
-    .table();
+    .to_table();
     assert!(text.contains("write, 8 clients, closed loop, 1.50 s"), "{text}");
     assert!(text.contains("requests   100, 67 per s"), "{text}");
     assert!(text.contains("max 2.000 ms"), "{text}");
     assert!(
-        text.contains("510.000 ms without an acknowledgement, from 0.492 s (127.0.0.1:4001) on"),
+        text.contains("510.000 ms without an acknowledgment, starting at 0.492 s (127.0.0.1:4001),"),
         "{text}"
     );
     assert_eq!(
@@ -56,10 +56,10 @@ fn the_table_shows_rate_percentiles_and_gap() {
 }
 
 #[test]
-fn the_json_holds_the_same() {
-    let options = options("write --failover-trace --timeline --json");
-    let recorder = recorder();
-    let verified = Some(Verified {
+fn json_contains_latency_gap_queue_verification_and_timeline() {
+    let options = parse_options("write --failover-trace --timeline --json");
+    let recorder = sample_recorder();
+    let verified = Some(RowVerification {
         acknowledged: 100,
         found: 100,
         unacknowledged_found: 1,
@@ -72,9 +72,9 @@ fn the_json_holds_the_same() {
         drain: Some(ms(500)),
         verified,
     }
-    .json();
+    .to_json();
     assert_eq!(json["requests"], 100);
-    assert_eq!(json["good"], true);
+    assert_eq!(json["valid"], true);
     assert_eq!(json["latency_us"]["max"], 2000.0);
     assert_eq!(json["gap"]["ms"], 510.0);
     assert_eq!(json["queue"]["applied_per_s"], 50.0);
@@ -87,41 +87,41 @@ fn the_json_holds_the_same() {
 }
 
 #[test]
-fn a_run_is_a_result_only_if_nothing_was_wrong() {
-    let good = |line: &str, recorder: &Recorder, verified: Option<Verified>| {
+fn failures_and_missing_rows_invalidate_a_run() {
+    let is_valid = |line: &str, recorder: &Recorder, verified: Option<RowVerification>| {
         Report {
-            options: &options(line),
+            options: &parse_options(line),
             recorder,
             started: SystemTime::UNIX_EPOCH,
             acknowledged: 100,
             drain: None,
             verified,
         }
-        .is_good()
+        .is_valid()
     };
-    let complete = Some(Verified {
+    let complete = Some(RowVerification {
         acknowledged: 100,
         found: 100,
         unacknowledged_found: 0,
     });
-    let missing = Some(Verified {
+    let missing = Some(RowVerification {
         acknowledged: 100,
         found: 99,
         unacknowledged_found: 0,
     });
-    assert!(good("write", &recorder(), complete));
-    assert!(!good("write", &recorder(), missing), "a missing row");
+    assert!(is_valid("write", &sample_recorder(), complete));
+    assert!(!is_valid("write", &sample_recorder(), missing), "a missing row");
     assert!(
-        !good("write", &Recorder::new(Duration::ZERO, None), None),
-        "no answer at all"
+        !is_valid("write", &Recorder::new(Duration::ZERO, None), None),
+        "no successful request"
     );
-    let mut lost = recorder();
-    lost.failure(ms(1), &Failure::Lost("reset".to_owned()));
-    assert!(!good("write", &lost, complete) && good("write --keep-going", &lost, complete));
-    let mut wrong = recorder();
-    wrong.failure(ms(1), &Failure::Wrong("stale".to_owned()));
+    let mut lost = sample_recorder();
+    lost.record_failure(ms(1), &BenchFailure::ConnectionLost("reset".to_owned()));
+    assert!(!is_valid("write", &lost, complete) && is_valid("write --keep-going", &lost, complete));
+    let mut incorrect = sample_recorder();
+    incorrect.record_failure(ms(1), &BenchFailure::Incorrect("stale".to_owned()));
     assert!(
-        !good("write --keep-going", &wrong, complete),
-        "a lie is never passed over"
+        !is_valid("write --keep-going", &incorrect, complete),
+        "an incorrect response is never tolerated"
     );
 }

@@ -1,16 +1,18 @@
-//! Tests of the request's bytes and of answers in all framings, cut at every byte.
+//! Tests request serialization and response decoding, for each way of delimiting the body and for input that is split
+//! at any byte.
 
 use super::super::*;
 
-const CHUNKED: &str =
+const CHUNKED_RESPONSE: &str =
     "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n7;ext=1\r\n, world\r\n0\r\n\r\n";
-const FIXED: &str = "HTTP/1.1 503 Service Unavailable\r\ncontent-length: 16\r\nX-A: b: c\r\n\r\nleader not found";
+const FIXED_LENGTH_RESPONSE: &str =
+    "HTTP/1.1 503 Service Unavailable\r\ncontent-length: 16\r\nX-A: b: c\r\n\r\nleader not found";
 
-/// Feeds `text` in two parts, cut at `cut`, as a connection would.
-fn decode(text: &str, cut: usize) -> Result<(Decoder, Vec<u8>), Failure> {
-    let mut decoder = Decoder::new();
+/// Feeds `text` to a decoder in two reads, split at offset `split`. Returns the decoder and the unconsumed bytes.
+fn decode_in_two_reads(text: &str, split: usize) -> Result<(ResponseDecoder, Vec<u8>), BenchFailure> {
+    let mut decoder = ResponseDecoder::new();
     let mut input = Vec::new();
-    for part in [&text.as_bytes()[..cut], &text.as_bytes()[cut..]] {
+    for part in [&text.as_bytes()[..split], &text.as_bytes()[split..]] {
         input.extend_from_slice(part);
         let used = decoder.feed(&input)?;
         input.drain(..used);
@@ -19,13 +21,13 @@ fn decode(text: &str, cut: usize) -> Result<(Decoder, Vec<u8>), Failure> {
 }
 
 #[test]
-fn a_request_is_complete_and_reuses_its_buffer() {
+fn request_serialization_overwrites_the_buffer() {
     let mut out = b"left over".to_vec();
-    Request {
+    BenchRequest {
         path: "/db/execute?queue",
         body: b"[1]".to_vec(),
     }
-    .write("127.0.0.1:4001", "Authorization: a\r\n", &mut out);
+    .serialize("127.0.0.1:4001", "Authorization: a\r\n", &mut out);
     assert_eq!(
         String::from_utf8(out).unwrap(),
         "POST /db/execute?queue HTTP/1.1\r\nHost: 127.0.0.1:4001\r\nAuthorization: a\r\nContent-Type: application/json\r\nContent-Length: 3\r\n\r\n[1]"
@@ -33,26 +35,29 @@ fn a_request_is_complete_and_reuses_its_buffer() {
 }
 
 #[test]
-fn answers_are_read_whatever_the_packets() {
-    for (text, status, body) in [(CHUNKED, 200, "hello, world"), (FIXED, 503, "leader not found")] {
-        for cut in 0..=text.len() {
-            let (decoder, rest) = decode(text, cut).unwrap();
-            assert!(decoder.is_done() && rest.is_empty(), "{text:?} cut at {cut}");
+fn responses_decode_at_every_split_point() {
+    for (text, status, body) in [
+        (CHUNKED_RESPONSE, 200, "hello, world"),
+        (FIXED_LENGTH_RESPONSE, 503, "leader not found"),
+    ] {
+        for split in 0..=text.len() {
+            let (decoder, rest) = decode_in_two_reads(text, split).unwrap();
+            assert!(decoder.is_done() && rest.is_empty(), "{text:?} split at {split}");
             assert_eq!(
                 (decoder.status(), decoder.body()),
                 (status, body.as_bytes()),
-                "{text:?} cut at {cut}"
+                "{text:?} split at {split}"
             );
-            assert!(!decoder.closes());
+            assert!(!decoder.will_close());
         }
     }
 }
 
 #[test]
-fn bytes_after_an_answer_belong_to_the_next() {
-    let two = format!("{FIXED}{CHUNKED}");
-    let (mut decoder, mut rest) = decode(&two, 10).unwrap();
-    assert_eq!(rest, CHUNKED.as_bytes());
+fn trailing_bytes_belong_to_the_next_response() {
+    let two = format!("{FIXED_LENGTH_RESPONSE}{CHUNKED_RESPONSE}");
+    let (mut decoder, mut rest) = decode_in_two_reads(&two, 10).unwrap();
+    assert_eq!(rest, CHUNKED_RESPONSE.as_bytes());
     decoder.reset();
     let used = decoder.feed(&rest).unwrap();
     rest.drain(..used);
@@ -60,7 +65,7 @@ fn bytes_after_an_answer_belong_to_the_next() {
 }
 
 #[test]
-fn trailers_empty_bodies_and_interim_answers_are_passed_over() {
+fn decodes_trailers_empty_bodies_and_interim_responses() {
     let trailer = "HTTP/1.1 200 OK\r\ntransfer-encoding: Chunked\r\n\r\n1\r\nx\r\n0\r\nX-Sum: 1\r\n\r\n";
     let empty = "HTTP/1.1 204 No Content\r\n\r\n";
     let interim = "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
@@ -69,37 +74,45 @@ fn trailers_empty_bodies_and_interim_answers_are_passed_over() {
         (empty, 204, "", false),
         (interim, 200, "", true),
     ] {
-        let (decoder, rest) = decode(text, 3).unwrap();
+        let (decoder, rest) = decode_in_two_reads(text, 3).unwrap();
         assert!(decoder.is_done() && rest.is_empty(), "{text:?}");
         assert_eq!(
-            (decoder.status(), decoder.body(), decoder.closes()),
+            (decoder.status(), decoder.body(), decoder.will_close()),
             (status, body.as_bytes(), closes)
         );
     }
 }
 
 #[test]
-fn an_answer_without_a_length_ends_with_the_stream() {
-    let (mut decoder, _) = decode("HTTP/1.0 200 OK\r\n\r\npartial", 20).unwrap();
+fn response_without_length_ends_at_eof() {
+    let (mut decoder, _) = decode_in_two_reads("HTTP/1.0 200 OK\r\n\r\npartial", 20).unwrap();
     assert!(!decoder.is_done());
-    decoder.end().unwrap();
-    assert_eq!((decoder.body(), decoder.closes()), (&b"partial"[..], true));
+    decoder.handle_end_of_stream().unwrap();
+    assert_eq!((decoder.body(), decoder.will_close()), (&b"partial"[..], true));
 }
 
 #[test]
-fn a_stream_that_ends_inside_an_answer_is_lost() {
-    for cut in [0, 5, FIXED.len() - 1] {
-        let mut decoder = Decoder::new();
-        decoder.feed(&FIXED.as_bytes()[..cut]).unwrap();
-        assert!(matches!(decoder.end(), Err(Failure::Lost(_))), "cut at {cut}");
+fn eof_inside_a_response_is_a_lost_connection() {
+    for split in [0, 5, FIXED_LENGTH_RESPONSE.len() - 1] {
+        let mut decoder = ResponseDecoder::new();
+        decoder.feed(&FIXED_LENGTH_RESPONSE.as_bytes()[..split]).unwrap();
+        assert!(
+            matches!(decoder.handle_end_of_stream(), Err(BenchFailure::ConnectionLost(_))),
+            "split at {split}"
+        );
     }
-    let mut decoder = Decoder::new();
-    decoder.feed(&CHUNKED.as_bytes()[..CHUNKED.len() - 2]).unwrap();
-    assert!(matches!(decoder.end(), Err(Failure::Lost(_))));
+    let mut decoder = ResponseDecoder::new();
+    decoder
+        .feed(&CHUNKED_RESPONSE.as_bytes()[..CHUNKED_RESPONSE.len() - 2])
+        .unwrap();
+    assert!(matches!(
+        decoder.handle_end_of_stream(),
+        Err(BenchFailure::ConnectionLost(_))
+    ));
 }
 
 #[test]
-fn what_is_not_http_is_refused() {
+fn invalid_http_is_rejected() {
     for text in [
         "SSH-2.0-OpenSSH\r\n\r\n",
         "HTTP/1.1 abc\r\n\r\n",
@@ -109,10 +122,13 @@ fn what_is_not_http_is_refused() {
         "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
     ] {
         assert!(
-            matches!(decode(text, text.len()), Err(Failure::Protocol(_))),
+            matches!(decode_in_two_reads(text, text.len()), Err(BenchFailure::Protocol(_))),
             "{text:?}"
         );
     }
-    let endless = "x".repeat(HEAD_BYTES_MAX + 1);
-    assert!(matches!(decode(&endless, 1), Err(Failure::Protocol(_))));
+    let oversized = "x".repeat(HEAD_BYTES_MAX + 1);
+    assert!(matches!(
+        decode_in_two_reads(&oversized, 1),
+        Err(BenchFailure::Protocol(_))
+    ));
 }

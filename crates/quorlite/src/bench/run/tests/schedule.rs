@@ -4,31 +4,31 @@ use std::cell::{Cell, RefCell};
 
 use super::super::*;
 
-/// A clock that moves only when it is slept on, and oversleeps as told.
-struct Virtual {
+/// A clock that advances only during sleeps, and wakes up late by `oversleep`.
+struct VirtualClock {
     now: Cell<Duration>,
     oversleep: Duration,
 }
 
-impl Clock for Virtual {
+impl Clock for VirtualClock {
     fn now(&self) -> Duration {
         self.now.get()
     }
 
     fn sleep_until(&self, at: Duration) {
-        assert!(at >= self.now.get(), "the pacer sleeps into the past");
+        assert!(at >= self.now.get(), "the pacer's wakeup time is in the past");
         self.now.set(at + self.oversleep);
     }
 }
 
-/// Runs a schedule and answers (time, slots) of each release.
-fn releases(schedule: Schedule, oversleep: Duration) -> Vec<(Duration, u64)> {
-    let clock = Virtual {
+/// Runs a schedule and returns the time and slot count of each release.
+fn record_releases(schedule: Schedule, oversleep: Duration) -> Vec<(Duration, u64)> {
+    let clock = VirtualClock {
         now: Cell::new(Duration::ZERO),
         oversleep,
     };
     let seen = RefCell::new(Vec::new());
-    pace(&schedule, &clock, |count| {
+    run_pacer(&schedule, &clock, |count| {
         seen.borrow_mut().push((clock.now(), count));
         true
     });
@@ -38,30 +38,30 @@ fn releases(schedule: Schedule, oversleep: Duration) -> Vec<(Duration, u64)> {
 #[test]
 fn slots_are_spread_evenly_from_time_zero() {
     let schedule = Schedule {
-        per_s: 250.0,
+        requests_per_s: 250.0,
         slots: 1000,
     };
-    assert_eq!(schedule.intended(0), Duration::ZERO);
-    assert_eq!(schedule.intended(1), Duration::from_millis(4));
-    assert_eq!(schedule.intended(250), Duration::from_secs(1));
-    assert_eq!(schedule.due(Duration::ZERO), 1);
-    assert_eq!(schedule.due(Duration::from_micros(3_999)), 1);
-    assert_eq!(schedule.due(Duration::from_micros(4_001)), 2);
-    assert_eq!(schedule.due(Duration::from_secs(3600)), 1000);
+    assert_eq!(schedule.scheduled_at(0), Duration::ZERO);
+    assert_eq!(schedule.scheduled_at(1), Duration::from_millis(4));
+    assert_eq!(schedule.scheduled_at(250), Duration::from_secs(1));
+    assert_eq!(schedule.due_slot_count(Duration::ZERO), 1);
+    assert_eq!(schedule.due_slot_count(Duration::from_micros(3_999)), 1);
+    assert_eq!(schedule.due_slot_count(Duration::from_micros(4_001)), 2);
+    assert_eq!(schedule.due_slot_count(Duration::from_secs(3600)), 1000);
 }
 
 #[test]
-fn a_punctual_pacer_releases_one_slot_at_its_time() {
+fn pacer_releases_each_slot_on_time() {
     let schedule = Schedule {
-        per_s: 1000.0,
+        requests_per_s: 1000.0,
         slots: 5,
     };
-    let releases = releases(schedule, Duration::from_nanos(1));
+    let releases = record_releases(schedule, Duration::from_nanos(1));
     assert_eq!(releases.len(), 5);
     for (slot, (at, count)) in releases.iter().enumerate() {
         assert_eq!(*count, 1);
         assert!(
-            *at - schedule.intended(slot as u64) <= Duration::from_nanos(1),
+            *at - schedule.scheduled_at(slot as u64) <= Duration::from_nanos(1),
             "slot {slot} at {at:?}"
         );
     }
@@ -71,29 +71,32 @@ fn a_punctual_pacer_releases_one_slot_at_its_time() {
 fn a_late_pacer_catches_up_and_loses_no_slot() {
     // Each sleep ends 10 ms late, at one slot per millisecond.
     let schedule = Schedule {
-        per_s: 1000.0,
+        requests_per_s: 1000.0,
         slots: 100,
     };
-    let releases = releases(schedule, Duration::from_millis(10));
+    let releases = record_releases(schedule, Duration::from_millis(10));
     assert_eq!(releases.iter().map(|(_, count)| count).sum::<u64>(), 100);
     assert!(releases.len() <= 11, "{releases:?}");
-    let mut out = 0;
+    let mut released = 0;
     for (at, count) in releases {
-        out += count;
-        assert!(schedule.intended(out - 1) <= at, "a slot left before it was due");
+        released += count;
+        assert!(
+            schedule.scheduled_at(released - 1) <= at,
+            "a slot was released before it was due"
+        );
     }
 }
 
 #[test]
-fn a_pacer_stops_when_nobody_listens() {
-    let clock = Virtual {
+fn pacer_stops_when_release_returns_false() {
+    let clock = VirtualClock {
         now: Cell::new(Duration::ZERO),
         oversleep: Duration::ZERO,
     };
     let calls = Cell::new(0);
-    pace(
+    run_pacer(
         &Schedule {
-            per_s: 10.0,
+            requests_per_s: 10.0,
             slots: 1_000_000,
         },
         &clock,

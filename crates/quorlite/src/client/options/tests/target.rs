@@ -1,9 +1,9 @@
-//! Tests of the addresses that flags and environment name.
+//! Tests for parsing node addresses.
 
 use super::super::*;
 
 #[test]
-fn rqlite_host_names_a_node() {
+fn parses_rqlite_host() {
     for (text, scheme, host) in [
         ("//db.lan:4011", Scheme::Http, "db.lan:4011"),
         ("https://db.lan", Scheme::Https, "db.lan:4001"),
@@ -13,26 +13,30 @@ fn rqlite_host_names_a_node() {
         ("::1", Scheme::Http, "[::1]:4001"),
         ("//[::1]/", Scheme::Http, "[::1]:4001"),
     ] {
-        let target = Target::parse(text).unwrap();
-        assert_eq!((target.scheme, target.hosts[0].as_str()), (scheme, host), "{text}");
+        let endpoints = Endpoints::parse(text).unwrap();
+        assert_eq!(
+            (endpoints.scheme, endpoints.hosts[0].as_str()),
+            (scheme, host),
+            "{text}"
+        );
     }
     for text in ["db.lan:http", "ftp://db.lan", "//", "//:4001", "//db.lan:http"] {
-        assert!(Target::parse(text).is_err(), "{text}");
+        assert!(Endpoints::parse(text).is_err(), "{text}");
     }
 }
 
 #[test]
-fn a_list_names_several_nodes_of_one_scheme() {
-    let target = Target::parse("https://a,b:5, https://c/").unwrap();
+fn hosts_in_a_list_share_one_scheme() {
+    let endpoints = Endpoints::parse("https://a,b:5, https://c/").unwrap();
     assert_eq!(
-        (target.scheme, target.hosts),
+        (endpoints.scheme, endpoints.hosts),
         (Scheme::Https, vec!["a:4001".into(), "b:5".into(), "c:4001".into()])
     );
 }
 
 #[test]
-fn alternatives_come_after_the_first_and_once() {
-    let mut target = Target::new(Scheme::Http, "::1", 4001);
-    target.add("b:1, c,,[::1]:4001,b:1", 4001);
-    assert_eq!(target.hosts, ["[::1]:4001", "b:1", "c:4001"]);
+fn alternatives_are_appended_without_duplicates() {
+    let mut endpoints = Endpoints::new(Scheme::Http, "::1", 4001);
+    endpoints.add_hosts("b:1, c,,[::1]:4001,b:1", 4001);
+    assert_eq!(endpoints.hosts, ["[::1]:4001", "b:1", "c:4001"]);
 }

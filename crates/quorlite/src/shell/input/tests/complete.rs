@@ -1,39 +1,39 @@
-//! Tests of completion.
+//! Tests for tab completion.
 
 use super::super::*;
 
-fn names() -> Names {
-    Names::of(&[("pet", &["id", "nick"]), ("owner", &["id", "full name"])])
+fn sample_schema() -> SchemaNames {
+    SchemaNames::from_tables(&[("pet", &["id", "nick"]), ("owner", &["id", "full name"])])
 }
 
-/// Completes at the `|`.
-fn complete(line: &str) -> Vec<String> {
+/// Returns the completion candidates for `line`, in which `|` marks the cursor position.
+fn complete_at_cursor(line: &str) -> Vec<String> {
     let position = line.find('|').unwrap();
-    complete_sql(&line.replace('|', ""), position, &names()).1
+    complete_sql(&line.replace('|', ""), position, &sample_schema()).1
 }
 
 #[test]
-fn tables_come_where_tables_belong() {
-    assert_eq!(complete("SELECT * FROM |"), ["pet", "owner"]);
-    assert_eq!(complete("select * from p|"), ["pet"]);
-    assert_eq!(complete("INSERT INTO ow| VALUES(1)"), ["owner"]);
+fn completes_tables_after_table_keywords() {
+    assert_eq!(complete_at_cursor("SELECT * FROM |"), ["pet", "owner"]);
+    assert_eq!(complete_at_cursor("select * from p|"), ["pet"]);
+    assert_eq!(complete_at_cursor("INSERT INTO ow| VALUES(1)"), ["owner"]);
 }
 
 #[test]
-fn columns_are_those_of_the_tables_in_the_statement() {
-    assert_eq!(complete("SELECT | FROM pet"), ["id", "nick"]);
-    assert_eq!(complete("SELECT n| FROM pet")[0], "nick");
+fn completes_columns_of_the_tables_in_the_statement() {
+    assert_eq!(complete_at_cursor("SELECT | FROM pet"), ["id", "nick"]);
+    assert_eq!(complete_at_cursor("SELECT n| FROM pet")[0], "nick");
     assert_eq!(
-        complete("SELECT o.| FROM pet p JOIN owner AS o"),
+        complete_at_cursor("SELECT o.| FROM pet p JOIN owner AS o"),
         ["id", "\"full name\""]
     );
-    assert_eq!(complete("SELECT p.n| FROM pet p JOIN owner AS o"), ["nick"]);
+    assert_eq!(complete_at_cursor("SELECT p.n| FROM pet p JOIN owner AS o"), ["nick"]);
 }
 
 #[test]
-fn keywords_follow_the_letters_that_were_typed() {
-    assert_eq!(complete("sel|"), ["select"]);
-    assert_eq!(complete("SEL|"), ["SELECT"]);
-    assert!(complete("SELECT cou|").contains(&"count(".to_owned()));
-    assert_eq!(complete("SELECT 'sel|"), Vec::<String>::new());
+fn keywords_match_the_typed_case() {
+    assert_eq!(complete_at_cursor("sel|"), ["select"]);
+    assert_eq!(complete_at_cursor("SEL|"), ["SELECT"]);
+    assert!(complete_at_cursor("SELECT cou|").contains(&"count(".to_owned()));
+    assert_eq!(complete_at_cursor("SELECT 'sel|"), Vec::<String>::new());
 }

@@ -1,9 +1,9 @@
-//! Tests of the history file's form.
+//! Tests for the history file format.
 
 use super::super::*;
 
 #[test]
-fn entries_of_several_lines_come_back() {
+fn multi_line_entries_round_trip() {
     let entries = ["SELECT 1;", ".tables", ".tables", "SELECT 'a'\n  FROM t;"].map(str::to_owned);
     let text = format_history(&entries, 100);
     assert_eq!(text, "SELECT 1;\n.tables\nSELECT 'a'\x0c  FROM t;\n");

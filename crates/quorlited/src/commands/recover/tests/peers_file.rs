@@ -1,20 +1,20 @@
-//! Tests of the contents of `raft/peers.json`.
+//! Tests reading and writing `raft/peers.json`.
 
 use super::super::*;
 
 #[test]
-fn members_are_read_and_faults_named() {
+fn parses_members_and_reports_invalid_files() {
     let text =
         br#"[{"id":"a","address":"10.9.0.11:4002"},{"id":"b","address":"beta.lan:4002","non_voter":true,"x":1}]"#;
-    let members = parse_peers(text).unwrap();
-    let told: Vec<_> = members
+    let members = parse_peers_file(text).unwrap();
+    let parsed: Vec<_> = members
         .iter()
         .map(|m| (m.name.as_str(), m.address.as_str(), m.voter))
         .collect();
-    assert_eq!(told, [("a", "10.9.0.11:4002", true), ("b", "beta.lan:4002", false)]);
+    assert_eq!(parsed, [("a", "10.9.0.11:4002", true), ("b", "beta.lan:4002", false)]);
     for (text, expected) in [
-        ("[", "no JSON"),
-        ("{}", "a list of nodes"),
+        ("[", "invalid JSON"),
+        ("{}", "a JSON array of nodes"),
         ("[]", "at least one voter"),
         (r#"[{"id":"","address":"a:1"}]"#, "has no \"id\""),
         (r#"[{"id":"a"}]"#, "node a has no \"address\""),
@@ -31,17 +31,20 @@ fn members_are_read_and_faults_named() {
             "the same id or address",
         ),
     ] {
-        let refused = parse_peers(text.as_bytes()).unwrap_err();
-        assert!(refused.contains(expected), "{text}: {refused}");
+        let error = parse_peers_file(text.as_bytes()).unwrap_err();
+        assert!(error.contains(expected), "{text}: {error}");
     }
 }
 
 #[test]
-fn what_is_written_is_read_once() {
+fn peers_file_is_applied_only_once() {
     let dir = tempfile::tempdir().unwrap();
-    assert_eq!(read_peers(dir.path()).unwrap(), None);
-    write_peers(dir.path(), "a", "a:1").unwrap();
-    assert_eq!(read_peers(dir.path()).unwrap().map(|members| members.len()), Some(1));
-    finish_peers(dir.path()).unwrap();
-    assert_eq!(read_peers(dir.path()).unwrap(), None);
+    assert_eq!(read_peers_file(dir.path()).unwrap(), None);
+    write_peers_file(dir.path(), "a", "a:1").unwrap();
+    assert_eq!(
+        read_peers_file(dir.path()).unwrap().map(|members| members.len()),
+        Some(1)
+    );
+    mark_peers_file_applied(dir.path()).unwrap();
+    assert_eq!(read_peers_file(dir.path()).unwrap(), None);
 }

@@ -1,28 +1,28 @@
-//! Tests of the command line of `quorlited recover`.
+//! Tests argument parsing for `quorlited recover`.
 
 use super::super::*;
 
-fn told(text: &str) -> Option<Asked> {
-    asked(&text.split(' ').map(str::to_owned).collect::<Vec<_>>())
+fn parse_command_line(text: &str) -> Option<RecoverCommand> {
+    parse_args(&text.split(' ').map(str::to_owned).collect::<Vec<_>>())
 }
 
 #[test]
-fn only_me_must_be_said() {
-    let only_me = |is_sure| {
+fn recover_requires_the_single_node_flag_and_one_data_directory() {
+    let single_node = |is_confirmed| {
         let dir = "d".to_owned();
-        Some(Asked::OnlyMe { dir, is_sure })
+        Some(RecoverCommand::SingleNode { dir, is_confirmed })
     };
-    assert_eq!(told("recover d --only-me"), only_me(false));
-    assert_eq!(told("recover --yes -only-me d"), only_me(true));
-    assert_eq!(told("recover -h"), Some(Asked::Help));
+    assert_eq!(parse_command_line("recover d --single-node"), single_node(false));
+    assert_eq!(parse_command_line("recover --yes -single-node d"), single_node(true));
+    assert_eq!(parse_command_line("recover -h"), Some(RecoverCommand::Help));
     for (text, expected) in [
-        ("recover d", "needs --only-me"),
-        ("recover", "needs a data directory"),
-        ("recover --only-me", "needs a data directory"),
-        ("recover --only-me a b", "one data directory"),
-        ("recover --force d", "does not know --force"),
+        ("recover d", "requires --single-node"),
+        ("recover", "requires a data directory"),
+        ("recover --single-node", "requires a data directory"),
+        ("recover --single-node a b", "one data directory"),
+        ("recover --force d", "unknown flag --force"),
     ] {
-        let Some(Asked::Misuse(line)) = told(text) else {
+        let Some(RecoverCommand::UsageError(line)) = parse_command_line(text) else {
             panic!("{text}")
         };
         assert!(line.contains(expected), "{line}");

@@ -1,17 +1,19 @@
-//! Tests which texts match a pattern, and above all which must not.
+//! Tests which strings match a pattern and, more importantly, which do not.
 
-use super::{Names, Pattern, fill};
+use super::{Pattern, Placeholders, substitute};
 
-fn names() -> Names {
-    Names::from([("leader.raft".to_owned(), "127.0.0.1:4002".to_owned())])
+fn sample_placeholders() -> Placeholders {
+    Placeholders::from([("leader.raft".to_owned(), "127.0.0.1:4002".to_owned())])
 }
 
 fn matches(pattern: &str, text: &str) -> bool {
-    Pattern::parse(pattern, &names()).unwrap().matches(text.as_bytes())
+    Pattern::parse(pattern, &sample_placeholders())
+        .unwrap()
+        .matches(text.as_bytes())
 }
 
 #[test]
-fn what_looks_like_the_pattern_matches() {
+fn matching_strings_are_accepted() {
     for (pattern, text) in [
         ("", ""),
         (r#"{"results":[]}"#, r#"{"results":[]}"#),
@@ -37,7 +39,7 @@ fn what_looks_like_the_pattern_matches() {
 }
 
 #[test]
-fn what_differs_in_anything_does_not_match() {
+fn strings_that_differ_from_the_pattern_are_rejected() {
     for (pattern, text) in [
         ("", " "),
         ("", "{}"),
@@ -69,23 +71,27 @@ fn what_differs_in_anything_does_not_match() {
 }
 
 #[test]
-fn bytes_that_are_no_text_match_only_any() {
-    let any = Pattern::parse("<any>", &names()).unwrap();
-    let text = Pattern::parse("<text>", &names()).unwrap();
+fn invalid_utf8_matches_only_the_any_wildcard() {
+    let any = Pattern::parse("<any>", &sample_placeholders()).unwrap();
+    let text = Pattern::parse("<text>", &sample_placeholders()).unwrap();
     assert!(any.matches(&[0xff, 0x00]));
     assert!(!text.matches(&[0xff, 0x00]));
 }
 
 #[test]
-fn a_word_that_means_nothing_is_refused() {
+fn unknown_placeholder_is_rejected() {
     for pattern in ["<nil>", "<integer>", "<hex:F>", "<hex:XX>", "<leader.http>"] {
-        assert!(Pattern::parse(pattern, &names()).is_err(), "{pattern:?}");
+        assert!(Pattern::parse(pattern, &sample_placeholders()).is_err(), "{pattern:?}");
     }
 }
 
 #[test]
-fn a_request_is_filled_and_its_other_brackets_stay() {
-    let filled = fill(r#"["SELECT 1<2, '<b>', '<hex:FF>', '<leader.raft>'"]"#, &names()).unwrap();
+fn request_substitution_keeps_other_angle_brackets() {
+    let filled = substitute(
+        r#"["SELECT 1<2, '<b>', '<hex:FF>', '<leader.raft>'"]"#,
+        &sample_placeholders(),
+    )
+    .unwrap();
     assert_eq!(filled, b"[\"SELECT 1<2, '<b>', '\xff', '127.0.0.1:4002'\"]");
-    assert!(fill("<hex:0>", &names()).is_err());
+    assert!(substitute("<hex:0>", &sample_placeholders()).is_err());
 }

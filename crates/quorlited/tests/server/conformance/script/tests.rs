@@ -1,12 +1,12 @@
-//! Tests which scripts are accepted, and which are refused.
+//! Tests the parser for conformance scripts.
 
-use super::{Script, Setting};
+use super::{Scenario, Script};
 
-const GOOD: &str = "\
+const VALID_SCRIPT: &str = "\
 # Comment.
 flags -fk -http-allow-origin http://a.example
 
-## 5.2 an INSERT tells its rowid
+## INSERT returns the rowid
 # differs: nothing
 @follower
 @applied
@@ -23,26 +23,23 @@ flags -fk -http-allow-origin http://a.example
 > GET /nodes
 < 503
 
-## - prepare
+## Setup: prepare data
 > OPTIONS *
 < 200
 ";
 
 #[test]
-fn a_script_is_read_as_written() {
-    let script = Script::parse(GOOD).unwrap();
+fn valid_script_is_parsed() {
+    let script = Script::parse(VALID_SCRIPT).unwrap();
     assert_eq!(script.flags, ["-fk", "-http-allow-origin", "http://a.example"]);
-    assert_eq!(script.rows.len(), 2);
-    let row = &script.rows[0];
-    assert_eq!(
-        (row.line, row.section.as_str(), row.title.as_str()),
-        (4, "5.2", "an INSERT tells its rowid")
-    );
-    assert_eq!(row.only, Some(Setting::Follower));
-    assert!(row.applied);
-    assert!(row.holds_in(Setting::Follower) && !row.holds_in(Setting::One));
-    let [first, second] = row.exchanges.as_slice() else {
-        panic!("{:?}", row.exchanges)
+    assert_eq!(script.cases.len(), 2);
+    let case = &script.cases[0];
+    assert_eq!((case.line, case.title.as_str()), (4, "INSERT returns the rowid"));
+    assert_eq!(case.only, Some(Scenario::Follower));
+    assert!(case.waits_for_apply);
+    assert!(case.runs_in(Scenario::Follower) && !case.runs_in(Scenario::SingleNode));
+    let [first, second] = case.exchanges.as_slice() else {
+        panic!("{:?}", case.exchanges)
     };
     assert_eq!(
         (first.method.as_str(), first.target.as_str()),
@@ -53,50 +50,50 @@ fn a_script_is_read_as_written() {
         [("Content-Type".to_owned(), "application/json".to_owned())]
     );
     assert_eq!(first.body, "[\"INSERT\",\n \"twice\"]");
-    assert_eq!(first.answer.status, 200);
+    assert_eq!(first.expected.status, 200);
     let kind = "application/json; charset=utf-8".to_owned();
     assert_eq!(
-        first.answer.headers,
+        first.expected.headers,
         [("Content-Type".to_owned(), Some(kind)), ("Allow".to_owned(), None)]
     );
-    assert_eq!(first.answer.body, "{\n    \"results\": []\n}");
+    assert_eq!(first.expected.body, "{\n    \"results\": []\n}");
     assert_eq!(
         (
             second.method.as_str(),
             second.body.as_str(),
-            second.answer.body.as_str()
+            second.expected.body.as_str()
         ),
         ("GET", "", "")
     );
-    assert_eq!(script.rows[1].section, "-");
-    assert!(script.rows[1].holds_in(Setting::One) && !script.rows[1].holds_in(Setting::Leaderless));
+    assert_eq!(script.cases[1].title, "Setup: prepare data");
+    assert!(script.cases[1].runs_in(Scenario::SingleNode) && !script.cases[1].runs_in(Scenario::Leaderless));
 }
 
 #[test]
-fn what_is_out_of_place_is_refused() {
-    for (text, why) in [
-        ("", "no row"),
-        ("# only a comment\n", "no row"),
+fn malformed_script_is_rejected() {
+    for (text, expected) in [
+        ("", "no test cases"),
+        ("# only a comment\n", "no test cases"),
         (
-            "flag -fk\n## 1 t\n> GET /\n< 200\n",
-            "neither a comment, flags nor a row: flag -fk",
+            "flag -fk\n## t\n> GET /\n< 200\n",
+            "expected a comment, flags or a test case: flag -fk",
         ),
-        ("## 1\n> GET /\n< 200\n", "a row needs a section and a title"),
-        ("## 1 t\n", "a row asks at least once"),
+        ("## \n> GET /\n< 200\n", "a case needs a title"),
+        ("## t\n", "a case needs at least one request"),
         (
-            "## 1 t\n@leader\n> GET /\n< 200\n",
-            "neither a mark nor a request: @leader",
+            "## t\n@leader\n> GET /\n< 200\n",
+            "expected a directive or a request: @leader",
         ),
-        ("## 1 t\n< 200\n", "neither a mark nor a request: < 200"),
-        ("## 1 t\n> GET /\n", "a request without an answer"),
-        ("## 1 t\n> GET /\n< 200\n> GET /\n", "a request without an answer"),
-        ("## 1 t\n> GET\n< 200\n", "a request is METHOD PATH"),
-        ("## 1 t\n> GET db\n< 200\n", "a path begins with `/`: db"),
-        ("## 1 t\n> GET /\n> Content-Type\n< 200\n", "no header: Content-Type"),
-        ("## 1 t\n> GET /\n< OK\n", "no status: OK"),
-        ("## 1 t\n> GET /\n< 200\n< Location\n", "no header: Location"),
+        ("## t\n< 200\n", "expected a directive or a request: < 200"),
+        ("## t\n> GET /\n", "a request has no expected response"),
+        ("## t\n> GET /\n< 200\n> GET /\n", "a request has no expected response"),
+        ("## t\n> GET\n< 200\n", "a request line must be METHOD PATH"),
+        ("## t\n> GET db\n< 200\n", "a path must begin with `/`: db"),
+        ("## t\n> GET /\n> Content-Type\n< 200\n", "invalid header: Content-Type"),
+        ("## t\n> GET /\n< OK\n", "invalid status: OK"),
+        ("## t\n> GET /\n< 200\n< Location\n", "invalid header: Location"),
     ] {
         let error = format!("{:#}", Script::parse(text).unwrap_err());
-        assert!(error.contains(why), "{text:?} gives {error:?}, not {why:?}");
+        assert!(error.contains(expected), "{text:?} gives {error:?}, not {expected:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! Tests snapshots that outlive their query: which queries may reuse one, what ends it, and that no commit is missed.
+//! Tests when inline queries reuse a snapshot, when the snapshot is released, and that no query misses a commit.
 
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -8,46 +8,50 @@ use command::request::Statement;
 use rusqlite::Connection;
 
 use crate::ffi::connection;
-use crate::read::inline::AtOnce;
-use crate::read::reader::tests::reader::{Bench, Record, run};
+use crate::read::inline::InlineOutcome;
+use crate::read::reader::tests::reader::{Fixture, RecordingSink, run_query};
 use crate::read::reader::{QueryOptions, Reader};
 
-const QUERY: &str = "SELECT a, b FROM n";
+const SELECT_COUNTERS: &str = "SELECT a, b FROM n";
 
-/// Two numbers that every commit raises together.
-fn bench() -> Bench {
-    let bench = Bench::new();
-    bench
+/// Creates a table with two counters that each commit increments together.
+fn create_counter_fixture() -> Fixture {
+    let fixture = Fixture::new();
+    fixture
         .writer
         .execute_batch("PRAGMA wal_autocheckpoint=0; CREATE TABLE n(a, b); INSERT INTO n VALUES(0, 0)")
         .unwrap();
-    bench
+    fixture
 }
 
-fn raise(writer: &Connection) {
+fn increment_counters(writer: &Connection) {
     writer.execute_batch("UPDATE n SET a=a+1, b=b+1").unwrap();
 }
 
-/// A reader that knows the query to be brief.
-fn reader(bench: &Bench) -> Reader {
-    let mut reader = bench.reader();
+/// Returns a reader that has profiled the query as short.
+fn open_warmed_up_reader(fixture: &Fixture) -> Reader {
+    let mut reader = fixture.open_reader();
     for _ in 0..2 {
-        run(&mut reader, &[Statement::new(QUERY)], &QueryOptions::default());
+        run_query(
+            &mut reader,
+            &[Statement::new(SELECT_COUNTERS)],
+            &QueryOptions::default(),
+        );
     }
     reader
 }
 
-fn at_once(reader: &mut Reader) -> i64 {
-    let mut sink = Record {
+fn read_counter_inline(reader: &mut Reader) -> i64 {
+    let mut sink = RecordingSink {
         lines: Vec::new(),
         on_row: || ControlFlow::Continue(()),
     };
-    let query = [Statement::new(QUERY)];
-    let outcome = reader.query_at_once(&query, &QueryOptions::default(), &mut sink);
-    assert_eq!(outcome.unwrap(), AtOnce::Done);
-    assert!(reader.is_clean());
+    let query = [Statement::new(SELECT_COUNTERS)];
+    let outcome = reader.query_inline(&query, &QueryOptions::default(), &mut sink);
+    assert_eq!(outcome.unwrap(), InlineOutcome::Done);
+    assert!(reader.is_reusable());
     let (a, b) = sink.lines[1].split_once(' ').unwrap();
-    assert_eq!(a, b, "half of a commit");
+    assert_eq!(a, b, "the query saw a partial commit");
     a.parse().unwrap()
 }
 
@@ -56,29 +60,35 @@ fn has_open_snapshot(reader: &Reader) -> bool {
 }
 
 #[test]
-fn quiet_queries_share_a_transaction_until_somebody_commits() {
-    let bench = bench();
-    let mut reader = reader(&bench);
+fn inline_queries_share_a_snapshot_until_next_commit() {
+    let fixture = create_counter_fixture();
+    let mut reader = open_warmed_up_reader(&fixture);
     for round in 0..3 {
         for is_shared in [false, true, true] {
-            assert_eq!(at_once(&mut reader), round);
+            assert_eq!(read_counter_inline(&mut reader), round);
             assert_eq!(has_open_snapshot(&reader), is_shared);
         }
-        raise(&bench.writer);
+        increment_counters(&fixture.writer);
     }
 }
 
 #[test]
-fn a_release_and_long_queries_end_the_transaction() {
-    let bench = bench();
-    let mut reader = reader(&bench);
+fn explicit_release_or_non_inline_query_ends_the_shared_snapshot() {
+    let fixture = create_counter_fixture();
+    let mut reader = open_warmed_up_reader(&fixture);
     let ends: [fn(&mut Reader); 2] = [
         |reader| reader.release_snapshot().unwrap(),
-        |reader| drop(run(reader, &[Statement::new("SELECT 1")], &QueryOptions::default())),
+        |reader| {
+            drop(run_query(
+                reader,
+                &[Statement::new("SELECT 1")],
+                &QueryOptions::default(),
+            ))
+        },
     ];
     for end in ends {
-        at_once(&mut reader);
-        at_once(&mut reader);
+        read_counter_inline(&mut reader);
+        read_counter_inline(&mut reader);
         assert!(has_open_snapshot(&reader));
         end(&mut reader);
         assert!(!has_open_snapshot(&reader));
@@ -86,62 +96,66 @@ fn a_release_and_long_queries_end_the_transaction() {
 }
 
 #[test]
-fn a_query_that_breaks_off_ends_the_transaction() {
-    let bench = bench();
-    let mut reader = reader(&bench);
-    at_once(&mut reader);
-    at_once(&mut reader);
-    let mut sink = Record {
+fn aborted_query_ends_the_transaction() {
+    let fixture = create_counter_fixture();
+    let mut reader = open_warmed_up_reader(&fixture);
+    read_counter_inline(&mut reader);
+    read_counter_inline(&mut reader);
+    let mut sink = RecordingSink {
         lines: Vec::new(),
         on_row: || ControlFlow::Break(()),
     };
-    let query = [Statement::new(QUERY)];
-    let outcome = reader.query_at_once(&query, &QueryOptions::default(), &mut sink);
-    assert_eq!(outcome.unwrap(), AtOnce::Declined);
+    let query = [Statement::new(SELECT_COUNTERS)];
+    let outcome = reader.query_inline(&query, &QueryOptions::default(), &mut sink);
+    assert_eq!(outcome.unwrap(), InlineOutcome::Declined);
     assert!(!has_open_snapshot(&reader));
 }
 
 #[test]
-fn no_users_text_finds_our_own_begin() {
-    let bench = bench();
-    let mut reader = reader(&bench);
-    at_once(&mut reader);
-    at_once(&mut reader);
-    let lines = run(&mut reader, &[Statement::new("BEGIN")], &QueryOptions::default());
+fn client_cannot_run_cached_internal_begin() {
+    let fixture = create_counter_fixture();
+    let mut reader = open_warmed_up_reader(&fixture);
+    read_counter_inline(&mut reader);
+    read_counter_inline(&mut reader);
+    let lines = run_query(&mut reader, &[Statement::new("BEGIN")], &QueryOptions::default());
     assert!(lines[0].starts_with('!'), "{lines:?}");
 }
 
-/// Readers that never pause, beside commits and checkpoints: each query sees whatever was acknowledged before it began,
-/// and no half of a commit.
+/// Runs queries continuously, concurrently with commits and checkpoints. Each query must see every commit that was
+/// acknowledged before it began, and never a partial commit.
 #[test]
 fn no_query_misses_a_commit() {
     const COMMITS: i64 = 4_000;
     const COMMITS_PER_CHECKPOINT: i64 = 50;
 
-    let bench = bench();
-    let (acknowledged, is_over) = (AtomicI64::new(0), AtomicBool::new(false));
-    let mut readers = [reader(&bench), reader(&bench), reader(&bench)];
+    let fixture = create_counter_fixture();
+    let (acknowledged, is_finished) = (AtomicI64::new(0), AtomicBool::new(false));
+    let mut readers = [
+        open_warmed_up_reader(&fixture),
+        open_warmed_up_reader(&fixture),
+        open_warmed_up_reader(&fixture),
+    ];
     let query = |reader: &mut Reader| {
-        let mut joined = 0;
-        while !is_over.load(Ordering::Relaxed) {
-            let least = acknowledged.load(Ordering::Acquire);
-            joined += usize::from(has_open_snapshot(reader));
-            let seen = at_once(reader);
-            assert!(seen >= least, "{seen} was read after {least} was acknowledged");
+        let mut reused = 0;
+        while !is_finished.load(Ordering::Relaxed) {
+            let minimum = acknowledged.load(Ordering::Acquire);
+            reused += usize::from(has_open_snapshot(reader));
+            let seen = read_counter_inline(reader);
+            assert!(seen >= minimum, "{seen} was read after {minimum} was acknowledged");
         }
-        joined
+        reused
     };
-    let joined: usize = thread::scope(|scope| {
+    let reused: usize = thread::scope(|scope| {
         let running: Vec<_> = readers.iter_mut().map(|reader| scope.spawn(|| query(reader))).collect();
         for commit in 1..=COMMITS {
-            raise(&bench.writer);
+            increment_counters(&fixture.writer);
             acknowledged.store(commit, Ordering::Release);
             if commit % COMMITS_PER_CHECKPOINT == 0 {
-                connection::checkpoint_passive(&bench.writer).unwrap();
+                connection::checkpoint_passive(&fixture.writer).unwrap();
             }
         }
-        is_over.store(true, Ordering::Relaxed);
+        is_finished.store(true, Ordering::Relaxed);
         running.into_iter().map(|reader| reader.join().unwrap()).sum()
     });
-    assert!(joined > 0, "no transaction was ever shared");
+    assert!(reused > 0, "no transaction was ever shared");
 }

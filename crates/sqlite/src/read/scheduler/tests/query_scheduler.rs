@@ -1,4 +1,4 @@
-//! Tests which query runs when: with threads, in an order that conditions enforce, not sleeps.
+//! Tests the scheduling order with real threads, synchronized by conditions rather than sleeps.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -8,150 +8,156 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use crate::read::scheduler::{FIRST_STARTS, QueryScheduler, Queue, pass_on, rest};
+use crate::read::scheduler::{CONSECUTIVE_NEW_STARTS_MAX, QueryScheduler, Queue, wait_without_slot, yield_if_expired};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-fn scheduler(at_once: usize) -> Arc<QueryScheduler> {
-    QueryScheduler::new(at_once, Arc::new(Instant::now))
+fn new_scheduler(running_max: usize) -> Arc<QueryScheduler> {
+    QueryScheduler::new(running_max, Arc::new(Instant::now))
 }
 
-fn wait_until(scheduler: &QueryScheduler, condition: impl Fn(usize, usize) -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+fn wait_for_queue_lengths(scheduler: &QueryScheduler, condition: impl Fn(usize, usize) -> bool) {
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         let state = scheduler.state.lock();
-        if condition(state.first.len(), state.again.len()) {
+        if condition(state.new.len(), state.resumed.len()) {
             return;
         }
         drop(state);
-        assert!(Instant::now() < deadline, "it never came to that");
+        assert!(Instant::now() < deadline, "timed out waiting for the condition");
         thread::yield_now();
     }
 }
 
-/// Runs until told to end, and asks all the time.
-fn runs_on<'s>(
+/// Spawns a query that calls `yield_if_expired` in a loop until `stop` is set. The thread returns how often it yielded.
+fn spawn_endless_query<'s>(
     scope: &'s Scope<'s, '_>,
     scheduler: &'s Arc<QueryScheduler>,
-    ends: &'s AtomicBool,
+    stop: &'s AtomicBool,
     started: Sender<()>,
 ) -> ScopedJoinHandle<'s, u32> {
     scope.spawn(move || {
-        let _turn = scheduler.take();
+        let _permit = scheduler.acquire();
         started.send(()).unwrap();
         let mut waits = 0;
-        while !ends.load(Ordering::Acquire) {
-            waits += u32::from(pass_on());
+        while !stop.load(Ordering::Acquire) {
+            waits += u32::from(yield_if_expired());
         }
         waits
     })
 }
 
 #[test]
-fn no_more_run_than_may() {
-    let scheduler = scheduler(2);
-    let (running, most) = (AtomicUsize::new(0), AtomicUsize::new(0));
+fn concurrency_limit_is_enforced() {
+    let scheduler = new_scheduler(2);
+    let (running, peak) = (AtomicUsize::new(0), AtomicUsize::new(0));
     thread::scope(|scope| {
         for _ in 0..6 {
             scope.spawn(|| {
                 for _ in 0..200 {
-                    let turn = scheduler.take();
-                    most.fetch_max(running.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
+                    let permit = scheduler.acquire();
+                    peak.fetch_max(running.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
                     running.fetch_sub(1, Ordering::SeqCst);
-                    drop(turn);
+                    drop(permit);
                 }
             });
         }
     });
-    assert!(most.load(Ordering::SeqCst) <= 2);
+    assert!(peak.load(Ordering::SeqCst) <= 2);
     assert_eq!(scheduler.state.lock().running, 0);
 }
 
 #[test]
-fn a_newcomer_runs_while_more_than_may_run_for_ever() {
-    let scheduler = scheduler(2);
-    let ends = AtomicBool::new(false);
+fn new_query_is_not_starved_by_endless_queries() {
+    let scheduler = new_scheduler(2);
+    let stop = AtomicBool::new(false);
     let (started, starts) = mpsc::channel();
     thread::scope(|scope| {
         let long: Vec<_> = (0..4)
-            .map(|_| runs_on(scope, &scheduler, &ends, started.clone()))
+            .map(|_| spawn_endless_query(scope, &scheduler, &stop, started.clone()))
             .collect();
         for _ in 0..4 {
-            starts.recv_timeout(PATIENCE).expect("each of them gets its turn");
+            starts
+                .recv_timeout(TIMEOUT)
+                .expect("every query should get a time slice");
         }
         let (done, short) = mpsc::channel();
         let newcomer = Arc::clone(&scheduler);
         thread::spawn(move || {
             for _ in 0..10 {
-                drop(newcomer.take());
+                drop(newcomer.acquire());
             }
             done.send(()).unwrap();
         });
-        let came_through = short.recv_timeout(PATIENCE);
-        ends.store(true, Ordering::Release);
-        came_through.expect("those that run for ever stand back");
+        let finished = short.recv_timeout(TIMEOUT);
+        stop.store(true, Ordering::Release);
+        finished.expect("endless queries should yield");
         assert!(long.into_iter().all(|thread| thread.join().unwrap() > 0));
     });
     assert_eq!(scheduler.state.lock().running, 0);
 }
 
 #[test]
-fn newcomers_go_first_but_for_every_fourth_start() {
-    let scheduler = scheduler(1);
+fn new_queries_run_first_but_resumed_queries_get_every_fourth_slot() {
+    let scheduler = new_scheduler(1);
     let order = Mutex::new(Vec::new());
     thread::scope(|scope| {
-        let turn = scheduler.take();
-        let waits = |name: &'static str, queue: Queue| {
+        let permit = scheduler.acquire();
+        let spawn_waiting = |name: &'static str, queue: Queue| {
             let (scheduler, order) = (&scheduler, &order);
             scope.spawn(move || {
-                scheduler.enter(queue);
+                scheduler.wait_for_slot(queue);
                 order.lock().push(name);
-                scheduler.leave();
+                scheduler.release_slot();
             });
         };
-        waits("long", Queue::Again);
-        wait_until(&scheduler, |_, again| again == 1);
+        spawn_waiting("long", Queue::Resumed);
+        wait_for_queue_lengths(&scheduler, |_, resumed| resumed == 1);
         for place in 0..5 {
-            waits("new", Queue::First);
-            wait_until(&scheduler, |first, _| first > place);
+            spawn_waiting("new", Queue::New);
+            wait_for_queue_lengths(&scheduler, |new, _| new > place);
         }
-        drop(turn);
+        drop(permit);
     });
-    assert_eq!(FIRST_STARTS, 3);
+    assert_eq!(CONSECUTIVE_NEW_STARTS_MAX, 3);
     assert_eq!(order.into_inner(), ["new", "new", "new", "long", "new", "new"]);
 }
 
 #[test]
-fn who_rests_holds_no_turn() {
-    let scheduler = scheduler(1);
-    let (rests, resting) = mpsc::channel();
+fn query_waiting_for_client_frees_its_slot() {
+    let scheduler = new_scheduler(1);
+    let (blocked_sender, blocked) = mpsc::channel();
     let (wake, woken) = mpsc::channel::<()>();
     thread::scope(|scope| {
         let scheduler = &scheduler;
         scope.spawn(move || {
-            let _turn = scheduler.take();
-            rest(|| {
-                rests.send(()).unwrap();
+            let _permit = scheduler.acquire();
+            wait_without_slot(|| {
+                blocked_sender.send(()).unwrap();
                 woken.recv().unwrap();
             });
-            assert_eq!(scheduler.state.lock().running, 1, "it runs again");
+            assert_eq!(scheduler.state.lock().running, 1, "the query should be running again");
         });
-        resting.recv_timeout(PATIENCE).unwrap();
-        // It would wait for ever behind one that rests with its turn.
-        drop(scheduler.take());
+        blocked.recv_timeout(TIMEOUT).unwrap();
+        // This would block if the waiting query had kept its slot.
+        drop(scheduler.acquire());
         wake.send(()).unwrap();
     });
     assert_eq!(scheduler.state.lock().running, 0);
-    assert_eq!(rest(|| 7), 7, "a thread without a turn just waits");
+    assert_eq!(
+        wait_without_slot(|| 7),
+        7,
+        "a thread without a slot only calls the function"
+    );
 }
 
 #[test]
-fn a_thread_that_never_asks_cannot_keep_the_others() {
-    let scheduler = scheduler(1);
-    let turn = scheduler.take();
+fn query_that_never_yields_does_not_block_others() {
+    let scheduler = new_scheduler(1);
+    let permit = scheduler.acquire();
     let other = Arc::clone(&scheduler);
-    thread::spawn(move || drop(other.take())).join().unwrap();
+    thread::spawn(move || drop(other.acquire())).join().unwrap();
     assert_eq!(scheduler.state.lock().running, 1);
-    drop(turn);
+    drop(permit);
     assert_eq!(scheduler.state.lock().running, 0);
 }

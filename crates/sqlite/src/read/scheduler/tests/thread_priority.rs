@@ -1,55 +1,62 @@
-//! Tests that a thread lowers its own priority, once, and as far as it is told.
+//! Tests that a thread lowers only its own priority, only once, and to the requested level.
 
 use std::thread;
 
 use rustix::process::getpriority_process;
 
-use crate::read::scheduler::{Work, step_back};
+use crate::read::scheduler::{BackgroundWork, lower_thread_priority};
 
 #[test]
-fn a_thread_that_steps_back_does_so_once_and_alone() {
-    let own = || getpriority_process(None).unwrap();
-    let before = own();
+fn priority_is_lowered_once_and_only_for_calling_thread() {
+    let niceness = || getpriority_process(None).unwrap();
+    let before = niceness();
     let lowered = thread::spawn(move || {
-        step_back(Work::Query);
-        step_back(Work::Transfer);
-        own()
+        lower_thread_priority(BackgroundWork::Query);
+        lower_thread_priority(BackgroundWork::Transfer);
+        niceness()
     });
     assert_eq!(lowered.join().unwrap(), (before + 5).min(19));
-    assert_eq!(own(), before, "another thread");
+    assert_eq!(niceness(), before, "other threads should be unaffected");
 }
 
 #[test]
-fn a_thread_made_by_one_that_stepped_back_goes_no_further_than_told() {
-    let own = || getpriority_process(None).unwrap();
-    let before = own();
-    let made = thread::spawn(move || {
-        step_back(Work::Transfer);
-        let made = |work| {
+fn inherited_priority_is_not_lowered_twice() {
+    let niceness = || getpriority_process(None).unwrap();
+    let before = niceness();
+    let child_niceness = thread::spawn(move || {
+        lower_thread_priority(BackgroundWork::Transfer);
+        let child_niceness = |work| {
             let thread = thread::spawn(move || {
-                step_back(work);
-                own()
+                lower_thread_priority(work);
+                niceness()
             });
             thread.join().unwrap()
         };
-        [made(Work::Transfer), made(Work::Query)]
+        [
+            child_niceness(BackgroundWork::Transfer),
+            child_niceness(BackgroundWork::Query),
+        ]
     });
-    // It cannot come forward again.
-    assert_eq!(made.join().unwrap(), [(before + 10).min(19); 2]);
+    // A thread cannot raise its inherited priority.
+    assert_eq!(child_niceness.join().unwrap(), [(before + 10).min(19); 2]);
 }
 
 #[test]
-fn what_can_wait_has_the_policy_for_it() {
+fn idle_work_uses_sched_idle() {
     let policy = || {
         let stat = std::fs::read_to_string("/proc/thread-self/stat").unwrap();
-        // Field 41 of proc(5); the second may hold spaces, and ends with the last parenthesis.
+        // The policy is field 41 in proc(5). Field 2 may contain spaces, and ends at the last parenthesis.
         let after = stat.rsplit_once(')').unwrap().1;
         after.split_whitespace().nth(38).unwrap().to_owned()
     };
-    let spare = thread::spawn(move || {
-        step_back(Work::Spare);
+    let idle = thread::spawn(move || {
+        lower_thread_priority(BackgroundWork::Idle);
         policy()
     });
-    assert_eq!(spare.join().unwrap(), libc::SCHED_IDLE.to_string());
-    assert_ne!(policy(), libc::SCHED_IDLE.to_string(), "another thread");
+    assert_eq!(idle.join().unwrap(), libc::SCHED_IDLE.to_string());
+    assert_ne!(
+        policy(),
+        libc::SCHED_IDLE.to_string(),
+        "other threads should be unaffected"
+    );
 }

@@ -1,38 +1,38 @@
-//! Tests where statements end, whatever the pieces in which the text arrives.
+//! Tests that dumps are split at the right statement boundaries, regardless of how the input is chunked.
 
 use std::io::{self, Read};
 
 use proptest::prelude::*;
 
-use crate::transfer::dump::{Script, Special, Unreadable};
+use crate::transfer::dump::{DumpDirective, DumpParser, DumpReadError};
 
-/// Gives out at most `piece` bytes at a time.
-struct Pieces<'t> {
+/// A reader that returns at most `chunk_bytes` per call.
+struct ChunkedReader<'t> {
     text: &'t [u8],
-    piece: usize,
+    chunk_bytes: usize,
 }
 
-impl Read for Pieces<'_> {
+impl Read for ChunkedReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let length = self.piece.min(buffer.len()).min(self.text.len());
+        let length = self.chunk_bytes.min(buffer.len()).min(self.text.len());
         buffer[..length].copy_from_slice(&self.text[..length]);
         self.text = &self.text[length..];
         Ok(length)
     }
 }
 
-fn statements(text: &[u8], piece: usize) -> Result<Vec<String>, Unreadable> {
-    let mut source = Pieces { text, piece };
-    let mut script = Script::new(&mut source, 1 << 20);
+fn split_statements(text: &[u8], chunk_bytes: usize) -> Result<Vec<String>, DumpReadError> {
+    let mut source = ChunkedReader { text, chunk_bytes };
+    let mut script = DumpParser::new(&mut source, 1 << 20);
     let mut found = Vec::new();
-    while let Some(statement) = script.next()? {
+    while let Some(statement) = script.next_statement()? {
         found.push(statement.trim().to_owned());
     }
     Ok(found)
 }
 
 #[test]
-fn statements_end_at_their_semicolons_alone() {
+fn only_top_level_semicolons_end_statements() {
     let text = "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;;\n\
                 INSERT INTO \"a;b\" VALUES('x;''y', [c;d], `e;f`); -- a comment; with one\n\
                 /* and ; another */ SELECT 1;\n\
@@ -48,54 +48,60 @@ fn statements_end_at_their_semicolons_alone() {
         "CREATE TEMP TRIGGER u AFTER INSERT ON x BEGIN DELETE FROM x; END ;",
         "SELECT 'unfinished",
     ];
-    assert_eq!(statements(text.as_bytes(), usize::MAX).unwrap(), expected);
+    assert_eq!(split_statements(text.as_bytes(), usize::MAX).unwrap(), expected);
 }
 
 #[test]
-fn a_long_statement_is_found_whole() {
+fn long_statement_is_not_split() {
     let long = format!("INSERT INTO t VALUES('{}');", "ab;c''d".repeat(100_000));
     let text = format!("{long}{long}SELECT 1");
     assert_eq!(
-        statements(text.as_bytes(), usize::MAX).unwrap(),
+        split_statements(text.as_bytes(), usize::MAX).unwrap(),
         [&*long, &*long, "SELECT 1"]
     );
 }
 
 #[test]
-fn what_cannot_be_read_is_told_apart() {
-    assert!(matches!(statements(b"SELECT '\xff';", 3), Err(Unreadable::Encoding)));
+fn invalid_utf8_and_oversized_statements_are_distinct_errors() {
+    assert!(matches!(
+        split_statements(b"SELECT '\xff';", 3),
+        Err(DumpReadError::Encoding)
+    ));
     let long = format!("SELECT '{}'", "x".repeat(3 << 20));
     assert!(matches!(
-        statements(long.as_bytes(), usize::MAX),
-        Err(Unreadable::TooLong)
+        split_statements(long.as_bytes(), usize::MAX),
+        Err(DumpReadError::TooLong)
     ));
 }
 
 #[test]
-fn a_comment_at_the_end_is_a_statement_and_blanks_are_none() {
-    assert_eq!(statements(b"SELECT 1; -- done", 1).unwrap(), ["SELECT 1;", "-- done"]);
-    assert_eq!(statements(b"SELECT 1; \n;\n ", 1).unwrap(), ["SELECT 1;"]);
-    assert!(statements(b" ;\n;", 1).unwrap().is_empty());
+fn trailing_comment_is_a_statement_but_whitespace_is_not() {
+    assert_eq!(
+        split_statements(b"SELECT 1; -- done", 1).unwrap(),
+        ["SELECT 1;", "-- done"]
+    );
+    assert_eq!(split_statements(b"SELECT 1; \n;\n ", 1).unwrap(), ["SELECT 1;"]);
+    assert!(split_statements(b" ;\n;", 1).unwrap().is_empty());
 }
 
 #[test]
-fn what_a_dump_may_say_is_recognised() {
-    for (sql, special) in [
-        ("PRAGMA writable_schema=ON;", Special::WritableSchema(true)),
-        ("PRAGMA writable_schema=RESET", Special::WritableSchema(false)),
-        ("PRAGMA journal_mode = 'wal'", Special::Local),
-        ("PRAGMA main . wal_checkpoint", Special::Local),
-        ("vacuum;", Special::Local),
+fn recognizes_dump_directives() {
+    for (sql, directive) in [
+        ("PRAGMA writable_schema=ON;", DumpDirective::WritableSchema(true)),
+        ("PRAGMA writable_schema=RESET", DumpDirective::WritableSchema(false)),
+        ("PRAGMA journal_mode = 'wal'", DumpDirective::StorageOnly),
+        ("PRAGMA main . wal_checkpoint", DumpDirective::StorageOnly),
+        ("vacuum;", DumpDirective::StorageOnly),
         (
             "INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','f','f',0,'x');",
-            Special::SchemaRow("VALUES('table','f','f',0,'x')"),
+            DumpDirective::SchemaRow("VALUES('table','f','f',0,'x')"),
         ),
         (
             "insert into \"sqlite_master\" (type, name, tbl_name, rootpage, sql) values ('table')",
-            Special::SchemaRow("values ('table')"),
+            DumpDirective::SchemaRow("values ('table')"),
         ),
     ] {
-        assert_eq!(Special::of(sql), Some(special), "{sql}");
+        assert_eq!(DumpDirective::parse(sql), Some(directive), "{sql}");
     }
     for sql in [
         "BEGIN TRANSACTION",
@@ -109,7 +115,7 @@ fn what_a_dump_may_say_is_recognised() {
         "-- nothing",
         "",
     ] {
-        assert_eq!(Special::of(sql), None, "{sql}");
+        assert_eq!(DumpDirective::parse(sql), None, "{sql}");
     }
 }
 
@@ -117,8 +123,8 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn pieces_do_not_show(text in "[a;'\"/*\\-\n \\[\\]é`]{0,40}(create|trigger|end|begin)?[ ;a]{0,8}", piece in 1_usize..6) {
-        let whole = statements(text.as_bytes(), usize::MAX).unwrap();
-        prop_assert_eq!(statements(text.as_bytes(), piece).unwrap(), whole);
+    fn chunk_size_does_not_affect_statements(text in "[a;'\"/*\\-\n \\[\\]é`]{0,40}(create|trigger|end|begin)?[ ;a]{0,8}", chunk_bytes in 1_usize..6) {
+        let whole = split_statements(text.as_bytes(), usize::MAX).unwrap();
+        prop_assert_eq!(split_statements(text.as_bytes(), chunk_bytes).unwrap(), whole);
     }
 }

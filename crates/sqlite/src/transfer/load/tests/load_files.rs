@@ -1,16 +1,16 @@
-//! Tests the files in which loads are collected.
+//! Tests the staging files for loads.
 
 use std::fs;
 
-use crate::transfer::load::{LoadFiles, Use, exclusively};
+use crate::transfer::load::{LoadFileGuard, LoadFiles, with_exclusive_access};
 
 #[test]
-fn chunks_stand_where_they_belong_however_often_they_are_written() {
+fn writing_chunks_is_idempotent() {
     let dir = tempfile::tempdir().unwrap();
     let mut staging = LoadFiles::new(dir.path());
     for (offset, chunk) in [(0, "abc"), (3, "def"), (0, "abc"), (6, "ghi"), (3, "def")] {
         staging.write(7, offset, chunk.as_bytes()).unwrap();
-        staging.flush().unwrap();
+        staging.sync().unwrap();
     }
     assert_eq!(fs::read(staging.path(7)).unwrap(), b"abcdefghi");
     let mut again = LoadFiles::new(dir.path());
@@ -19,7 +19,7 @@ fn chunks_stand_where_they_belong_however_often_they_are_written() {
 }
 
 #[test]
-fn the_files_of_loads_are_known_by_their_names() {
+fn staging_files_are_identified_by_name() {
     let dir = tempfile::tempdir().unwrap();
     let mut staging = LoadFiles::new(dir.path());
     staging.write(1, 0, b"one").unwrap();
@@ -34,21 +34,21 @@ fn the_files_of_loads_are_known_by_their_names() {
 }
 
 #[test]
-fn a_file_is_known_to_be_open_elsewhere_for_as_long_as_it_is() {
+fn file_is_in_use_while_any_guard_exists() {
     let dir = tempfile::tempdir().unwrap();
     let mut staging = LoadFiles::new(dir.path());
     staging.write(1, 0, b"owned").unwrap();
     let path = staging.path(1);
-    let is_used = || exclusively(&path, |is_used| is_used);
+    let is_used = || with_exclusive_access(&path, |is_used| is_used);
     assert!(!is_used());
-    let (one, other) = (Use::begin(&path), Use::begin(&path));
+    let (one, other) = (LoadFileGuard::acquire(&path), LoadFileGuard::acquire(&path));
     drop(one);
     assert!(is_used());
     drop(other);
     assert!(!is_used());
-    let mut visitor = LoadFiles::visiting(dir.path());
-    visitor.write(1, 0, b"owned").unwrap();
+    let mut guarded = LoadFiles::with_guards(dir.path());
+    guarded.write(1, 0, b"owned").unwrap();
     assert!(is_used());
-    drop(visitor);
+    drop(guarded);
     assert!(!is_used());
 }

@@ -1,0 +1,132 @@
+//! Tests backups to a local directory.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::time::{Duration, SystemTime};
+
+use bytes::Bytes;
+use futures_util::{TryStreamExt, stream};
+use serde_json::{Value, json};
+use service::TruncatedBody;
+
+use crate::Error;
+use crate::config::ConfigObject;
+use crate::storage::{BackupMetadata, Directory, ListedObject, ObjectUpload};
+
+fn open_directory(dir: &std::path::Path, name: &str) -> Result<Directory, String> {
+    let sub = json!({"dir": dir, "name": name}).to_string();
+    Directory::new(&ConfigObject::parse(&sub).unwrap())
+}
+
+fn listed_names(listed: Result<Vec<ListedObject>, Error>) -> Vec<String> {
+    listed.unwrap().into_iter().map(|listed| listed.name).collect()
+}
+
+fn make_upload(index: u64, last: Result<Bytes, TruncatedBody>) -> ObjectUpload<'static> {
+    ObjectUpload {
+        metadata: Some(BackupMetadata {
+            index,
+            revision: format!("r{index}"),
+        }),
+        body: Box::pin(stream::iter([Ok(Bytes::from_static(b"one ")), last])),
+        bytes: 0,
+        progress: &|_| {},
+    }
+}
+
+#[tokio::test]
+async fn backup_atomically_replaces_the_previous_backup() {
+    let root = tempfile::tempdir().unwrap();
+    let dir = root.path().join("new/folder");
+    let directory = open_directory(&dir, "main.sqlite").unwrap();
+    assert!(directory.read_metadata().unwrap_err().is_not_found());
+    let two = || Ok(Bytes::from_static(b"two"));
+    assert_eq!(directory.put("main.sqlite", make_upload(1, two())).await.unwrap(), 7);
+    let failing = make_upload(2, Err(TruncatedBody("gone".to_owned())));
+    directory.put("main.sqlite", failing).await.unwrap_err();
+    let mut names = listed_names(directory.list());
+    names.sort();
+    assert_eq!(names, ["METADATA.json", "main.sqlite"]);
+    let path = dir.join("main.sqlite");
+    assert_eq!(fs::read(&path).unwrap(), b"one two");
+    assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+    let metadata: Value = serde_json::from_slice(&fs::read(dir.join("METADATA.json")).unwrap()).unwrap();
+    assert_eq!((&metadata["id"], &metadata["name"]), (&json!("1"), &json!(path)));
+    assert!(metadata["timestamp"].as_i64().unwrap() > 1_600_000_000_000);
+
+    let backup_metadata = directory.read_metadata().unwrap();
+    assert_eq!((backup_metadata.index, backup_metadata.revision.as_str()), (1, "r1"));
+    directory.put("other.sqlite", make_upload(3, two())).await.unwrap();
+    assert_eq!(directory.read_metadata().unwrap().index, 3);
+    directory.remove("other.sqlite").unwrap();
+    assert!(
+        directory.read_metadata().unwrap_err().is_not_found(),
+        "a deleted backup must be reported as missing"
+    );
+}
+
+#[tokio::test]
+async fn archive_objects_use_subdirectories_and_write_no_metadata() {
+    let root = tempfile::tempdir().unwrap();
+    let directory = open_directory(root.path(), "main.sqlite").unwrap();
+    assert_eq!(listed_names(directory.list_page("more", "")), [""; 0]);
+    for name in ["more/b", "more/a", "more/c"] {
+        let segment = ObjectUpload {
+            metadata: None,
+            ..make_upload(1, Ok(Bytes::from_static(b"two")))
+        };
+        directory.put(name, segment).await.unwrap();
+    }
+    assert_eq!(listed_names(directory.list_page("more", "")), ["a", "b", "c"]);
+    assert_eq!(listed_names(directory.list_page("more", "a")), ["b", "c"]);
+    assert!(directory.read_metadata().unwrap_err().is_not_found());
+    let chunks: Vec<Bytes> = directory.get("more/a").unwrap().try_collect().await.unwrap();
+    assert_eq!(chunks.concat(), b"one two");
+    assert!(directory.get("more/d").is_err_and(|error| error.is_not_found()));
+}
+
+#[tokio::test]
+async fn backup_deletes_abandoned_temporary_files() {
+    let root = tempfile::tempdir().unwrap();
+    let directory = open_directory(root.path(), "main.sqlite").unwrap();
+    let list_unfinished = || {
+        let mut names = listed_names(directory.list());
+        names.retain(|name| name.ends_with(".unfinished"));
+        names
+    };
+    // The temporary file is in the top-level directory, where cleanup finds it, even if its target is a subdirectory.
+    let segment = ObjectUpload {
+        metadata: None,
+        progress: &|_| assert_eq!(list_unfinished().len(), 1),
+        ..make_upload(1, Ok(Bytes::from_static(b"two")))
+    };
+    directory.put("more/a", segment).await.unwrap();
+    for (name, hours) in [(".old.unfinished", 25), (".new.unfinished", 23)] {
+        let file = fs::File::create(root.path().join(name)).unwrap();
+        let modified = SystemTime::now() - Duration::from_secs(hours * 3600);
+        file.set_modified(modified).unwrap();
+    }
+    let two = Ok(Bytes::from_static(b"two"));
+    directory.put("main.sqlite", make_upload(2, two)).await.unwrap();
+    assert_eq!(list_unfinished(), [".new.unfinished"]);
+}
+
+#[test]
+fn invalid_directory_config_is_rejected() {
+    let root = tempfile::tempdir().unwrap();
+    for name in ["a/b", "..", "METADATA.json"] {
+        assert!(open_directory(root.path(), name).unwrap_err().contains("`name`"));
+    }
+    assert!(
+        open_directory("some/where".as_ref(), "x")
+            .unwrap_err()
+            .contains("absolute")
+    );
+    let file = root.path().join("file");
+    fs::write(&file, "").unwrap();
+    assert!(
+        open_directory(&file, "x")
+            .unwrap_err()
+            .contains("`dir`: could not write to")
+    );
+}

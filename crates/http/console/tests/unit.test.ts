@@ -1,0 +1,127 @@
+// Unit tests for the code that needs no browser: result parsing, SQL splitting, formatting and health checks.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { quantile, parseMetrics } from "../src/api/metrics";
+import { type Cell, parseRows, ResultReader } from "../src/api/rows";
+import { encodeStatements, NumberLiteral } from "../src/api/sql";
+import { parseDurationSeconds, assessHealth, type ClusterState } from "../src/cluster/health";
+import type { Member } from "../src/cluster/state";
+import { formatBytes, formatDuration, formatList, formatLatency } from "../src/format";
+import { parameterNames, inferredType, parseValue } from "../src/query/parameters";
+import { statementAt, isRead, splitStatements } from "../src/query/statements";
+import { computePoint } from "../src/cluster/points";
+
+const RESPONSE =
+  '{"results":[{"columns":["a","b"],"types":["integer","text"],"values":[[1,"x],[\\""],[9007199254740993,null],[[0,255],"é"]],"time":0.5},' +
+  '{"columns":["c"],"types":["real"]},{"rows_affected":2},{"columns":["d"],"types":["text"],"values":[["0.1234567890123456789"],[0.12345678901234567]],"error":"cut"}]}';
+
+test("rows are parsed correctly for every chunk size", () => {
+  for (let size = 1; size <= RESPONSE.length; size++) {
+    const rows: Cell[][][] = [[], [], [], []];
+    const reader = new ResultReader((index, header, more) => {
+      assert.deepEqual(header.columns, index === 0 ? ["a", "b"] : ["d"]);
+      rows[index]?.push(...more);
+      return true;
+    });
+    for (let from = 0; from < RESPONSE.length; from += size) assert.ok(reader.push(RESPONSE.slice(from, from + size)));
+    const { results } = reader.finish();
+    assert.deepEqual(rows[0], [[1, 'x],["'], [9007199254740993n, null], [Uint8Array.of(0, 255), "é"]]);
+    assert.deepEqual(rows[3], [["0.1234567890123456789"], [0.12345678901234567]]);
+    assert.equal(results[0]?.time, 0.5);
+    assert.equal(results[2]?.rows_affected, 2);
+    assert.equal(results[3]?.error, "cut");
+  }
+});
+
+test("the row callback can stop the reader", () => {
+  const reader = new ResultReader(() => false);
+  assert.equal(reader.push('{"results":[{"columns":["a"],"types":[""],"values":[[1],'), false);
+});
+
+test("large integers keep their precision, and digits in strings are left alone", () => {
+  assert.deepEqual(parseRows('[-9223372036854775808,"9223372036854775807",1234567890123456,1e300]'), [[-9223372036854775808n, "9223372036854775807", 1234567890123456, 1e300]]);
+});
+
+test("statements are sent with exact values", () => {
+  const sent = encodeStatements([{ sql: "a" }, { sql: "b", values: [9007199254740993n, new NumberLiteral("5.0"), null, Uint8Array.of(1, 2), 'q"'] }, { sql: "c", named: { x: 1 } }]);
+  assert.equal(sent, '["a",["b",9007199254740993,5.0,null,[1,2],"q\\""],["c",{"x":1}]]');
+});
+
+test("a script is split only at statement boundaries", () => {
+  const text = `-- one; two
+SELECT ';', "a;b", [c;d], \`e;f\` /* ; */ FROM t WHERE x = :x AND y = ?;;
+CREATE TEMP TRIGGER r AFTER INSERT ON t BEGIN
+  UPDATE t SET a = CASE WHEN 1 THEN 2 END; DELETE FROM t;
+END;
+WITH q(a) AS (SELECT 1) INSERT INTO t SELECT * FROM q`;
+  const parts = splitStatements(text);
+  assert.deepEqual(parts.map((part) => [part.verb, part.line]), [["SELECT", 2], ["CREATE", 3], ["INSERT", 6]]);
+  assert.deepEqual(parts[0]?.parameters, [":x", "?"]);
+  assert.ok(parts[0]?.words.has("a;b") && parts[0].words.has("t"));
+  assert.ok(parts[1]?.sql.endsWith("END"));
+  assert.deepEqual(parts.map(isRead), [true, false, false]);
+  assert.equal(statementAt(parts, text.indexOf("DELETE")), parts[1]);
+  assert.equal(statementAt(parts, text.length + 5), parts[2]);
+  assert.deepEqual(splitStatements("-- nothing\n;"), []);
+  assert.equal(splitStatements("SELECT 'open")[0]?.sql, "SELECT 'open");
+});
+
+test("parameter types are inferred from their syntax", () => {
+  assert.deepEqual(["12", "-1.5e3", "x'00ff'", "null", "12a", "'12'", ""].map(inferredType), ["number", "number", "blob", "NULL", "text", "text", "text"]);
+  assert.equal(parseValue("'it''s'"), "it's");
+  assert.deepEqual(["+5", ".5", "5.", "007", "-.5e2"].map((typed) => JSON.parse((parseValue(typed) as NumberLiteral).text)), [5, 0.5, 5, 7, -50]);
+  assert.deepEqual(parameterNames(splitStatements("SELECT ?, :a, ?, :a")[0]!), ["?1", ":a", "?3"]);
+});
+
+test("quantiles are interpolated within a bucket", () => {
+  const page = (a: number, b: number) => parseMetrics(`# HELP x\nd_bucket{operation="execute",le="0.001"} ${a}\nd_bucket{operation="execute",le="0.01"} ${b}\nd_bucket{operation="execute",le="+Inf"} ${b}`);
+  assert.equal(quantile(0.5, page(10, 10), page(20, 20), "d", 'operation="execute"'), 0.0005);
+  assert.ok(Number.isNaN(quantile(0.5, page(1, 1), page(1, 1), "d", 'operation="execute"')));
+});
+
+test("durations, sizes and lists are formatted for display", () => {
+  assert.deepEqual([0.0003, 0.021, 1.44, 130].map(formatLatency), ["0.3 ms", "21 ms", "1.4 s", "2 min"]);
+  assert.deepEqual([40, 7200, 12 * 86400].map(formatDuration), ["40 s", "2 h", "12 days"]);
+  assert.deepEqual([0, 25_000, 1_420_000_000].map(formatBytes), ["0 B", "25.0 kB", "1.42 GB"]);
+  assert.equal(formatList(["a", "b", "c"]), "a, b and c");
+  assert.equal(parseDurationSeconds("1h2m3.5s"), 3723.5);
+});
+
+const member = (id: string, overrides: Partial<Member> = {}): Member => ({ id, addr: "", version: "v1", voter: true, reachable: true, leader: id === "n1", ...overrides });
+const cluster = (members: Member[], overrides: Partial<ClusterState> = {}): ClusterState => ({
+  localId: "n1",
+  leader: "n1",
+  members,
+  status: { store: { open: true } } as ClusterState["status"],
+  offlineSince: null,
+  isStatusDenied: false,
+  disk: null,
+  lagOf: () => 0,
+  catchUpSeconds: () => undefined,
+  ...overrides,
+});
+const unreachable = { reachable: false };
+
+test("the health summary reports the most serious problem and its impact", () => {
+  const summary = (state: ClusterState) => [assessHealth(state).title, assessHealth(state).text].join(" ");
+  const three = [member("n1"), member("n2"), member("n3")];
+  assert.equal(summary(cluster(three)), "n1 is the leader, and all 3 voters are up. The cluster can tolerate one voter failure.");
+  assert.equal(summary(cluster(three.slice(0, 2))), "n1 is the leader, and both voters are up. If any voter fails, writes will stop.");
+  assert.equal(summary(cluster([member("n1"), member("n2"), member("n3", unreachable)])), "n3 is unreachable. Writes are still available. If one more voter fails, writes will stop.");
+  assert.match(summary(cluster([member("n1"), member("n2", unreachable), member("n3", unreachable)], { leader: "" })), /^No leader: writes are unavailable\. 2 of 3 voters are unreachable\. Start n2 or n3 to restore the quorum \(1 needed\)\./);
+  assert.match(summary(cluster(three, { offlineSince: 1, leader: "" })), /^The console cannot reach n1\./);
+  assert.match(summary(cluster([member("n1"), member("n2"), member("n3", { quarantine: "differs" })])), /^n3 is quarantined: its data is corrupt or has diverged\. n1 and n2 are still serving requests\./);
+  assert.match(summary(cluster([member("n1")])), /^n1 is the only voter: there is no fault tolerance\./);
+  assert.match(summary(cluster(three, { disk: { free: 1e6, watermark: 64e6 } })), /writes are rejected/);
+  const replica = member("r1", { voter: false });
+  assert.match(summary(cluster([...three, replica], { lagOf: (candidate) => (candidate === replica ? 5000 : 0), catchUpSeconds: () => 120 })), /r1 is catching up, about 2 min left\.$/);
+});
+
+test("a very short sampling interval reuses the previous rate", () => {
+  const sample = (at: number, reads: number) => new Map([["at", at], ['quorlite_reads_total{level="weak"}', reads]]);
+  const history = [sample(0, 0), sample(3, 30)];
+  assert.equal(computePoint(history).reads, 10);
+  assert.equal(computePoint([...history, sample(3.01, 50)]).reads, 10);
+  assert.equal(computePoint([...history, sample(3.01, 50), sample(6.01, 110)]).reads, 20);
+});

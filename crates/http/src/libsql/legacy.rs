@@ -1,0 +1,253 @@
+//! Serves the two legacy versions of the libSQL protocol, which DBeaver and Python's `libsql-client` still use. These
+//! versions have no streams, so each request is independent.
+//!
+//! ```text
+//!  POST /           {"statements":["SELECT 1", {"q":"SELECT ?","params":[7]}]}   values as plain JSON
+//!  POST /v1/execute {"stmt":…}                                                   tagged values, as in later versions
+//!  POST /v1/batch   {"batch":…}
+//! ```
+
+use base64::Engine;
+use command::request::{Parameter, Value};
+use hyper::StatusCode;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Value as Json, json};
+use service::VERSION;
+use service::read::run_cpu_bound;
+
+use crate::endpoint::console::HOME_PATH;
+use crate::json::writer::{JsonWriter, Pretty};
+use crate::libsql::message::{self, BASE64, CursorBody, ExecuteBody, HranaProtocolError, HranaStatement, SqlSource};
+use crate::libsql::results::{HranaError, ResultFormat, ResultWriter, write_batch_result};
+use crate::libsql::stream::HranaStream;
+use crate::libsql::{JSON_CONTENT_TYPE, ok_response, protocol_error_response};
+use crate::request::ApiRequest;
+use crate::response::ApiResponse;
+
+/// The body of `POST /`.
+#[derive(Deserialize)]
+struct StatementsBody {
+    statements: Vec<PlainStatement>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum PlainStatement {
+    Text(String),
+    WithParameters { q: String, params: Option<Json> },
+}
+
+/// Returns the server's name and version, which DBeaver displays.
+pub fn version_response() -> ApiResponse {
+    ApiResponse::text(StatusCode::OK, format!("Quorlite {VERSION}"))
+}
+
+/// Handles `POST /`: runs the statements atomically and responds with plain JSON values.
+pub async fn handle_statements(request: &mut ApiRequest) -> ApiResponse {
+    let body = match request.read_body().await {
+        Ok(body) => body,
+        Err(response) => return response,
+    };
+    if body.is_empty() {
+        // libSQL clients never send an empty body, so redirect to the console as for any other method.
+        return ApiResponse::redirect(StatusCode::FOUND, HOME_PATH);
+    }
+    let parsed = message::parse_message(&body).and_then(|message: StatementsBody| {
+        let statements = message.statements.into_iter().map(PlainStatement::parse);
+        statements.collect::<Result<Vec<_>, _>>()
+    });
+    let statements = match parsed {
+        Ok(statements) => statements,
+        Err(protocol_error) => return protocol_error_response(&protocol_error),
+    };
+    let mut stream = HranaStream::new(request.service(), &request.caller);
+    let results = stream.execute_atomically(statements).await;
+    stream.close().await;
+    let results = match results {
+        Ok(results) => results,
+        Err(error) => return statement_error_response(&error),
+    };
+    match run_cpu_bound(results.len() as u64, || convert_to_plain_results(&results)) {
+        Ok(plain) => ok_response(JSON_CONTENT_TYPE, plain),
+        Err(error) => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error),
+    }
+}
+
+/// Handles `/v1/execute`: runs one statement.
+pub async fn handle_execute(request: &mut ApiRequest) -> ApiResponse {
+    let body = match request.read_body().await {
+        Ok(body) => body,
+        Err(response) => return response,
+    };
+    let statement = match message::parse_message(&body).and_then(ExecuteBody::into_statement) {
+        Ok(statement) => statement,
+        Err(protocol_error) => return protocol_error_response(&protocol_error),
+    };
+    let mut stream = HranaStream::new(request.service(), &request.caller);
+    let result = stream.execute(statement).await;
+    stream.close().await;
+    match result {
+        Ok(result) => ok_response(JSON_CONTENT_TYPE, [b"{\"result\":", result.as_slice(), b"}"].concat()),
+        Err(error) => statement_error_response(&error),
+    }
+}
+
+/// Handles `/v1/batch`: runs a batch of conditional statements.
+pub async fn handle_batch(request: &mut ApiRequest) -> ApiResponse {
+    let body = match request.read_body().await {
+        Ok(body) => body,
+        Err(response) => return response,
+    };
+    let steps = match message::parse_message(&body).and_then(CursorBody::into_steps) {
+        Ok(steps) => steps,
+        Err(error) => return protocol_error_response(&error),
+    };
+    let mut results = ResultWriter::new(ResultFormat::Pipeline);
+    let mut stream = HranaStream::new(request.service(), &request.caller);
+    stream.run_batch(steps, &mut results).await;
+    stream.close().await;
+    let mut out = b"{\"result\":".to_vec();
+    write_batch_result(&results, &mut out);
+    out.push(b'}');
+    ok_response(JSON_CONTENT_TYPE, out)
+}
+
+/// Returns the response for a failed statement. The message appears in both `error` and `message`, because different
+/// clients read different fields.
+fn statement_error_response(error: &HranaError) -> ApiResponse {
+    let body = json!({ "error": error.message, "message": error.message, "code": error.code });
+    ApiResponse {
+        status: StatusCode::BAD_REQUEST,
+        ..ok_response(JSON_CONTENT_TYPE, body.to_string().into_bytes())
+    }
+}
+
+impl PlainStatement {
+    fn parse(self) -> Result<HranaStatement, HranaProtocolError> {
+        let (text, params) = match self {
+            Self::Text(text) => (text, None),
+            Self::WithParameters { q, params } => (q, params),
+        };
+        let parameters = match params {
+            None | Some(Json::Null) => Vec::new(),
+            Some(Json::Array(values)) => {
+                let values = values
+                    .iter()
+                    .map(|value| Ok(Parameter::positional(parse_plain_value(value)?)));
+                values.collect::<Result<_, HranaProtocolError>>()?
+            }
+            Some(Json::Object(values)) => {
+                let values = values.iter().map(|(name, value)| {
+                    let name = name.trim_start_matches([':', '@', '$']);
+                    Ok(Parameter::named(name, parse_plain_value(value)?))
+                });
+                values.collect::<Result<_, HranaProtocolError>>()?
+            }
+            Some(_) => return Err(HranaProtocolError("params must be an array or an object".to_owned())),
+        };
+        Ok(HranaStatement {
+            text: SqlSource::Inline(text),
+            parameters,
+            has_mixed_arguments: false,
+        })
+    }
+}
+
+/// Converts a plain JSON value to a SQLite value.
+fn parse_plain_value(value: &Json) -> Result<Option<Value>, HranaProtocolError> {
+    let invalid_value = || HranaProtocolError(format!("{value} is not a valid SQLite value"));
+    Ok(Some(match value {
+        Json::Null => return Ok(None),
+        Json::Bool(value) => Value::Integer((*value).into()),
+        Json::Number(number) => match (number.as_i64(), number.as_f64()) {
+            (Some(value), _) => Value::Integer(value),
+            (None, Some(value)) => Value::Real(value),
+            (None, None) => return Err(invalid_value()),
+        },
+        Json::String(text) => Value::Text(text.clone()),
+        Json::Object(_) => {
+            let bytes = value["base64"].as_str().and_then(|text| BASE64.decode(text).ok());
+            Value::Blob(bytes.ok_or_else(invalid_value)?.into())
+        }
+        Json::Array(_) => return Err(invalid_value()),
+    }))
+}
+
+/// A result in the format that [`ResultWriter`] produces, in which each value is tagged with its type. Values are
+/// borrowed as raw JSON, because a parsed tree would use forty times as much memory.
+#[derive(Deserialize)]
+struct TaggedResult<'j> {
+    #[serde(borrow)]
+    cols: Vec<TaggedColumn<'j>>,
+    rows: Vec<&'j RawValue>,
+    affected_row_count: i64,
+}
+
+#[derive(Deserialize)]
+struct TaggedColumn<'j> {
+    #[serde(borrow)]
+    name: &'j RawValue,
+}
+
+#[derive(Deserialize)]
+struct TaggedValue<'j> {
+    #[serde(rename = "type")]
+    kind: &'j str,
+    #[serde(alias = "base64")]
+    value: Option<&'j RawValue>,
+}
+
+/// Converts comma-separated results whose values are tagged with their types to a JSON array of results with plain
+/// values.
+fn convert_to_plain_results(results: &[u8]) -> serde_json::Result<Vec<u8>> {
+    let results = [b"[", results, b"]"].concat();
+    let mut json = JsonWriter::new(Pretty::No);
+    json.begin_array();
+    for result in serde_json::from_slice::<Vec<&RawValue>>(&results)? {
+        let result: TaggedResult<'_> = serde_json::from_str(result.get())?;
+        json.begin_object();
+        json.key("results");
+        json.begin_object();
+        json.key("columns");
+        json.begin_array();
+        result
+            .cols
+            .iter()
+            .for_each(|column| json.raw(column.name.get().as_bytes()));
+        json.end_array();
+        json.key("rows");
+        json.begin_array();
+        for row in result.rows {
+            let values: Vec<TaggedValue<'_>> = serde_json::from_str(row.get())?;
+            json.begin_array();
+            values.iter().for_each(|value| write_plain_value(&mut json, value));
+            json.end_array();
+        }
+        json.end_array();
+        json.key("rows_read");
+        json.integer(0);
+        json.key("rows_written");
+        json.integer(result.affected_row_count);
+        json.key("query_duration_ms");
+        json.raw(b"0.0");
+        json.end_object();
+        json.end_object();
+    }
+    json.end_array();
+    Ok(json.out)
+}
+
+fn write_plain_value(json: &mut JsonWriter, tagged: &TaggedValue<'_>) {
+    let value = tagged.value.map_or("null", RawValue::get);
+    match tagged.kind {
+        "integer" => json.raw(value.trim_matches('"').as_bytes()),
+        "blob" => {
+            json.begin_object();
+            json.key("base64");
+            json.raw(value.as_bytes());
+            json.end_object();
+        }
+        _ => json.raw(value.as_bytes()),
+    }
+}

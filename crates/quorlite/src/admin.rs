@@ -1,0 +1,418 @@
+//! Administration subcommands: `quorlite rolling-restart` and `quorlite settings`.
+
+use std::collections::BTreeSet;
+use std::io::Write as _;
+use std::process::{Command, ExitCode};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, bail};
+use serde_json::{Value, json};
+
+use crate::Error;
+use crate::arguments::{CliArgs, CliFlag, format_help};
+use crate::client::options::{
+    self, ALTERNATIVES_FLAG, CA_CERT_FLAG, CLIENT_CERT_FLAG, CLIENT_KEY_FLAG, HOST_FLAG, INSECURE_FLAG,
+    PASSWORD_FILE_FLAG, PORT_FLAG, SCHEME_FLAG, USER_FLAG, flag, parse_endpoints,
+};
+use crate::client::{
+    ApiClient, ClientError, MEMBERS_PATH, Member, OutgoingRequest, RequestTimeout, StatusCode, Upload, parse_members,
+};
+
+#[cfg(test)]
+mod tests;
+
+const RESTART_FLAGS: &[CliFlag] = &[
+    flag("help", Some('h'), None, "show this help"),
+    flag(
+        "command",
+        None,
+        Some("COMMAND"),
+        "shell command that restarts one node; it receives the environment variables NODE_ID, NODE_HOST, NODE_URL \
+         and NODE_ADDRESS (inter-node address)",
+    ),
+    flag(
+        "timeout",
+        Some('t'),
+        Some("DURATION"),
+        "how long to wait for all nodes to be ready before and after each restart (default: 5m)",
+    ),
+    HOST_FLAG,
+    PORT_FLAG,
+    ALTERNATIVES_FLAG,
+    USER_FLAG,
+    PASSWORD_FILE_FLAG,
+    SCHEME_FLAG,
+    INSECURE_FLAG,
+    CA_CERT_FLAG,
+    CLIENT_CERT_FLAG,
+    CLIENT_KEY_FLAG,
+];
+
+/// Default for `--timeout`.
+const READY_TIMEOUT_DEFAULT: Duration = Duration::from_secs(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Runs `quorlite rolling-restart`, which restarts the nodes one at a time while the cluster stays available.
+///
+/// Each step waits until the cluster is healthy, runs the user's command for one node, and waits until that node
+/// reports a new start time. The leader is restarted last, after it has transferred leadership.
+///
+/// Invariant: a node is restarted only if all nodes are ready, no voter is still catching up, and every node has the
+/// leader's committed entries.
+///
+/// # Errors
+///
+/// Fails if the command line is invalid, if the restart command fails, or if a node does not become ready within the
+/// timeout. The remaining nodes are then not restarted.
+pub fn run_rolling_restart_command(args: &[String]) -> anyhow::Result<ExitCode> {
+    let arguments = CliArgs::parse(RESTART_FLAGS, args)?;
+    arguments.reject_duplicates()?;
+    if arguments.is_set("help") {
+        print_line(&format!(
+            "usage: quorlite rolling-restart [options] --command 'ssh $NODE_HOST systemctl restart quorlited'\n\n{}",
+            format_help(RESTART_FLAGS).trim_end()
+        ))?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let (Some(command), []) = (arguments.value("command"), arguments.positional.as_slice()) else {
+        let text =
+            "rolling-restart: --command is required, e.g. --command 'ssh $NODE_HOST systemctl restart quorlited'";
+        return Err(Error::Usage(text.to_owned()).into());
+    };
+    let endpoints = parse_endpoints(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
+    let urls = endpoints
+        .hosts
+        .iter()
+        .map(|host| format!("{}://{host}", endpoints.scheme.name()));
+    let mut cluster = RollingRestart {
+        urls: urls.collect(),
+        client: ApiClient::new(endpoints, options::parse_client_settings(&arguments)?)?,
+        timeout: arguments.duration("timeout")?.unwrap_or(READY_TIMEOUT_DEFAULT),
+    };
+    cluster.restart_all_nodes(command)?;
+    Ok(ExitCode::SUCCESS)
+}
+
+struct RollingRestart {
+    client: ApiClient,
+    /// Last known node URLs. Any reachable node can report the membership.
+    urls: Vec<String>,
+    timeout: Duration,
+}
+
+impl RollingRestart {
+    fn restart_all_nodes(&mut self, command: &str) -> anyhow::Result<()> {
+        let mut members = self.wait_until_healthy()?;
+        let voters = members.iter().filter(|member| member.voter).count();
+        if voters < 3 {
+            print_line(&format!(
+                "warning: with only {voters} voter(s), the cluster loses quorum and cannot accept writes while a \
+                 voter restarts"
+            ))?;
+        }
+        let mut remaining: BTreeSet<String> = members.iter().map(|member| member.id.clone()).collect();
+        while let Some(member) = next_to_restart(&members, &remaining) {
+            let member = member.clone();
+            if member.leader && voters > 1 {
+                self.transfer_leadership(&member)?;
+            }
+            self.restart_node(&member, command)?;
+            members = self.wait_until_healthy()?;
+            remaining.remove(&member.id);
+        }
+        let versions: BTreeSet<&str> = members.iter().map(|member| member.version.as_str()).collect();
+        let versions: Vec<&str> = versions.into_iter().collect();
+        print_line(&format!("all nodes restarted, running {}", versions.join(" and ")))
+    }
+
+    fn transfer_leadership(&self, leader: &Member) -> anyhow::Result<()> {
+        let url = format!("{}/leader?wait", leader.api_addr);
+        let started = Instant::now();
+        let result = self
+            .client
+            .send(&OutgoingRequest::post(&url, None))
+            .and_then(|result| result.error_for_status().map(drop));
+        result.with_context(|| format!("{}: could not transfer leadership", leader.id))?;
+        print_line(&format!(
+            "{}: transferred leadership in {:.1?}",
+            leader.id,
+            started.elapsed()
+        ))
+    }
+
+    /// Runs the restart command, and waits until the node reports a new process start time.
+    fn restart_node(&self, member: &Member, command: &str) -> anyhow::Result<()> {
+        let id = &member.id;
+        let old_start_time = self
+            .fetch_start_time(member)
+            .with_context(|| format!("{id}: could not fetch the node's start time"))?;
+        print_line(&format!("{id}: restarting"))?;
+        let started = Instant::now();
+        let status = Command::new("sh")
+            .args(["-c", command])
+            .env("NODE_ID", id)
+            .env("NODE_HOST", url_host(&member.api_addr))
+            .env("NODE_URL", &member.api_addr)
+            .env("NODE_ADDRESS", &member.addr)
+            .status()
+            .context("could not start sh to run the restart command")?;
+        if !status.success() {
+            bail!("{id}: the command failed ({status}); the remaining nodes were not restarted");
+        }
+        loop {
+            match self.fetch_start_time(member) {
+                Ok(now) if now != old_start_time => break,
+                Err(ClientError::Interrupted) => return Err(ClientError::Interrupted.into()),
+                Err(error) if started.elapsed() > self.timeout => {
+                    bail!(
+                        "{id}: still down {:?} after the restart command was started: {error}; check the node's log",
+                        self.timeout
+                    )
+                }
+                Ok(_) if started.elapsed() > self.timeout => {
+                    bail!("{id}: the command did not restart the node; its start time is still {old_start_time}")
+                }
+                Ok(_) | Err(_) => self.client.sleep(POLL_INTERVAL)?,
+            }
+        }
+        print_line(&format!("{id}: restarted after {:.1?}", started.elapsed()))
+    }
+
+    fn fetch_start_time(&self, member: &Member) -> Result<String, ClientError> {
+        let url = format!("{}/status?key=node.start_time", member.api_addr);
+        let response = self
+            .client
+            .send(&OutgoingRequest::get(&url).with_timeout(RequestTimeout::Short))?
+            .error_for_status()?;
+        response.text()
+    }
+
+    /// Waits until the cluster is healthy enough to restart a node, and returns its members. Prints the reason for
+    /// waiting whenever that reason changes.
+    fn wait_until_healthy(&mut self) -> anyhow::Result<Vec<Member>> {
+        let deadline = Instant::now() + self.timeout;
+        let mut last_problem = String::new();
+        loop {
+            let problem = match self.fetch_members() {
+                Ok(members) => match self.find_restart_blocker(&members) {
+                    None => return Ok(members),
+                    Some(problem) => problem,
+                },
+                Err(error @ (ClientError::Interrupted | ClientError::Unauthorized)) => return Err(error.into()),
+                Err(error) => format!("could not fetch the cluster membership: {error}"),
+            };
+            if Instant::now() > deadline {
+                bail!("{problem}; the remaining nodes were not restarted");
+            }
+            if last_problem != problem {
+                print_line(&format!("waiting: {problem}"))?;
+                last_problem = problem;
+            }
+            self.client.sleep(POLL_INTERVAL)?;
+        }
+    }
+
+    /// Fetches the members from the first node that responds.
+    fn fetch_members(&mut self) -> Result<Vec<Member>, ClientError> {
+        let mut last_error = ClientError::NoHostAvailable;
+        for url in self.urls.clone() {
+            let url = format!("{url}/{MEMBERS_PATH}");
+            let body = self
+                .client
+                .send(&OutgoingRequest::get(&url))
+                .and_then(|response| response.error_for_status()?.text());
+            match body {
+                Ok(body) => {
+                    let members = parse_members(body.as_bytes()).map_err(ClientError::Json)?;
+                    let urls = members.iter().map(|member| member.api_addr.clone());
+                    let urls: Vec<String> = urls.filter(|url| !url.is_empty()).collect();
+                    if !urls.is_empty() {
+                        self.urls = urls;
+                    }
+                    return Ok(members);
+                }
+                Err(error @ (ClientError::Interrupted | ClientError::Unauthorized)) => return Err(error),
+                Err(error) => last_error = error,
+            }
+        }
+        Err(last_error)
+    }
+
+    /// Returns the reason why it is unsafe to restart a node now, if any.
+    fn find_restart_blocker(&self, members: &[Member]) -> Option<String> {
+        if let Some(problem) = members.iter().find_map(member_restart_blocker) {
+            return Some(problem);
+        }
+        if !members.iter().any(|member| member.leader) {
+            return Some("there is no leader".to_owned());
+        }
+        members.iter().find_map(|member| {
+            let url = format!("{}/readyz?sync&timeout=800ms", member.api_addr);
+            match self
+                .client
+                .send(&OutgoingRequest::get(&url).with_timeout(RequestTimeout::Short))
+            {
+                Ok(response) if response.status() == StatusCode::OK => None,
+                Ok(response) => {
+                    let text = response.text().unwrap_or_default();
+                    let last = text.lines().last().unwrap_or_default();
+                    Some(format!(
+                        "{} is not ready: {}",
+                        member.id,
+                        last.trim_start_matches("[+]")
+                    ))
+                }
+                Err(error) => Some(format!("{} is unreachable at {}: {error}", member.id, member.api_addr)),
+            }
+        })
+    }
+}
+
+/// Returns the problem that `/nodes` reports for `member`, if that problem makes it unsafe to restart any other node.
+fn member_restart_blocker(member: &Member) -> Option<String> {
+    let id = &member.id;
+    if !member.reachable {
+        Some(format!(
+            "{id} is unreachable; start it, or remove it from the cluster if it is permanently lost"
+        ))
+    } else if !member.quarantine.is_empty() {
+        Some(format!("{id} is quarantined: {}", member.quarantine))
+    } else if member.catching_up {
+        Some(format!("{id} is still catching up and is not a voter yet"))
+    } else {
+        None
+    }
+}
+
+/// Picks the next node to restart: read replicas first, then followers, and the leader last.
+fn next_to_restart<'m>(members: &'m [Member], remaining: &BTreeSet<String>) -> Option<&'m Member> {
+    let candidates = members.iter().filter(|member| remaining.contains(&member.id));
+    candidates.min_by_key(|member| (member.leader, member.voter))
+}
+
+/// Returns the host in `http://host:port`.
+fn url_host(url: &str) -> &str {
+    let authority = url.split_once("://").map_or(url, |(_, authority)| authority);
+    let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
+    host.trim_matches(['[', ']'])
+}
+
+fn print_line(text: &str) -> anyhow::Result<()> {
+    Ok(writeln!(std::io::stdout(), "{text}")?)
+}
+
+const SETTINGS_FLAGS: &[CliFlag] = &[
+    flag("help", Some('h'), None, "show this help"),
+    HOST_FLAG,
+    PORT_FLAG,
+    ALTERNATIVES_FLAG,
+    USER_FLAG,
+    PASSWORD_FILE_FLAG,
+    SCHEME_FLAG,
+    INSECURE_FLAG,
+    CA_CERT_FLAG,
+    CLIENT_CERT_FLAG,
+    CLIENT_KEY_FLAG,
+];
+
+const SETTINGS_USAGE: &str = "usage: quorlite settings [options]                          show the cluster settings\n       \
+     quorlite settings [options] set foreign_keys=on|off  enforce foreign keys on all nodes\n       \
+     quorlite settings [options] set auto_backups=on|off  enable or disable automatic backups\n       \
+     quorlite settings [options] set changes=on|off       capture row changes (docs/guides/change-data-capture.md)\n";
+
+/// Names of the cluster settings that `quorlite settings` can show and change.
+const SETTING_NAMES: [&str; 3] = ["foreign_keys", "auto_backups", "changes"];
+
+/// The JSON request body for a query that counts the foreign key violations in each table.
+const FOREIGN_KEY_CHECK_QUERY: &str = r#"["SELECT \"table\", count(*) FROM pragma_foreign_key_check GROUP BY 1"]"#;
+
+/// Runs `quorlite settings`, which shows the settings of a running cluster or changes one.
+pub fn run_settings_command(args: &[String]) -> anyhow::Result<ExitCode> {
+    let arguments = CliArgs::parse(SETTINGS_FLAGS, args)?;
+    arguments.reject_duplicates()?;
+    if arguments.is_set("help") {
+        print_line(&format!("{SETTINGS_USAGE}\n{}", format_help(SETTINGS_FLAGS).trim_end()))?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let args: Vec<&str> = arguments.positional.iter().map(String::as_str).collect();
+    let change = match args.as_slice() {
+        [] => None,
+        ["set", assignment] => Some(parse_setting(assignment)?),
+        _ => return Err(Error::Usage(SETTINGS_USAGE.to_owned()).into()),
+    };
+    let endpoints = parse_endpoints(&arguments, std::env::var("RQLITE_HOST").ok().as_deref())?;
+    let client = ApiClient::new(endpoints, options::parse_client_settings(&arguments)?)?;
+    let Some((name, on)) = change else {
+        let current = client
+            .send(&OutgoingRequest::get("quorlite/settings"))?
+            .error_for_status()?
+            .json()?;
+        for name in SETTING_NAMES {
+            print_line(&format!("{name}={}", format_on_off(current[name] == true)))?;
+        }
+        return Ok(ExitCode::SUCCESS);
+    };
+    let upload = Upload::json(json!({ name: on }).to_string());
+    client
+        .send(&OutgoingRequest::post("quorlite/settings", upload))?
+        .error_for_status()?;
+    if name != "foreign_keys" {
+        print_line(&format!("{name}={} is now in effect", format_on_off(on)))?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    print_line(&format!(
+        "{name}={} is now in effect for all new writes",
+        format_on_off(on)
+    ))?;
+    if on {
+        report_foreign_key_violations(&client)?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn format_on_off(on: bool) -> &'static str {
+    if on { "on" } else { "off" }
+}
+
+/// Parses `NAME=on` or `NAME=off`.
+fn parse_setting(assignment: &str) -> Result<(&'static str, bool), Error> {
+    let unknown = || {
+        Error::Usage(format!(
+            "settings: invalid setting {assignment:?}; expected foreign_keys, auto_backups or changes, followed by \
+             =on or =off"
+        ))
+    };
+    let (name, value) = assignment.split_once('=').ok_or_else(unknown)?;
+    let name = SETTING_NAMES
+        .into_iter()
+        .find(|known| *known == name)
+        .ok_or_else(unknown)?;
+    match value {
+        "on" | "true" | "1" => Ok((name, true)),
+        "off" | "false" | "0" => Ok((name, false)),
+        _ => Err(unknown()),
+    }
+}
+
+/// Reports the existing rows that violate foreign keys. Enabling enforcement only affects later writes, so SQLite does
+/// not detect these rows itself.
+fn report_foreign_key_violations(client: &ApiClient) -> anyhow::Result<()> {
+    let response = client
+        .send(&OutgoingRequest::post(
+            "db/query",
+            Upload::json(FOREIGN_KEY_CHECK_QUERY),
+        ))?
+        .error_for_status()?
+        .json()?;
+    let rows = response["results"][0]["values"].as_array().cloned().unwrap_or_default();
+    for row in rows {
+        let (table, count) = (row[0].as_str().unwrap_or_default(), &row[1]);
+        print_line(&format!(
+            "{count} rows in {table} violate foreign keys; PRAGMA foreign_key_check({table}) lists them"
+        ))?;
+    }
+    match &response["results"][0]["error"] {
+        Value::String(error) => bail!("could not check foreign keys: {error}"),
+        _ => Ok(()),
+    }
+}

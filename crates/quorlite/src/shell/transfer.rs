@@ -1,0 +1,287 @@
+//! Commands that copy data between the cluster and files: `.backup`, `.dump`, `.restore`, `.boot`, `.read` and
+//! `.export`.
+
+use std::fs::File;
+use std::io::{self, BufWriter, Read as _, Write as _};
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
+use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StreamedResponse};
+use crate::output::{OutputMode, Renderer, create_file_renderer};
+use crate::results::{self, CellValue, ResultSink, ResultSummary};
+use crate::shell::commands::{parse_path, require_argument, split_first_word, write_atomically};
+use crate::shell::script::{self, LineReader};
+use crate::shell::statement::make_json_body;
+use crate::shell::{InputSource, Session, transaction};
+use crate::sql;
+
+/// The header of a SQLite database file.
+const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
+
+/// Backs up the database to a file.
+pub fn backup_database(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    let path = parse_path(argument, "an output file for the backup")?;
+    download_to_file(session, "db/backup", &path)?;
+    session.print("backup file written successfully")
+}
+
+/// Writes the database, or some tables, to a file as SQL.
+pub fn dump_database(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    let argument = require_argument(argument, "an output file for the SQL text")?;
+    let (file, tables) = split_first_word(argument);
+    let mut path = "db/backup?fmt=sql".to_owned();
+    if !tables.is_empty() {
+        let tables = form_urlencoded::byte_serialize(tables.as_bytes()).collect::<String>();
+        path.push_str(&format!("&tables={tables}"));
+    }
+    download_to_file(session, &path, &file)?;
+    session.print("SQL text file written successfully")
+}
+
+fn download_to_file(session: &Session, path: &str, file: &str) -> Result<(), ClientError> {
+    let response = session
+        .client
+        .send(&OutgoingRequest::get(path).with_timeout(RequestTimeout::None))?
+        .error_for_status()?;
+    let counter = ProgressCounter::new(response.content_length(), ProgressUnit::Bytes);
+    let _progress = ProgressBar::show(&counter);
+    write_atomically(Path::new(file), |temp_path| {
+        write_response_to_file(response, temp_path, &counter)
+    })
+}
+
+fn write_response_to_file(
+    mut response: StreamedResponse<'_>,
+    path: &Path,
+    counter: &ProgressCounter,
+) -> Result<(), ClientError> {
+    let mut file = File::create(path).map_err(ClientError::file(path))?;
+    let mut chunk = vec![0; 256 * 1024];
+    loop {
+        let count = response.read(&mut chunk)?;
+        if count == 0 {
+            return Ok(());
+        }
+        file.write_all(&chunk[..count]).map_err(ClientError::file(path))?;
+        counter.add(count as u64);
+    }
+}
+
+/// Loads a SQLite database or SQL text into the cluster.
+pub fn restore_database(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    let path = parse_path(argument, "an input file to restore from")?;
+    let path = Path::new(&path);
+    let (is_sqlite, length) = inspect_file(path)?;
+    // A SQL dump usually starts with `PRAGMA foreign_keys=OFF`, which would stay in effect on the server connection
+    // that runs the dump. Append a PRAGMA that restores the server's configured setting.
+    let status = session
+        .client
+        .send(&OutgoingRequest::get("status?key=store"))?
+        .error_for_status()?
+        .json()?;
+    let has_foreign_keys = status["db_conf"]["fk_constraints"] == true;
+    let (content_type, suffix) = match (is_sqlite, has_foreign_keys) {
+        (true, _) => ("application/octet-stream", ""),
+        (false, true) => ("text/plain", "\n;PRAGMA foreign_keys=ON;"),
+        (false, false) => ("text/plain", "\n;PRAGMA foreign_keys=OFF;"),
+    };
+    let counter = ProgressCounter::new(Some(length), ProgressUnit::Bytes);
+    let progress = ProgressBar::show(&counter);
+    let request = OutgoingRequest::post("db/load", Upload::file(path, content_type, suffix, &counter))
+        .with_timeout(RequestTimeout::None);
+    let outcome = send_load_request(session, &request);
+    drop(progress);
+    match outcome? {
+        Ok(result) if result.is_null() => {}
+        Ok(result) => {
+            let number = |name: &str| result[name].as_i64().unwrap_or(0);
+            session.print(&format!("last inserted ID: {}", number("last_insert_id")))?;
+            session.print(&format!("rows affected: {}", number("rows_affected")))?;
+        }
+        Err(error) => {
+            session.record_error();
+            return session.print_error(&format!("Error: {error}"));
+        }
+    }
+    session.print("Database restored successfully.")
+}
+
+/// Sends a request to `/db/load`. The inner `Result` contains the last statement's result (JSON null if a SQLite file
+/// was loaded), or the error message of the statement that failed.
+///
+/// # Errors
+///
+/// Fails if there is no response, or if the request as a whole fails.
+pub fn send_load_request(
+    session: &Session,
+    request: &OutgoingRequest<'_>,
+) -> Result<Result<Value, String>, ClientError> {
+    let response = session.client.send(request)?.error_for_status()?.json()?;
+    session.schema.invalidate();
+    if let Some(error) = response["error"].as_str() {
+        return Err(ClientError::Request(error.to_owned()));
+    }
+    let result = &response["results"][0];
+    Ok(match result["error"].as_str() {
+        Some(error) => Err(error.to_owned()),
+        None => Ok(result.clone()),
+    })
+}
+
+/// Replaces the database of a single-node cluster with a SQLite file.
+pub fn boot_node(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    let path = parse_path(argument, "an input file to boot from")?;
+    let path = Path::new(&path);
+    let (is_sqlite, length) = inspect_file(path)?;
+    if !is_sqlite {
+        return Err(ClientError::Usage(format!(
+            "{} is not a valid SQLite file",
+            path.display()
+        )));
+    }
+    session
+        .client
+        .send(&OutgoingRequest::get("status"))?
+        .error_for_status()?;
+    let counter = ProgressCounter::new(Some(length), ProgressUnit::Bytes);
+    let progress = ProgressBar::show(&counter);
+    let upload = Upload::file(path, "application/octet-stream", "", &counter);
+    let outcome = session
+        .client
+        .send(&OutgoingRequest::post("boot", upload).with_timeout(RequestTimeout::None))?
+        .error_for_status();
+    drop(progress);
+    session.schema.invalidate();
+    match outcome {
+        Ok(_) => session.print("Node booted successfully."),
+        Err(ClientError::Status { status, body }) => {
+            let reason = format!("boot failed, status code: {}: {body}", status.as_u16());
+            Err(ClientError::Request(reason))
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Returns whether the file at `path` is a SQLite database, and the file's length in bytes.
+fn inspect_file(path: &Path) -> Result<(bool, u64), ClientError> {
+    let file = File::open(path).map_err(ClientError::file(path))?;
+    let length = file.metadata().map_err(ClientError::file(path))?.len();
+    let mut head = Vec::new();
+    file.take(SQLITE_MAGIC.len() as u64)
+        .read_to_end(&mut head)
+        .map_err(ClientError::file(path))?;
+    Ok((head == SQLITE_MAGIC, length))
+}
+
+/// Runs a script file.
+pub fn run_script_file(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    if session.is_reading_file {
+        return Err(ClientError::Usage(".read cannot be nested".to_owned()));
+    }
+    let path = parse_path(argument, "an input file to read from")?;
+    let lines = LineReader::new(File::open(&path).map_err(ClientError::file(&path))?, &path);
+    session.is_reading_file = true;
+    let outcome = script::run(session, lines);
+    session.is_reading_file = false;
+    if session.source == InputSource::Terminal {
+        transaction::discard_unfinished_transaction(session);
+    }
+    outcome
+}
+
+/// Writes the rows of a table or a query to a file.
+pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    let argument = require_argument(argument, "a file name, followed by a table or a query")?;
+    let (path, what) = split_first_word(argument);
+    let path = path.as_str();
+    let what = require_argument(what.trim().trim_end_matches(';'), "a table or a query to export")?;
+    let is_table = !what.contains(char::is_whitespace);
+    let query = if is_table {
+        format!("SELECT * FROM {}", sql::quote_identifier(what))
+    } else {
+        what.to_owned()
+    };
+    let mode = export_mode_for_path(path, if is_table { what } else { "tab" })?;
+    let mut url = format!("db/query?{}", session.query_parameters());
+    if mode.distinguishes_blobs() {
+        url.push_str("&blob_array");
+    }
+    let request = OutgoingRequest::post(&url, make_json_body(&[&query]))
+        .with_timeout(RequestTimeout::None)
+        .in_transaction(session.transaction.token());
+    let response = session.client.send(&request)?.error_for_status()?;
+    let counter = ProgressCounter::new(None, ProgressUnit::Rows);
+    let progress = ProgressBar::show(&counter);
+    let rows = write_atomically(Path::new(path), |temp_path| {
+        let mut writer = ExportWriter {
+            out: BufWriter::new(File::create(temp_path).map_err(ClientError::file(temp_path))?),
+            renderer: create_file_renderer(&mode),
+            counter: &counter,
+            rows: 0,
+            error: None,
+        };
+        results::parse_response(response, &mut writer)?;
+        writer.out.flush().map_err(ClientError::file(temp_path))?;
+        match writer.error {
+            Some(error) => Err(ClientError::Request(error)),
+            None => Ok(writer.rows),
+        }
+    })?;
+    drop(progress);
+    session.print(&format!("{rows} rows written to {path}"))
+}
+
+/// Selects the output mode from the extension of `path`. `table` is the table name for the INSERT statements in a
+/// `.sql` file.
+fn export_mode_for_path(path: &str, table: &str) -> Result<OutputMode, ClientError> {
+    let extension = Path::new(path)
+        .extension()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .to_lowercase();
+    Ok(match extension.as_str() {
+        "csv" => OutputMode::Csv,
+        "tsv" => OutputMode::Tsv,
+        "json" => OutputMode::Json,
+        "jsonl" | "ndjson" => OutputMode::Jsonl,
+        "sql" => OutputMode::Insert(table.to_owned()),
+        "md" => OutputMode::Markdown,
+        _ => {
+            return Err(ClientError::Usage(format!(
+                "{path}: unsupported file extension; use .csv, .tsv, .json, .jsonl, .md or .sql"
+            )));
+        }
+    })
+}
+
+/// Writes the rows of an export to its file.
+struct ExportWriter<'a> {
+    out: BufWriter<File>,
+    renderer: Box<dyn Renderer>,
+    counter: &'a ProgressCounter,
+    rows: u64,
+    error: Option<String>,
+}
+
+impl ResultSink for ExportWriter<'_> {
+    fn begin_table(&mut self, summary: &ResultSummary) -> io::Result<()> {
+        self.renderer.begin_table(summary, &mut self.out)
+    }
+
+    fn push_row(&mut self, cells: &[CellValue<'_>]) -> io::Result<()> {
+        self.rows += 1;
+        self.counter.add(1);
+        self.renderer.write_row(cells, &mut self.out)
+    }
+
+    fn end_result(&mut self, summary: ResultSummary) -> io::Result<()> {
+        self.error = summary.error;
+        if summary.is_table {
+            self.renderer.end_table(&mut self.out)
+        } else {
+            Ok(())
+        }
+    }
+}

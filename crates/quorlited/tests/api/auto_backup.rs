@@ -1,0 +1,179 @@
+//! Tests automatic backups, and restoring them into new nodes.
+
+use std::path::PathBuf;
+use std::time::Instant;
+
+use backup::testing::{Fault, TestBucket};
+
+use crate::cluster::{TestCluster, assert_same_content};
+use crate::server::{Addresses, TEST_TIMEOUT, TestServer, run_quorlited, temp_data_dir};
+
+/// Writes a backup configuration for `bucket`, and returns its path. `extra_fields` is inserted into the
+/// configuration's JSON object.
+pub fn write_backup_config(temp_dir: &tempfile::TempDir, bucket: &TestBucket, extra_fields: &str) -> PathBuf {
+    let path = temp_dir.path().join("configuration.json");
+    let text = format!(
+        r#"{{"version": 1, "type": "s3", {extra_fields} "sub": {}}}"#,
+        bucket.s3_sub_config("main.sqlite")
+    );
+    std::fs::write(&path, text).unwrap();
+    path
+}
+
+/// Waits until `condition` returns true. Panics with `message` if the test timeout expires first.
+pub async fn wait_until(message: &str, condition: impl Fn() -> bool) {
+    let deadline = Instant::now() + TEST_TIMEOUT;
+    let mut ticker = tokio::time::interval(std::time::Duration::from_millis(10));
+    while !condition() {
+        assert!(Instant::now() < deadline, "{message}");
+        ticker.tick().await;
+    }
+}
+
+#[tokio::test]
+async fn new_leader_retries_an_interrupted_backup_which_can_then_be_restored() {
+    let (temp_dir, _) = temp_data_dir();
+    let bucket = TestBucket::start().await;
+    let path = write_backup_config(&temp_dir, &bucket, r#""interval": "50ms", "no_compress": true,"#);
+    let mut cluster = TestCluster::form_with(&["-auto-backup", path.to_str().unwrap()]).await;
+    bucket.fail_uploads(Some(Fault::Hang), 1);
+    let written = cluster.nodes[1]
+        .post_text(
+            "/db/execute",
+            r#"["CREATE TABLE t AS SELECT randomblob(20000000) AS v"]"#,
+        )
+        .await;
+    assert!(!written.contains("error"), "{written}");
+    wait_until("no backup was started", || bucket.uploads_started() == 1).await;
+    let output = cluster.nodes[0].get("/status?key=auto_backups").await.json();
+    assert!(
+        output["uploaded_bytes"].is_u64() && output["last_index"] == "0",
+        "{output}"
+    );
+    drop(cluster.nodes.remove(0));
+    assert_eq!(bucket.object_names(), Vec::<String>::new());
+    bucket.fail_uploads(None, 0);
+    wait_until("no backup was made", || bucket.object("main.sqlite").is_some()).await;
+
+    let content = cluster.nodes[0].get("/quorlite/hash").await.json()["hash"].clone();
+    assert_same_content(&cluster.nodes).await;
+    let (temp_dir, dir) = temp_data_dir();
+    let path = write_backup_config(&temp_dir, &bucket, "");
+    let args = ["-auto-restore", path.to_str().unwrap()];
+    let node = TestServer::start(&dir, &args).await;
+    assert_eq!(node.get("/quorlite/hash").await.json()["hash"], content);
+    let store = node.get("/debug/vars?key=store").await.json();
+    assert_eq!(store["store"]["num_auto_restores"], 1);
+
+    // A node that already has data does not restore the backup again.
+    assert!(
+        node.post_text("/db/execute", r#"["CREATE TABLE u(v)"]"#)
+            .await
+            .contains("{}")
+    );
+    node.stop().await;
+    let node = TestServer::start(&dir, &args).await;
+    let count = node.post_text("/db/query", r#"["SELECT count(*) FROM u"]"#).await;
+    assert!(count.contains("[[0]]"), "{count}");
+}
+
+#[tokio::test]
+async fn auto_restore_survives_the_loss_of_the_first_leader() {
+    let (temp_dir, dir) = temp_data_dir();
+    let bucket = TestBucket::start().await;
+    let path = write_backup_config(&temp_dir, &bucket, r#""interval": "20ms", "no_compress": true,"#);
+    let node = TestServer::start(&dir, &["-auto-backup", path.to_str().unwrap()]).await;
+    node.post_text(
+        "/db/execute",
+        r#"["CREATE TABLE t AS SELECT randomblob(15000000) AS v"]"#,
+    )
+    .await;
+    wait_until("no backup was made", || bucket.object("main.sqlite").is_some()).await;
+    let content = node.get("/quorlite/hash").await.json()["hash"].clone();
+    node.stop().await;
+
+    let path = write_backup_config(&temp_dir, &bucket, "");
+    let addresses = [Addresses::free(), Addresses::free(), Addresses::free()];
+    let join = addresses.each_ref().map(|addresses| addresses.raft.as_str()).join(",");
+    let args = [
+        "-auto-restore",
+        path.to_str().unwrap(),
+        "-bootstrap-expect",
+        "3",
+        "-join",
+        &join,
+    ];
+    let dirs = [temp_data_dir(), temp_data_dir(), temp_data_dir()];
+    let launch =
+        |(addresses, (_, dir)): (&Addresses, &(tempfile::TempDir, PathBuf))| TestServer::spawn(dir, addresses, &args);
+    let mut nodes: Vec<TestServer> = addresses.iter().zip(&dirs).map(launch).collect();
+    let leader = nodes[0]
+        .wait_for("/status?key=store.leader", |response| {
+            response.json()["addr"].as_str().is_some_and(|addr| !addr.is_empty())
+        })
+        .await;
+    let leader = leader.json()["addr"].clone();
+    nodes.retain(|node| leader != node.raft.as_str());
+    assert_eq!(nodes.len(), 2);
+    for node in &nodes {
+        node.wait_for("/quorlite/hash", |response| {
+            response.status == 200 && response.json()["hash"] == content
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_check_reports_bucket_errors_and_invalid_config_fails_startup() {
+    let (temp_dir, dir) = temp_data_dir();
+    let bucket = TestBucket::start().await;
+    let path = write_backup_config(&temp_dir, &bucket, r#""interval": "1m","#);
+    let path = path.to_str().unwrap();
+    let (code, out, _) = run_quorlited(&["backup", "check", path]);
+    let line = format!(
+        "ok: backups can be written to {}/nightly/main.sqlite, read and removed\n",
+        bucket.url
+    );
+    assert_eq!((code, out), (Some(0), line));
+    assert_eq!(bucket.object_names(), Vec::<String>::new());
+
+    bucket.fail_uploads(Some(Fault::Status(403)), 0);
+    let (code, _, error) = run_quorlited(&["backup", "check", path]);
+    assert!(
+        code == Some(1) && error.contains("access denied") && error.lines().count() == 1,
+        "{error}"
+    );
+
+    write_backup_config(&temp_dir, &bucket, "");
+    let (code, _, error) = run_quorlited(&["backup", "check", path]);
+    assert!(code == Some(1) && error.contains("not found"), "{error}");
+    for flag in ["-auto-backup", "-auto-restore"] {
+        let (code, _, error) = run_quorlited(&[flag, path, dir.to_str().unwrap()]);
+        assert!(code == Some(1) && error.contains("fatal: "), "{error}");
+    }
+    assert_eq!(run_quorlited(&["backup", "check"]).0, Some(2));
+}
+
+#[tokio::test]
+async fn backup_skips_vacuum_when_disk_space_is_low() {
+    let (temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start(&dir, &[]).await;
+    node.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let at = Addresses {
+        http: node.http.clone(),
+        raft: node.raft.clone(),
+    };
+    node.stop().await;
+    let bucket = TestBucket::start().await;
+    let path = write_backup_config(&temp_dir, &bucket, r#""interval": "50ms", "vacuum": true,"#);
+    // Set the watermark to 1.5 times the free space. Writes are then rejected, but the backup can still create files,
+    // because SQLite stops growing files only when free space falls below half of the watermark.
+    let disk = rustix::fs::statvfs(&dir).unwrap();
+    let watermark = (disk.f_bavail * disk.f_frsize / 2 * 3).to_string();
+    let args = ["-auto-backup", path.to_str().unwrap(), "-disk-watermark", &watermark];
+    let node = TestServer::spawn(&dir, &at, &args);
+    node.wait_for_log("not enough disk space to vacuum the backup").await;
+    wait_until("no backup was made", || bucket.object("main.sqlite").is_some()).await;
+    let rejected = node.get("/db/backup?vacuum").await;
+    assert!(rejected.body.contains("retry without `vacuum`"), "{}", rejected.body);
+}

@@ -1,0 +1,215 @@
+//! Tests automatic restore under failures. The backup must never be lost, and a partial restore must never be mistaken
+//! for a complete one.
+
+use std::path::{Path, PathBuf};
+
+use backup::testing::{Object, TestBucket};
+use hyper::Method;
+use serde_json::Value;
+
+use crate::auto_backup::{wait_until, write_backup_config};
+use crate::server::{Addresses, TestServer, temp_data_dir};
+
+/// The backup's object name.
+const BACKUP_NAME: &str = "main.sqlite";
+
+/// The SQLite page size of the backed-up databases.
+const PAGE_BYTES: usize = 4096;
+
+/// A bucket that contains a valid backup.
+struct StoredBackup {
+    bucket: TestBucket,
+    /// The backup's content hash.
+    content: Value,
+}
+
+impl StoredBackup {
+    /// Runs a server to create a backup of at least `bytes` bytes.
+    async fn new(bytes: usize) -> Self {
+        let bucket = TestBucket::start().await;
+        let (temp_dir, dir) = temp_data_dir();
+        let path = write_backup_config(&temp_dir, &bucket, r#""interval": "20ms", "no_compress": true,"#);
+        let node = TestServer::start(&dir, &["-auto-backup", path.to_str().unwrap()]).await;
+        let created = format!(r#"["CREATE TABLE t AS SELECT randomblob({bytes}) AS v"]"#);
+        assert!(
+            !node
+                .post_text("/db/execute?timeout=30s", &created)
+                .await
+                .contains("error")
+        );
+        wait_until("no backup was made", || bucket.object(BACKUP_NAME).is_some()).await;
+        let content = node.get("/quorlite/hash").await.json()["hash"].clone();
+        node.stop().await;
+        Self { bucket, content }
+    }
+
+    fn object(&self) -> Object {
+        self.bucket.object(BACKUP_NAME).unwrap()
+    }
+}
+
+/// Configuration files for a node that restores from and backs up to the same location.
+struct ConfigFiles {
+    _temp_dir: [tempfile::TempDir; 2],
+    restore: String,
+    backup: String,
+}
+
+impl ConfigFiles {
+    fn new(bucket: &TestBucket, restore_fields: &str) -> Self {
+        let temp_dir = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
+        let text = |path: PathBuf| path.to_str().unwrap().to_owned();
+        Self {
+            restore: text(write_backup_config(&temp_dir[0], bucket, restore_fields)),
+            backup: text(write_backup_config(&temp_dir[1], bucket, r#""interval": "20ms","#)),
+            _temp_dir: temp_dir,
+        }
+    }
+
+    fn args(&self) -> [&str; 4] {
+        ["-auto-restore", &self.restore, "-auto-backup", &self.backup]
+    }
+}
+
+async fn wait_for_content_hash(node: &TestServer, content: &Value) {
+    node.wait_for("/quorlite/hash", |response| {
+        response.status == 200 && response.json()["hash"] == *content
+    })
+    .await;
+}
+
+/// Waits until the node with the data directory `dir` has started to load the backup.
+async fn wait_until_loading(dir: &Path) {
+    let databases = dir.join("db");
+    wait_until("no load was started", || {
+        let entries = std::fs::read_dir(&databases).into_iter().flatten().flatten();
+        entries.into_iter().any(|entry| {
+            let is_load = entry.file_name().to_string_lossy().starts_with("load-");
+            is_load && entry.metadata().is_ok_and(|metadata| metadata.len() > 0)
+        })
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn corrupt_backup_is_fatal_and_the_next_start_restores_a_valid_one() {
+    let stored = StoredBackup::new(3_000_000).await;
+    let (valid, mut corrupt) = (stored.object(), stored.object());
+    // Corrupt the backup by overwriting an overflow page's pointer to the next page.
+    corrupt.bytes[300 * PAGE_BYTES..][..4].fill(0xff);
+    stored.bucket.put(BACKUP_NAME, corrupt.clone());
+    let files = ConfigFiles::new(&stored.bucket, r#""continue_on_failure": true,"#);
+    let (_temp_dir, dir) = temp_data_dir();
+    let mut node = TestServer::spawn(&dir, &Addresses::free(), &files.args());
+    assert_eq!(node.wait_for_exit().await.code(), Some(1), "{}", node.log());
+    assert!(node.log().contains("could not restore the backup: "), "{}", node.log());
+    assert!(stored.object() == corrupt);
+
+    stored.bucket.put(BACKUP_NAME, valid);
+    let node = TestServer::start(&dir, &files.args()).await;
+    wait_for_content_hash(&node, &stored.content).await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn interrupted_restore_starts_over() {
+    let stored = StoredBackup::new(15_000_000).await;
+    let files = ConfigFiles::new(&stored.bucket, "");
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::spawn(&dir, &Addresses::free(), &files.args());
+    wait_until_loading(&dir).await;
+    drop(node);
+
+    let node = TestServer::start(&dir, &files.args()).await;
+    wait_for_content_hash(&node, &stored.content).await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn cluster_that_skipped_its_restore_does_not_overwrite_the_backup() {
+    let stored = StoredBackup::new(1_000_000).await;
+    let good = stored.object();
+    let files = ConfigFiles::new(&stored.bucket, r#""continue_on_failure": true,"#);
+    let (_temp_dir, dir) = temp_data_dir();
+    stored.bucket.fail_reads(Some(503));
+    let node = TestServer::start(&dir, &files.args()).await;
+    let written = node.post_text("/db/execute", r#"["CREATE TABLE t AS SELECT 1"]"#).await;
+    assert!(!written.contains("error"), "{written}");
+    stored.bucket.fail_reads(None);
+    node.stop().await;
+
+    // Wait until the uploader has checked for changes several times. If uploads were allowed, the backup would have
+    // been overwritten by then.
+    let node = TestServer::start(&dir, &files.args()).await;
+    node.wait_for("/debug/vars?key=store", |response| {
+        response.json()["store"]["num_provider_checks"].as_u64() > Some(3)
+    })
+    .await;
+    assert!(stored.object() == good);
+    let output = node.get("/status?key=auto_backups.last_error").await.body;
+    assert!(output.contains("quorlite settings set auto_backups=on"), "{output}");
+    let metrics = node.get("/metrics").await.body;
+    assert!(metrics.contains("quorlite_auto_backup_failing 1"), "{metrics}");
+
+    let allowed = node.post("/quorlite/settings", r#"{"auto_backups": true}"#).await;
+    assert_eq!(allowed.status, 200, "{}", allowed.body);
+    wait_until("no backup was made", || stored.object() != good).await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn restore_resumes_when_disk_space_is_freed() {
+    if !crate::resource_exhaustion::can_mount() {
+        return;
+    }
+    let stored = StoredBackup::new(5_000_000).await;
+    let files = ConfigFiles::new(&stored.bucket, "");
+    let temp_dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let disk = temp_dir.path().display();
+    let small = format!("mount -t tmpfs -o size=400m t {disk}; head -c 150000000 /dev/zero >{disk}/ballast");
+    let args = [&files.args()[..], &["-disk-watermark", "300000000"]].concat();
+    let node = TestServer::spawn_in_shell(&small, &["unshare", "-m"], &temp_dir.path().join("data"), &args);
+    node.wait_for_log("could not append backup chunk; retrying").await;
+    let rejected = node.post_text("/db/execute", r#"["CREATE TABLE early(v)"]"#).await;
+    assert!(rejected.contains("being restored"), "{rejected}");
+    assert_eq!(node.get("/readyz").await.status, 503);
+
+    let seen_from_outside = format!("/proc/{}/root{disk}/ballast", node.process_id());
+    std::fs::remove_file(seen_from_outside).unwrap();
+    node.wait_ready().await;
+    wait_for_content_hash(&node, &stored.content).await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn restore_survives_leader_changes_and_a_wiped_node_rejoins_without_the_bucket() {
+    let stored = StoredBackup::new(15_000_000).await;
+    let files = ConfigFiles::new(&stored.bucket, "");
+    let addresses = [Addresses::free(), Addresses::free(), Addresses::free()];
+    let join = addresses.each_ref().map(|addresses| addresses.raft.as_str()).join(",");
+    let args = [&files.args()[..], &["-bootstrap-expect", "3", "-join", &join]].concat();
+    let dirs = [temp_data_dir(), temp_data_dir(), temp_data_dir()];
+    let launch = |position: usize, dir: &Path| TestServer::spawn(dir, &addresses[position], &args);
+    let mut nodes: Vec<TestServer> = (0..3).map(|position| launch(position, &dirs[position].1)).collect();
+    wait_until_loading(&dirs[0].1).await;
+    for _ in 0..3 {
+        let leader = nodes[0]
+            .wait_for("/leader", |response| response.status == 200)
+            .await
+            .json();
+        let leader = nodes.iter().find(|node| leader["addr"] == node.raft.as_str()).unwrap();
+        // Request a leadership transfer. The result is ignored, because this node may no longer be the leader.
+        let json = &[("content-type", "application/json")];
+        leader.send(Method::POST, "/leader?wait=true", json, "").await;
+    }
+    for node in &nodes {
+        wait_for_content_hash(node, &stored.content).await;
+        node.wait_ready().await;
+    }
+
+    drop(nodes.pop());
+    stored.bucket.fail_reads(Some(503));
+    let (_temp_dir, empty) = temp_data_dir();
+    let node = launch(2, &empty);
+    wait_for_content_hash(&node, &stored.content).await;
+}

@@ -1,0 +1,82 @@
+//! Tests that copying or moving a data directory does not lose acknowledged writes.
+
+use std::path::Path;
+use std::process::Command;
+
+use crate::server::{Addresses, TestServer, temp_data_dir};
+
+fn copy_dir(from: &Path, to: &Path) {
+    let status = Command::new("cp").arg("-r").args([from, to]).status();
+    assert!(status.unwrap().success());
+}
+
+#[tokio::test]
+async fn copy_of_a_running_node_is_rejected_and_no_write_is_lost() {
+    let (temp_dir, a_dir) = temp_data_dir();
+    let [b_dir, c_dir, copied] = ["b", "c", "c2"].map(|name| temp_dir.path().join(name));
+    let [a_at, b_at, c_at] = [Addresses::free(), Addresses::free(), Addresses::free()];
+    let join = ["-join", a_at.raft.as_str()];
+    let a = TestServer::spawn(&a_dir, &a_at, &["-node-id", "A"]);
+    a.wait_ready().await;
+    let args = |name: &'static str| [&["-node-id", name], &join[..]].concat();
+    let b = TestServer::spawn(&b_dir, &b_at, &args("B"));
+    b.wait_ready().await;
+    let c = TestServer::spawn(&c_dir, &c_at, &args("C"));
+    c.wait_ready().await;
+    a.post_text("/db/execute", r#"["CREATE TABLE t(x)"]"#).await;
+
+    c.stop().await;
+    copy_dir(&c_dir, &copied);
+    let c = TestServer::spawn(&c_dir, &c_at, &args("C"));
+    c.wait_ready().await;
+    for name in ["C", "D"] {
+        let args = [&args(name)[..], &["-join-attempts", "1"]].concat();
+        let mut duplicate = TestServer::spawn(&copied, &Addresses::free(), &args);
+        assert_eq!(duplicate.wait_for_exit().await.code(), Some(1));
+        assert!(
+            duplicate.log().contains(&c_at.raft),
+            "the log should contain the address of C: {}",
+            duplicate.log()
+        );
+    }
+    let mut duplicate = TestServer::spawn(&copied, &Addresses::free(), &["-node-id", "C"]);
+    assert_eq!(duplicate.wait_for_exit().await.code(), Some(1));
+    assert!(duplicate.log().contains("-join"), "{}", duplicate.log());
+
+    // Simulate another machine that runs the copy under the original node's host name.
+    let args = ["-node-id", "C", "-raft-adv-addr", c_at.raft.as_str()];
+    let mut duplicate = TestServer::spawn(&copied, &Addresses::free(), &args);
+    assert_eq!(duplicate.wait_for_exit().await.code(), Some(1));
+    assert!(
+        duplicate.log().contains("another process is running at"),
+        "{}",
+        duplicate.log()
+    );
+
+    b.stop().await;
+    let written = a.post_text("/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await;
+    assert!(!written.contains("error"), "{written}");
+    a.send_signal("KILL");
+    let b = TestServer::spawn(&b_dir, &b_at, &["-node-id", "B"]);
+    b.wait_ready().await;
+    let rows = b
+        .get("/db/query?level=linearizable&q=SELECT%20count(*)%20FROM%20t")
+        .await;
+    assert!(rows.body.ends_with(r#""values":[[1]]}]}"#), "{}", rows.body);
+}
+
+#[tokio::test]
+async fn single_node_can_change_address_and_accept_joins() {
+    let (temp_dir, dir) = temp_data_dir();
+    let first = TestServer::start(&dir, &[]).await;
+    first.post_text("/db/execute", r#"["CREATE TABLE t(x)"]"#).await;
+    first.stop().await;
+    let moved = TestServer::start(&dir, &[]).await;
+    let joiner = TestServer::start(&temp_dir.path().join("joiner"), &["-join", &moved.raft]).await;
+    let nodes = joiner.get("/nodes").await.json();
+    let mut nodes: Vec<String> = nodes.as_object().unwrap().keys().cloned().collect();
+    nodes.sort();
+    let mut expected = [moved.raft.clone(), joiner.raft.clone()];
+    expected.sort();
+    assert_eq!(nodes, expected, "the old address should be gone");
+}

@@ -1,0 +1,107 @@
+//! Tests how the container image's entry point converts environment variables to flags (docs/operations/docker.md).
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::{Command, Output};
+
+/// Runs the entry point with a fake `quorlited` that prints its arguments, one per line.
+fn run_entrypoint(environment: &[(&str, &str)], args: &[&str]) -> Output {
+    let bin = tempfile::tempdir().unwrap();
+    for (name, text) in [
+        ("quorlited", "printf '%s\\n' \"$@\""),
+        ("hostname", "[ \"$1\" = -f ] && echo db1.lan || echo db1"),
+        ("sleep", "echo \"sleeps $1\""),
+    ] {
+        let path = bin.path().join(name);
+        std::fs::write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
+        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/image/docker-entrypoint.sh");
+    Command::new("/bin/sh")
+        .arg(script)
+        .args(args)
+        .env_clear()
+        .env("PATH", format!("{}:/usr/bin:/bin", bin.path().display()))
+        .envs(environment.iter().copied())
+        .output()
+        .unwrap()
+}
+
+fn run_entrypoint_for_lines(environment: &[(&str, &str)], args: &[&str]) -> Vec<String> {
+    let output = run_entrypoint(environment, args);
+    assert!(output.status.success(), "{output:?}");
+    let text = String::from_utf8(output.stdout).unwrap();
+    text.lines().map(str::to_owned).collect()
+}
+
+const DEFAULT_FLAGS: [&str; 5] = [
+    "-node-id=db1",
+    "-http-addr=0.0.0.0:4001",
+    "-http-adv-addr=db1.lan:4001",
+    "-raft-addr=0.0.0.0:4002",
+    "-raft-adv-addr=db1.lan:4002",
+];
+
+#[test]
+fn flags_come_from_the_environment_and_then_the_arguments() {
+    let data = "/rqlite/file/data";
+    assert_eq!(
+        run_entrypoint_for_lines(&[], &["run"]),
+        [&DEFAULT_FLAGS[..], &[data]].concat()
+    );
+    assert_eq!(
+        run_entrypoint_for_lines(&[], &["-disco-config={\"name\": \"x y\"}", "-fk"]),
+        [&DEFAULT_FLAGS[..], &["-disco-config={\"name\": \"x y\"}", "-fk", data]].concat()
+    );
+    let all = [
+        ("NODE_ID", "a b*"),
+        ("HTTP_ADDR", "h:1"),
+        ("HTTP_ADV_ADDR", "h:2"),
+        ("RAFT_ADDR", "r:1"),
+        ("RAFT_ADV_ADDR", "r:2"),
+        ("DATA_DIR", "/my data"),
+        ("ENABLE_FK", "no"),
+        ("CUSTOM_SQLITE_EXTENSIONS_PATH", "/x.so"),
+    ];
+    let named = "-node-id=a b*|-http-addr=h:1|-http-adv-addr=h:2|-raft-addr=r:1|-raft-adv-addr=r:2|-fk|-extensions-path=/x.so|/my data";
+    assert_eq!(
+        run_entrypoint_for_lines(&all, &["run"]),
+        named.split('|').collect::<Vec<_>>()
+    );
+}
+
+#[test]
+fn non_flag_arguments_are_executed_as_a_command() {
+    assert_eq!(
+        run_entrypoint_for_lines(&[("NODE_ID", "x")], &["echo", "a  b"]),
+        ["a  b"]
+    );
+}
+
+#[test]
+fn kubernetes_pods_delay_startup() {
+    let pod = ("KUBERNETES_SERVICE_HOST", "10.0.0.1");
+    assert_eq!(run_entrypoint_for_lines(&[pod], &["run"])[0], "sleeps 5");
+    assert_eq!(
+        run_entrypoint_for_lines(&[pod, ("START_DELAY", "2")], &["run"])[0],
+        "sleeps 2"
+    );
+}
+
+#[test]
+fn extension_names_from_the_rqlite_image_are_translated() {
+    let args = run_entrypoint_for_lines(&[("SQLITE_EXTENSIONS", "sqlite-vec,misc percentile")], &["run"]);
+    assert_eq!(args[5], "-extensions=vec,regexp,uuid,percentile");
+    let rejected = |environment: &[(&str, &str)], args: &[&str]| {
+        let output = run_entrypoint(environment, args);
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    };
+    let missing = rejected(&[("SQLITE_EXTENSIONS", "misc,icu")], &["run"]);
+    assert!(missing.contains("unknown extension icu"), "{missing}");
+    let both = rejected(
+        &[("CUSTOM_SQLITE_EXTENSIONS_PATH", "/x.so")],
+        &["-extensions-path=/y.so"],
+    );
+    assert!(both.contains("cannot be combined"), "{both}");
+}

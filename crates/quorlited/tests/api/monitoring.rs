@@ -1,0 +1,205 @@
+//! Tests listing and canceling running queries, request limits, the slow query log and metrics.
+
+use hyper::Method;
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
+
+use crate::server::{TestResponse, TestServer, temp_data_dir};
+
+/// A query that runs until it is canceled, without returning a row.
+const ENDLESS_QUERY: &str =
+    r#"["WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT count(*) AS endless FROM c"]"#;
+
+/// A query that returns rows forever.
+const ENDLESS_ROWS_QUERY: &str =
+    r#"["WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT hex(zeroblob(1000)) AS endless FROM c"]"#;
+
+const NO_RUNNING_QUERIES: &str = r#"{"queries":[]}"#;
+
+/// Sends a query without reading the response.
+async fn start_query(server: &TestServer, body: &str) -> TcpStream {
+    let mut socket = TcpStream::connect(&server.http).await.unwrap();
+    let length = body.len();
+    let request = format!("POST /db/query HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}\r\n\r\n{body}");
+    socket.write_all(request.as_bytes()).await.unwrap();
+    socket
+}
+
+async fn wait_until_query_is_listed(server: &TestServer) -> TestResponse {
+    server
+        .wait_for("/quorlite/queries", |response| response.body.contains("endless"))
+        .await
+}
+
+async fn wait_until_no_query_is_running(server: &TestServer) {
+    server
+        .wait_for("/quorlite/queries", |response| response.body == NO_RUNNING_QUERIES)
+        .await;
+}
+
+#[tokio::test]
+async fn running_query_is_listed_and_can_be_canceled() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-node-id", "n1"]).await;
+    assert_eq!(server.get("/quorlite/queries").await.body, NO_RUNNING_QUERIES);
+    let cancel = async {
+        let listed = wait_until_query_is_listed(&server).await.json();
+        let query = &listed["queries"][0];
+        assert!(query["age"].as_f64().unwrap() > 0.0);
+        assert!(query["client"].as_str().unwrap().starts_with("127.0.0.1:"));
+        assert!(query["sql"].as_str().unwrap().starts_with("WITH RECURSIVE"));
+        let target = format!("/quorlite/queries?id={}", query["id"]);
+        assert_eq!(server.send(Method::DELETE, &target, &[], "").await.status, 200);
+        wait_until_no_query_is_running(&server).await;
+        let again = server.send(Method::DELETE, &target, &[], "").await;
+        assert_eq!(again.status, 404, "{}", again.body);
+    };
+    let (response, ()) = tokio::join!(server.post("/db/query", ENDLESS_QUERY), cancel);
+    assert_eq!(
+        response.body,
+        r#"{"results":[],"error":"query was canceled by an operator"}"#
+    );
+    let wrong = server.send(Method::DELETE, "/quorlite/queries", &[], "").await;
+    assert_eq!(
+        (wrong.status, wrong.body.as_str()),
+        (400, "id is not a valid integer\n")
+    );
+}
+
+#[tokio::test]
+async fn client_disconnect_cancels_its_query() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-node-id", "n1"]).await;
+    for body in [ENDLESS_QUERY, ENDLESS_ROWS_QUERY] {
+        let socket = start_query(&server, body).await;
+        wait_until_query_is_listed(&server).await;
+        drop(socket);
+        wait_until_no_query_is_running(&server).await;
+    }
+}
+
+#[tokio::test]
+async fn stalled_client_is_disconnected() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-node-id", "n1", "-http-stall-timeout", "300ms"]).await;
+    let socket = start_query(&server, ENDLESS_ROWS_QUERY).await;
+    wait_until_query_is_listed(&server).await;
+    wait_until_no_query_is_running(&server).await;
+    drop(socket);
+}
+
+#[tokio::test]
+async fn exceeding_the_body_result_or_read_limit_returns_an_error() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let args = [
+        "-node-id",
+        "n1",
+        "-http-max-body",
+        "200",
+        "-http-max-result",
+        "100000",
+        "-http-max-reads",
+        "1",
+    ];
+    let server = TestServer::start(&dir, &args).await;
+    let long = format!("[\"{}\"]", "x".repeat(300));
+    let response = server.post("/db/execute", &long).await;
+    assert_eq!(
+        (response.status, response.body.as_str()),
+        (413, "request body is longer than 200 bytes\n")
+    );
+    let socket = start_query(&server, ENDLESS_QUERY).await;
+    wait_until_query_is_listed(&server).await;
+    let response = server.post("/db/query", ENDLESS_QUERY).await;
+    assert_eq!(
+        (response.status, response.body.as_str()),
+        (503, "too many reads in progress\n")
+    );
+    assert_eq!(response.header("retry-after"), Some("1"));
+    drop(socket);
+    wait_until_no_query_is_running(&server).await;
+    let response = server.post("/db/query", r#"["SELECT hex(zeroblob(100000))"]"#).await;
+    assert_eq!(
+        response.body,
+        r#"{"results":[],"error":"result exceeds the limit of 100000 bytes"}"#
+    );
+    // Wait for the previous read's thread to finish, because only one read is allowed at a time.
+    wait_until_no_query_is_running(&server).await;
+    assert_eq!(server.post("/db/query", r#"["SELECT 1"]"#).await.status, 200);
+}
+
+#[tokio::test]
+async fn slow_query_is_logged_with_its_plan() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let mut server = TestServer::start(&dir, &["-node-id", "n1", "-slow-query-threshold", "1ns"]).await;
+    server.post_text("/db/execute", r#"["CREATE TABLE slow (a)"]"#).await;
+    server
+        .post_text("/db/query", r#"[["SELECT a FROM slow WHERE a = ?", "secret"]]"#)
+        .await;
+    server
+        .post_text("/db/execute", r#"[["INSERT INTO slow VALUES(?)", "secret"]]"#)
+        .await;
+    server
+        .post_text("/db/query", r#"["SELECT count(*) FROM slow; SELECT a FROM slow"]"#)
+        .await;
+    server.send_signal("TERM");
+    assert!(server.wait_for_exit().await.success());
+    let log = server.log();
+    for part in [
+        "slow query",
+        "SELECT a FROM slow WHERE a = ?",
+        "SCAN slow",
+        "INSERT INTO slow VALUES(?)",
+        "SELECT count(*) FROM slow; SELECT a FROM slow",
+    ] {
+        assert!(log.contains(part), "{part}: {log}");
+    }
+    assert!(!log.contains("secret"), "{log}");
+}
+
+#[tokio::test]
+async fn metrics_use_the_prometheus_format() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-node-id", "n1"]).await;
+    server.post_text("/db/execute", r#"["CREATE TABLE m (a)"]"#).await;
+    server.post_text("/db/query", r#"["SELECT a FROM m"]"#).await;
+    // The election is counted shortly after the node becomes the leader.
+    let won = |response: &TestResponse| response.body.contains("\nquorlite_raft_elections_won_total 1\n");
+    let response = server.wait_for("/metrics", won).await;
+    assert_eq!(
+        response.header("content-type"),
+        Some("text/plain; version=0.0.4; charset=utf-8")
+    );
+    for stage in ["parse", "queue", "flush", "replicate", "apply", "reply"] {
+        let name = format!("quorlite_write_stage_duration_seconds_count{{stage=\"{stage}\"}} ");
+        let line = response.body.lines().find(|line| line.starts_with(&name));
+        let count: u64 = line
+            .unwrap_or_else(|| panic!("{name}"))
+            .split(' ')
+            .next_back()
+            .unwrap()
+            .parse()
+            .unwrap();
+        assert!(count > 0 || stage == "replicate", "{stage} was never measured");
+    }
+    for line in [
+        "quorlite_raft_is_leader 1",
+        "quorlite_reads_total{level=\"weak\"} 1",
+        "quorlite_request_duration_seconds_count{operation=\"execute\"} 1",
+        "quorlite_http_events_total{event=\"executions\"} 1",
+    ] {
+        assert!(
+            response.body.lines().any(|found| found == line),
+            "{line}:\n{}",
+            response.body
+        );
+    }
+    // Every sample must follow the TYPE line of its family.
+    let mut family = "";
+    for line in response.body.lines() {
+        match line.strip_prefix("# TYPE ") {
+            Some(announced) => family = announced.split(' ').next().unwrap(),
+            None => assert!(line.starts_with('#') || line.starts_with(family), "{line} in {family}"),
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Tests that WebSockets are subject to the same limits and permissions as other connections.
+
+use futures_util::{SinkExt, StreamExt};
+use serde_json::{Value, json};
+use tokio::net::TcpStream;
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::{WebSocketStream, client_async};
+
+use crate::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::users::run_subcommand;
+
+type Socket = WebSocketStream<TcpStream>;
+
+async fn connect_websocket(server: &TestServer) -> Option<Socket> {
+    let socket = TcpStream::connect(&server.http).await.unwrap();
+    let connected = client_async(format!("ws://{}/", server.http), socket).await;
+    connected.ok().map(|(socket, _)| socket)
+}
+
+/// Sends a message and returns the response, or `None` if the server closes the socket.
+async fn send_and_receive(socket: &mut Socket, message: &Value) -> Option<Value> {
+    socket.send(Message::text(message.to_string())).await.ok()?;
+    let response = socket.next().await?.ok()?;
+    serde_json::from_str(response.to_text().ok()?).ok()
+}
+
+/// Opens a WebSocket, authenticates with `token`, and opens libSQL stream 1.
+async fn open_authenticated_stream(server: &TestServer, token: Option<&str>) -> Socket {
+    let mut socket = connect_websocket(server).await.unwrap();
+    let hello = send_and_receive(&mut socket, &json!({"type": "hello", "jwt": token})).await;
+    assert_eq!(hello.unwrap()["type"], "hello_ok");
+    let open = json!({"type": "request", "request_id": 0, "request": {"type": "open_stream", "stream_id": 1}});
+    send_and_receive(&mut socket, &open).await.unwrap();
+    socket
+}
+
+fn make_execute_message(sql: &str) -> Value {
+    json!({"type": "request", "request_id": 1, "request": {"type": "execute", "stream_id": 1, "stmt": {"sql": sql}}})
+}
+
+#[tokio::test]
+async fn unauthenticated_sockets_are_limited_and_time_out() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start_in_shell("ulimit -n 256", &[], &dir, &[]).await;
+    let mut authenticated = open_authenticated_stream(&server, None).await;
+    let long = json!({"type": "hello", "jwt": "x".repeat(100_000)});
+    assert_eq!(
+        send_and_receive(&mut connect_websocket(&server).await.unwrap(), &long).await,
+        None
+    );
+    let mut silent = Vec::new();
+    while let Some(socket) = tokio::time::timeout(TEST_TIMEOUT, connect_websocket(&server))
+        .await
+        .unwrap()
+    {
+        silent.push(socket);
+    }
+    assert!(!server.log().contains("Too many open files"), "{}", server.log());
+    for mut socket in silent {
+        let next = tokio::time::timeout(TEST_TIMEOUT, socket.next()).await.unwrap();
+        assert!(
+            !matches!(next, Some(Ok(Message::Text(_) | Message::Ping(_)))),
+            "{next:?}"
+        );
+    }
+    // A value larger than one frame, in both directions.
+    let text = "é".repeat(200_000);
+    let response = send_and_receive(
+        &mut authenticated,
+        &make_execute_message(&format!("SELECT '{text}' AS a")),
+    )
+    .await
+    .unwrap();
+    assert_eq!(response["response"]["result"]["rows"][0][0]["value"], text);
+}
+
+#[tokio::test]
+async fn revoked_token_is_rejected_on_an_open_socket() {
+    let (temp_dir, dir) = temp_data_dir();
+    let file = temp_dir.path().join("users.json");
+    let created = run_subcommand("token", "");
+    let field = |name| created.lines().find_map(|line| line.strip_prefix(name)).unwrap().trim();
+    let token = field("token ");
+    let users = json!([{"username": "app", "token_hash": field("token_hash "), "perms": ["all"]}, {"username": "*", "perms": ["ready", "status"]}]);
+    std::fs::write(&file, users.to_string()).unwrap();
+    let server = TestServer::start(&dir, &["-auth", file.to_str().unwrap()]).await;
+    let mut socket = open_authenticated_stream(&server, Some(token)).await;
+    let create = make_execute_message("CREATE TABLE IF NOT EXISTS t(a)");
+    assert_eq!(
+        send_and_receive(&mut socket, &create).await.unwrap()["type"],
+        "response_ok"
+    );
+    std::fs::write(&file, r#"[{"username": "*", "perms": ["ready"]}]"#).unwrap();
+    server.wait_for("/status", |response| response.status == 401).await;
+    assert_eq!(
+        send_and_receive(&mut socket, &create).await.unwrap()["error"]["code"],
+        "AUTH_JWT_INVALID"
+    );
+}

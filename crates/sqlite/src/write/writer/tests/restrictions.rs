@@ -1,0 +1,605 @@
+//! Tests the restrictions and resource limits on writes.
+
+use command::request::RequestKind;
+
+use super::{Fixture, format_reply, make_write_request};
+use crate::error::Error;
+use crate::extensions::{Extensions, Library, LocalExtension};
+use crate::open::{DatabaseOptions, SqlLimits};
+use crate::write::writer::DatabaseWriter;
+
+#[test]
+fn system_tables_are_inaccessible() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a)");
+    for sql in [
+        "UPDATE sqlite_quorlite SET idx=7",
+        "DELETE FROM sqlite_quorlite_keys",
+        "INSERT INTO SQLITE_QUORLITE_KEYS VALUES(1,2,3,4)",
+        "INSERT INTO t SELECT idx FROM sqlite_quorlite",
+        "CREATE VIEW v AS SELECT 1; INSERT INTO t SELECT count(*) FROM main.sqlite_quorlite",
+        "ALTER TABLE sqlite_quorlite RENAME TO x",
+        "CREATE INDEX i ON sqlite_quorlite(idx)",
+        "CREATE TRIGGER g AFTER UPDATE ON sqlite_quorlite BEGIN SELECT 1; END",
+        "CREATE TABLE sqlite_quorlite_2(a)",
+        "PRAGMA writable_schema=ON",
+        "DELETE FROM sqlite_schema WHERE name='sqlite_quorlite'",
+        // Identical to an internal statement that is already in the cache.
+        "SELECT reply FROM sqlite_quorlite_replies WHERE idx=?1",
+    ] {
+        db.writer.find_reply(1).unwrap();
+        assert!(db.execute(sql).starts_with('!'), "{sql}");
+    }
+    assert_eq!(db.execute("INSERT INTO t VALUES(1)"), "1/1");
+}
+
+/// Access to the `quorlite run` tables is granted by the request's `application_tables` flag. The flag is part of the
+/// log entry, so all replicas make the same decision.
+#[test]
+fn quorlite_run_tables_require_the_application_tables_flag() {
+    let mut db = Fixture::new();
+    let execute_with_flag = |db: &mut Fixture, sql: &str| {
+        let mut write = make_write_request(RequestKind::Execute, false, &[sql]);
+        write.application_tables = true;
+        format_reply(&db.apply(&write))
+    };
+    execute_with_flag(&mut db, "CREATE TABLE quorlite_run_log(k INTEGER PRIMARY KEY, body)");
+    assert_eq!(
+        execute_with_flag(&mut db, "INSERT INTO quorlite_run_log VALUES(1, 'a')"),
+        "1/1"
+    );
+    db.execute("CREATE TABLE t(a)");
+    db.execute("CREATE TABLE trap(a)");
+    // A view or trigger is not checked until a statement uses it.
+    db.execute("CREATE VIEW v AS SELECT body FROM quorlite_run_log");
+    db.execute("CREATE TRIGGER g AFTER INSERT ON trap BEGIN DELETE FROM quorlite_run_log; END");
+    for sql in [
+        // Identical to an earlier request that had the flag, so the statement could be in the cache.
+        "INSERT INTO quorlite_run_log VALUES(1, 'a')",
+        "DELETE FROM \"QUORLITE_run_log\"",
+        "INSERT INTO t SELECT count(*) FROM quorlite_run_log",
+        "INSERT INTO t SELECT body FROM v",
+        "INSERT INTO trap VALUES(1)",
+        "DROP TABLE quorlite_run_log",
+        "ALTER TABLE quorlite_run_log RENAME TO x",
+        "CREATE INDEX i ON quorlite_run_log(body)",
+        "CREATE TRIGGER h AFTER INSERT ON quorlite_run_log BEGIN SELECT 1; END",
+        "CREATE TABLE quorlite_run_mine(a)",
+    ] {
+        let result = db.execute(sql);
+        assert!(
+            result.starts_with("!tables named quorlite_run_… store"),
+            "{sql}: {result}"
+        );
+    }
+    let foreign_key_result = db.execute("CREATE TABLE x(a REFERENCES quorlite_run_log)");
+    assert!(
+        foreign_key_result.starts_with("!foreign key refers to"),
+        "{foreign_key_result}"
+    );
+    // Only table names are protected, not string literals that contain them.
+    assert_eq!(db.execute("INSERT INTO t VALUES('quorlite_run_log')"), "1/1");
+    assert_eq!(db.execute("ANALYZE"), "1/1");
+    db.execute("VACUUM");
+    assert_eq!(execute_with_flag(&mut db, "DELETE FROM quorlite_run_log"), "1/1");
+}
+
+#[test]
+fn foreign_key_to_a_system_table_is_rejected() {
+    for foreign_keys in [false, true] {
+        let mut db = Fixture::with_options(DatabaseOptions {
+            foreign_keys,
+            ..DatabaseOptions::default()
+        });
+        let rejected = "!foreign key refers to sqlite_quorlite or quorlite_run_…, which are reserved for Quorlite";
+        assert_eq!(db.execute("CREATE TABLE x(a REFERENCES sqlite_quorlite)"), rejected);
+        assert_eq!(
+            db.execute("CREATE TABLE x(a, FOREIGN KEY(a) REFERENCES \"SQLITE_Quorlite\"(idx))"),
+            rejected
+        );
+        db.execute("CREATE TABLE y(a)");
+        assert_eq!(
+            db.execute("ALTER TABLE y ADD COLUMN b REFERENCES sqlite_quorlite_keys(idx)"),
+            rejected
+        );
+        assert_eq!(
+            db.request("SELECT count(*) FROM sqlite_schema WHERE name='x'"),
+            "[count(*): 0]"
+        );
+        assert_eq!(db.execute("INSERT INTO y VALUES(1)"), "1/1");
+    }
+}
+
+#[test]
+fn connection_local_and_external_operations_are_rejected() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a)");
+    for sql in [
+        "ATTACH '/tmp/x' AS x",
+        "ATTACH '' AS x",
+        "DETACH main",
+        "ATTACH 'a'||'b' AS x",
+    ] {
+        assert!(db.execute(sql).starts_with("!ATTACH"), "{sql}");
+    }
+    for sql in [
+        "CREATE TEMP TABLE x(a)",
+        "CREATE TABLE temp.x(a)",
+        "CREATE TEMP VIEW v AS SELECT 1",
+    ] {
+        let reply = db.execute(sql);
+        assert!(reply.starts_with("!TEMP objects"), "{sql}: {reply}");
+    }
+    for sql in ["SELECT load_extension('x')", "SELECT fts3_tokenizer('x')"] {
+        assert!(db.execute(sql).starts_with("!not authorized"), "{sql}");
+    }
+    for sql in [
+        "PRAGMA journal_mode=DELETE",
+        "PRAGMA main.wal_checkpoint(TRUNCATE)",
+        "PRAGMA synchronous(0)",
+    ] {
+        assert_eq!(db.execute(sql), "!disallowed pragma", "{sql}");
+    }
+    assert!(db.execute("INSERT INTO t SELECT count(*) FROM dbstat").starts_with('!'));
+    assert!(
+        db.execute("INSERT INTO t SELECT page_count FROM pragma_page_count")
+            .starts_with('!')
+    );
+    assert_eq!(
+        db.execute("INSERT INTO t SELECT name FROM pragma_table_info('t')"),
+        "1/1"
+    );
+}
+
+#[test]
+fn maximum_rowid_is_rejected() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a INTEGER PRIMARY KEY, b)");
+    db.execute("INSERT INTO t VALUES(1, 1)");
+    let rejected = "!rowid 9223372036854775807 is not allowed, because SQLite would pick subsequent rowids at random";
+    assert_eq!(db.execute("INSERT INTO t VALUES(9223372036854775807, 2)"), rejected);
+    assert_eq!(db.execute("UPDATE t SET a=9223372036854775807"), rejected);
+    assert_eq!(db.request("SELECT a FROM t"), "[a: 1]");
+}
+
+const INFINITE_CTE: &str = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c)";
+const STEP_LIMIT_ERROR: &str = "!statement stopped: it exceeded the limit on virtual machine steps for a write; increase db_timeout to raise the limit";
+
+fn database_with_step_limit(steps_max: u64) -> Fixture {
+    Fixture::with_limits(SqlLimits {
+        steps_max,
+        ..SqlLimits::default()
+    })
+}
+
+#[test]
+fn infinite_statement_is_stopped() {
+    let mut db = database_with_step_limit(1_000_000);
+    db.execute("CREATE TABLE t(a)");
+    for endless in [
+        format!("INSERT INTO t {INFINITE_CTE} SELECT x FROM c"),
+        format!("CREATE TABLE u AS {INFINITE_CTE} SELECT x FROM c"),
+    ] {
+        assert_eq!(db.execute(&endless), STEP_LIMIT_ERROR);
+    }
+    assert_eq!(
+        db.request(&format!("{INFINITE_CTE} SELECT count(*) FROM c")),
+        STEP_LIMIT_ERROR
+    );
+    assert_eq!(db.request("SELECT count(*) FROM t"), "[count(*): 0]");
+    assert_eq!(db.execute("INSERT INTO t VALUES(1)"), "1/1");
+    assert_eq!(db.execute("CREATE TABLE u(a)"), "1/1");
+}
+
+#[test]
+fn request_can_override_the_step_budget() {
+    let mut db = database_with_step_limit(100_000);
+    db.execute("CREATE TABLE t(a)");
+    let mut some = make_write_request(
+        RequestKind::Execute,
+        false,
+        &[&format!("INSERT INTO t {INFINITE_CTE} SELECT x FROM c LIMIT 20000")],
+    );
+    assert_eq!(format_reply(&db.apply(&some)), STEP_LIMIT_ERROR);
+    some.steps_max = 1_000_000;
+    assert_eq!(format_reply(&db.apply(&some)), "20000/20000");
+    some.steps_max = 50_000;
+    assert_eq!(format_reply(&db.apply(&some)), "!execute timeout");
+    assert_eq!(db.request("SELECT count(*) FROM t"), "[count(*): 20000]");
+}
+
+#[test]
+fn byte_budget_is_enforced() {
+    let mut db = Fixture::with_limits(SqlLimits {
+        steps_max: 1_000_000,
+        stored_bytes_max: 20_000_000,
+        ..SqlLimits::default()
+    });
+    let byte_limit_error = "!statement stopped: it stored more bytes than the limit for a write; split it into smaller writes, \
+                    or increase db_timeout";
+    db.execute("CREATE TABLE t(a INTEGER PRIMARY KEY, b)");
+    db.execute("CREATE TABLE w(a PRIMARY KEY, b) WITHOUT ROWID");
+    for table in ["t", "w"] {
+        let insert =
+            |rows: u32| format!("INSERT INTO {table} {INFINITE_CTE} SELECT x, randomblob(1000000) FROM c LIMIT {rows}");
+        assert_eq!(db.execute(&insert(1_000_000)), byte_limit_error);
+        assert_eq!(db.execute(&insert(21)), byte_limit_error);
+        assert_eq!(db.request(&format!("SELECT count(*) FROM {table}")), "[count(*): 0]");
+        assert!(db.execute(&insert(19)).ends_with("/19"));
+        // Bytes that replace existing bytes do not count.
+        for _ in 0..2 {
+            assert!(
+                db.execute(&format!("UPDATE {table} SET b=randomblob(1000000)"))
+                    .ends_with("/19")
+            );
+        }
+        assert_eq!(
+            db.execute(&format!("UPDATE {table} SET b=randomblob(3000000)")),
+            byte_limit_error
+        );
+    }
+    let mut more = make_write_request(
+        RequestKind::Execute,
+        false,
+        &[&format!(
+            "INSERT INTO t {INFINITE_CTE} SELECT x+100, randomblob(1000000) FROM c LIMIT 25"
+        )],
+    );
+    more.steps_max = 3_000_000;
+    assert!(format_reply(&db.apply(&more)).ends_with("/25"));
+}
+
+#[test]
+fn full_text_tables_have_a_smaller_byte_budget() {
+    let mut db = Fixture::with_limits(SqlLimits {
+        steps_max: 1_000_000,
+        stored_bytes_max: 64_000_000,
+        ..SqlLimits::default()
+    });
+    for (table, module) in [("f4", "fts4(x)"), ("f5", "fts5(x)"), ("bare", "fts5(x, content='')")] {
+        db.execute(&format!("CREATE VIRTUAL TABLE {table} USING {module}"));
+        // Use distinct words, because the index stores each word only once.
+        let insert = |rows: u32| {
+            format!(
+                "INSERT INTO {table}(x) {INFINITE_CTE} SELECT replace(hex(randomblob(50000)), '0', ' ') FROM c LIMIT {rows}"
+            )
+        };
+        let endless = db.execute(&insert(1_000_000));
+        assert!(
+            endless.starts_with("!statement stopped: it stored more bytes"),
+            "{table}: {endless}"
+        );
+        assert!(db.execute(&insert(10)).ends_with("/10"), "{table}");
+        assert_eq!(
+            db.request(&format!("SELECT count(*) FROM {table}_docsize")),
+            "[count(*): 10]"
+        );
+    }
+}
+
+#[test]
+fn large_values_do_not_reduce_the_step_budget() {
+    let mut db = database_with_step_limit(1_000_000);
+    db.execute("CREATE TABLE t(a, n)");
+    let first =
+        format!("INSERT INTO t {INFINITE_CTE} SELECT zeroblob(1 + 2000000 * (x=1)), random() FROM c LIMIT 20000");
+    assert_eq!(db.execute(&first), "20000/20000");
+    assert_eq!(db.execute("UPDATE t SET n=n || 'x'"), "20000/20000");
+    assert_eq!(
+        db.execute("INSERT INTO t VALUES(zeroblob(100000000), 1)"),
+        "!string or blob too big"
+    );
+}
+
+#[test]
+fn schema_changes_have_no_step_budget() {
+    let mut db = database_with_step_limit(30_000);
+    db.execute("CREATE TABLE t(a, b, c)");
+    for _ in 0..5 {
+        let some = format!("INSERT INTO t {INFINITE_CTE} SELECT x, random(), 'some text' FROM c LIMIT 1500");
+        assert!(db.execute(&some).ends_with("/1500"));
+    }
+    db.execute("INSERT INTO t VALUES(1, 2, zeroblob(2000000))");
+    assert_eq!(db.execute("UPDATE t SET a=a+1"), STEP_LIMIT_ERROR);
+    for change in [
+        "ALTER TABLE t DROP COLUMN a",
+        "CREATE INDEX i ON t(b)",
+        "REINDEX",
+        "ANALYZE",
+        "ALTER TABLE t ADD COLUMN d CHECK(d IS NULL)",
+        "DROP TABLE t",
+    ] {
+        let result = db.execute(change);
+        assert!(!result.starts_with('!'), "{change}: {result}");
+    }
+}
+
+#[test]
+fn changes_to_a_large_schema_are_limited_per_request() {
+    let mut db = Fixture::with_limits(SqlLimits {
+        schema_bytes_max: 20_000,
+        ..SqlLimits::default()
+    });
+    let columns: Vec<String> = (0..1000).map(|number| format!("c{number}")).collect();
+    db.execute(&format!("CREATE TABLE large({})", columns.join(",")));
+    let changes: Vec<String> = (0..9).map(|number| format!("CREATE TABLE t{number}(a)")).collect();
+    let changes: Vec<&str> = changes.iter().map(String::as_str).collect();
+    let rejected = format_reply(&db.apply(&make_write_request(RequestKind::Execute, true, &changes)));
+    assert!(rejected.contains("too many changes to a large schema"), "{rejected}");
+    assert_eq!(
+        db.request("SELECT count(*) FROM sqlite_schema WHERE name LIKE 't_'"),
+        "[count(*): 0]"
+    );
+    for change in changes {
+        assert!(!db.execute(change).starts_with('!'), "{change}");
+    }
+}
+
+#[test]
+fn schema_size_is_limited() {
+    let mut db = Fixture::with_limits(SqlLimits::default());
+    db.execute("CREATE TABLE t(a)");
+    let wide = |name: &str| format!("CREATE VIEW {name} AS SELECT a IN (1{}) FROM t", ",a".repeat(260_000));
+    let long = format!("CREATE TABLE long(a DEFAULT '{}')", "x".repeat(32 << 20));
+    assert!(!db.execute(&wide("first")).starts_with('!'));
+    for rejected in [wide("second"), long] {
+        let result = db.execute(&rejected);
+        assert!(result.contains("schema is too large"), "{result}");
+    }
+    let names = "SELECT count(*) FROM sqlite_schema WHERE name IN ('second', 'long')";
+    assert_eq!(db.request(names), "[count(*): 0]");
+    db.execute("DROP VIEW first");
+    assert!(!db.execute(&wide("second")).starts_with('!'));
+}
+
+#[test]
+fn schema_exceeding_node_memory_is_a_retryable_failure() {
+    let mut db = Fixture::with_limits(SqlLimits {
+        entry_memory_max: 60 << 20,
+        ..SqlLimits::default()
+    });
+    // Each index includes every primary key column, for a total of 13 MB.
+    let columns: Vec<String> = (0..1000).map(|number| format!("c{number}")).collect();
+    let (unique, key) = (columns.join(" UNIQUE,"), columns.join(","));
+    let table = |name: &str| format!("CREATE TABLE {name}({unique} UNIQUE, PRIMARY KEY({key})) WITHOUT ROWID");
+    assert!(!db.execute(&table("first")).starts_with('!'));
+    let second = make_write_request(RequestKind::Execute, false, &[&table("second")]);
+    db.writer.begin().unwrap();
+    let Err(error) = db
+        .writer
+        .run(&second, crate::SavepointPolicy::Always, crate::RetryState::default())
+    else {
+        panic!("the second table was created");
+    };
+    assert!(
+        error.is_retryable() && error.to_string().contains("the new schema needs"),
+        "{error}"
+    );
+    db.writer.rollback().unwrap();
+    assert!(!db.execute("CREATE TABLE small(a)").starts_with('!'));
+}
+
+#[test]
+fn virtual_table_writes_have_no_step_budget() {
+    let mut db = database_with_step_limit(30_000);
+    db.execute("CREATE VIRTUAL TABLE f USING fts5(a)");
+    db.execute("CREATE VIRTUAL TABLE r USING rtree(id, x0, x1)");
+    db.execute("CREATE TABLE t(a)");
+    db.execute("CREATE TABLE plain(a)");
+    db.execute("CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO f VALUES(new.a); END");
+    let some = format!("{INFINITE_CTE} SELECT x FROM c LIMIT 5000");
+    for sql in [
+        format!("INSERT INTO f {some}"),
+        format!("INSERT INTO t {some}"),
+        format!("INSERT INTO r SELECT x, 1, 2 FROM ({some})"),
+        "INSERT INTO plain SELECT a FROM f LIMIT 5000".to_owned(),
+    ] {
+        let result = db.execute(&sql);
+        assert!(result.ends_with("/5000"), "{sql}: {result}");
+    }
+    assert_eq!(db.execute(&format!("INSERT INTO plain {some}")), STEP_LIMIT_ERROR);
+}
+
+#[test]
+fn fts_ranks_can_be_read_but_not_stored() {
+    let mut db = Fixture::new();
+    db.execute("CREATE VIRTUAL TABLE f USING fts5(a)");
+    db.execute("CREATE TABLE t(a, b)");
+    db.execute("INSERT INTO f VALUES('x y'),('x')");
+    for sql in [
+        "INSERT INTO t SELECT rank, 1 FROM f WHERE f MATCH 'x'",
+        "INSERT INTO t SELECT a, 1 FROM f WHERE f MATCH 'x' ORDER BY bm25(f) LIMIT 1",
+        "CREATE TABLE u AS SELECT rank FROM f WHERE f MATCH 'x'",
+    ] {
+        assert!(db.execute(sql).starts_with("!a write cannot use FTS5 ranks"), "{sql}");
+    }
+    assert_eq!(
+        db.request("SELECT a FROM f WHERE f MATCH 'x' ORDER BY rank"),
+        "[a: x;x y]"
+    );
+    assert!(!db.execute("INSERT INTO f(f, rank) VALUES('merge', 4)").starts_with('!'));
+}
+
+#[test]
+fn extension_load_error_names_the_extension() {
+    let dir = tempfile::tempdir().unwrap();
+    let library = Library {
+        name: "nothing.so".to_owned(),
+        path: dir.path().join("nothing.so"),
+        hash: String::new(),
+    };
+    let options = DatabaseOptions {
+        extensions: Extensions::new(vec![LocalExtension::Library(library)]),
+        ..DatabaseOptions::default()
+    };
+    let Err(error) = DatabaseWriter::open(&dir.path().join("db.sqlite"), &options) else {
+        panic!("opened without its extension");
+    };
+    assert!(
+        error.to_string().contains("nothing.so: could not load extension"),
+        "{error}"
+    );
+}
+
+#[test]
+fn oversized_reply_fails_and_rolls_back() {
+    let mut db = Fixture::with_limits(SqlLimits {
+        reply_bytes_max: 10_000,
+        ..SqlLimits::default()
+    });
+    db.execute("CREATE TABLE t(a)");
+    let many = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT 1000)";
+    let rejected = "!the rows returned by this request exceed the reply size limit; read them with a query instead";
+    assert_eq!(
+        db.execute(&format!("INSERT INTO t {many} SELECT x FROM c RETURNING a")),
+        rejected
+    );
+    assert_eq!(db.request("SELECT count(*) FROM t"), "[count(*): 0]");
+    assert_eq!(db.request(&format!("{many} SELECT x FROM c")), rejected);
+    assert_eq!(
+        db.execute(&format!("INSERT INTO t {many} SELECT x FROM c")),
+        "1000/1000"
+    );
+}
+
+#[test]
+fn invalid_fts_command_is_a_statement_error() {
+    let mut db = Fixture::new();
+    db.execute("CREATE VIRTUAL TABLE f USING fts5(a, content='')");
+    assert!(
+        db.execute("INSERT INTO f(f, rank) VALUES('nonsense', 1)")
+            .starts_with('!')
+    );
+    db.execute("CREATE VIRTUAL TABLE g USING fts4(a)");
+    assert!(db.execute("INSERT INTO g(g) VALUES('nonsense')").starts_with('!'));
+    assert_eq!(db.execute("INSERT INTO f(rowid, a) VALUES(1, 'x')"), "1/1");
+}
+
+#[test]
+fn invalid_statistics_do_not_stop_the_node() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a, b)");
+    db.execute("CREATE INDEX i ON t(a)");
+    db.execute("INSERT INTO t VALUES(1,1),(2,2)");
+    db.execute("ANALYZE");
+    db.execute("UPDATE sqlite_stat1 SET stat='x y z'");
+    db.execute("UPDATE sqlite_stat4 SET sample=x'ffffffff'");
+    db.request("SELECT * FROM t WHERE a=1");
+    let mut db = db.reopen();
+    db.request("SELECT * FROM t WHERE a=1");
+    assert!(db.execute("INSERT INTO t VALUES(3,3)").ends_with("/1"));
+}
+
+#[test]
+fn corrupt_page_stops_the_node() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a)");
+    db.execute("INSERT INTO t SELECT randomblob(1000) FROM json_each('[1,2,3,4,5,6,7,8,9]')");
+    db.writer.finish_checkpoint().unwrap();
+    let path = db.path();
+    let Fixture { writer, dir, options } = db;
+    drop(writer);
+    let mut bytes = std::fs::read(&path).unwrap();
+    let last = bytes.len() - 4096 * 2;
+    bytes[last..].fill(0xee);
+    std::fs::write(&path, bytes).unwrap();
+    for suffix in ["-wal", "-floor"] {
+        std::fs::remove_file(dir.path().join(format!("db.sqlite{suffix}"))).unwrap();
+    }
+    let writer = DatabaseWriter::open(&path, &options).unwrap();
+    let mut db = Fixture { writer, dir, options };
+    let result = db.try_apply(&make_write_request(RequestKind::Execute, false, &["UPDATE t SET a=1"]));
+    assert!(matches!(result, Err(Error::CorruptDatabase { .. })), "{result:?}");
+}
+
+#[test]
+fn corrupt_system_table_page_is_detected() {
+    let mut db = Fixture::new();
+    db.writer.finish_checkpoint().unwrap();
+    let path = db.path();
+    let Fixture { writer, dir, options } = db;
+    drop(writer);
+    let roots: Vec<u32> = {
+        let plain = rusqlite::Connection::open(&path).unwrap();
+        let sql = "SELECT rootpage FROM sqlite_schema WHERE tbl_name='sqlite_quorlite_keys'";
+        let mut statement = plain.prepare(sql).unwrap();
+        let roots = statement.query_map([], |row| row.get(0)).unwrap();
+        roots.map(Result::unwrap).collect()
+    };
+    let mut bytes = std::fs::read(&path).unwrap();
+    for root in roots {
+        bytes[(root as usize - 1) * 4096..][..4096].fill(0xee);
+    }
+    std::fs::write(&path, bytes).unwrap();
+    for suffix in ["-wal", "-floor"] {
+        std::fs::remove_file(dir.path().join(format!("db.sqlite{suffix}"))).ok();
+    }
+    let writer = DatabaseWriter::open(&path, &options).unwrap();
+    let found = writer.find_key("k");
+    assert!(matches!(found, Err(Error::CorruptDatabase { .. })), "{found:?}");
+}
+
+#[test]
+fn database_not_created_by_quorlite_is_rejected() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("db.sqlite");
+    let plain = rusqlite::Connection::open(&path).unwrap();
+    plain.execute_batch("CREATE TABLE t(a)").unwrap();
+    let Err(error) = DatabaseWriter::open(&path, &DatabaseOptions::default()) else {
+        panic!("opened a foreign database");
+    };
+    assert!(matches!(error, Error::UnrecognizedFile { .. }), "{error}");
+}
+
+#[test]
+fn corruption_missed_by_integrity_check_is_detected() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a UNIQUE)");
+    db.writer.finish_checkpoint().unwrap();
+    let path = db.path();
+    let Fixture { writer, dir, options } = db;
+    drop(writer);
+    // The index is the last page. Overwrite it with an empty table page.
+    let mut bytes = std::fs::read(&path).unwrap();
+    let index = bytes.len() - 4096;
+    bytes.copy_within(index - 4096..index, index);
+    std::fs::write(&path, bytes).unwrap();
+    for suffix in ["-wal", "-floor"] {
+        std::fs::remove_file(dir.path().join(format!("db.sqlite{suffix}"))).unwrap();
+    }
+    let writer = DatabaseWriter::open(&path, &options).unwrap();
+    let mut db = Fixture { writer, dir, options };
+    let check = |connection: &rusqlite::Connection| {
+        connection.query_row("PRAGMA integrity_check", [], |row| row.get::<_, String>(0))
+    };
+    assert_eq!(db.writer.without_authorizer(check).unwrap(), "ok");
+    let result = db.try_apply(&make_write_request(
+        RequestKind::Execute,
+        false,
+        &["INSERT INTO t VALUES(1)"],
+    ));
+    assert!(matches!(result, Err(Error::CorruptDatabase { .. })), "{result:?}");
+}
+
+#[test]
+fn deeply_nested_views_are_rejected() {
+    let mut db = Fixture::new();
+    db.execute("CREATE TABLE t(a)");
+    db.execute("CREATE VIEW z0 AS SELECT a FROM t");
+    let view = |number: u32| {
+        let (open, close) = ("SELECT max(a) a FROM (".repeat(80), ")".repeat(80));
+        format!("CREATE VIEW z{number} AS {open}SELECT a FROM z{}{close}", number - 1)
+    };
+    let rejected = (1..=60)
+        .find(|number| db.execute(&view(*number)).starts_with('!'))
+        .unwrap();
+    assert!(rejected > 10, "{rejected}");
+    assert_eq!(
+        db.execute(&view(rejected)),
+        format!("!view z{rejected} is nested too deeply: reduce the number of nested views")
+    );
+    assert_eq!(
+        db.execute(&format!("INSERT INTO t SELECT a FROM z{}", rejected - 1)),
+        "1/1"
+    );
+}

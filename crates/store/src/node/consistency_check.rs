@@ -1,0 +1,658 @@
+//! The consistency check, which detects replicas that have diverged and resyncs them.
+//!
+//! Every few seconds, each node fetches recent state hashes from all other nodes and compares them index by index. For
+//! example, if nodes a and b report one hash at index 512 and node c reports another, all three raise an alarm. Node c
+//! also enters quarantine, transfers leadership if it is the leader, and downloads the leader's database.
+//!
+//! ```text
+//!  health reports ──► compare_hashes ──► alarms
+//!                            └─ this node diverged ──► quarantine ──► step down ──► resync
+//! ```
+//!
+//! A node that is blocked on an entry steps down and resyncs in the same way, but keeps serving reads.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use command::fault;
+use prost::Message;
+use statefile::StateFileFormat;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+use tracing::{info, warn};
+
+use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
+use crate::error::error_chain;
+use crate::health::{HealthReport, describe_hash_kind};
+use crate::member::{ClusterMember, NodeId, Peer};
+use crate::node::{Inner, Node, changes, extensions};
+use crate::raft::control::HealthPoller;
+use crate::raft::{RaftNode, snapshot};
+
+#[cfg(test)]
+mod tests {
+    mod hashes;
+    mod schedule;
+}
+
+/// Timeout for one attempt to transfer leadership.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Timeout for proposing a verification.
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Minimum time between verifications that are triggered by suspected corruption.
+const REQUESTED_VERIFICATION_INTERVAL_MIN: Duration = Duration::from_secs(60);
+
+/// Initial delay after a failed resync. It doubles with each further failure.
+const RESYNC_BACKOFF_MIN: Duration = Duration::from_secs(1);
+
+const RESYNC_BACKOFF_MAX: Duration = Duration::from_secs(30);
+
+/// Number of election timeouts without a leader after which a quarantined node runs for election anyway, since it may
+/// have the only complete log. If the node wins, it transfers leadership immediately.
+const LEADERLESS_ELECTION_TIMEOUTS_MAX: u32 = 10;
+
+/// Runs consistency checks until the node stops or is dropped.
+pub(crate) async fn run(inner: Weak<Inner>) {
+    let Some((interval, mut health_monitor)) = inner
+        .upgrade()
+        .map(|inner| (inner.config.compare_interval, HealthMonitor::new(&inner)))
+    else {
+        return;
+    };
+    loop {
+        // The first check runs without a delay, because its requests also notify the leader that this node is up.
+        let delay = {
+            let Some(inner) = inner.upgrade() else { return };
+            if inner.raft_node.progress.stopped.borrow().is_some() || *inner.closing.borrow() {
+                return;
+            }
+            health_monitor.run_once(&inner).await;
+            inner
+                .changes
+                .delivery_poll_interval()
+                .map_or(interval, |delivery_interval| delivery_interval.min(interval))
+        };
+        tokio::time::sleep(delay).await;
+    }
+}
+
+/// State carried from one consistency check to the next.
+struct HealthMonitor {
+    poller: HealthPoller,
+    schedule: PersistentSchedule,
+    /// Diverged nodes for which an alarm has already been raised.
+    reported: BTreeSet<NodeId>,
+    /// How many times each peer's process had entered quarantine, as of its last report.
+    quarantines: BTreeMap<NodeId, u64>,
+    /// The first hash mismatch that no majority could resolve in the previous check. Kept so that an ongoing tie raises
+    /// only one alarm.
+    tie: Option<HashPoint>,
+    resync_task: Option<JoinHandle<()>>,
+    /// When this node last knew of a leader. Tracked only while the node avoids running for election because it is
+    /// quarantined or blocked.
+    leader_seen_at: Option<Instant>,
+    /// When this node last requested a verification because of suspected corruption.
+    verification_requested_at: Option<Instant>,
+}
+
+impl HealthMonitor {
+    fn new(inner: &Inner) -> Self {
+        let now_us = inner.environment.clock.now_us();
+        Self {
+            poller: HealthPoller::default(),
+            schedule: PersistentSchedule::open(
+                &inner.config.dir,
+                "verified",
+                inner.config.verify_interval,
+                Instant::now(),
+                now_us,
+            ),
+            reported: BTreeSet::new(),
+            quarantines: BTreeMap::new(),
+            tie: None,
+            resync_task: None,
+            leader_seen_at: None,
+            verification_requested_at: None,
+        }
+    }
+
+    /// Runs one consistency check and acts on the result.
+    async fn run_once(&mut self, inner: &Arc<Inner>) {
+        let health = &inner.raft_node.progress.health;
+        if inner.databases.readers().take_corruption_flag() {
+            health.request_verification();
+        }
+        let members = Node { inner: inner.clone() }.members();
+        let me = inner.peer.id;
+        let peers: Vec<Peer> = members
+            .iter()
+            .map(|member| member.peer.clone())
+            .filter(|peer| peer.id != me)
+            .collect();
+        let reports = self.poller.poll(&inner.raft_node, peers).await;
+        health.set_peer_reports(reports.clone());
+        let clock_offsets = reports
+            .iter()
+            .filter_map(|(id, report)| Some((*id, report.clock_offset_us?)));
+        inner
+            .raft_node
+            .progress
+            .apply_status
+            .clocks
+            .update_offsets(me, &members, clock_offsets);
+        self.compare_reports(inner, &members, &reports);
+        changes::handle_capture_reports(inner, &reports).await;
+        extensions::enable_if_agreed(inner, &members, &reports).await;
+        self.step_down_and_resync(inner).await;
+        let is_requested = health.report().is_suspect || reports.values().any(|report| report.is_suspect);
+        self.verify_if_due(inner, is_requested).await;
+    }
+
+    /// Compares the reports of all nodes, raises alarms, and quarantines this node if it has diverged.
+    fn compare_reports(
+        &mut self,
+        inner: &Arc<Inner>,
+        members: &[ClusterMember],
+        reports: &BTreeMap<NodeId, HealthReport>,
+    ) {
+        fault!(NoComparison, return);
+        let health = &inner.raft_node.progress.health;
+        let mut state_hashes: BTreeMap<_, _> = reports
+            .iter()
+            .filter(|(_, report)| report.quarantine.is_none())
+            .map(|(id, report)| (*id, report.state_hashes.clone()))
+            .collect();
+        let epoch = health.state_hashes.epoch();
+        let own_report = health.report();
+        let all = reports.iter().chain([(&inner.peer.id, &own_report)]);
+        let copies = all.filter_map(|(id, report)| Some((*id, report.source?))).collect();
+        if own_report.quarantine.is_none() {
+            state_hashes.insert(inner.peer.id, own_report.state_hashes);
+        }
+        let voters = members.iter().filter(|member| member.voter && !member.catching_up);
+        let voters: BTreeSet<NodeId> = voters.map(|member| member.peer.id).collect();
+        let result = compare_hashes(&QuorumView::new(voters, &copies), &state_hashes);
+        self.report_quarantines(inner, members, reports);
+        self.raise_alarms(inner, members, &result);
+        if let Some(point) = result.tie.filter(|_| self.tie.is_none()) {
+            health.raise_alarm(format_tie_alarm(members, point, &state_hashes, &copies));
+        }
+        self.tie = result.tie;
+        if result.confirmed.contains_key(&inner.peer.id) {
+            health.mark_confirmed(epoch);
+        }
+        if let Some((point, majority)) = result.minority.get(&inner.peer.id) {
+            let reason = format!(
+                "{} differs from the majority ({})",
+                format_hash_point(*point),
+                format_node_names(members, majority)
+            );
+            health.quarantine.enter(inner.databases.current().number(), &reason);
+        }
+    }
+
+    /// Raises an alarm for each peer that has entered quarantine since its last report. Comparing hashes is not enough,
+    /// because the peer may have resynced before this node could observe a mismatch.
+    fn report_quarantines(
+        &mut self,
+        inner: &Inner,
+        members: &[ClusterMember],
+        reports: &BTreeMap<NodeId, HealthReport>,
+    ) {
+        for (node, report) in reports {
+            let (count, reason) = &report.quarantines;
+            let known = self.quarantines.insert(*node, *count);
+            let is_new = known.map_or(report.quarantine.is_some(), |known| *count > known);
+            if is_new && !self.reported.contains(node) {
+                let name = format_node_names(members, &BTreeSet::from([*node]));
+                let text = format!("node {name} entered quarantine: {reason}");
+                inner.raft_node.progress.health.raise_alarm(text);
+            }
+        }
+    }
+
+    /// Raises one alarm for each node that differs from the majority.
+    fn raise_alarms(&mut self, inner: &Inner, members: &[ClusterMember], result: &HashComparison) {
+        let health = &inner.raft_node.progress.health;
+        for (node, (point, majority)) in &result.minority {
+            if self.reported.insert(*node) {
+                health.raise_alarm(format!(
+                    "{} on node {} differs from the majority ({})",
+                    format_hash_point(*point),
+                    format_node_names(members, &BTreeSet::from([*node])),
+                    format_node_names(members, majority)
+                ));
+            }
+        }
+        self.reported.retain(|node| result.minority.contains_key(node));
+    }
+
+    /// Makes this node step down and resync if it is quarantined, or is blocked on an entry while other voters are
+    /// applying entries. The node transfers leadership, and runs for election only if the cluster stays without a
+    /// leader.
+    async fn step_down_and_resync(&mut self, inner: &Arc<Inner>) {
+        let raft_node = &inner.raft_node;
+        let quarantine = &raft_node.progress.health.quarantine;
+        if !quarantine.is_active() && !inner.should_step_down() {
+            if self.leader_seen_at.take().is_some() {
+                raft_node.set_elections_enabled(true);
+            }
+            return;
+        }
+        quarantine.persist(inner.databases.current().number());
+        let leader_seen_at = self.leader_seen_at.get_or_insert_with(Instant::now);
+        if raft_node.leader().is_some() {
+            *leader_seen_at = Instant::now();
+        }
+        raft_node.set_elections_enabled(
+            leader_seen_at.elapsed() > LEADERLESS_ELECTION_TIMEOUTS_MAX * inner.config.election_timeout,
+        );
+        if raft_node.ensure_elected().is_ok() {
+            match raft_node.transfer_leadership(None, TRANSFER_TIMEOUT).await {
+                Ok(()) => info!("transferred leadership because this node is quarantined or blocked on an entry"),
+                Err(error) => {
+                    warn!(%error, "this node is quarantined or blocked on an entry, but could not transfer leadership")
+                }
+            }
+        }
+        if needs_resync(raft_node) && self.resync_task.as_ref().is_none_or(JoinHandle::is_finished) {
+            self.resync_task = Some(tokio::spawn(resync(Arc::downgrade(inner))));
+        }
+    }
+
+    /// Starts a cluster-wide verification if this node is the leader and one is due or requested.
+    async fn verify_if_due(&mut self, inner: &Arc<Inner>, is_requested: bool) {
+        let health = &inner.raft_node.progress.health;
+        let now_us = inner.environment.clock.now_us();
+        self.schedule.record_run(health.last_verification(), now_us);
+        if health.quarantine.is_active() || !inner.raft_node.is_leader() {
+            return;
+        }
+        let is_due = self.schedule.is_due(Instant::now());
+        let is_requested = is_requested
+            && self
+                .verification_requested_at
+                .is_none_or(|at| at.elapsed() >= REQUESTED_VERIFICATION_INTERVAL_MIN);
+        if !is_due && !is_requested {
+            return;
+        }
+        if is_requested {
+            self.verification_requested_at = Some(Instant::now());
+        }
+        let node = Node { inner: inner.clone() };
+        if let Err(error) = node.verify(VERIFY_TIMEOUT).await {
+            warn!(%error, "could not start a cluster-wide database verification");
+        }
+    }
+}
+
+/// Returns whether this node should replace its database: either the node is quarantined, or it is blocked on an entry
+/// that the leader has applied.
+fn needs_resync(raft_node: &RaftNode) -> bool {
+    let health = &raft_node.progress.health;
+    let has_applied = |index| {
+        raft_node
+            .leader()
+            .is_some_and(|leader| health.has_applied(leader.id, index))
+    };
+    health.quarantine.is_active() || raft_node.progress.apply_wait.blocked_index().is_some_and(has_applied)
+}
+
+/// Resyncs from the leader, retrying with exponential backoff until it succeeds or is no longer needed.
+async fn resync(inner: Weak<Inner>) {
+    let mut delay = RESYNC_BACKOFF_MIN;
+    loop {
+        {
+            let Some(inner) = inner.upgrade() else { return };
+            let raft_node = &inner.raft_node;
+            let is_finished = !needs_resync(raft_node) || *inner.closing.borrow();
+            if is_finished || raft_node.progress.stopped.borrow().is_some() {
+                return;
+            }
+            if let Some(leader) = raft_node.leader().filter(|leader| leader.id != raft_node.id()) {
+                let mut closing = inner.closing.subscribe();
+                let fetched = tokio::select! {
+                    fetched = snapshot::resync(raft_node, &leader) => fetched,
+                    // Abort promptly, because `Node::shutdown` waits for the partial database to be removed.
+                    _ = closing.wait_for(|closing| *closing) => return,
+                };
+                match fetched {
+                    Ok(()) => return,
+                    Err(error) => warn!(
+                        leader = %leader.name,
+                        error = error_chain(&error),
+                        again_in = ?delay,
+                        "could not resync from leader"
+                    ),
+                }
+            }
+        }
+        tokio::time::sleep(delay).await;
+        delay = (delay * 2).min(RESYNC_BACKOFF_MAX);
+    }
+}
+
+/// Formats the alarm for a hash mismatch that no majority resolves. The alarm lists the groups of nodes that agree, and
+/// tells the operator how to proceed.
+fn format_tie_alarm(
+    members: &[ClusterMember],
+    point: HashPoint,
+    state_hashes: &BTreeMap<NodeId, Vec<StateHash>>,
+    copies: &BTreeMap<NodeId, NodeId>,
+) -> String {
+    let mut groups: BTreeMap<u64, BTreeSet<NodeId>> = BTreeMap::new();
+    for (node, state_hashes) in state_hashes {
+        for state_hash in state_hashes
+            .iter()
+            .filter(|state_hash| (state_hash.kind, state_hash.index) == point)
+        {
+            groups.entry(state_hash.hash).or_default().insert(*node);
+        }
+    }
+    let groups: Vec<String> = groups.values().map(|nodes| format_node_names(members, nodes)).collect();
+    let name = |node: &NodeId| format_node_names(members, &BTreeSet::from([*node]));
+    let copies = copies.iter().map(|(copy, source)| {
+        let (copy, source) = (name(copy), name(source));
+        format!("; {copy} received its database from {source}, so they count as one vote")
+    });
+    format!(
+        "{} differs between nodes and there is no majority: ({}){}; compare /quorlite/hash with a trusted backup, \
+         then POST /quorlite/resync on each diverged node",
+        format_hash_point(point),
+        groups.join(") versus ("),
+        copies.collect::<String>()
+    )
+}
+
+fn format_hash_point(point: HashPoint) -> String {
+    let (kind, index) = point;
+    format!("{} at index {index}", describe_hash_kind(kind))
+}
+
+fn format_node_names(members: &[ClusterMember], nodes: &BTreeSet<NodeId>) -> String {
+    let name = |node: &NodeId| {
+        let member = members.iter().find(|member| member.peer.id == *node);
+        member.map_or_else(|| node.to_string(), |member| member.peer.name.clone())
+    };
+    nodes.iter().map(name).collect::<Vec<_>>().join(", ")
+}
+
+/// The result of comparing the replicas' hashes.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct HashComparison {
+    /// Diverged nodes, each with its first mismatch and the majority that it differs from.
+    minority: BTreeMap<NodeId, (HashPoint, BTreeSet<NodeId>)>,
+    /// The first mismatch that no majority resolves.
+    tie: Option<HashPoint>,
+    /// Nodes that matched the majority in a verification, each with the index of the latest such verification.
+    confirmed: BTreeMap<NodeId, u64>,
+}
+
+/// Identifies a hash by its kind and log index.
+type HashPoint = (HashKind, u64);
+
+/// Compares the hashes in `reports` and determines which nodes have diverged. A node has diverged if a majority of
+/// voters agree on a different hash.
+///
+/// Invariants:
+/// * A decision requires a majority of all voters, not just of those that responded.
+/// * A read replica can be found to have diverged, but has no vote.
+/// * A node and the peer that it received its database from count as one independent vote until a verification confirms
+///   them. A decision also requires a majority of independent votes. With three nodes, a diverged node and its copy
+///   therefore tie with the third. With five, the other three outvote them.
+/// * A mismatch is ignored if a later verification no longer finds it, which means that the affected rows were
+///   overwritten. The nodes that agreed at the time may have been copies of each other.
+/// * Corruption never wins a vote. If SQLite's integrity check fails on one node and passes on another at the same
+///   index, the corrupt nodes lose regardless of their number, and their content hashes at that index are ignored.
+///   Otherwise nodes that received a corrupt database could outvote the intact nodes and spread the corruption to them.
+fn compare_hashes(quorum_view: &QuorumView, reports: &BTreeMap<NodeId, Vec<StateHash>>) -> HashComparison {
+    let mut points: BTreeMap<HashPoint, NodesByHash> = BTreeMap::new();
+    for (node, state_hashes) in reports {
+        for state_hash in state_hashes {
+            let hashes = points.entry((state_hash.kind, state_hash.index)).or_default();
+            hashes.entry(state_hash.hash).or_default().insert(*node);
+        }
+    }
+    let mut result = HashComparison::default();
+    let corrupt = exclude_corrupt(&quorum_view.voters, &mut points, &mut result.tie);
+    let confirmed = confirmed_nodes(quorum_view, &points);
+    let is_superseded = |node: &NodeId, (_, index): HashPoint| confirmed.get(node).is_some_and(|last| *last > index);
+    for (point, hashes) in points.into_iter().filter(|(_, hashes)| hashes.len() > 1) {
+        let Some(majority) = quorum_view.majority(&hashes) else {
+            // Without a majority, report a tie only if no later verification has resolved the mismatch and lagging
+            // voters cannot still break the tie.
+            let is_resolved = hashes.values().flatten().all(|node| is_superseded(node, point));
+            if !is_resolved && !quorum_view.can_still_decide(reports, point, &hashes) {
+                result.tie.get_or_insert(point);
+            }
+            continue;
+        };
+        let minority = hashes.values().flatten().filter(|node| !majority.contains(node));
+        for node in minority.filter(|node| !is_superseded(node, point)) {
+            result
+                .minority
+                .entry(*node)
+                .or_insert_with(|| (point, majority.clone()));
+        }
+    }
+    for (node, found) in corrupt {
+        result.minority.entry(node).or_insert(found);
+    }
+    result.confirmed = confirmed;
+    result
+}
+
+/// Returns the nodes whose content hash and internal state hash both matched the majority in a verification, each with
+/// the index of the latest such verification.
+fn confirmed_nodes(quorum_view: &QuorumView, points: &BTreeMap<HashPoint, NodesByHash>) -> BTreeMap<NodeId, u64> {
+    let majority = |point| points.get(&point).and_then(|hashes| quorum_view.majority(hashes));
+    let verified = points.keys().filter(|(kind, _)| *kind == HashKind::Content);
+    let per_verification = verified.filter_map(|(_, index)| {
+        let (content, internal_state) = (
+            majority((HashKind::Content, *index))?,
+            majority((HashKind::InternalState, *index))?,
+        );
+        Some(content.intersection(internal_state).map(|node| (*node, *index)))
+    });
+    per_verification.flatten().collect()
+}
+
+/// Returns the nodes that failed SQLite's integrity check at an index where a voter passed the check. Removes those
+/// nodes' hashes at that index from `points`, and also removes the integrity check results of all nodes. Sets `tie` if
+/// only read replicas passed a check that other nodes failed.
+fn exclude_corrupt(
+    voters: &BTreeSet<NodeId>,
+    points: &mut BTreeMap<HashPoint, NodesByHash>,
+    tie: &mut Option<HashPoint>,
+) -> BTreeMap<NodeId, (HashPoint, BTreeSet<NodeId>)> {
+    let mut corrupt = BTreeMap::new();
+    let checks: Vec<HashPoint> = points
+        .keys()
+        .copied()
+        .filter(|(kind, _)| *kind == HashKind::IntegrityCheck)
+        .collect();
+    for point in checks {
+        let Some(mut hashes) = points.remove(&point) else {
+            continue;
+        };
+        let mut reporters = |hash| hashes.remove(&hash).unwrap_or_default();
+        let (intact, failed) = (reporters(INTACT), reporters(CORRUPT));
+        if intact.is_disjoint(voters) {
+            // No voter passed the check. A read replica has no vote, so its intact database only causes a tie.
+            if !intact.is_empty() && !failed.is_empty() {
+                tie.get_or_insert(point);
+            }
+            continue;
+        }
+        for kind in [HashKind::Content, HashKind::InternalState] {
+            remove_hashes_of_nodes(points, (kind, point.1), &failed);
+        }
+        for node in failed {
+            corrupt.entry(node).or_insert_with(|| (point, intact.clone()));
+        }
+    }
+    corrupt
+}
+
+fn remove_hashes_of_nodes(points: &mut BTreeMap<HashPoint, NodesByHash>, point: HashPoint, nodes: &BTreeSet<NodeId>) {
+    if let Some(hashes) = points.get_mut(&point) {
+        hashes
+            .values_mut()
+            .for_each(|reporters| reporters.retain(|node| !nodes.contains(node)));
+        hashes.retain(|_, reporters| !reporters.is_empty());
+    }
+}
+
+/// The hashes reported for one [`HashPoint`], each with the nodes that reported it.
+type NodesByHash = BTreeMap<u64, BTreeSet<NodeId>>;
+
+/// The voters, grouped so that nodes whose databases are copies of each other count as one independent vote.
+struct QuorumView {
+    voters: BTreeSet<NodeId>,
+    /// Maps each node to the representative of its group.
+    origins: BTreeMap<NodeId, NodeId>,
+}
+
+impl QuorumView {
+    /// Groups `voters` by the origin of their databases. `copies` maps a node to the peer that sent it its database,
+    /// for as long as no verification has confirmed that database.
+    fn new(voters: BTreeSet<NodeId>, copies: &BTreeMap<NodeId, NodeId>) -> Self {
+        let nodes = voters.iter().chain(copies.keys()).chain(copies.values());
+        let mut origins: BTreeMap<_, _> = nodes.map(|node| (*node, *node)).collect();
+        for (copy, source) in copies {
+            let (from, into) = (origins[copy], origins[source]);
+            let moved = origins.values_mut().filter(|origin| **origin == from);
+            moved.for_each(|origin| *origin = into);
+        }
+        Self { voters, origins }
+    }
+
+    fn count_votes(&self, nodes: &BTreeSet<NodeId>) -> usize {
+        nodes.intersection(&self.voters).count()
+    }
+
+    fn count_independent_votes(&self, nodes: &BTreeSet<NodeId>) -> usize {
+        let origins: BTreeSet<_> = nodes
+            .intersection(&self.voters)
+            .map(|node| self.origins[node])
+            .collect();
+        origins.len()
+    }
+
+    /// Returns whether `nodes`, plus `more` additional voters, are a majority both of all voters and of all independent
+    /// votes. Each voter that is missing from `hashes` counts as one independent vote.
+    fn is_majority(&self, hashes: &NodesByHash, nodes: &BTreeSet<NodeId>, more: usize) -> bool {
+        let reported: usize = hashes.values().map(|nodes| self.count_votes(nodes)).sum();
+        let missing = self.voters.len() - reported;
+        let origins = hashes
+            .values()
+            .map(|nodes| self.count_independent_votes(nodes))
+            .sum::<usize>()
+            + missing;
+        2 * (self.count_votes(nodes) + more) > self.voters.len()
+            && 2 * (self.count_independent_votes(nodes) + more) > origins
+    }
+
+    /// Returns the nodes that agree on the majority hash, if there is one.
+    fn majority<'a>(&self, hashes: &'a NodesByHash) -> Option<&'a BTreeSet<NodeId>> {
+        hashes.values().find(|nodes| self.is_majority(hashes, nodes, 0))
+    }
+
+    /// Returns whether a majority is still possible once the voters that are reachable but lagging have applied entry
+    /// `index`.
+    fn can_still_decide(
+        &self,
+        reports: &BTreeMap<NodeId, Vec<StateHash>>,
+        (kind, index): HashPoint,
+        hashes: &NodesByHash,
+    ) -> bool {
+        let has_reached = |state_hash: &StateHash| state_hash.kind == kind && state_hash.index >= index;
+        let is_behind = |node: &&NodeId| {
+            reports
+                .get(node)
+                .is_some_and(|state_hashes| !state_hashes.iter().any(has_reached))
+        };
+        let behind = self.voters.iter().filter(is_behind).count();
+        hashes.values().any(|nodes| self.is_majority(hashes, nodes, behind))
+    }
+}
+
+/// A persistent schedule for recurring work such as verification. The next run is due one interval after the last, even
+/// across restarts.
+///
+/// The wall-clock time of the last run is stored in the data directory. A clock jump can make the next run early, or
+/// delay it once by up to an interval. A power failure can have the same effect, because the file is not fsynced: a
+/// failed fsync would have to stop the node (D5).
+#[derive(Debug)]
+pub(crate) struct PersistentSchedule {
+    path: PathBuf,
+    /// Time between runs. Zero disables the schedule.
+    interval: Duration,
+    /// When this process last started a run, or when the schedule was opened if there has been no run since.
+    last: Instant,
+    /// How much of the interval had already elapsed at `last`.
+    elapsed: Duration,
+}
+
+impl PersistentSchedule {
+    /// Loads the schedule from `file` in the data directory `dir`. `now_us` is the wall-clock time that corresponds to
+    /// `now`.
+    pub(crate) fn open(dir: &Path, file: &str, interval: Duration, now: Instant, now_us: i64) -> Self {
+        let path = dir.join(file);
+        let found: Option<LastRun> = SCHEDULE_FORMAT.read(&path).unwrap_or_else(|error| {
+            warn!(%error, file, "could not read the time when a scheduled task last ran");
+            None
+        });
+        let mut schedule = Self {
+            path,
+            interval,
+            last: now,
+            elapsed: Duration::ZERO,
+        };
+        match found {
+            Some(last_run) if last_run.at_us <= now_us => {
+                schedule.elapsed = Duration::from_micros(now_us.abs_diff(last_run.at_us)).min(interval);
+            }
+            // Overwrite a timestamp in the future, which would otherwise postpone the next run at every startup.
+            Some(_) | None => schedule.save_last_run(now_us),
+        }
+        schedule
+    }
+
+    /// Returns whether the next run is due at `now`.
+    pub(crate) fn is_due(&self, now: Instant) -> bool {
+        !self.interval.is_zero() && self.elapsed + now.duration_since(self.last) >= self.interval
+    }
+
+    /// Records that a run started at `last`. Does nothing if `last` is `None` or is not later than the recorded run.
+    /// `now_us` is the current wall-clock time.
+    pub(crate) fn record_run(&mut self, last: Option<Instant>, now_us: i64) {
+        if let Some(last) = last.filter(|last| *last > self.last) {
+            (self.last, self.elapsed) = (last, Duration::ZERO);
+            self.save_last_run(now_us);
+        }
+    }
+
+    fn save_last_run(&self, at_us: i64) {
+        if let Err(error) = SCHEDULE_FORMAT.write_unsynced(&self.path, &LastRun { at_us }) {
+            warn!(%error, "could not save the time when a scheduled task last ran; a restart will delay the task's next run");
+        }
+    }
+}
+
+const SCHEDULE_FORMAT: StateFileFormat = StateFileFormat {
+    magic: *b"QUORLVRF",
+    version: 1,
+};
+
+/// The contents of a schedule file.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+struct LastRun {
+    /// When the last run started, or when the schedule was created, in microseconds since the Unix epoch.
+    #[prost(int64, tag = "1")]
+    at_us: i64,
+}

@@ -1,0 +1,169 @@
+//! Round-trip tests for the on-disk and wire encodings, and tests that invalid input is rejected.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use command::Position;
+use command::entry::{Command, CommandAction, SkipEntry, TransactionCommit};
+use openraft::EntryPayload;
+use openraft::impls::leader_id_std::LeaderId;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, VoteRequest};
+
+use crate::raft::proposal::{LogId, MemberRecord, Membership, Proposal, RaftEntry, TypeConfig, Vote, log_id};
+use crate::raft::{codec, messages};
+
+fn at(term: u64, index: u64) -> Position {
+    Position { term, index }
+}
+
+fn make_vote(term: u64, node: u64) -> Vote {
+    Vote {
+        leader_id: LeaderId { term, voted_for: node },
+        committed: true,
+    }
+}
+
+fn make_joint_membership() -> Membership {
+    let record = |name: &str| MemberRecord {
+        name: name.to_owned(),
+        address: format!("{name}:4002"),
+        voter: true,
+        cluster: 0xc1,
+    };
+    let nodes = BTreeMap::from([(7, record("a")), (u64::MAX, record("b")), (9, record("c"))]);
+    Membership::new(vec![BTreeSet::from([7, u64::MAX]), BTreeSet::from([7])], nodes).expect("valid membership")
+}
+
+fn make_sample_entries() -> Vec<RaftEntry> {
+    let command = Command::new(Some(CommandAction::Skip(SkipEntry { index: 3 })));
+    [
+        EntryPayload::Blank,
+        EntryPayload::Membership(make_joint_membership()),
+        EntryPayload::Normal(Proposal::new(command)),
+        EntryPayload::Normal(Proposal::new(Command::new(None))),
+    ]
+    .into_iter()
+    .enumerate()
+    .map(|(i, payload)| RaftEntry {
+        log_id: log_id(at(4, i as u64 + 1)),
+        payload,
+    })
+    .collect()
+}
+
+#[test]
+fn every_entry_kind_round_trips() {
+    for entry in make_sample_entries() {
+        let decoded = codec::decode_entry(at(4, entry.log_id.index), codec::encode_entry(&entry)).expect("readable");
+        assert_eq!(decoded, entry);
+    }
+}
+
+#[test]
+fn unknown_entry_kind_is_named_in_the_error() {
+    let error = codec::decode_entry(at(2, 5), Bytes::from_static(&[9, 1, 2])).expect_err("kind 9 is unknown");
+    assert!(
+        error.to_string().contains("entry 5 of term 2: kind 9 is unknown"),
+        "{error}"
+    );
+    assert!(codec::decode_entry(at(2, 5), Bytes::new()).is_err());
+}
+
+#[test]
+fn command_from_a_newer_version_is_rejected() {
+    let mut command = Command::new(None);
+    command.version = 99;
+    let error = codec::decode_entry(at(1, 1), codec::encode_command(&command)).expect_err("newer");
+    assert!(error.to_string().contains("version 99"), "{error}");
+}
+
+#[test]
+fn votes_and_memberships_round_trip() {
+    let vote = make_vote(3, u64::MAX);
+    assert_eq!(codec::decode_vote(&codec::encode_vote(&vote)).expect("readable"), vote);
+    let bytes = codec::encode_stored_membership(&make_joint_membership(), &log_id(at(2, 8)));
+    let decoded = codec::decode_stored_membership(&bytes).expect("readable");
+    assert_eq!(decoded.membership(), &make_joint_membership());
+    assert_eq!(decoded.log_id(), &Some(log_id(at(2, 8))));
+}
+
+#[test]
+fn append_and_vote_requests_round_trip() {
+    let request = AppendEntriesRequest::<TypeConfig> {
+        vote: make_vote(4, 7),
+        prev_log_id: None,
+        entries: make_sample_entries(),
+        leader_commit: Some(log_id(at(4, 2))),
+    };
+    let frame = messages::encode_frame(&messages::AppendMessage::from(&request));
+    let message: messages::AppendMessage = messages::decode_frame(frame).expect("readable");
+    let decoded = AppendEntriesRequest::<TypeConfig>::try_from(message).expect("valid");
+    assert_eq!(
+        (decoded.vote, decoded.prev_log_id, decoded.leader_commit),
+        (request.vote, None, request.leader_commit)
+    );
+    assert_eq!(decoded.entries, request.entries);
+
+    let mut request = VoteRequest::<TypeConfig>::new(make_vote(5, 9), Some(log_id(at(4, 4))));
+    request.leadership_transfer = true;
+    let message: messages::VoteRequestMessage =
+        messages::decode_frame(messages::encode_frame(&messages::VoteRequestMessage::from(&request)))
+            .expect("readable");
+    assert_eq!(VoteRequest::<TypeConfig>::try_from(message).expect("valid"), request);
+}
+
+#[test]
+fn every_append_response_round_trips() {
+    let id = log_id(at(4, 4));
+    for response in [
+        AppendEntriesResponse::Success,
+        AppendEntriesResponse::PartialSuccess(Some(id)),
+        AppendEntriesResponse::PartialSuccess(None),
+        AppendEntriesResponse::Conflict,
+        AppendEntriesResponse::HigherVote(make_vote(9, 1)),
+    ] {
+        let message: messages::AppendResponse =
+            messages::decode_frame(messages::encode_frame(&messages::AppendResponse::from(&response)))
+                .expect("readable");
+        assert_eq!(
+            AppendEntriesResponse::<TypeConfig>::try_from(message).expect("valid"),
+            response
+        );
+    }
+    let results: [Result<Option<LogId>, StreamAppendError<TypeConfig>>; 4] = [
+        Ok(None),
+        Ok(Some(id)),
+        Err(StreamAppendError::Conflict(id)),
+        Err(StreamAppendError::HigherVote(make_vote(9, 1))),
+    ];
+    for result in results {
+        let message: messages::AppendResponse =
+            messages::decode_frame(messages::encode_frame(&messages::to_stream_response(&result))).expect("readable");
+        assert_eq!(messages::from_stream_response(message).expect("valid"), result);
+    }
+}
+
+#[test]
+fn malformed_response_is_rejected() {
+    let empty = messages::AppendResponse {
+        kind: 0,
+        position: None,
+        vote: None,
+    };
+    assert!(messages::from_stream_response(empty.clone()).is_err());
+    assert!(AppendEntriesResponse::<TypeConfig>::try_from(empty).is_err());
+    assert!(messages::decode_frame::<messages::ControlResponse>(Bytes::from_static(&[0xff; 7])).is_err());
+}
+
+#[test]
+fn transaction_timestamp_is_decoded() {
+    let transaction = TransactionCommit {
+        clock_us: 7,
+        ..TransactionCommit::default()
+    };
+    let command = Command::new(Some(CommandAction::Transaction(transaction)));
+    assert_eq!(
+        codec::decode_timestamp(&codec::encode_command(&command)).expect("readable"),
+        Some(7)
+    );
+}

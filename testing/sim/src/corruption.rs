@@ -1,0 +1,92 @@
+//! Tracks how long a database is *suspect*, i.e. may still be affected by corruption or divergence that the simulator
+//! injected.
+//!
+//! The checkers must ignore a corrupt node's results, but only until the node is repaired. Ignoring them for longer
+//! would hide real bugs.
+//!
+//! ```text
+//!  corruption or divergence ──► suspect ──┬─ new database generation (resync, snapshot) ──► healthy
+//!                                         ├─ disk wiped ──────────────────────────────────► healthy
+//!                                         └─ verified equal to a healthy node ────────────► healthy
+//! ```
+
+use std::ffi::OsString;
+use std::path::Path;
+
+use sqlite::GenerationStore;
+use store::apply::state_hash::{INTACT, StateHash};
+use store::node::status::NodeStatus;
+
+#[cfg(test)]
+mod tests;
+
+/// Injected corruption or divergence that may still affect a database.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Corruption {
+    /// Whether pages are corrupt, so that any query result may be wrong. False for injected divergence, which only
+    /// affects content that is not read until the final check.
+    pub affects_results: bool,
+    /// Whether the machine is still applying entries differently from the other machines.
+    pub is_diverging: bool,
+    /// The directory name of the affected generation, or `None` if it is not yet known.
+    pub generation: Option<OsString>,
+    /// Only hashes taken after this log index can prove that the database is healthy. `u64::MAX` if the index is not
+    /// yet known.
+    pub through_index: u64,
+}
+
+/// Returns the directory name of the current database generation in the data directory `dir`, which no process may have
+/// open.
+pub fn read_current_generation(dir: &Path) -> Option<OsString> {
+    let (current, _) = GenerationStore::inspect(dir).ok()?;
+    Some(current?.number().to_string().into())
+}
+
+/// Returns the directory name of the database generation that a running node has open.
+pub fn active_generation(status: &NodeStatus) -> Option<OsString> {
+    status.database.parent()?.file_name().map(OsString::from)
+}
+
+impl Corruption {
+    /// Creates the state for page corruption in the database in `dir`. No process may have the database open.
+    pub fn of_pages(dir: &Path) -> Corruption {
+        Corruption {
+            affects_results: true,
+            is_diverging: false,
+            generation: read_current_generation(dir),
+            through_index: 0,
+        }
+    }
+
+    /// Returns whether the database has been repaired, given the status of its node and of a healthy node.
+    pub fn is_repaired(&mut self, status: &NodeStatus, healthy: Option<&NodeStatus>) -> bool {
+        if self.is_diverging || status.health.quarantine.is_some() {
+            // While the machine is diverging, a replacement database would diverge too. A quarantined node only has an
+            // empty placeholder database.
+            return false;
+        }
+        if self.generation.is_none() {
+            self.generation = active_generation(status);
+        }
+        if self.through_index == u64::MAX {
+            self.through_index = status.applied.0;
+        }
+        self.generation != active_generation(status)
+            || healthy.is_some_and(|healthy| self.matches_healthy(status, healthy))
+    }
+
+    /// Returns whether both nodes report the same hashes at the same indexes, after the last entry that may have
+    /// diverged.
+    fn matches_healthy(&self, status: &NodeStatus, healthy: &NodeStatus) -> bool {
+        let (mine, theirs) = (&status.health, &healthy.health);
+        let is_recent = |mark: Option<StateHash>| mark.is_some_and(|mark| mark.index > self.through_index);
+        let is_intact = mine.integrity_check.is_some_and(|check| check.hash == INTACT);
+        mine.effect == theirs.effect
+            && mine.content == theirs.content
+            && mine.internal_state == theirs.internal_state
+            && mine.integrity_check == theirs.integrity_check
+            && is_recent(mine.effect)
+            && is_recent(mine.content)
+            && is_intact
+    }
+}

@@ -1,0 +1,98 @@
+//! Tests when a corrupt database counts as repaired.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use store::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
+use store::health::DatabaseHealth;
+use store::member::Role;
+use store::member::{NodeId, Peer};
+use store::node::status::{ExtensionStatus, KnownKeys, NodeStatus};
+
+use super::{Corruption, active_generation};
+
+fn make_status(generation: u64, hashes: Option<(u64, u64, u64)>) -> NodeStatus {
+    let peer = Peer {
+        id: NodeId(1),
+        name: "n1".to_owned(),
+        address: "n1:4002".to_owned(),
+    };
+    let mark = |kind, hash, index| Some(StateHash { kind, index, hash });
+    let health = hashes.map_or_else(DatabaseHealth::default, |(index, hash, check)| DatabaseHealth {
+        effect: mark(HashKind::Effect, 5, index),
+        content: mark(HashKind::Content, hash, index),
+        internal_state: mark(HashKind::InternalState, 6, index),
+        integrity_check: mark(HashKind::IntegrityCheck, check, index),
+        ..DatabaseHealth::default()
+    });
+    NodeStatus {
+        peer,
+        leader: None,
+        role: Role::Follower,
+        voter: true,
+        ready: true,
+        term: 1,
+        last_log: (0, 0),
+        flushed: 0,
+        committed: 0,
+        applied: (100, 1),
+        snapshot: (0, 0),
+        purged: 0,
+        members: Vec::new(),
+        membership_index: 0,
+        is_joint: false,
+        last_contact: None,
+        database: PathBuf::from(format!("/n1/2/db/{generation}/db.sqlite")),
+        log_bytes: 0,
+        log_flushes: 0,
+        applying: None,
+        apply_wait_reason: None,
+        blocked_entry: None,
+        matched: Vec::new(),
+        cluster_id: 1,
+        snapshots: 0,
+        restores: 0,
+        health,
+        clock_skews_us: Vec::new(),
+        known_keys: KnownKeys::default(),
+        load_check: None,
+        extensions: ExtensionStatus::default(),
+        enforces_foreign_keys: false,
+    }
+}
+
+fn make_corruption(is_diverging: bool) -> Corruption {
+    Corruption {
+        affects_results: true,
+        is_diverging,
+        generation: Some(OsString::from("3")),
+        through_index: u64::MAX,
+    }
+}
+
+#[test]
+fn new_generation_counts_as_repaired() {
+    assert_eq!(active_generation(&make_status(3, None)), Some(OsString::from("3")));
+    assert!(!make_corruption(false).is_repaired(&make_status(3, None), None));
+    assert!(make_corruption(false).is_repaired(&make_status(4, None), None));
+}
+
+#[test]
+fn active_divergence_carries_over_to_a_new_generation() {
+    let mut diverging = make_corruption(true);
+    assert!(!diverging.is_repaired(&make_status(4, None), None));
+    diverging.is_diverging = false;
+    diverging.generation = None;
+    assert!(!diverging.is_repaired(&make_status(4, None), None));
+    assert!(diverging.is_repaired(&make_status(5, None), None));
+}
+
+#[test]
+fn recent_hashes_matching_a_healthy_node_count_as_repaired() {
+    let healthy = make_status(9, Some((101, 7, INTACT)));
+    assert!(make_corruption(false).is_repaired(&make_status(3, Some((101, 7, INTACT))), Some(&healthy)));
+    assert!(!make_corruption(false).is_repaired(&make_status(3, Some((101, 8, INTACT))), Some(&healthy)));
+    assert!(!make_corruption(false).is_repaired(&make_status(3, Some((101, 7, CORRUPT))), Some(&healthy)));
+    let early = make_status(9, Some((100, 7, INTACT)));
+    assert!(!make_corruption(false).is_repaired(&make_status(3, Some((100, 7, INTACT))), Some(&early)));
+}

@@ -1,0 +1,142 @@
+//! Compares the recorded replies and content samples with a replay on plain SQLite.
+
+use std::collections::BTreeMap;
+
+use command::request::{OutcomeKind, WriteReply, WriteRequest};
+
+use crate::counts::EventCounts;
+use crate::oracle::contents::{self, DatabaseContents};
+use crate::oracle::record::{ReceivedReply, Recording};
+use crate::oracle::reference::{EntryResult, REJECTED_PLACEHOLDER, ReferenceDatabase};
+use crate::oracle::shrink;
+
+/// Replays `recording` on plain SQLite, and returns at most one mismatch. Later mismatches are not reported, because
+/// they usually follow from the first.
+pub fn check_recording(recording: &Recording, foreign_keys: bool, counts: &EventCounts) -> Vec<String> {
+    if let Some(contradiction) = recording.contradictions.first() {
+        return vec![contradiction.clone()];
+    }
+    let mut writes = Vec::new();
+    match replay_and_compare(recording, foreign_keys, &mut writes, counts) {
+        Ok(()) => shrink::check_batch_independence(&writes, foreign_keys)
+            .into_iter()
+            .collect(),
+        Err(difference) => vec![format!(
+            "{difference}\n{}",
+            shrink::shrink_and_format_report(&writes, foreign_keys)
+        )],
+    }
+}
+
+/// Replays all entries on plain SQLite and stops at the first mismatch. Collects the executed writes in `writes`.
+fn replay_and_compare(
+    recording: &Recording,
+    foreign_keys: bool,
+    writes: &mut Vec<WriteRequest>,
+    counts: &EventCounts,
+) -> Result<(), String> {
+    let mut reference = ReferenceDatabase::new(foreign_keys)?;
+    let mut replies: BTreeMap<u64, Vec<&ReceivedReply>> = BTreeMap::new();
+    for received in &recording.replies {
+        replies.entry(received.reply.index).or_default().push(received);
+    }
+    let last = recording.entries.keys().next_back().copied().unwrap_or(0);
+    for index in 1..=last {
+        let entry = recording.entries.get(&index);
+        let entry = entry
+            .ok_or_else(|| format!("no node applied entry {index}, although the later entry {last} was applied"))?;
+        if let Some(on) = entry.foreign_keys {
+            counts.add("settings changes");
+            reference.set_foreign_keys(on);
+        }
+        if let Some(write) = &entry.write {
+            let result = reference.run(write);
+            if let EntryResult::Executed(reply) = result {
+                writes.push(write.clone());
+                for received in replies.get(&index).into_iter().flatten() {
+                    counts.add("replies compared");
+                    compare_reply(index, write, received, &reply)?;
+                }
+            }
+        }
+        for sample in recording.samples.iter().filter(|sample| sample.index == index) {
+            counts.add("contents compared");
+            let expected = DatabaseContents::read(&mut |sql| reference.query(sql))?;
+            if let Some(difference) = sample.contents.describe_difference(&expected) {
+                return Err(format!(
+                    "{} at entry {index} differs from plain SQLite: {difference}",
+                    sample.node
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn compare_reply(
+    index: u64,
+    write: &WriteRequest,
+    received: &ReceivedReply,
+    expected: &WriteReply,
+) -> Result<(), String> {
+    if write.statements != received.request.statements {
+        return Err(format!(
+            "entry {index} contains {:?}, but its index was returned to a client that sent {:?}",
+            write.statements, received.request.statements
+        ));
+    }
+    match describe_difference(&received.reply, expected) {
+        None => Ok(()),
+        Some(difference) => Err(format!(
+            "the reply to entry {index} differs from plain SQLite's: {difference}"
+        )),
+    }
+}
+
+/// Describes how `reply` differs from `expected`, if it does.
+pub fn describe_difference(reply: &WriteReply, expected: &WriteReply) -> Option<String> {
+    let error = |reply: &WriteReply| reply.error.as_ref().map(|failure| failure.message.clone());
+    if error(reply) != error(expected) {
+        return Some(format!(
+            "the request error is {:?}, but plain SQLite returned {:?}",
+            error(reply),
+            error(expected)
+        ));
+    }
+    for position in 0..reply.outcomes.len().max(expected.outcomes.len()) {
+        let actual_kind = reply.outcomes.get(position).and_then(|outcome| outcome.kind.as_ref());
+        let expected_kind = expected
+            .outcomes
+            .get(position)
+            .and_then(|outcome| outcome.kind.as_ref());
+        let is_same = match (actual_kind, expected_kind) {
+            (Some(OutcomeKind::Error(_)), Some(OutcomeKind::Error(text))) if text == REJECTED_PLACEHOLDER => true,
+            _ => actual_kind == expected_kind,
+        };
+        if !is_same {
+            return Some(format!(
+                "statement result {position} is {}, but plain SQLite returned {}",
+                format_outcome(actual_kind),
+                format_outcome(expected_kind)
+            ));
+        }
+    }
+    None
+}
+
+fn format_outcome(outcome: Option<&OutcomeKind>) -> String {
+    match outcome {
+        None => "missing".to_owned(),
+        Some(OutcomeKind::Rows(rows)) => {
+            let formatted: Vec<String> = rows.rows.iter().map(contents::format_row).collect();
+            format!(
+                "{:?} {:?} {} error {:?}",
+                rows.names,
+                rows.types,
+                formatted.join(" "),
+                rows.error
+            )
+        }
+        Some(other) => format!("{other:?}"),
+    }
+}
